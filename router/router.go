@@ -91,7 +91,7 @@ type Lane interface {
 	Discard(ctx context.Context)
 	// Publish writes one outbox and its marker in one transaction, or ends the one that Prepare with the same number began; when
 	// it returns nil they are visible under read_committed. It retries what can heal; any error ends the attempt. ErrRefused
-	// names a record refused for good.
+	// names a record refused for good, here and in Recover; with ErrTooLarge when that is for its size.
 	Publish(ctx context.Context, number uint64, outbox [][]byte) error
 	// Close gives the connections back; it publishes nothing.
 	Close() error

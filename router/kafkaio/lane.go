@@ -123,7 +123,7 @@ func (l *Lane) change() { l.hand = l.hands[(l.hand.number+1)%len(l.hands)] }
 // Recover implements router.Lane.
 func (l *Lane) Recover(ctx context.Context, known bool, last uint64, cookie []byte, pending []router.Pending) error {
 	if err := l.recover(ctx, known, last, cookie, pending); err != nil {
-		return fmt.Errorf("recover lane %s: %w", l.id, authError(err))
+		return fmt.Errorf("recover lane %s: %w", l.id, sizeError(authError(err)))
 	}
 	return nil
 }
@@ -214,7 +214,15 @@ func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) erro
 	if l.cl == nil {
 		panic("kafkaio: Publish before Recover of lane " + l.id)
 	}
-	return authError(l.publish(ctx, number, outbox))
+	return sizeError(authError(l.publish(ctx, number, outbox)))
+}
+
+// sizeError says in the contract's word that a record is refused for its size.
+func sizeError(err error) error {
+	if errors.Is(err, router.ErrRefused) && (errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)) {
+		return fmt.Errorf("%w: %w", router.ErrTooLarge, err)
+	}
+	return err
 }
 
 // Prepare implements router.Lane. The embedded broker gets no head start: what of an open transaction its files hold after a

@@ -328,6 +328,20 @@ func (s egressSuite) tooLarge(t *testing.T) {
 	if !errors.Is(err, router.ErrRefused) || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "record 3") {
 		t.Errorf("publish: %v, want %v that names record 3 to %s", err, router.ErrRefused, name)
 	}
+	if !errors.Is(err, router.ErrTooLarge) {
+		t.Errorf("publish: %v, want %v", err, router.ErrTooLarge)
+	}
+	again, err := e.Lane(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = again.Recover(ctx, true, 1, l.Cookie(), []router.Pending{{Number: 1, Outbox: outbox(name, large)}})
+	if !errors.Is(err, router.ErrRefused) || !errors.Is(err, router.ErrTooLarge) {
+		t.Errorf("recover: %v, want %v and %v", err, router.ErrRefused, router.ErrTooLarge)
+	}
+	if err := again.Close(); err != nil {
+		t.Error(err)
+	}
 	if got := s.w.Read(t, name); len(got) != 0 {
 		t.Errorf("%d records of a refused outbox are visible", len(got))
 	}
