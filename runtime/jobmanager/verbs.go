@@ -282,8 +282,12 @@ func (j *master) suspendRefused(ctx context.Context) error {
 		return err
 	}
 	j.state = Suspended
-	j.note(string(Suspended), fmt.Sprintf("record %d of outbox %d in lane %s is refused: weir outbox divert %s %s, or mend topic %s and weir resume %s",
-		j.refusedRecord.Record, j.refusedRecord.Number, j.refusedRecord.Lane, j.name, j.refusedRecord.Lane, j.refusedRecord.Topic, j.name))
+	detail := fmt.Sprintf("record %d of outbox %d in lane %s is refused: weir outbox divert %s %s, or mend topic %s and weir resume %s",
+		j.refusedRecord.Record, j.refusedRecord.Number, j.refusedRecord.Lane, j.name, j.refusedRecord.Lane, j.refusedRecord.Topic, j.name)
+	if j.refusedRecord.Large {
+		detail += "; if that is the dead-letter topic, divert leaves the record's value out"
+	}
+	j.note(string(Suspended), detail)
 	return nil
 }
 

@@ -340,7 +340,8 @@ func failure(attempt wire.Attempt, err error) *wire.Failed {
 	var refused *router.Refused
 	var lane *laneError
 	if errors.As(err, &refused) && errors.As(err, &lane) && refused.Number > 0 {
-		failed.Refused = &wire.Refused{Lane: lane.id, Number: refused.Number, Record: refused.Record, Topic: refused.Topic, Cause: refused.Err.Error()}
+		failed.Refused = &wire.Refused{Lane: lane.id, Number: refused.Number, Record: refused.Record, Topic: refused.Topic, Cause: refused.Err.Error(),
+			Large: errors.Is(err, router.ErrTooLarge)}
 	}
 	return failed
 }

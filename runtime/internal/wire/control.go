@@ -254,6 +254,7 @@ type Refused struct {
 	Record int    `json:"record"`
 	Topic  string `json:"topic"`
 	Cause  string `json:"cause"`
+	Large  bool   `json:"large,omitempty"` // it is refused for its size
 }
 
 // SendSection begins the names of outbox sections that hold at-least-once output not yet acknowledged; the cluster's key
