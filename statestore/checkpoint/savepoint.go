@@ -140,10 +140,13 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 
 // Write makes what m names durable in files of the savepoint, and describes them in it; Complete follows. Of output it takes the
 // sections that keep wants.
+//
+// Values that seem to have expired go along, and whoever reads them finds them absent. A fold leaves out only what has expired by two
+// clocks; here there is one, which may be ahead.
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
 	to := &summed{Storage: m.Over(storage), sums: map[string]string{}}
-	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(time.Now().UnixMilli(), nil))
+	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
 	if err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
 	}
