@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -129,5 +130,35 @@ func TestARollbackThatFailsOnceCanBeTriedAgain(t *testing.T) {
 	running(t, c, "job")
 	if view, err := c.Jobs.Rollback(t.Context(), "job"); err != nil || view.Version != 2 {
 		t.Fatalf("rolled back to %+v: %v", view, err)
+	}
+}
+
+func TestAFunctionStaysItsJobsUntilTheVersionWithoutItHasRun(t *testing.T) {
+	var c *runtimetest.Cluster
+	other := func() error {
+		_, err := c.Jobs.Deploy(limited(t), c.Job("other", "spare", 1), jobmanager.DeployOptions{})
+		return err
+	}
+	meanwhile := make(chan error, 1)
+	spare := runtimetest.Module{{Type: "t/spare", Run: func(*runtimetest.Call) error { return nil }}}
+	c = wired(t, slices.Concat(counter, spare), func(config *taskmanager.Config) {
+		config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+			if r.Tasks == 2 {
+				meanwhile <- other()
+				return nil, errors.New("no such thing")
+			}
+			return c.Broker.Ingress(r)
+		}
+	})
+	c.Modules["v2"], c.Modules["spare"] = counter, spare
+	c.Deploy(c.Job("job", "v1", 1, "t/counter"))
+	_, err := c.Jobs.Deploy(t.Context(), c.Job("job", "v2", 2, "t/counter"), jobmanager.DeployOptions{})
+	refused(t, err, "version-does-not-run")
+	refused(t, <-meanwhile, "function-taken", "t/spare", "job job")
+	running(t, c, "job")
+	refused(t, other(), "function-taken", "t/spare", "job job")
+	c.Deploy(c.Job("job", "v2", 1, "t/counter"))
+	if err := other(); err != nil {
+		t.Errorf("the version without the function runs: %v", err)
 	}
 }

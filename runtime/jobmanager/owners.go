@@ -29,14 +29,38 @@ type ownership struct {
 	namespace string
 	functions []string
 	job       *functions.Job // the current version, which nobody changes
+	former    *ownership     // of the version that comes back when a change is taken back: no other job gets its functions, and no call finds them
 }
 
 // own shows the current version's functions to other masters, and what the job uses of its quota.
 func (j *master) own() {
 	job := j.version().Job
 	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == wantRunning))
-	j.owned.Store(&ownership{namespace: job.Namespace, functions: functionNames(&job), job: &job})
+	var former *ownership
+	if owned := j.owned.Load(); owned != nil {
+		former = owned.former
+	}
+	j.owned.Store(&ownership{namespace: job.Namespace, functions: functionNames(&job), job: &job, former: former})
 	j.manager.owners.changes.Add(1)
+}
+
+// reserve keeps the functions of a version for the job, whichever becomes the current one, until it is called with nil.
+func (j *master) reserve(former *ownership) {
+	owned := *j.owned.Load()
+	owned.former = former
+	j.owned.Store(&owned)
+}
+
+// taken is one of these functions of a tenant that the job has or may get back; empty when there is none.
+func (o *ownership) taken(namespace string, wanted map[string]bool) string {
+	for ; o != nil; o = o.former {
+		for _, name := range o.functions {
+			if o.namespace == namespace && wanted[name] {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // owner is the job of a tenant that has a function, or nil.

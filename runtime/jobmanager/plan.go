@@ -182,15 +182,9 @@ func (m *Manager) owns(job *functions.Job) error {
 	}
 	m.mu.Unlock()
 	for _, j := range others {
-		other := j.owned.Load()
-		if other == nil || j.name == job.Name || other.namespace != job.Namespace {
-			continue
-		}
-		for _, name := range other.functions {
-			if mine[name] {
-				return refusal(http.StatusConflict, "function-taken", "another job has this function",
-					fmt.Sprintf("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", name, j.name, job.Namespace))
-			}
+		if name := j.owned.Load().taken(job.Namespace, mine); name != "" && j.name != job.Name {
+			return refusal(http.StatusConflict, "function-taken", "another job has this function",
+				fmt.Sprintf("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", name, j.name, job.Namespace))
 		}
 	}
 	return nil
