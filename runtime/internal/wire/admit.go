@@ -84,7 +84,7 @@ func (h *Host) register(l *link) (*link, error) {
 		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("both processes are named %s: give each a name of its own", p.Name)}
 	}
 	lives := h.lives[p.Name]
-	if at := slices.Index(lives, p.Incarnation); at >= 0 && at < len(lives)-1 {
+	if at := slices.IndexFunc(lives, func(life Peer) bool { return life.Incarnation == p.Incarnation }); at >= 0 && at < len(lives)-1 {
 		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("process %s was replaced by another of that name: stop this one, or start it anew", p.Name)}
 	}
 	if old := h.links[p.Name]; old != nil {
@@ -102,8 +102,8 @@ func (h *Host) register(l *link) (*link, error) {
 		}
 	}
 	h.links[p.Name] = l
-	if len(lives) == 0 || lives[len(lives)-1] != p.Incarnation {
-		h.remember(p.Name, append(lives, p.Incarnation))
+	if len(lives) == 0 || lives[len(lives)-1].Incarnation != p.Incarnation {
+		h.remember(p.Name, append(lives, *p))
 	}
 	for _, name := range p.Endpoints {
 		h.routes[name] = l
@@ -125,7 +125,7 @@ func nameTaken(endpoint, process string) error {
 }
 
 // remember keeps the lives of a process. The caller holds mu.
-func (h *Host) remember(name string, lives []uint64) {
+func (h *Host) remember(name string, lives []Peer) {
 	if len(h.lives) >= maxNames && h.lives[name] == nil {
 		for other := range h.lives {
 			if h.links[other] == nil {
@@ -135,6 +135,20 @@ func (h *Host) remember(name string, lives []uint64) {
 		}
 	}
 	h.lives[name] = lives[max(0, len(lives)-maxLives):]
+}
+
+// reinstate has a process that was replaced take the place of its successor again, when a new attempt has tasks at its address and not
+// at the successor's: the JobManager has gone back to it. Attempts that were there before say nothing, as they may be over. The caller
+// holds mu.
+func (h *Host) reinstate(places []Place) {
+	for name, lives := range h.lives {
+		for at, life := range slices.Backward(lives[:len(lives)-1]) {
+			if prefer(places, &life, &lives[len(lives)-1]) {
+				h.lives[name] = append(slices.Delete(lives, at, at+1), life)
+				break
+			}
+		}
+	}
 }
 
 // discard takes out a link that never ran.

@@ -31,13 +31,18 @@ func (h *Host) placed(l, other *link) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, x := range h.exchanges {
-		for _, p := range x.places {
-			if slices.Contains(l.peer.Endpoints, p.Endpoint) && p.Address == l.peer.Address && !p.is(&other.peer) {
-				return true
-			}
+		if prefer(x.places, &l.peer, &other.peer) {
+			return true
 		}
 	}
 	return false
+}
+
+// prefer says that one of the places is in a process, and not in the other one of that name.
+func prefer(places []Place, peer, other *Peer) bool {
+	return slices.ContainsFunc(places, func(p Place) bool {
+		return slices.Contains(peer.Endpoints, p.Endpoint) && p.Address == peer.Address && !p.is(other)
+	})
 }
 
 // Exchange is the channels between the tasks of one attempt, as far as they have an end in this process. What breaks one of
@@ -77,6 +82,7 @@ func (h *Host) Exchange(attempt Attempt, self string, places []Place) (*Exchange
 		return nil, fmt.Errorf("attempt %d of job %s has its channels in this process already", attempt.Attempt, attempt.Job)
 	}
 	h.exchanges[attempt] = x
+	h.reinstate(places)
 	h.mu.Unlock()
 	for p := range x.dialed() {
 		h.want(p.Address, p.Endpoint)

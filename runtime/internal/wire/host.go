@@ -56,7 +56,7 @@ type Host struct {
 	endpoints map[string]*Endpoint
 	links     map[string]*link     // by name of the process
 	routes    map[string]*link     // by name of the endpoint
-	lives     map[string][]uint64  // incarnations of a process that were met, the last one last
+	lives     map[string][]Peer    // incarnations of a process that were met; all but the last were replaced
 	dialers   map[string]*dialer   // by address
 	greeting  map[uint64]bool      // incarnations with which this side, having dialed, shakes hands
 	waiting   map[string][]*outlet // channels that have frames and no connection, by endpoint
@@ -72,7 +72,7 @@ func NewHost(config HostConfig) (*Host, error) {
 	}
 	h := &Host{
 		config: config, log: config.Log, dials: NewInbox[*dialer](nil), endpoints: map[string]*Endpoint{},
-		links: map[string]*link{}, routes: map[string]*link{}, lives: map[string][]uint64{}, dialers: map[string]*dialer{},
+		links: map[string]*link{}, routes: map[string]*link{}, lives: map[string][]Peer{}, dialers: map[string]*dialer{},
 		greeting: map[uint64]bool{}, waiting: map[string][]*outlet{}, exchanges: map[Attempt]*Exchange{}, apart: map[string]time.Time{},
 	}
 	switch t := config.TLS; {

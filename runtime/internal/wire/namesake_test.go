@@ -63,6 +63,32 @@ func TestFramesGoToTheProcessThatTasksArePlacedIn(t *testing.T) {
 	}
 }
 
+// JobManagers that follow one another know the first b and the second in turn.
+func TestAProcessThatWasReplacedIsLetInAgainWhenTasksArePlacedInIt(t *testing.T) {
+	for _, name := range []string{"a", "c"} { // of two, the one with the smaller name dials
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &streets{pipes: true}
+				other, first, second := start(t, s, name, nil), start(t, s, "b", nil), startAt(t, s, "b:2", "b", nil)
+				for number, b := range []*process{first, second, first, second, first} {
+					ends := meet(t, uint64(number+1), other, b) // those before go on: nobody tells that they are over
+					<-time.After(time.Minute)                   // of the bubble
+					for _, x := range ends {
+						select {
+						case err := <-x.Broken():
+							t.Errorf("attempt %d: its namesake is let in: %v", number+1, err)
+						default: // as it should be
+						}
+					}
+				}
+				other.stop()
+				first.stop()
+				second.stop()
+			})
+		})
+	}
+}
+
 func TestAPlaceThatCannotBeReachedIsSaidAlsoWhenAnotherOfItsNameIsConnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b, _ := twoHosts(t, &streets{pipes: true})
