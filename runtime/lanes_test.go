@@ -2,12 +2,15 @@ package runtime_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
@@ -77,4 +80,80 @@ func TestAScaleAsksNoBrokerWhileNothingRuns(t *testing.T) {
 	scale(t, c, 2)
 	want("two tasks less")
 	callAll(t, c, 1)
+}
+
+// dyingIngress ends its attempt while its task seals the first epoch.
+type dyingIngress struct {
+	router.Ingress
+	sealing, over chan struct{}
+}
+
+func (i *dyingIngress) Run(ctx context.Context) error {
+	context.AfterFunc(ctx, func() { close(i.over) })
+	select {
+	case <-i.sealing:
+		return errors.New("as told")
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (i *dyingIngress) Positions() ([]router.Position, bool) {
+	select {
+	case i.sealing <- struct{}{}:
+	case <-i.over:
+	}
+	<-i.over
+	return i.Ingress.Positions()
+}
+
+// No manifest names the lanes of the new tasks, and one that has died may have left a transaction open.
+func TestTheLanesOfAScaleThatIsTakenBackAreFenced(t *testing.T) {
+	var mu sync.Mutex
+	var failed bool
+	var recovered []string // since then: last part of each id, which is the task's number
+	var c *runtimetest.Cluster
+	c = wired(t, counter, func(config *taskmanager.Config) {
+		open := config.Egress
+		config.Egress = func(r *taskmanager.EgressRequest) (router.Egress, error) {
+			e, err := open(r)
+			mu.Lock()
+			defer mu.Unlock()
+			behind := failed
+			return tellingEgress{e, func(lane string) {
+				mu.Lock()
+				defer mu.Unlock()
+				if behind {
+					recovered = append(recovered, lane[strings.LastIndexByte(lane, '-')+1:])
+				}
+			}}, err
+		}
+		config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+			if r.Tasks != 4 {
+				return c.Broker.Ingress(r)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			failed = true
+			in, err := c.Broker.Ingress(r)
+			return &dyingIngress{Ingress: in, sealing: make(chan struct{}), over: make(chan struct{})}, err
+		}
+	})
+	want := func(what string, lanes ...string) {
+		t.Helper()
+		running(t, c, "job")
+		mu.Lock()
+		defer mu.Unlock()
+		slices.Sort(recovered)
+		if !slices.Equal(recovered, lanes) {
+			t.Errorf("%s: lanes of tasks %v were recovered, want %v", what, recovered, lanes)
+		}
+		recovered = nil
+	}
+	c.Deploy(c.Job("job", "v1", 2, "t/counter"))
+	_, err := c.Jobs.Deploy(t.Context(), c.Job("job", "v1", 4, "t/counter"), jobmanager.DeployOptions{})
+	refused(t, err, "version-does-not-run")
+	want("taken back", "0", "1", "2", "3")
+	scale(t, c, 1)
+	want("one task less")
 }

@@ -67,6 +67,7 @@ type master struct {
 	slotsOf     wire.Attempt     // that has slots, or has asked for some; zero: the job has none
 	workers     map[string][]int // tasks by TaskManager
 	placeOf     []wire.Place     // of each task
+	widest      int              // the most tasks that an attempt has started since the last epoch
 	places      map[string]bool  // TaskManagers that any attempt had tasks on
 	answered    map[string]bool  // who has answered the current phase
 	coordinator *coordinator
@@ -279,7 +280,7 @@ func (j *master) granted(places []wire.Place) {
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
 		j.manager.endpoint.Send(place, &wire.Deploy{
 			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: filesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
-			Places: places,
+			Places: places, Widest: j.widest,
 		})
 		lanes = nil
 	}
@@ -338,6 +339,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 		j.halt(j.rest)
 		return nil
 	}
+	j.widest = max(j.widest, len(j.placeOf))
 	j.broadcast(&wire.Start{Attempt: j.attempt})
 	j.runs()
 	j.coordinator.unsettled = j.restored.Outboxes > 0

@@ -34,7 +34,7 @@ type laneRecovery struct {
 	id      string
 	task    int
 	cluster *cluster
-	known   *checkpoint.Lane // as the manifest names it; nil for a new lane
+	known   *checkpoint.Lane // as the manifest names it; nil for one that it does not name
 	own     bool
 }
 
@@ -111,6 +111,14 @@ func (w *worker) lanes(d *wire.Deploy) ([]laneRecovery, error) {
 		for _, c := range w.program.clusters {
 			id := w.laneID(c, t.id)
 			lanes = append(lanes, laneRecovery{id: id, task: t.id, cluster: c, known: known[id], own: true})
+		}
+	}
+	// Tasks of a scale that was taken back may have left transactions open, in lanes that no manifest names. Who has the first task ends them.
+	for task := d.Version.Job.Parallelism; task < d.Widest && slices.Contains(d.Tasks, 0); task++ {
+		for _, c := range w.program.clusters {
+			if id := w.laneID(c, task); known[id] == nil {
+				lanes = append(lanes, laneRecovery{id: id, task: task, cluster: c})
+			}
 		}
 	}
 	for i := range d.Orphans {

@@ -41,6 +41,7 @@ type (
 		Orphans  []checkpoint.Lane    `json:"orphans"`          // lanes of tasks that no longer exist, to be recovered here
 		Divert   []Refused            `json:"divert,omitempty"` // records of pending outboxes that go to the dead-letter topic instead
 		Places   []Place              `json:"places"`           // of each task of the job
+		Widest   int                  `json:"widest,omitempty"` // the most tasks that have run since the last epoch: lanes of all are fenced
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
 	Start struct{ Attempt }
