@@ -76,7 +76,7 @@ type Ingress interface {
 	Committed(p []Position)
 }
 
-// Lane publishes exactly-once output in the order of epochs. Calls come from one goroutine.
+// Lane publishes exactly-once output in the order of epochs. Calls come from one goroutine. It keeps no view of an outbox that is published.
 type Lane interface {
 	// Recover fences every earlier holder of the lane's id, reads its marker, and publishes in order those pending outboxes
 	// that lie above it. The first act of a new lane is marker 0. known says that a manifest names this lane; last is

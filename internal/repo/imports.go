@@ -38,7 +38,7 @@ var table = []row{
 	{"statestore/checkpoint/checkpointtest", []string{"statestore/checkpoint", "statestore", "functions"}},
 
 	{"runtime", []string{"runtime/internal/wire"}},
-	{"runtime/internal/wire", []string{"functions", "router", "statestore/checkpoint", "internal/certs"}}, // messages carry positions and file names
+	{"runtime/internal/wire", []string{"functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/e2e/history", "internal/e2e/workload"}},
@@ -51,7 +51,7 @@ var table = []row{
 	{"runtime/resourcemanager/drivertest", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
-	{"runtime/taskmanager", []string{"runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs"}},
@@ -68,6 +68,7 @@ var table = []row{
 	{"internal/telemetry", []string{"functions"}},
 	{"internal/planted", nil},
 	{"internal/pages", nil},
+	{"internal/buffers", nil},
 	{"internal/flagfile", nil},
 	{"internal/guest", nil},
 	{"internal/guest/guesttest", []string{"internal/guest", "functions/wasm"}},

@@ -110,7 +110,12 @@ func (t *task) process() error {
 	if err := t.callAll(); err != nil {
 		return err
 	}
-	return t.serveReads()
+	if err := t.serveReads(); err != nil {
+		return err
+	}
+	t.mailbox.recycle()
+	t.timers.recycle()
+	return nil
 }
 
 // mostOutput is how much output may wait for an epoch or a broker before no message is run any more: above what holds ingresses and calls back. Those that wait on disk, or

@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -9,8 +10,6 @@ import (
 const (
 	// frameBytes closes a frame: beyond it a larger batch saves nothing.
 	frameBytes = 32 << 10
-	// firstFrameBytes is what a frame starts with: one between quiet tasks carries a message or two.
-	firstFrameBytes = 2 << 10
 	// queuedLimit is how much output a task may queue for peers without credit before it stops polling its ingress.
 	queuedLimit = 16 << 20
 )
@@ -24,6 +23,7 @@ type outbound struct {
 	frame  []byte    // the frame being filled; empty or starting with its header
 	last   int       // bytes of the frame before: the next is made for as many
 	queue  [][]byte  // closed frames that wait for credit
+	seen   int       // of these, the first that a snapshot may still read
 	over   *overflow // what does not fit into memory, behind queue and without headers
 	credit int
 }
@@ -38,13 +38,26 @@ type inbound struct {
 // send puts a message on the way to another task.
 func (t *task) send(to int, message *functions.Message) {
 	out := &t.out[to]
-	if len(out.frame) == 0 {
-		out.frame = wire.AppendFrame(make([]byte, 0, max(firstFrameBytes, out.last+out.last/4)), wire.FrameData, uint16(t.id), uint16(to), t.attempt)
+	if size := message.Size(); cap(out.frame)-len(out.frame) < size {
+		t.makeRoom(to, size)
 	}
 	out.frame = functions.AppendMessage(out.frame, message)
 	if len(out.frame) >= planted.Limit(frameBytes, 256) {
 		t.closeFrame(out)
 	}
+}
+
+// makeRoom has a frame with room for size bytes be the one that is filled. Frames that become full are followed by larger ones, up
+// to frameBytes: one between quiet tasks carries a message or two, and takes little.
+func (t *task) makeRoom(to, size int) {
+	out := &t.out[to]
+	room := out.last
+	if len(out.frame) > 0 {
+		room = 2 * cap(out.frame)
+		t.closeFrame(out)
+	}
+	room = max(min(room, frameBytes), wire.FrameHeader+size)
+	out.frame = wire.AppendFrame(buffers.Take(room), wire.FrameData, uint16(t.id), uint16(to), t.attempt)
 }
 
 func (t *task) closeFrame(out *outbound) {
@@ -64,12 +77,16 @@ func (t *task) closeFrame(out *outbound) {
 	t.drain(out)
 }
 
-// drain hands queued frames over as far as credit allows.
+// drain hands queued frames over as far as credit allows. Their memory is the receiver's from then on.
 func (t *task) drain(out *outbound) {
 	for len(out.queue) > 0 && out.credit > 0 {
 		frame := out.queue[0]
 		out.queue[0] = nil
 		out.queue = out.queue[1:]
+		if out.seen > 0 {
+			frame = append(buffers.Take(len(frame)), frame...)
+			out.seen--
+		}
 		out.credit -= len(frame)
 		t.queuedBytes -= len(frame)
 		out.inbox.Put(frame)
@@ -98,7 +115,7 @@ func (t *task) receive() error {
 		}
 		switch frame.Kind {
 		case wire.FrameData:
-			t.receiveData(&frame, len(b))
+			t.receiveData(&frame, b)
 		case wire.FrameBarrier:
 			t.receiveBarrier(int(frame.From), frame.Barrier())
 		case wire.FrameCredit:
@@ -111,13 +128,16 @@ func (t *task) receive() error {
 	return nil
 }
 
-func (t *task) receiveData(frame *wire.Frame, size int) {
+// receiveData queues the messages of a frame, which is a view of b.
+func (t *task) receiveData(frame *wire.Frame, b []byte) {
 	in := &t.in[frame.From]
+	t.mailbox.add(frame.Payload)
 	if in.recording && !planted.Is(planted.InFlightNotRecorded) {
 		in.recorded = append(in.recorded, frame.Payload)
+	} else {
+		t.mailbox.hold(b)
 	}
-	t.mailbox.add(frame.Payload)
-	in.owed += size
+	in.owed += len(b)
 	t.repay(int(frame.From))
 	t.changed()
 }

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 )
 
 // chunkBytes is the size of a mailbox chunk, large enough that allocating one costs nothing per message. The first ones are
 // smaller, so that a task with one waiting message holds little.
 const (
-	chunkBytes      = 64 << 10
+	chunkBytes      = buffers.MaxBytes
 	firstChunkBytes = 4 << 10
 )
 
@@ -18,17 +19,25 @@ const reuseBytes = 1 << 10
 
 // mailbox is a task's queue of messages in bytes, oldest first. Chunks are only ever appended to, so that a snapshot
 // captures the queue as slices, without a copy. Whole frames of other tasks become chunks as they are. What does not fit
-// into memory lies behind the chunks, in over.
+// into memory lies behind the chunks, in over. Memory that nobody else has seen is used again, see recycle.
 type mailbox struct {
 	chunks [][]byte // the first may have been read in part; the last is written to when own
 	own    bool     // the last chunk is ours to append to; never with over
-	tight  bool     // its chunks begin as small as its messages: there are very many such mailboxes
+	tight  bool     // its chunks begin as small as its messages, and are not used again: there are very many such mailboxes
 	room   int      // of the chunk that was made last
 	spare  []byte   // what is free of that, when another one has come behind it
 	bytes  int      // of all that waits, over included
 	place  int      // of the oldest message: the bytes that were taken off, less those that were put ahead
 	over   *overflow
 	loaded []loadedSegment // that chunks are made of
+	made   []byte          // the chunk that was made last, whole; nil when somebody else has seen it
+	owned  []ownedBuffer   // other memory of chunks that nobody else has seen, the oldest first
+}
+
+// ownedBuffer is memory that is done with when the messages up to a place have run.
+type ownedBuffer struct {
+	buffer []byte
+	end    int
 }
 
 // loadedSegment is a segment that has become a chunk: until that is read, snapshots refer to the file.
@@ -40,25 +49,55 @@ type loadedSegment struct {
 // append adds one message.
 func (m *mailbox) append(message *functions.Message) {
 	size := message.Size()
-	m.bytes += size
 	if m.over != nil {
+		m.bytes += size
 		m.over.behind.append(message)
 		return
 	}
 	if n := len(m.chunks); !m.own || n == 0 || cap(m.chunks[n-1])-len(m.chunks[n-1]) < size {
 		if cap(m.spare) < size {
-			if m.room = min(2*m.room, chunkBytes); !m.tight {
-				m.room = max(m.room, firstChunkBytes)
-			}
-			m.room = max(m.room, size)
-			m.spare = make([]byte, 0, m.room)
+			m.grow(size)
 		}
 		m.chunks = append(m.chunks, m.spare)
 		m.own, m.spare = true, nil
 	}
 	last := len(m.chunks) - 1
 	m.chunks[last] = functions.AppendMessage(m.chunks[last], message)
+	m.bytes += size
 }
+
+// grow makes spare a chunk with room for size bytes.
+func (m *mailbox) grow(size int) {
+	m.room = max(min(2*m.room, chunkBytes), size)
+	if m.tight {
+		m.spare = make([]byte, 0, m.room)
+		return
+	}
+	m.room = max(m.room, firstChunkBytes)
+	m.hold(m.made)
+	m.made = buffers.Take(m.room)
+	m.spare = m.made
+}
+
+// hold keeps memory that nobody else sees until all that is queued has run.
+func (m *mailbox) hold(buffer []byte) {
+	if buffer != nil && m.over == nil {
+		m.owned = append(m.owned, ownedBuffer{buffer, m.end()})
+	}
+}
+
+// recycle gives back the memory of messages that next has handed out: no view of one is used behind it.
+func (m *mailbox) recycle() {
+	done := 0
+	for ; done < len(m.owned) && m.owned[done].end <= m.place; done++ {
+		buffers.Put(m.owned[done].buffer)
+	}
+	clear(m.owned[:done])
+	m.owned = m.owned[done:]
+}
+
+// share leaves all memory to the collector, since somebody else gets views of it.
+func (m *mailbox) share() { m.made, m.owned = nil, nil }
 
 // add takes a run of encoded messages over; the caller never writes to it again.
 func (m *mailbox) add(run []byte) {
@@ -78,7 +117,7 @@ func (m *mailbox) add(run []byte) {
 	m.own = false
 }
 
-// next reads the oldest message into message, as a view that stays valid, and takes it off the queue. It finds none also
+// next reads the oldest message into message, as a view that is valid until recycle, and takes it off the queue. It finds none also
 // when the oldest are in a segment that has not come back yet.
 func (m *mailbox) next(message *functions.Message) (bool, error) {
 	for len(m.chunks) > 0 && len(m.chunks[0]) == 0 {
@@ -110,6 +149,9 @@ func (m *mailbox) drop() {
 
 // capture returns what is queued, oldest first: slices that later appends do not change, and segments.
 func (m *mailbox) capture() []part {
+	if m.bytes > 0 {
+		m.share()
+	}
 	captured := make([]part, 0, len(m.chunks))
 	for _, c := range m.chunks {
 		if len(c) > 0 {
@@ -126,6 +168,7 @@ func (m *mailbox) capture() []part {
 func (m *mailbox) rest() {
 	if m.bytes == 0 && m.over == nil {
 		m.chunks, m.own, m.room, m.spare = nil, false, 0, nil
+		m.share()
 	}
 }
 
@@ -178,6 +221,7 @@ func (m *mailbox) shed(keep int) [][]byte {
 	if at == len(m.chunks) {
 		return nil
 	}
+	m.share()
 	m.over, m.own = &overflow{}, false
 	runs := slices.Clone(m.chunks[at:])
 	clear(m.chunks[at:])

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 )
@@ -39,15 +40,14 @@ func (o *outboxes) take() [][][]byte {
 func appendChunk(chunks [][]byte, record *router.EgressRecord, size int) [][]byte {
 	last := len(chunks) - 1
 	if last < 0 || cap(chunks[last])-len(chunks[last]) < size {
-		chunks = append(chunks, make([]byte, 0, max(nextChunk(chunks), size)))
+		chunks = append(chunks, buffers.Take(max(nextChunk(chunks), size)))
 		last++
 	}
 	chunks[last] = router.AppendEgress(chunks[last], record)
 	return chunks
 }
 
-// nextChunk grows chunks from 4 KiB, so that an epoch with one record is small, to chunkBytes. What follows a chunk of that size, such
-// as one that is used again, has it too, and can itself be used again.
+// nextChunk grows chunks from 4 KiB, so that an epoch with one record is small, to chunkBytes.
 func nextChunk(chunks [][]byte) int {
 	if len(chunks) == 0 {
 		return firstChunkBytes
@@ -60,12 +60,8 @@ func nextChunk(chunks [][]byte) int {
 type unacked struct {
 	open  []*sending // per cluster, being filled
 	sent  [][]*sending
-	spare [][]byte // chunks of output that brokers have
-	bytes int      // of all
+	bytes int // of all
 }
-
-// spareChunks bounds what is kept for later output: a few turns' worth, on their way to a broker that answers.
-const spareChunks = 64
 
 // sending is one batch of at-least-once output.
 type sending struct {
@@ -84,11 +80,6 @@ func (u *unacked) append(cluster int, record *router.EgressRecord) {
 		u.open[cluster] = &sending{cluster: cluster}
 	}
 	s, size := u.open[cluster], record.Size()
-	last := len(s.batch) - 1
-	if n := len(u.spare); n > 0 && size <= chunkBytes && (last < 0 || cap(s.batch[last])-len(s.batch[last]) < size) {
-		s.batch = append(s.batch, u.spare[n-1])
-		u.spare = u.spare[:n-1]
-	}
 	s.batch = appendChunk(s.batch, record, size)
 	s.bytes += size
 	u.bytes += size
@@ -136,18 +127,18 @@ func (u *unacked) remove(s *sending) {
 		if list[i] == s {
 			u.bytes -= s.bytes
 			u.sent[s.cluster] = slices.Delete(list, i, i+1)
-			u.keep(s)
+			if !s.captured {
+				recycle(s.batch)
+			}
 			return
 		}
 	}
 }
 
-// keep takes the chunks of output that is done back.
-func (u *unacked) keep(s *sending) {
-	for _, chunk := range s.batch {
-		if !s.captured && cap(chunk) == chunkBytes && len(u.spare) < spareChunks {
-			u.spare = append(u.spare, chunk[:0])
-		}
+// recycle gives back the chunks of output that a broker has.
+func recycle(chunks [][]byte) {
+	for _, chunk := range chunks {
+		buffers.Put(chunk)
 	}
 }
 

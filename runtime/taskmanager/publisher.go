@@ -140,6 +140,7 @@ func (p *publisher) run(ctx context.Context, done func(number uint64)) error {
 					return fmt.Errorf("publish epoch %d: %w", next.number, &laneError{p.id, err})
 				}
 				failpoint.Hit("published")
+				recycle(next.outbox) // its epoch's file is written, or it would not be committed
 				p.out(next.number)
 				done(next.number)
 			}

@@ -65,7 +65,7 @@ func (t *task) rest() {
 	t.mailbox.rest()
 	t.alarms.rest()
 	t.timers.rest()
-	t.due, t.writes, t.written, t.effects, t.ext, t.maps, t.unacked.spare = nil, nil, nil, nil, nil, Maps{}, nil
+	t.due, t.writes, t.written, t.effects, t.ext, t.maps = nil, nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)
 }
 

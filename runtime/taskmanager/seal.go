@@ -89,6 +89,7 @@ func (t *task) seal(barrier wire.Barrier) {
 func (t *task) captureQueued() []part {
 	var queued []part
 	for i := range t.out {
+		t.out[i].seen = len(t.out[i].queue)
 		for _, frame := range t.out[i].queue {
 			queued = append(queued, part{run: frame[wire.FrameHeader:]})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -250,7 +251,7 @@ func (t *task) requeue(out *outbound, to int, runs [][]byte) {
 				}
 				end += n
 			}
-			frame := wire.AppendFrame(make([]byte, 0, wire.FrameHeader+end), wire.FrameData, uint16(t.id), uint16(to), t.attempt)
+			frame := wire.AppendFrame(buffers.Take(wire.FrameHeader+end), wire.FrameData, uint16(t.id), uint16(to), t.attempt)
 			out.queue = append(out.queue, append(frame, run[:end]...))
 			t.queuedBytes += wire.FrameHeader + end
 			run = run[end:]

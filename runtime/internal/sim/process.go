@@ -275,7 +275,7 @@ func (w *world) arrive(p *process, c *channel, b []byte) {
 	}
 	to.mu.Unlock()
 	if inbox != nil {
-		inbox.Put(b)
+		inbox.Put(slices.Clone(b)) // the task's own, also when it comes twice
 	}
 	if late {
 		w.lateFrames++

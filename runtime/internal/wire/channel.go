@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
+
+	"github.com/weir-run/weir/internal/buffers"
 )
 
 // shareBytes is what one channel sends before it is the turn of the next, and of control messages.
@@ -136,6 +138,7 @@ func (l *link) sendShare(o *outlet) (done bool, err error) {
 			return false, err
 		}
 		sent += len(frame)
+		buffers.Put(frame)
 	}
 	if done && ended {
 		o.closed = true

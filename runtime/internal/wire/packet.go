@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 )
 
 // packetKind says what the payload of a packet is.
@@ -125,7 +126,7 @@ func (r *packetReader) next() (packet, error) {
 	}
 	r.sequence++
 	var err error
-	if p.payload, err = readPayload(r.from, length); err != nil {
+	if p.payload, err = readPayload(r.from, p.kind, length); err != nil {
 		return p, within("a packet", err)
 	}
 	if le.Uint32(h[20:]) != crc32.Checksum(p.payload, castagnoli) {
@@ -135,8 +136,13 @@ func (r *packetReader) next() (packet, error) {
 }
 
 // readPayload makes room as bytes come: at most twice what has arrived, and readBytes.
-func readPayload(from io.Reader, length int) ([]byte, error) {
-	b := make([]byte, min(length, readBytes))
+func readPayload(from io.Reader, kind packetKind, length int) ([]byte, error) {
+	var b []byte
+	if first := min(length, readBytes); kind == packetData && first > buffers.MinBytes/2 { // many small frames would take many times their credit
+		b = buffers.Take(first)[:first]
+	} else {
+		b = make([]byte, first)
+	}
 	for at := 0; ; {
 		n, err := io.ReadFull(from, b[at:])
 		if at += n; err != nil || at == length {
