@@ -136,33 +136,35 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 		n := min(window, len(entries))
 		found := b.look(entries[:n])
 		for i := range entries[:n] {
-			e := &entries[i]
-			ref := uint32(0)
-			if t := found[i].table; t != nil {
-				if ref = found[i].ref; ref == 0 || !t.holds(ref, e) {
-					_, ref = t.find(e, t.tag(e.State, e.Key, e.Hash))
-					found[i].ref = ref
-				}
-			} else if _, err := b.place(e.Group); err != nil {
-				return err
-			}
+			e, c := &entries[i], &found[i]
 			e.Present, e.Expires, e.Value = false, 0, nil
-			if ref != 0 {
-				found[i].table.read(ref, now, e)
+			t := c.table
+			if t == nil {
+				if _, err := b.place(e.Group); err != nil {
+					return err
+				}
+				continue
 			}
+			if c.entry == nil || !t.holds(c.entry, e) {
+				_, ref := t.find(e, t.tag(e.State, e.Key, e.Hash))
+				if c.entry = nil; ref == 0 {
+					continue
+				}
+				c.entry = t.at(ref)
+			}
+			t.read(c.entry, now, e)
 		}
 		entries = entries[n:]
 	}
 	return nil
 }
 
-// candidate is the entry that a state and key seem to have, before the key's bytes were compared; ref is 0 when there is
-// none.
+// candidate is the entry that a state and key seem to have, before the key's bytes were compared.
 type candidate struct {
 	hash  uint64
 	table *table // nil when the group is empty, or another task's
-	ref   uint32
-	frees uint32 // the table's, when ref was found: while they are the same ref is an entry
+	entry []byte // nil when there is none
+	frees uint32 // the table's, when it was found: while they are the same it is an entry
 	group functions.KeyGroup
 	state uint16
 }
@@ -171,8 +173,8 @@ func (c *candidate) is(e *statestore.Entry) bool {
 	return c.hash == e.Hash && c.group == e.Group && c.state == e.State
 }
 
-// look finds the candidates of a window and loads what is read next: first all slots, then all entries, each with where
-// its value begins, so that the processor waits for many at once. What is loaded is gathered before, since it has as many loads
+// look finds the candidates of a window and loads what is read next: first all slots, then where their chunks are, then all entries,
+// each with where its value begins, so that the processor waits for many at once. What is loaded is gathered before, since it has as many loads
 // under way as fit between the first and the last that it sees. BenchmarkUpdate10M pays for it: with one entry after the
 // other it takes twice as long. The candidates are valid until the next look.
 func (b *Backend) look(entries []statestore.Entry) []candidate {
@@ -186,7 +188,7 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 	n := 0
 	for i := range entries {
 		e, c := &entries[i], &found[i]
-		c.hash, c.group, c.state, c.table, c.ref, c.frees = e.Hash, e.Group, e.State, nil, 0, 0
+		c.hash, c.group, c.state, c.table, c.entry, c.frees = e.Hash, e.Group, e.State, nil, nil, 0
 		at := int(e.Group) - int(b.from)
 		if at < 0 || at >= len(b.tables) || b.tables[at] == nil {
 			continue
@@ -199,17 +201,26 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 		}
 	}
 	sum := load(cold[:n])
+	var refs [window]uint32
 	n = 0
 	for i := range found {
 		t := found[i].table
 		if t == nil || t.seed != nil || len(t.slots) == 0 {
 			continue
 		}
-		ref := t.first(t.tag(found[i].state, nil, found[i].hash))
-		if found[i].ref = ref; ref == 0 {
+		if refs[i] = t.first(plainTag(found[i].state, found[i].hash)); refs[i] != 0 {
+			cold[n] = (*byte)(unsafe.Pointer(&t.chunks[refs[i]>>chunkUnitBits]))
+			n++
+		}
+	}
+	sum += load(cold[:n])
+	n = 0
+	for i := range found {
+		if refs[i] == 0 {
 			continue
 		}
-		p := t.at(ref)
+		p := found[i].table.at(refs[i])
+		found[i].entry = p
 		cold[n], cold[n+1] = &p[0], &p[min(entryBytes+len(entries[i].Key), len(p)-1)]
 		n += 2
 	}
@@ -273,13 +284,11 @@ func (b *Backend) write(e *statestore.Entry, found *candidate) error {
 	if !e.Present {
 		return t.delete(e)
 	}
-	if found.ref != 0 && found.frees == t.frees && t.holds(found.ref, e) {
-		if p := t.at(found.ref); t.overwrite(p, e) {
-			if t.amend(p, e) {
-				return nil
-			}
-			return t.record(p, e)
+	if p := found.entry; p != nil && found.frees == t.frees && t.holds(p, e) && t.overwrite(p, e) {
+		if t.amend(p, e) {
+			return nil
 		}
+		return t.record(p, e)
 	}
 	used := t.used
 	p, err := t.put(e)

@@ -151,7 +151,7 @@ func (t *table) each(now int64, yield func(statestore.Entry) bool) {
 		}
 		p := t.at(uint32(slot))
 		e := statestore.Entry{Group: t.group, State: stateOf(p), Key: t.key(p)}
-		if t.read(uint32(slot), now, &e); !e.Present {
+		if t.read(p, now, &e); !e.Present {
 			continue
 		}
 		e.Hash = functions.Hash(e.Key)

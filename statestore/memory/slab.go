@@ -137,14 +137,17 @@ func (s *slab) drop(a *arena) {
 
 func markOf(p []byte) uint32          { return binary.LittleEndian.Uint32(p) }
 func setMark(p []byte, mark uint32)   { binary.LittleEndian.PutUint32(p, mark) }
-func stateOf(p []byte) uint16         { return binary.LittleEndian.Uint16(p[4:]) }
-func keyLenOf(p []byte) int           { return int(binary.LittleEndian.Uint16(p[6:])) }
-func flagsOf(p []byte) uint16         { return binary.LittleEndian.Uint16(p[8:]) }
-func setFlags(p []byte, flags uint16) { binary.LittleEndian.PutUint16(p[8:], flags) }
-func valueLenOf(p []byte) int         { return int(binary.LittleEndian.Uint16(p[10:])) }
-func setValueLen(p []byte, n int)     { binary.LittleEndian.PutUint16(p[10:], uint16(n)) }
+func stateOf(p []byte) uint16         { return binary.LittleEndian.Uint16(head(p)[4:]) }
+func keyLenOf(p []byte) int           { return int(binary.LittleEndian.Uint16(head(p)[6:])) }
+func flagsOf(p []byte) uint16         { return binary.LittleEndian.Uint16(head(p)[8:]) }
+func setFlags(p []byte, flags uint16) { binary.LittleEndian.PutUint16(head(p)[8:], flags) }
+func valueLenOf(p []byte) int         { return int(binary.LittleEndian.Uint16(head(p)[10:])) }
+func setValueLen(p []byte, n int)     { binary.LittleEndian.PutUint16(head(p)[10:], uint16(n)) }
 func keyRefOf(p []byte) uint32        { return binary.LittleEndian.Uint32(p[entryBytes:]) }
 func setKeyRef(p []byte, ref uint32)  { binary.LittleEndian.PutUint32(p[entryBytes:], ref) }
+
+// head is the fields that every entry has: one check of bounds serves all of them.
+func head(p []byte) *[entryBytes]byte { return (*[entryBytes]byte)(p) }
 
 // afterKey is where the expiry, or the value, begins.
 func afterKey(p []byte) int {

@@ -42,6 +42,11 @@ func (t *table) tag(state uint16, key []byte, hash uint64) uint32 {
 	if t.seed != nil {
 		hash = maphash.Bytes(*t.seed, key)
 	}
+	return plainTag(state, hash)
+}
+
+// plainTag is tag in a table without a seed.
+func plainTag(state uint16, hash uint64) uint32 {
 	return uint32(hash>>32)&^stateMask | uint32(state)&stateMask
 }
 
@@ -68,21 +73,19 @@ func (t *table) find(e *statestore.Entry, tag uint32) (at int, ref uint32) {
 		if uint32(slot>>32) != tag {
 			continue
 		}
-		if t.holds(uint32(slot), e) {
+		if t.holds(t.at(uint32(slot)), e) {
 			return at, uint32(slot)
 		}
 	}
 }
 
-// holds tells that ref is the entry of e's state and key.
-func (t *table) holds(ref uint32, e *statestore.Entry) bool {
-	p := t.at(ref)
-	return stateOf(p) == e.State && keyLenOf(p) == len(e.Key) && string(t.key(p)) == string(e.Key)
+// holds tells that p is the entry of e's state and key.
+func (t *table) holds(p []byte, e *statestore.Entry) bool {
+	return stateOf(p) == e.State && string(t.key(p)) == string(e.Key)
 }
 
 // read fills e with views of an entry that is alive at now.
-func (t *table) read(ref uint32, now int64, e *statestore.Entry) {
-	p := t.at(ref)
+func (t *table) read(p []byte, now int64, e *statestore.Entry) {
 	flags := flagsOf(p)
 	if flags&flagAbsent != 0 {
 		return

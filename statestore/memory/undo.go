@@ -42,7 +42,13 @@ func newUndo(always bool) undo { return undo{always: always, lost: !always} }
 // remember notes the entry p, ahead of its first change in the epoch; p is nil when there is none of e's state and key. While a table
 // is loaded there is no epoch.
 func (t *table) remember(e *statestore.Entry, p []byte) {
-	if t.undo.lost || t.block == nil || p != nil && markOf(p) >= t.base {
+	if !t.undo.lost { // apart, so that it is inlined
+		t.note(e, p)
+	}
+}
+
+func (t *table) note(e *statestore.Entry, p []byte) {
+	if t.block == nil || p != nil && markOf(p) >= t.base {
 		return
 	}
 	if p != nil && flagsOf(p)&(flagKeyRef|flagLarge) == 0 {
