@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
+	"slices"
 )
 
 // Kind says where a message comes from and so who waits for its answer.
@@ -58,20 +59,22 @@ func (m *Message) Size() int {
 
 // AppendMessage appends m in bytes.
 func AppendMessage(b []byte, m *Message) []byte {
-	le := binary.LittleEndian
-	b = le.AppendUint32(b, uint32(m.Size()))
-	b = le.AppendUint16(b, m.Target)
-	b = le.AppendUint16(b, m.Sender)
-	b = append(b, byte(m.Kind), m.Attempts)
-	b = le.AppendUint16(b, uint16(len(m.SenderKey)))
-	b = le.AppendUint32(b, uint32(len(m.Value)))
-	b = le.AppendUint64(b, uint64(m.Time))
-	b = le.AppendUint32(b, uint32(len(m.Ext)))
-	b = le.AppendUint32(b, uint32(len(m.Key)))
+	size, from := m.Size(), len(b)
+	b = slices.Grow(b, size)[:from+MessageHeader]
+	h, le := (*[MessageHeader]byte)(b[from:]), binary.LittleEndian
+	le.PutUint64(h[:], uint64(size)|uint64(m.Target)<<32|uint64(m.Sender)<<48)
+	le.PutUint64(h[8:], uint64(m.Kind)|uint64(m.Attempts)<<8|uint64(uint16(len(m.SenderKey)))<<16|uint64(len(m.Value))<<32)
+	le.PutUint64(h[16:], uint64(m.Time))
+	le.PutUint64(h[24:], uint64(len(m.Ext))|uint64(len(m.Key))<<32)
 	b = append(b, m.Key...)
-	b = append(b, m.SenderKey...)
+	if len(m.SenderKey) > 0 {
+		b = append(b, m.SenderKey...)
+	}
 	b = append(b, m.Value...)
-	return append(b, m.Ext...)
+	if len(m.Ext) > 0 {
+		b = append(b, m.Ext...)
+	}
+	return b
 }
 
 // ParseMessage reads the message at the head of b into m, as views of b, and returns its length in bytes.
@@ -80,26 +83,19 @@ func ParseMessage(b []byte, m *Message) (int, error) {
 	if len(b) < MessageHeader {
 		return 0, ErrMessage
 	}
-	n := int(le.Uint32(b))
-	if n < MessageHeader || n > len(b) {
+	h := (*[MessageHeader]byte)(b)
+	sender := MessageHeader + uint64(le.Uint32(h[28:])) // where its key begins, as the next ones
+	value := sender + uint64(le.Uint16(h[10:]))
+	ext := value + uint64(le.Uint32(h[12:]))
+	n := ext + uint64(le.Uint32(h[24:]))
+	if n != uint64(le.Uint32(h[:])) || n > uint64(len(b)) {
 		return 0, ErrMessage
 	}
-	senderKey, value, ext, key := int(le.Uint16(b[10:])), int(le.Uint32(b[12:])), int(le.Uint32(b[24:])), int(le.Uint32(b[28:]))
-	if uint64(n) != uint64(MessageHeader)+uint64(key)+uint64(senderKey)+uint64(value)+uint64(ext) {
-		return 0, ErrMessage
-	}
-	m.Target, m.Sender = le.Uint16(b[4:]), le.Uint16(b[6:])
-	m.Kind, m.Attempts = Kind(b[8]), b[9]
-	m.Time = int64(le.Uint64(b[16:]))
-	at := MessageHeader
-	m.Key = b[at : at+key : at+key]
-	at += key
-	m.SenderKey = b[at : at+senderKey : at+senderKey]
-	at += senderKey
-	m.Value = b[at : at+value : at+value]
-	at += value
-	m.Ext = b[at:n:n]
-	return n, nil
+	m.Target, m.Sender = le.Uint16(h[4:]), le.Uint16(h[6:])
+	m.Kind, m.Attempts = Kind(h[8]), h[9]
+	m.Time = int64(le.Uint64(h[16:]))
+	m.Key, m.SenderKey, m.Value, m.Ext = b[MessageHeader:sender:sender], b[sender:value:value], b[value:ext:ext], b[ext:n:n]
+	return int(n), nil
 }
 
 // Tag names an extension of a message or of an egress record.
@@ -137,27 +133,32 @@ func AppendHeader(b []byte, key, value []byte) []byte {
 // Exts walks the extensions in b; it stops at the first damaged one. Unknown tags are for the caller to skip.
 func Exts(b []byte) iter.Seq2[Tag, []byte] {
 	return func(yield func(Tag, []byte) bool) {
-		for len(b) >= 8 {
-			n := uint64(binary.LittleEndian.Uint32(b[4:]))
-			if n > uint64(len(b)-8) {
-				return
-			}
-			if !yield(Tag(b[0]), b[8:8+n:8+n]) {
-				return
-			}
-			b = b[8+n:]
+		for end := extEnd(b); end > 0 && yield(Tag(b[0]), b[8:end:end]); end = extEnd(b) {
+			b = b[end:]
 		}
 	}
 }
 
 // Ext is the first extension with this tag, or nil.
 func Ext(b []byte, tag Tag) []byte {
-	for t, v := range Exts(b) {
-		if t == tag {
-			return v
+	for end := extEnd(b); end > 0; end = extEnd(b) {
+		if Tag(b[0]) == tag {
+			return b[8:end:end]
 		}
+		b = b[end:]
 	}
 	return nil
+}
+
+// extEnd is where the extension at the head of b ends; 0 when there is none, or it is damaged.
+func extEnd(b []byte) uint64 {
+	if len(b) < 8 {
+		return 0
+	}
+	if end := 8 + binary.LittleEndian.Uint64(b)>>32; end <= uint64(len(b)) {
+		return end
+	}
+	return 0
 }
 
 // SplitHeader splits the value of a TagHeader extension; ok is false when it is damaged.

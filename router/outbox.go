@@ -36,16 +36,16 @@ var ErrOutbox = errors.New("damaged outbox")
 // AppendEgress appends r in bytes.
 func AppendEgress(b []byte, r *EgressRecord) []byte {
 	size, from := r.Size(), len(b)
-	b = slices.Grow(b, size)[:from+size]
-	h, le := b[from:], binary.LittleEndian
-	le.PutUint64(h, uint64(size)|uint64(len(r.Topic))<<32)
+	b = slices.Grow(b, size)[:from+egressHeader]
+	h, le := (*[egressHeader]byte)(b[from:]), binary.LittleEndian
+	le.PutUint64(h[:], uint64(size)|uint64(len(r.Topic))<<32)
 	le.PutUint64(h[8:], uint64(optional(r.Key))|uint64(optional(r.Value))<<32)
 	le.PutUint64(h[16:], uint64(r.Time))
 	le.PutUint64(h[24:], uint64(len(r.Ext)))
-	at := egressHeader + copy(h[egressHeader:], r.Topic)
-	at += copy(h[at:], r.Key)
-	at += copy(h[at:], r.Value)
-	copy(h[at:], r.Ext)
+	b = append(append(append(b, r.Topic...), r.Key...), r.Value...)
+	if len(r.Ext) > 0 {
+		b = append(b, r.Ext...)
+	}
 	return b
 }
 
@@ -62,35 +62,32 @@ func ParseEgress(b []byte, r *EgressRecord) (int, error) {
 	if len(b) < egressHeader {
 		return 0, ErrOutbox
 	}
-	n := uint64(le.Uint32(b))
-	topic, key, value, ext := uint64(le.Uint16(b[4:])), le.Uint32(b[8:]), le.Uint32(b[12:]), uint64(le.Uint32(b[24:]))
-	sum := egressHeader + topic + ext
-	if key != none {
-		sum += uint64(key)
-	}
-	if value != none {
-		sum += uint64(value)
-	}
-	if n != sum || n > uint64(len(b)) {
+	h := (*[egressHeader]byte)(b)
+	keyBytes, valueBytes := le.Uint32(h[8:]), le.Uint32(h[12:])
+	key := egressHeader + uint64(le.Uint16(h[4:])) // where it begins, as the next ones
+	value := key + taken(keyBytes)
+	ext := value + taken(valueBytes)
+	n := ext + uint64(le.Uint32(h[24:]))
+	if n != uint64(le.Uint32(h[:])) || n > uint64(len(b)) {
 		return 0, ErrOutbox
 	}
-	at := uint64(egressHeader)
-	take := func(size uint64) []byte {
-		v := b[at : at+size : at+size]
-		at += size
-		return v
+	r.Topic, r.Key, r.Value, r.Ext = b[egressHeader:key:key], b[key:value:value], b[value:ext:ext], b[ext:n:n]
+	if keyBytes == none {
+		r.Key = nil
 	}
-	r.Topic = take(topic)
-	r.Key, r.Value = nil, nil
-	if key != none {
-		r.Key = take(uint64(key))
+	if valueBytes == none {
+		r.Value = nil
 	}
-	if value != none {
-		r.Value = take(uint64(value))
-	}
-	r.Ext = take(ext)
-	r.Time = int64(le.Uint64(b[16:]))
+	r.Time = int64(le.Uint64(h[16:]))
 	return int(n), nil
+}
+
+// taken is how many bytes a key or value takes that has this length.
+func taken(length uint32) uint64 {
+	if length == none {
+		return 0
+	}
+	return uint64(length)
 }
 
 // EgressRecords walks the records of an outbox; after a damaged one it yields ErrOutbox and ends. The record is reused.

@@ -79,17 +79,23 @@ func (b *batch) add(r *router.EgressRecord, index int32, limit int) bool {
 	if whole > limit && b.count > 0 {
 		return false
 	}
-	p := slices.Grow(b.plain, whole-len(b.plain))
-	p = append(binary.AppendVarint(p, int64(size)), 0) // no attributes
-	p = binary.AppendVarint(p, delta)
-	p = binary.AppendVarint(p, int64(b.count))
-	p = appendBytes(p, r.Key)
-	p = appendBytes(p, r.Value)
-	p = binary.AppendVarint(p, headers)
+	at := len(b.plain)
+	p := slices.Grow(b.plain, whole-at)[:whole]
+	at = putVarint(p, at, int64(size))
+	p[at] = 0 // no attributes
+	at = putVarint(p, at+1, delta)
+	at = putVarint(p, at, int64(b.count))
+	at = putVarint(p, at, nullable(r.Key))
+	at += copy(p[at:], r.Key)
+	at = putVarint(p, at, nullable(r.Value))
+	at += copy(p[at:], r.Value)
+	at = putVarint(p, at, headers)
 	if headers > 0 {
 		for k, v := range router.Headers(r.Ext) {
-			p = append(binary.AppendVarint(p, int64(len(k))), k...)
-			p = appendBytes(p, v)
+			at = putVarint(p, at, int64(len(k)))
+			at += copy(p[at:], k)
+			at = putVarint(p, at, nullable(v))
+			at += copy(p[at:], v)
 		}
 	}
 	b.plain = p
@@ -120,27 +126,33 @@ func (b *batch) took(at int64, index int32) {
 	b.count++
 }
 
-// varintSize is the number of bytes of a varint.
-func varintSize(v int64) int {
-	return (bits.Len64(uint64(v<<1)^uint64(v>>63)|1) + 6) / 7
+// zigzag is a varint's number without a sign.
+func zigzag(v int64) uint64 { return uint64(v<<1) ^ uint64(v>>63) }
+
+// varintSize is the number of bytes of a varint: 9/64 stands for a seventh.
+func varintSize(v int64) int { return (9*bits.Len64(zigzag(v)) + 64) >> 6 }
+
+// putVarint writes a varint at a place, and returns where it ends.
+func putVarint(b []byte, at int, v int64) int {
+	u := zigzag(v)
+	for ; u >= 0x80; u >>= 7 {
+		b[at] = byte(u) | 0x80
+		at++
+	}
+	b[at] = byte(u)
+	return at + 1
 }
 
-// bytesSize is the number of bytes that appendBytes appends.
-func bytesSize(v []byte) int {
+// nullable is the length that stands ahead of a nullable run of bytes.
+func nullable(v []byte) int64 {
 	if v == nil {
-		return 1
+		return -1
 	}
-	return varintSize(int64(len(v))) + len(v)
+	return int64(len(v))
 }
 
-// appendBytes appends a nullable run of bytes.
-func appendBytes(b, v []byte) []byte {
-	if v == nil {
-		return binary.AppendVarint(b, -1)
-	}
-	b = binary.AppendVarint(b, int64(len(v)))
-	return append(b, v...)
-}
+// bytesSize is the number of bytes of a nullable run of bytes, with its length.
+func bytesSize(v []byte) int { return varintSize(nullable(v)) + len(v) }
 
 // close compresses, if c is not nil and it helps, and fills what does not depend on the producer. attributes are those of
 // the batch but its codec.

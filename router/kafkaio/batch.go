@@ -110,18 +110,19 @@ func (v *batchView) eachRecord(d kgo.Decompressor, visit func(offset int64, key,
 
 // walker goes through the records of one batch in place. It trusts no length.
 type walker struct {
-	rest  []byte // not read yet
-	left  int32  // records not read yet
-	base  int64  // offset of delta 0
-	least int64  // the smallest delta that may come next: offsets rise
-	most  int64  // the largest
-	time  int64  // of delta 0, or of all records
-	fixed bool   // the broker's time stands for all records
+	all   []byte
+	at    int   // of all, where the next record begins
+	left  int32 // records not read yet
+	base  int64 // offset of delta 0
+	least int64 // the smallest delta that may come next: offsets rise
+	most  int64 // the largest
+	time  int64 // of delta 0, or of all records
+	fixed bool  // the broker's time stands for all records
 }
 
 // start begins with the records of v, which are plain when uncompressed.
 func (w *walker) start(v *batchView, plain []byte) {
-	*w = walker{rest: plain, left: v.count, base: v.base, most: v.next - 1 - v.base, time: v.first}
+	*w = walker{all: plain, left: v.count, base: v.base, most: v.next - 1 - v.base, time: v.first}
 	if v.attributes&attrAppendTime != 0 {
 		w.time, w.fixed = v.latest, true
 	}
@@ -130,75 +131,65 @@ func (w *walker) start(v *batchView, plain []byte) {
 // next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
 // follows.
 func (w *walker) next(r *router.Record) (headers []byte, err error) {
-	b := w.rest
-	size, k := varint(b)
-	if k <= 0 || size < 1 || size > int64(len(b)-k) {
+	size, at := varintAt(w.all, w.at)
+	if at < 0 || size < 1 || size > int64(len(w.all)-at) {
 		return nil, errBatch
 	}
-	w.rest = b[k+int(size):]
-	b = b[k+1 : k+int(size)] // without the attributes, of which no bit is used
-	delta, k := varint(b)
-	if k <= 0 {
-		return nil, errBatch
+	w.at = at + int(size)
+	b := w.all[:w.at]
+	r.Time, at = varintAt(b, at+1) // behind the attributes, of which no bit is used
+	if r.Time += w.time; w.fixed {
+		r.Time = w.time
 	}
-	r.Time = w.time
-	if !w.fixed {
-		r.Time += delta
-	}
-	b = b[k:]
-	delta, k = varint(b)
-	if k <= 0 || delta < w.least || delta > w.most {
+	delta, at := varintAt(b, at)
+	if delta < w.least || delta > w.most {
 		return nil, errBatch
 	}
 	r.Offset, w.least = w.base+delta, delta+1
-	b = b[k:]
-	var ok bool
-	if r.Key, b, ok = takeBytes(b); !ok {
+	size, at = varintAt(b, at)
+	r.Key, at = bytesAt(b, at, size)
+	size, at = varintAt(b, at)
+	r.Value, at = bytesAt(b, at, size)
+	if w.left--; at < 0 || w.left == 0 && w.at < len(w.all) {
 		return nil, errBatch
 	}
-	if r.Value, b, ok = takeBytes(b); !ok {
-		return nil, errBatch
-	}
-	if w.left--; w.left == 0 && len(w.rest) > 0 {
-		return nil, errBatch
-	}
-	return b, nil
+	return b[at:], nil
 }
 
 // takeHeader splits a header off the bytes that follow the number of headers.
 func takeHeader(b []byte) (key, value, rest []byte, ok bool) {
-	if key, b, ok = takeBytes(b); !ok || key == nil {
+	size, at := varintAt(b, 0)
+	key, at = bytesAt(b, at, size)
+	size, at = varintAt(b, at)
+	if value, at = bytesAt(b, at, size); at < 0 || key == nil {
 		return nil, nil, nil, false
 	}
-	value, rest, ok = takeBytes(b)
-	return key, value, rest, ok
+	return key, value, b[at:], true
 }
 
-// takeBytes splits a nullable run of bytes off b.
-func takeBytes(b []byte) (v, rest []byte, ok bool) {
-	n, k := varint(b)
-	if k <= 0 || n > int64(len(b)-k) {
-		return nil, nil, false
+// varintAt reads the varint at a place of b, and says where it ends. That is negative when it is damaged, and stays so through
+// this and bytesAt: a record is checked once, behind all of its fields.
+func varintAt(b []byte, at int) (v int64, end int) {
+	for u, shift := uint64(0), 0; uint(at) < uint(len(b)) && shift < 64; shift += 7 {
+		c := b[at]
+		at++
+		if u |= uint64(c&0x7f) << (shift & 63); c < 0x80 {
+			return int64(u>>1) ^ -int64(u&1), at
+		}
 	}
-	b = b[k:]
-	if n < 0 {
-		return nil, b, true
-	}
-	return b[:n:n], b[n:], true
+	return 0, -1
 }
 
-// varint is binary.Varint, with the one and two bytes that nearly all numbers of a record have taken first.
-func varint(b []byte) (int64, int) {
-	if len(b) >= 2 {
-		if b[0] < 0x80 {
-			return int64(b[0]>>1) ^ -int64(b[0]&1), 1
-		}
-		if b[1] < 0x80 {
-			u := uint64(b[0]&0x7f) | uint64(b[1])<<7
-			return int64(u>>1) ^ -int64(u&1), 2
-		}
+// bytesAt is varintAt for a run of size bytes, which is nil when size is negative.
+func bytesAt(b []byte, at int, size int64) (v []byte, end int) {
+	if size < 0 {
+		return nil, at
 	}
-	return binary.Varint(b)
+	if at < 0 || size > int64(len(b)-at) {
+		return nil, -1
+	}
+	end = at + int(size)
+	return b[at:end:end], end
 }
 
 // aborts leaves out what read_committed does not show: the batches of transactions that were aborted.

@@ -2,8 +2,8 @@ package abi
 
 import (
 	"encoding/binary"
-	"slices"
 	"strconv"
+	"unsafe"
 )
 
 var le = binary.LittleEndian
@@ -11,55 +11,47 @@ var le = binary.LittleEndian
 // Batch encodes a batch into a buffer that it owns and reuses: once warm it does not allocate. The order of calls is
 // Reset, then per group Group, State for every state the function declares, in order, and Message at least once.
 type Batch struct {
-	buf    []byte
-	group  int // where the open group starts; 0: none
-	groups int
-	states int // of the open group
+	buf    []byte // all of its room
+	size   int    // of the batch so far
+	group  int    // where the open group starts
 	counts []int
 }
 
 // Reset starts an empty batch. now is in unix ms.
 func (b *Batch) Reset(now int64, seed uint64) {
-	if cap(b.buf) < batchHeader {
-		b.buf = make([]byte, 0, 4<<10) // grows to what batches take
-	}
-	b.buf = b.buf[:batchHeader]
-	clear(b.buf)
-	le.PutUint16(b.buf, Version)
-	le.PutUint64(b.buf[8:], uint64(now))
-	le.PutUint64(b.buf[16:], seed)
-	b.group, b.groups, b.states, b.counts = 0, 0, 0, b.counts[:0]
+	b.size, b.counts = 0, b.counts[:0]
+	h := b.extend(batchHeader)
+	store64(h, 0, Version)
+	store64(h, 8, uint64(now))
+	store64(h, 16, seed)
+	store64(h, 24, 0)
 }
 
 // Group opens the next group: function is its index in the module's description.
 func (b *Batch) Group(function uint16, key []byte) {
-	b.close()
-	b.group = len(b.buf)
-	b.groups++
-	b.states = 0
+	b.group = b.size
 	b.counts = append(b.counts, 0)
-	h := b.extend(groupHeader + pad8(len(key)))
-	le.PutUint64(h, uint64(function)<<32)
-	le.PutUint64(h[8:], uint64(len(key)))
-	le.PutUint64(h[16:], 0)
-	padTail(h)
-	copy(h[groupHeader:], key)
+	size := groupHeader + pad8(len(key))
+	h := b.extend(size)
+	store64(h, size-8, 0) // padding
+	store64(h, 0, uint64(size)|uint64(function)<<32)
+	store64(h, 8, uint64(len(key)))
+	store64(h, 16, 0)
+	storeBytes(h, groupHeader, key)
 }
 
 // State adds the value of the function's next state. An absent state has no value.
 func (b *Batch) State(value []byte, present bool) {
+	head := 1<<32 | uint64(len(value))
 	if !present {
-		value = nil
+		head, value = 0, nil
 	}
-	b.states++
-	h := b.extend(stateHeader + pad8(len(value)))
-	padTail(h)
-	set := uint64(0)
-	if present {
-		set = 1
-	}
-	le.PutUint64(h, set<<32|uint64(len(value)))
-	copy(h[stateHeader:], value)
+	size := stateHeader + pad8(len(value))
+	h := b.extend(size)
+	b.count(0, uint64(size)|1<<48) // the group's length, and its states
+	store64(h, size-8, 0)
+	store64(h, 0, head)
+	storeBytes(h, stateHeader, value)
 }
 
 // Message adds a message to the open group. It panics when a type is longer than 64 KiB - 1: such a message is refused
@@ -71,59 +63,57 @@ func (b *Batch) Message(m *Message) {
 	b.counts[len(b.counts)-1]++
 	size := pad8(messageHeader + len(m.Value) + len(m.Type) + len(m.SenderType) + len(m.SenderKey) + len(m.Ext))
 	h := b.extend(size)
-	padTail(h)
-	le.PutUint64(h, uint64(size)|uint64(m.Kind)<<32|uint64(len(m.Type))<<48)
-	le.PutUint64(h[8:], uint64(m.Time))
-	le.PutUint64(h[16:], m.ID)
-	le.PutUint64(h[24:], uint64(len(m.Value))|uint64(len(m.SenderType))<<32)
-	le.PutUint64(h[32:], uint64(len(m.SenderKey))|uint64(len(m.Ext))<<32)
-	at := messageHeader + copy(h[messageHeader:], m.Value)
-	at += copy(h[at:], m.Type)
-	if len(m.SenderType)+len(m.SenderKey) > 0 { // most messages come from an ingress
-		at += copy(h[at:], m.SenderType)
-		at += copy(h[at:], m.SenderKey)
-	}
-	copy(h[at:], m.Ext)
+	b.count(0, uint64(size))
+	b.count(8, 1<<32) // the group's messages
+	store64(h, size-8, 0)
+	store64(h, 0, uint64(size)|uint64(m.Kind)<<32|uint64(len(m.Type))<<48)
+	store64(h, 8, uint64(m.Time))
+	store64(h, 16, m.ID)
+	store64(h, 24, uint64(len(m.Value))|uint64(len(m.SenderType))<<32)
+	store64(h, 32, uint64(len(m.SenderKey))|uint64(len(m.Ext))<<32)
+	at := storeBytes(h, messageHeader, m.Value)
+	at = storeBytes(h, at, m.Type)
+	at = storeBytes(h, at, m.SenderType)
+	at = storeBytes(h, at, m.SenderKey)
+	storeBytes(h, at, m.Ext)
 }
 
 // Bytes is the batch so far, valid until the next call of another method. It panics above MaxBytes: who fills a batch
 // stops long before.
 func (b *Batch) Bytes() []byte {
-	if len(b.buf) > MaxBytes {
-		panic("abi: batch of " + strconv.Itoa(len(b.buf)) + " bytes")
+	if b.size > MaxBytes {
+		panic("abi: batch of " + strconv.Itoa(b.size) + " bytes")
 	}
-	b.close()
-	le.PutUint32(b.buf[4:], uint32(b.groups))
-	le.PutUint32(b.buf[24:], uint32(len(b.buf)))
-	return b.buf
+	le.PutUint32(b.buf[4:], uint32(len(b.counts)))
+	le.PutUint32(b.buf[24:], uint32(b.size))
+	return b.buf[:b.size]
 }
 
 // Len is the size of the batch so far in bytes.
-func (b *Batch) Len() int { return len(b.buf) }
+func (b *Batch) Len() int { return b.size }
 
 // Groups is the number of groups so far.
-func (b *Batch) Groups() int { return b.groups }
+func (b *Batch) Groups() int { return len(b.counts) }
 
 // Counts is the number of messages of each group, as Result.Open takes them; valid until the next Reset or Group.
 func (b *Batch) Counts() []int { return b.counts }
 
-// close writes what is known of a group only at its end; it may be called again after more messages.
-func (b *Batch) close() {
-	if b.group == 0 {
-		return
-	}
-	h := b.buf[b.group:]
-	le.PutUint32(h, uint32(len(h)))
-	le.PutUint16(h[6:], uint16(b.states))
-	le.PutUint32(h[12:], uint32(b.counts[len(b.counts)-1]))
+// count adds to a word of the open group's header.
+func (b *Batch) count(at int, n uint64) {
+	h := start(b.buf)
+	store64(h, b.group+at, load64(h, b.group+at)+n)
 }
 
-// extend appends n bytes, whatever they held before, and returns them.
-func (b *Batch) extend(n int) []byte {
-	at := len(b.buf)
-	b.buf = slices.Grow(b.buf, n)[:at+n]
-	return b.buf[at:]
+// extend appends n bytes, whatever they held before, and returns where they are. It is the one check of bounds that a block has.
+func (b *Batch) extend(n int) unsafe.Pointer {
+	if b.size += n; b.size > len(b.buf) {
+		b.buf = append(b.buf, make([]byte, b.size+minGrowth)...)
+	}
+	return unsafe.Add(start(b.buf), b.size-n)
 }
+
+// minGrowth is the least by which the buffer of a Batch grows: it comes to what batches take in few steps.
+const minGrowth = 4 << 10
 
 // padTail clears the last 8 bytes of a block before its parts are copied in, so that padding is zero.
 func padTail(block []byte) { le.PutUint64(block[len(block)-8:], 0) }

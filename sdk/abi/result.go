@@ -9,9 +9,8 @@ type Result struct {
 
 	done  int
 	code  uint16
-	text  []byte
-	left  effects // of the group at hand, not yet visited
-	whole effects // of the group at hand
+	group int     // where the group at hand starts
+	left  effects // of that, not yet visited
 }
 
 // effects are ops and state writes: how many, and where the next ones start.
@@ -58,9 +57,9 @@ func checkGroup(out []byte, at, count int) (int, error) {
 	if at > len(out)-groupResult {
 		return 0, &Error{true, faultShort, at}
 	}
-	h := out[at:]
-	n, ops, text, ext := uint64(le.Uint32(h)), uint64(le.Uint32(h[16:])), uint64(le.Uint32(h[20:])), uint64(le.Uint32(h[24:]))
-	if n > uint64(len(h)) || n < groupResult || n%8 != 0 {
+	h := (*[groupResult]byte)(out[at : at+groupResult])
+	n, ops, text, ext := uint64(le.Uint32(h[:])), uint64(le.Uint32(h[16:])), uint64(le.Uint32(h[20:])), uint64(le.Uint32(h[24:]))
+	if n > uint64(len(out)-at) || n < groupResult || n%8 != 0 {
 		return 0, &Error{true, faultShort, at}
 	}
 	if ops%8 != 0 || groupResult+ops+(text+7)&^7+(ext+7)&^7 > n {
@@ -85,9 +84,9 @@ func checkOps(out []byte, at, ops, done int) error {
 		if len(out)-at < opHeader {
 			return &Error{true, faultShort, at}
 		}
-		h := out[at:]
-		n := uint64(le.Uint32(h))
-		if n > uint64(len(h)) {
+		h := (*[opHeader]byte)(out[at : at+opHeader])
+		n := uint64(le.Uint32(h[:]))
+		if n > uint64(len(out)-at) {
 			return &Error{true, faultShort, at}
 		}
 		parts := opHeader + uint64(le.Uint16(h[6:])) + uint64(le.Uint32(h[12:])) + uint64(le.Uint32(h[16:])) +
@@ -125,8 +124,8 @@ func checkWrites(out []byte, at, writes int) error {
 		if len(out)-at < writeHeader {
 			return &Error{true, faultShort, at}
 		}
-		h := out[at:]
-		index := int(le.Uint16(h))
+		h := (*[writeHeader]byte)(out[at : at+writeHeader])
+		index := int(le.Uint16(h[:]))
 		if index <= last {
 			return &Error{true, faultState, at}
 		}
@@ -135,7 +134,7 @@ func checkWrites(out []byte, at, writes int) error {
 			return &Error{true, faultKind, at + 2}
 		}
 		n := (uint64(le.Uint32(h[4:])) + writeHeader + 7) &^ 7
-		if n > uint64(len(h)) {
+		if n > uint64(len(out)-at) {
 			return &Error{true, faultShort, at + 4}
 		}
 		at += int(n)
@@ -152,21 +151,25 @@ func (r *Result) Next() bool {
 		return false
 	}
 	r.groups--
-	h := r.out[r.next:]
-	op := r.next + groupResult
-	text := op + int(le.Uint32(h[16:]))
-	size := int(le.Uint32(h[20:]))
-	r.text = r.out[text : text+size : text+size]
-	r.done, r.code = int(le.Uint32(h[4:])), le.Uint16(h[8:])
-	r.whole.ops, r.whole.op = int(le.Uint32(h[12:])), op
-	r.whole.writes, r.whole.write = int(le.Uint16(h[10:])), text+pad8(size)+pad8(int(le.Uint32(h[24:])))
-	r.next += int(le.Uint32(h))
+	r.group = r.next
+	r.next += int(le.Uint32(r.header()[:]))
 	r.Rewind()
 	return true
 }
 
 // Rewind goes back to the first state write and the first op of the group at hand.
-func (r *Result) Rewind() { r.left = r.whole }
+func (r *Result) Rewind() {
+	h := r.header()
+	r.done, r.code = int(le.Uint32(h[4:])), le.Uint16(h[8:])
+	r.left.ops, r.left.op = int(le.Uint32(h[12:])), r.group+groupResult
+	r.left.writes = int(le.Uint16(h[10:]))
+	r.left.write = r.group + groupResult + int(le.Uint32(h[16:])) + pad8(int(le.Uint32(h[20:]))) + pad8(int(le.Uint32(h[24:])))
+}
+
+// header is that of the group at hand.
+func (r *Result) header() *[groupResult]byte {
+	return (*[groupResult]byte)(r.out[r.group : r.group+groupResult])
+}
 
 // Done is the number of the group's messages whose effects apply.
 func (r *Result) Done() int { return r.done }
@@ -174,7 +177,12 @@ func (r *Result) Done() int { return r.done }
 // Failure says that the message at index Done failed, and why: nothing of it applies, and the messages after it were not
 // run. text is UTF-8 as far as the guest keeps to it, its first line fit for a list.
 func (r *Result) Failure() (code uint16, text []byte, failed bool) {
-	return r.code, r.text, r.code != 0
+	if r.code == 0 {
+		return 0, nil, false
+	}
+	h := r.header()
+	text, _ = part(r.out, r.group+groupResult+int(le.Uint32(h[16:])), int(le.Uint32(h[20:])))
+	return r.code, text, true
 }
 
 // NextState reads the group's next state write into s; false after the last.
@@ -183,13 +191,14 @@ func (r *Result) NextState(s *StateWrite) bool {
 		return false
 	}
 	r.left.writes--
-	h := r.out[r.left.write:]
-	end := writeHeader + int(le.Uint32(h[4:]))
-	s.Index, s.Delete, s.Value = int(le.Uint16(h)), h[2] == 1, h[writeHeader:end:end]
-	if s.Delete {
-		s.Value = nil
+	at := r.left.write + writeHeader
+	h := (*[writeHeader]byte)(r.out[r.left.write:at])
+	size := int(le.Uint32(h[4:]))
+	s.Index, s.Delete, s.Value = int(le.Uint16(h[:])), h[2] == 1, nil
+	if !s.Delete {
+		s.Value, _ = part(r.out, at, size)
 	}
-	r.left.write += pad8(end)
+	r.left.write = at + pad8(size)
 	return true
 }
 
@@ -202,18 +211,22 @@ func (r *Result) NextOp(op *Op) bool {
 		return false
 	}
 	r.left.ops--
-	h := r.out[r.left.op:]
+	out, at := r.out, r.left.op+opHeader
+	h := (*[opHeader]byte)(out[r.left.op:at])
+	r.left.op += int(le.Uint32(h[:]))
 	op.Kind, op.Message = OpKind(h[4]), int(le.Uint32(h[8:]))
 	op.NoKey, op.NoValue = h[5]&NoKey != 0, h[5]&NoValue != 0
 	op.Delay = int64(le.Uint64(h[32:]))
-	at := opHeader
-	op.Target, at = part(h, at, int(le.Uint16(h[6:])))
-	op.Key, at = part(h, at, int(le.Uint32(h[12:])))
-	op.Value, at = part(h, at, int(le.Uint32(h[16:])))
-	op.Topic, at = part(h, at, int(le.Uint16(h[20:])))
-	op.Type, at = part(h, at, int(le.Uint16(h[22:])))
-	op.Ext, _ = part(h, at, int(le.Uint32(h[24:])))
-	r.left.op += int(le.Uint32(h))
+	op.Target, at = part(out, at, int(le.Uint16(h[6:])))
+	op.Key, at = part(out, at, int(le.Uint32(h[12:])))
+	op.Value, at = part(out, at, int(le.Uint32(h[16:])))
+	if le.Uint64(h[20:]) == 0 { // as most have
+		op.Topic, op.Type, op.Ext = nil, nil, nil
+		return true
+	}
+	op.Topic, at = part(out, at, int(le.Uint16(h[20:])))
+	op.Type, at = part(out, at, int(le.Uint16(h[22:])))
+	op.Ext, _ = part(out, at, int(le.Uint32(h[24:])))
 	return true
 }
 
