@@ -267,7 +267,7 @@ func (t *task) call(module int, b *batch) error {
 		t.leaveAll(b)
 		return nil
 	}
-	t.writes, t.written = t.writes[:0], t.written[:0]
+	t.writes, t.written, t.named = t.writes[:0], t.written[:0], named{}
 	for i := 0; b.result.Next(); i++ {
 		if err := t.applyGroup(b, i); err != nil {
 			return err
@@ -329,7 +329,10 @@ func (t *task) settleLeftovers(module int) error {
 // extend appends an element, which is whatever stood there, to be written in place.
 func extend[T any](list *[]T) *T {
 	n := len(*list)
-	*list = slices.Grow(*list, 1)[:n+1]
+	if n == cap(*list) {
+		*list = slices.Grow(*list, 1)
+	}
+	*list = (*list)[:n+1]
 	return &(*list)[n]
 }
 

@@ -23,6 +23,14 @@ type effect struct {
 	egress *egressTarget // of Egress
 }
 
+// named is what the last effects of the guest call at hand have named, which most of the others name too.
+type named struct {
+	function *function
+	id       uint16 // of that
+	egress   *egressTarget
+	fits     int // bytes of key and value of the largest record that it has taken for its own topic, without headers; -1: none
+}
+
 // applyGroup applies the effects of one group's invocations, all or nothing for each. When one of them asks for what
 // cannot be done, the group's messages run one by one instead, and that one fails.
 func (t *task) applyGroup(b *batch, i int) error {
@@ -122,17 +130,7 @@ func (t *task) checkOp(op *effect) error {
 	case abi.Cancel:
 		return checkToken(op.Topic)
 	case abi.Egress:
-		egress := t.egress(op.Target)
-		if op.egress = egress; egress == nil {
-			return fmt.Errorf("egress %q is not declared by the job", op.Target)
-		}
-		if len(op.Topic) > 0 && !egress.topics[string(op.Topic)] {
-			return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", op.Target, op.Topic)
-		}
-		egress.fill(&t.record, &op.Op)
-		if err := t.program.clusters[egress.cluster].egress.Check(&t.record); err != nil {
-			return fmt.Errorf("egress %q, topic %q: %w", op.Target, t.record.Topic, err)
-		}
+		return t.checkRecord(op)
 	case abi.Reply:
 		if len(op.Value) > maxSentBytes {
 			return fmt.Errorf("reply of %d bytes is larger than the limit of %d", len(op.Value), maxSentBytes)
@@ -142,10 +140,14 @@ func (t *task) checkOp(op *effect) error {
 }
 
 func (t *task) checkSend(op *effect) error {
-	var known bool
-	if op.target, known = t.program.ids[string(op.Target)]; !known {
-		return fmt.Errorf("send to %s: no module of the job has this function type", op.Target)
+	if last := &t.named; last.function == nil || string(last.function.nameBytes) != string(op.Target) {
+		id, known := t.program.ids[string(op.Target)]
+		if !known {
+			return fmt.Errorf("send to %s: no module of the job has this function type", op.Target)
+		}
+		last.function, last.id = &t.program.functions[id], id
 	}
+	op.target = t.named.id
 	if len(op.Key) == 0 || len(op.Key) > maxKeyBytes {
 		return fmt.Errorf("send to %s: key of %d bytes; it must have 1 to %d", op.Target, len(op.Key), maxKeyBytes)
 	}
@@ -158,13 +160,30 @@ func (t *task) checkSend(op *effect) error {
 	return nil
 }
 
-// egress finds an egress by its id, or nil. Most functions write to one: the last one found is looked at first.
-func (t *task) egress(id []byte) *egressTarget {
-	if e := t.lastEgress; e != nil && e.id == string(id) {
-		return e
+// checkRecord asks the egress whether it takes a record, unless it has just taken a larger one.
+func (t *task) checkRecord(op *effect) error {
+	last := &t.named
+	if last.egress == nil || last.egress.id != string(op.Target) {
+		if last.egress, last.fits = t.program.egresses[string(op.Target)], -1; last.egress == nil {
+			return fmt.Errorf("egress %q is not declared by the job", op.Target)
+		}
 	}
-	t.lastEgress = t.program.egresses[string(id)]
-	return t.lastEgress
+	op.egress = last.egress
+	plain, size := len(op.Topic)+len(op.Ext) == 0, len(op.Key)+len(op.Value)
+	if plain && size <= last.fits {
+		return nil
+	}
+	if len(op.Topic) > 0 && !op.egress.topics[string(op.Topic)] {
+		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", op.Target, op.Topic)
+	}
+	op.egress.fill(&t.record, &op.Op)
+	if err := t.program.clusters[op.egress.cluster].egress.Check(&t.record); err != nil {
+		return fmt.Errorf("egress %q, topic %q: %w", op.Target, t.record.Topic, err)
+	}
+	if plain {
+		last.fits = size
+	}
+	return nil
 }
 
 // fill makes r the record that op asks for, but for its time. Key and value of an op are never nil.

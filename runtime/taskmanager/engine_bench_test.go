@@ -89,7 +89,7 @@ const drawnKeyBytes = 9
 
 func newDrawn(s shape) *drawn {
 	d := &drawn{
-		Ingress: newEndless(), shape: s, random: rand.New(rand.NewPCG(1, 2)),
+		Ingress: &endless{}, shape: s, random: rand.New(rand.NewPCG(1, 2)),
 		fetch: router.Fetch{Partition: router.Partition{Ingress: "in", Topic: "in"}, Records: make([]router.Record, s.fetch)},
 	}
 	keys, values := make([]byte, s.fetch*drawnKeyBytes), make([]byte, s.fetch*s.value)

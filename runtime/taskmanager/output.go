@@ -24,9 +24,7 @@ type outboxes struct {
 func newOutboxes(clusters int) outboxes { return outboxes{chunks: make([][][]byte, clusters)} }
 
 func (o *outboxes) append(cluster int, record *router.EgressRecord) {
-	size := record.Size()
-	o.chunks[cluster] = appendChunk(o.chunks[cluster], record, size)
-	o.bytes += size
+	o.bytes += appendRecord(&o.chunks[cluster], record)
 }
 
 // take returns the epoch's output and starts the next epoch's.
@@ -37,14 +35,16 @@ func (o *outboxes) take() [][][]byte {
 	return taken
 }
 
-func appendChunk(chunks [][]byte, record *router.EgressRecord, size int) [][]byte {
-	last := len(chunks) - 1
-	if last < 0 || cap(chunks[last])-len(chunks[last]) < size {
-		chunks = append(chunks, buffers.Take(max(nextChunk(chunks), size)))
-		last++
+// appendRecord appends a record to the last of chunks, or to a new one, and returns its size.
+func appendRecord(chunks *[][]byte, record *router.EgressRecord) int {
+	size, n := record.Size(), len(*chunks)
+	if n == 0 || cap((*chunks)[n-1])-len((*chunks)[n-1]) < size {
+		*chunks = append(*chunks, buffers.Take(max(nextChunk(*chunks), size)))
+		n++
 	}
-	chunks[last] = router.AppendEgress(chunks[last], record)
-	return chunks
+	last := &(*chunks)[n-1]
+	*last = router.AppendEgress(*last, record)
+	return size
 }
 
 // nextChunk grows chunks from 4 KiB, so that an epoch with one record is small, to chunkBytes.
@@ -79,8 +79,8 @@ func (u *unacked) append(cluster int, record *router.EgressRecord) {
 	if u.open[cluster] == nil {
 		u.open[cluster] = &sending{cluster: cluster}
 	}
-	s, size := u.open[cluster], record.Size()
-	s.batch = appendChunk(s.batch, record, size)
+	s := u.open[cluster]
+	size := appendRecord(&s.batch, record)
 	s.bytes += size
 	u.bytes += size
 }

@@ -308,7 +308,7 @@ func (t *task) switchModules(version int) {
 		return
 	}
 	closeAll(t.invokers)
-	t.lastEgress, t.maps = nil, Maps{}
+	t.named, t.maps = named{}, Maps{}
 	t.program, t.invokers, t.upcoming = t.upcoming.program, t.upcoming.invokers, nil
 	t.batches = make([]batch, len(t.program.modules))
 	t.stats.warm.Store(true)

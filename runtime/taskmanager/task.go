@@ -69,6 +69,7 @@ type task struct {
 	writes    []statestore.Entry
 	written   []byte   // keys and values of writes that are made here
 	effects   []effect // of the group that is applied
+	named     named
 	renewals  renewals
 	maps      Maps
 	copies    [][]byte // see copyKeys
@@ -81,14 +82,13 @@ type task struct {
 	emitted   uint64 // records that stats.out does not have yet
 	share     int64  // fuel that each message of the last guest call spent, in the mean
 
-	ingresses  []ingress
-	outboxes   outboxes
-	unacked    unacked
-	lastEgress *egressTarget       // see egress
-	record     router.EgressRecord // the one being checked or sent: a local would be allocated for each
-	replies    []reply
-	replied    int     // bytes that they take
-	samples    []int64 // of this epoch, see snapshot
+	ingresses []ingress
+	outboxes  outboxes
+	unacked   unacked
+	record    router.EgressRecord // the one being checked or sent: a local would be allocated for each
+	replies   []reply
+	replied   int     // bytes that they take
+	samples   []int64 // of this epoch, see snapshot
 
 	past        past
 	sealed      *snapshot // waits for barriers
