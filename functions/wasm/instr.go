@@ -17,6 +17,7 @@ const (
 	opReturn       = 0x0F
 	opCall         = 0x10
 	opCallIndirect = 0x11
+	opDrop         = 0x1A
 	opLocalGet     = 0x20
 	opLocalSet     = 0x21
 	opLocalTee     = 0x22
@@ -28,12 +29,14 @@ const (
 	opI64Const     = 0x42
 	opF32Const     = 0x43
 	opF64Const     = 0x44
+	opI32Eqz       = 0x45
 	opI32LtS       = 0x48
 	opI64LtS       = 0x53
 	opI32Add       = 0x6A
 	opI32Sub       = 0x6B
 	opI64Sub       = 0x7D
 	opI64ShrU      = 0x88
+	opI32WrapI64   = 0xA7
 	opI64ExtendU   = 0xAD
 	opRefNull      = 0xD0
 	opRefFunc      = 0xD2
@@ -102,7 +105,7 @@ var immediates = func() (t [256]immediate) {
 	set(opReturn, opReturn, immNone)
 	set(opCall, opCall, immIndex)
 	set(opCallIndirect, opCallIndirect, immPair)
-	set(0x1A, 0x1B, immNone)
+	set(opDrop, 0x1B, immNone)
 	set(0x1C, 0x1C, immTypes)
 	set(opLocalGet, 0x26, immIndex)
 	set(0x28, 0x3E, immPair)
@@ -111,7 +114,7 @@ var immediates = func() (t [256]immediate) {
 	set(opI64Const, opI64Const, imm64)
 	set(opF32Const, opF32Const, immF32)
 	set(opF64Const, opF64Const, immF64)
-	set(0x45, 0xC4, immNone)
+	set(opI32Eqz, 0xC4, immNone)
 	set(opRefNull, opRefNull, immByte)
 	set(0xD1, 0xD1, immNone)
 	set(opRefFunc, opRefFunc, immIndex)

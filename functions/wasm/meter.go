@@ -42,11 +42,15 @@ const (
 type editKind uint8
 
 const (
-	editCharge editKind = iota // arg: piece
-	editReturn                 // arg: how many blocks are open
-	editCall                   // arg: function index
-	editRef                    // arg: function index
-	editBulk                   // the count on top of the stack is charged
+	editCharge   editKind = iota // arg: piece
+	editReturn                   // arg: how many blocks are open
+	editCall                     // arg: function index
+	editRef                      // arg: function index
+	editBranch                   // arg: label
+	editEntry                    // ahead of a br_table; arg: the local that it takes
+	editNarrow                   // arg: place in plan.narrowed, where the result is kept
+	editNarrowed                 // likewise, where it is taken from
+	editBulk                     // the count on top of the stack is charged
 )
 
 // edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
@@ -66,6 +70,7 @@ type piece struct {
 type plan struct {
 	edits        []edit
 	pieces       []piece
+	narrowed     []uint32 // locals whose lower half is kept in another one
 	instructions uint32
 	nesting      int
 	calls        bool // it calls: it takes part in recursion, so depth is counted and its entry checks
@@ -77,10 +82,22 @@ type plan struct {
 // openBlock is one entry of the control stack.
 type openBlock struct {
 	op    byte
-	piece int32  // the piece in which it was opened
-	entry uint32 // far where it was opened
-	exits uint32 // the most of far at the branches to its end
+	plain bool  // it has no parameters and no results
+	piece int32 // the piece in which it was opened
+	entry way   // where it was opened
+	exits way   // the branches to its end
 }
+
+// way is what holds on all ways to a place.
+type way struct {
+	far   uint32   // the most that may have run since the last check
+	fresh narrowed // those that have what their locals have
+}
+
+// noWay is what holds where no way leads.
+var noWay = way{fresh: allNarrowed}
+
+func (a way) join(b way) way { return way{max(a.far, b.far), a.fresh & b.fresh} }
 
 // planner walks the code of one function.
 type planner struct {
@@ -90,9 +107,14 @@ type planner struct {
 	locals uint64 // of the function, its parameters included
 	piece  int32  // current
 	full   uint32
-	far    uint32 // what may have run since the last check, on any way to this place
-	linear bool   // nothing so far can have branched: the first loop is reached for sure
-	dead   bool   // what follows is reached by a branch only
+	way         // to this place
+	linear bool // nothing so far can have branched: the first loop is reached for sure
+	dead   bool // what follows is reached by a branch only
+
+	now      step     // the instruction at hand
+	last     [2]step  // those ahead of it, in their order
+	head     int      // the place of a loop in blocks behind which nothing but blocks were opened, and perhaps a local read; 0: none
+	dispatch dispatch // the latest
 }
 
 // planFunction walks one function's code. It checks nesting and which instructions are allowed, not types. Pieces are cut
@@ -104,7 +126,9 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 	w.pieces = append(w.pieces, piece{checked: true})
 	w.blocks = append(w.blocks, openBlock{op: opBlock})
 	for !w.c.done() && len(w.blocks) > 0 {
-		w.instruction(m)
+		if w.instruction(m); w.c.refusal == nil {
+			w.passed()
+		}
 	}
 	if w.c.refusal == nil && (len(w.blocks) > 0 || !w.c.done()) {
 		w.c.fail(Malformed, "a function's blocks do not end with its code")
@@ -122,6 +146,7 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 func (w *planner) instruction(m *module) {
 	at := w.c.at
 	op := w.c.u8()
+	w.now.op = op
 	misc := w.index(op, at, m)
 	if op == opTableSet || op == opMisc && reshapes(misc) {
 		m.reshapes = true
@@ -137,9 +162,9 @@ func (w *planner) instruction(m *module) {
 	case opIf:
 		w.spend(1, at)
 		w.linear = false
-		w.open(op)
+		w.open(op, at)
 	case opBlock, opLoop:
-		w.open(op)
+		w.open(op, at)
 	case opElse:
 		w.elseArm()
 		return
@@ -171,6 +196,9 @@ func (w *planner) instruction(m *module) {
 	case opSIMD:
 		w.spend(1, at)
 		w.vectors = true
+	case opI32WrapI64:
+		w.spend(1, at)
+		w.narrow(at)
 	case opCall, opCallIndirect, opRefFunc: // paid where their index was read
 	default:
 		w.spend(1, at)
@@ -200,21 +228,26 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 		w.c.u32()
 		w.call(at)
 	case opLocalGet, opLocalSet, opLocalTee:
-		w.below(w.locals, "local")
+		if w.now.arg = w.below(w.locals, "local"); op != opLocalGet {
+			w.overwrite(w.now.arg)
+		}
+	case opI32Const:
+		w.now.arg = uint32(w.c.signed(32))
 	case opGlobalGet, opGlobalSet:
 		w.below(uint64(len(m.globals)), "global")
 	case opBlock, opLoop, opIf:
 		if t := w.c.blockType(); t >= int64(len(m.types)) {
 			w.c.fail(Malformed, "a type index is out of range")
 		}
-	case opBr, opBrIf:
+	case opBr:
 		w.spend(1, at)
-		w.branch()
+		w.jump(at)
+	case opBrIf:
+		w.spend(1, at)
+		w.branch(w.label())
 	case opBrTable:
 		w.spend(1, at)
-		for n := w.c.count("targets of a br_table", maxBodyBytes) + 1; n > 0 && w.c.refusal == nil; n-- {
-			w.branch()
-		}
+		w.table(at)
 	default:
 		return w.c.immediates(op)
 	}
@@ -223,27 +256,35 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 
 // below reads an index. The rewriter adds types, functions, globals and locals behind those of the module, so that wazero
 // would not notice an index that reaches them.
-func (w *planner) below(n uint64, what string) {
-	if uint64(w.c.u32()) >= n {
+func (w *planner) below(n uint64, what string) uint32 {
+	index := w.c.u32()
+	if uint64(index) >= n {
 		w.c.fail(Malformed, "a "+what+" index is out of range")
 	}
+	return index
 }
 
-// branch reads a label: what has run so far may have run at the end of its block. A loop checks where it begins.
-func (w *planner) branch() {
+// label reads one, as the place of its block in the control stack.
+func (w *planner) label() int {
 	label := w.c.u32()
 	if int64(label) >= int64(len(w.blocks)) {
 		w.c.fail(Malformed, "a branch leads to no block")
-		return
+		return 0
 	}
-	b := &w.blocks[len(w.blocks)-1-int(label)]
-	b.exits = max(b.exits, w.far)
+	return len(w.blocks) - 1 - int(label)
+}
+
+// branch notes a way to the end of a block. A loop checks where it begins, and takes nothing over.
+func (w *planner) branch(target int) {
+	b := &w.blocks[target]
+	b.exits = b.exits.join(w.way)
 }
 
 // call also counts what a small leaf may run; every other function checks.
 func (w *planner) call(at int) {
 	w.spend(costCall, at)
 	w.far += pieceCost
+	w.fresh = 0 // none is worth a place in the frame
 	w.calls = true
 	w.linear = false
 }
@@ -266,8 +307,8 @@ func (w *planner) begin(at int, checked bool) {
 	}
 }
 
-func (w *planner) open(op byte) {
-	w.blocks = append(w.blocks, openBlock{op: op, piece: w.piece, entry: w.far})
+func (w *planner) open(op byte, at int) {
+	w.blocks = append(w.blocks, openBlock{op: op, plain: w.c.b[at+1] == blockEmpty, piece: w.piece, entry: w.way, exits: noWay})
 	if len(w.blocks) > maxNesting {
 		w.c.fail(Limit, "nesting: "+ofLimit(int64(len(w.blocks)), maxNesting))
 		return
@@ -277,7 +318,7 @@ func (w *planner) open(op byte) {
 		return
 	}
 	w.begin(w.c.at, true)
-	w.loops = true
+	w.loops, w.fresh = true, 0
 	if w.linear {
 		w.pieces[0].checked = false
 		w.linear = false
@@ -292,10 +333,10 @@ func (w *planner) elseArm() {
 	}
 	b.op = opElse
 	if !w.dead {
-		b.exits = max(b.exits, w.far)
+		b.exits = b.exits.join(w.way)
 	}
 	w.dead = false
-	w.far = b.entry
+	w.way = b.entry
 	if w.piece != b.piece {
 		w.begin(w.c.at, false)
 	}
@@ -309,11 +350,11 @@ func (w *planner) end() {
 		return
 	}
 	if w.dead {
-		w.far = 0
+		w.way = noWay
 	}
-	w.far = max(w.far, b.exits)
+	w.way = w.join(b.exits)
 	if b.op == opIf { // without an else: its body may be passed by
-		w.far = max(w.far, b.entry)
+		w.way = w.join(b.entry)
 	}
 	if (w.piece != b.piece || w.dead) && len(w.blocks) > 0 {
 		w.begin(w.c.at, false)
@@ -341,7 +382,7 @@ func (m *module) plan(full uint32) ([]plan, *Refusal) {
 // frame is what one activation of function i takes of the call depth.
 func (m *module) frame(i int, p *plan) int64 {
 	t := m.types[m.funcs[i]]
-	slots := m.bodies[i].localCount + uint64(len(t.params)+len(t.results))
+	slots := m.bodies[i].localCount + uint64(len(t.params)+len(t.results)+len(p.narrowed))
 	units := 1 + int64(slots/depthSlots) + int64(p.instructions/depthInstructions)
 	if p.vectors {
 		units *= 2

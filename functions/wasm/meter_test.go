@@ -164,9 +164,9 @@ func (w *twins) compare(t *testing.T, in []byte) {
 }
 
 // TestRandomProgramsAnswerAsTheOriginal makes modules from seeds: nested blocks, loops, conditions, branches to every label
-// that is open, calls, and returns.
+// that is open, calls, returns, and the jumps and addresses of the Go toolchain.
 func TestRandomProgramsAnswerAsTheOriginal(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newTwins(t, randomModule(seed))
 			for n := range uint64(5) {
@@ -187,13 +187,13 @@ func TestNoArmIsPaidByTheOther(t *testing.T) {
 			p.emit(opEnd)
 		},
 		"behind a block that a branch left": func(p *program, arm func()) {
-			p.emit(opBlock, 0x40, opLocalGet, 0, opEqz, opBrIf, 0)
+			p.emit(opBlock, 0x40, opLocalGet, 0, opI32Eqz, opBrIf, 0)
 			arm()
 			p.emit(opEnd)
 			arm()
 		},
 		"behind a loop": func(p *program, arm func()) {
-			p.emit(opBlock, 0x40, opLoop, 0x40, opLocalGet, 0, opEqz, opBrIf, 1)
+			p.emit(opBlock, 0x40, opLoop, 0x40, opLocalGet, 0, opI32Eqz, opBrIf, 1)
 			arm()
 			p.emit(opEnd, opEnd)
 			arm()
@@ -230,7 +230,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{3: "sha256:0925b866b84c23faf57294f2b73bf5950761eb95dcc6869e4007dcccc323dec7"}
+	want := map[int]string{4: "sha256:bd35fc83091a1d367f9da121a1b2b12079e464c7245d81c07a2f2f7ae5fcd5b7"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

@@ -8,15 +8,14 @@ const (
 	outAt = 2 << 16
 )
 
-const opEqz = 0x45
-
-// program writes one random function of two i32 parameters and an i32 result. Locals: 0 and 1 parameters, 2 a value.
+// program writes one random function of two i32 parameters and an i32 result. Locals: 0 and 1 parameters, 2 a value, 3 and 4 wide ones.
 type program struct {
 	random *rand.Rand
 	code   []byte
 	open   int      // labels of blocks that are open; the function's own is one more
 	calls  []uint32 // functions that may be called
 	budget int
+	loops  []int // of dispatchers that are open: how many labels were before
 }
 
 // Indices of a random module's globals and function types.
@@ -45,7 +44,7 @@ func (p *program) count() {
 func (p *program) work(n int) {
 	p.emit(opLocalGet, 2)
 	for range n {
-		p.emit(opEqz)
+		p.emit(opI32Eqz)
 	}
 	p.emit(opLocalSet, 2)
 }
@@ -69,7 +68,7 @@ func (p *program) statements() {
 }
 
 func (p *program) statement() {
-	switch p.random.IntN(10) {
+	switch p.random.IntN(18) {
 	case 0, 1:
 		p.expression()
 		p.emit(opLocalSet, byte(p.random.IntN(3)))
@@ -101,7 +100,65 @@ func (p *program) statement() {
 		}
 	case 9:
 		p.bulk()
+	case 10:
+		p.expression()
+		p.emit(opI64ExtendU, opLocalSet, p.wide())
+	case 11, 12, 13:
+		p.emit(opGlobalGet, globalTrace, opI32Const, 5, 0x6C, opLocalGet, p.wide(), opI32WrapI64, opI32Add, opGlobalSet, globalTrace)
+	case 14:
+		p.dispatcher()
+	default:
+		p.jump()
 	}
+}
+
+func (p *program) wide() byte { return byte(3 + p.random.IntN(2)) }
+
+// maxParts is how many basic blocks a dispatcher has at most.
+const maxParts = 5
+
+// dispatcher has the shape of a function of the Go toolchain, with local 1 as its pc; or nearly that shape.
+func (p *program) dispatcher() {
+	if p.open > 12 {
+		return
+	}
+	parts := 1 + p.random.IntN(maxParts)
+	p.number(int64(p.random.IntN(2)))
+	p.emit(opLocalSet, 1, opLoop, blockEmpty)
+	p.loops, p.open = append(p.loops, p.open), p.open+1+parts
+	for range parts {
+		p.emit(opBlock, blockEmpty)
+		if p.random.IntN(8) == 0 {
+			p.count() // which a jump must not pass by
+		}
+	}
+	p.emit(opLocalGet, 1)
+	if p.random.IntN(8) == 0 {
+		p.emit(opI32Eqz)
+	}
+	p.emit(opBrTable, maxParts, byte(p.random.IntN(2)%parts))
+	for range maxParts {
+		p.emit(byte(p.random.IntN(parts)))
+	}
+	for range parts {
+		p.emit(opEnd)
+		p.open--
+		p.count()
+		p.statements()
+	}
+	p.emit(opEnd)
+	p.loops, p.open = p.loops[:len(p.loops)-1], p.open-1
+}
+
+// jump goes to a basic block of a dispatcher that is open, under a condition.
+func (p *program) jump() {
+	if len(p.loops) == 0 {
+		return
+	}
+	p.expression()
+	p.emit(opI32Const, 1, 0x71, opIf, blockEmpty) // and
+	p.number(p.random.Int64N(maxParts+3) - 1)
+	p.emit(opLocalSet, []byte{1, 1, 1, 2}[p.random.IntN(4)], opBr, byte(p.open-p.loops[p.random.IntN(len(p.loops))]), opEnd)
 }
 
 // bulk fills or copies a few bytes that nobody reads.
@@ -209,12 +266,12 @@ func programModule(programs [][]byte) []byte {
 	return m.plain(bodies, firstProgram)
 }
 
-// plain writes a module with these bodies. Functions from locals on have one i32 local.
+// plain writes a module with these bodies. Functions from locals on have one i32 local, and two of i64.
 func (m *module) plain(bodies [][]byte, locals int) []byte {
 	for k, code := range bodies {
 		b := body{code: code}
 		if k >= locals {
-			b.localGroups, b.locals = 1, []byte{1, typeI32}
+			b.localGroups, b.locals = 2, []byte{1, typeI32, 2, typeI64}
 		}
 		m.bodies = append(m.bodies, b)
 	}

@@ -1,0 +1,72 @@
+package wasm
+
+// Jump threading (Mueller and Whalley, 1995), of the one shape that the standard Go toolchain gives every function:
+//
+//	loop
+//	  block … block
+//	    local.get pc  br_table
+//	  end   first basic block …   i32.const 7  local.set pc  br (loop)
+//	  end   second basic block …
+//
+// Every if and for of the source goes through the head of the loop, where fuel is checked, wazero brings all locals to their
+// places, and the processor guesses a target. A jump whose target lies ahead goes there at once instead, and a call, whose pc
+// is 0, passes the br_table by. Any module of this shape does the same as before. BenchmarkCall with JSON pays for it, which takes
+// a fourth less: docs/decisions/057.
+
+// step is an instruction, with the number of an i32.const or the index of a local.
+type step struct {
+	op  byte
+	arg uint32
+}
+
+// dispatch is a br_table of a local, at the very beginning of a loop but for blocks.
+type dispatch struct {
+	loop    int // its place in the control stack; 0: there is none
+	local   uint32
+	targets []int // places in the control stack; the last is the default
+	open    int   // so many places of the control stack hold what they held at the br_table
+}
+
+// passed goes on behind the instruction at hand.
+func (w *planner) passed() {
+	switch op := w.now.op; {
+	case op == opLoop && w.blocks[len(w.blocks)-1].plain:
+		w.head = len(w.blocks) - 1
+	case w.last[1].op == opLocalGet, op != opLocalGet && (op != opBlock || !w.blocks[len(w.blocks)-1].plain):
+		w.head = 0
+	}
+	w.dispatch.open = min(w.dispatch.open, len(w.blocks))
+	w.last, w.now = [2]step{w.last[1], w.now}, step{}
+}
+
+// table reads a br_table.
+func (w *planner) table(at int) {
+	var targets []int
+	for n := w.c.count("targets of a br_table", maxBodyBytes) + 1; n > 0 && w.c.refusal == nil; n-- {
+		targets = append(targets, w.label())
+		w.branch(targets[len(targets)-1])
+	}
+	if w.c.refusal != nil || w.last[1].op != opLocalGet {
+		return
+	}
+	local, innermost := w.last[1].arg, len(w.blocks)-1
+	if w.head > 0 {
+		w.dispatch = dispatch{loop: w.head, local: local, targets: targets, open: len(w.blocks)}
+	}
+	if b := &w.blocks[innermost]; (w.head > 0 || w.linear) && targets[0] == innermost && b.op == opBlock && b.plain {
+		w.edits = append(w.edits, edit{at: int32(at), kind: editEntry, arg: local})
+	}
+}
+
+// jump reads a br.
+func (w *planner) jump(at int) {
+	target, d := w.label(), &w.dispatch
+	number, set := w.last[0], w.last[1]
+	if d.loop > 0 && target == d.loop && number.op == opI32Const && set == (step{opLocalSet, d.local}) {
+		if ahead := d.targets[min(uint64(number.arg), uint64(len(d.targets)-1))]; d.loop < ahead && ahead < d.open {
+			target = ahead
+			w.edits = append(w.edits, edit{at: int32(at), drop: int32(w.c.at - at), kind: editBranch, arg: uint32(len(w.blocks) - 1 - target)})
+		}
+	}
+	w.branch(target)
+}
