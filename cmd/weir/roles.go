@@ -115,7 +115,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Modules: load,
 		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
-		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{
 		Run: func(ctx context.Context) error { return runRoles(ctx, tasks, m.host) },

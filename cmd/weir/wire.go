@@ -89,7 +89,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Modules: load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
-		Rested: debug.FreeOSMemory, // what a deployment or a burst has left: the runtime would take minutes
+		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
@@ -242,4 +242,10 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	}
 	slices.SortFunc(config.Topics, func(x, y kafkaio.EgressTopic) int { return strings.Compare(x.Name, y.Name) })
 	return kafkaio.OpenEgress(config)
+}
+
+// freeMemory gives back what a deployment or a burst has left: the runtime would take minutes.
+func freeMemory() {
+	runtime.GC() // what waits to be used again outlives one collection
+	debug.FreeOSMemory()
 }
