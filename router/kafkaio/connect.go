@@ -71,16 +71,11 @@ func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, di
 		kgo.SeedBrokers(seeds...), kgo.ClientID(clientID), kgo.WithHooks(w),
 		kgo.RetryBackoffFn(backoff), kgo.DisableClientMetrics(),
 	}
-	if dial != nil {
-		opts = append(opts, kgo.Dialer(dial))
+	dial, err := dialer(c, dial, w.log)
+	if err != nil {
+		return nil, err
 	}
-	if c.TLS != nil {
-		keys, err := openKeys(c.TLS, w.log)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, kgo.Dialer(keys.dial))
-	}
+	opts = append(opts, kgo.Dialer(dial))
 	if c.SASL != nil {
 		m, err := mechanism(c.SASL, secrets)
 		if err != nil {
@@ -89,6 +84,18 @@ func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, di
 		opts = append(opts, kgo.SASL(m))
 	}
 	return opts, nil
+}
+
+// dialer is how the brokers of a cluster are connected: over TLS when it says so, else by dial, and without that by TCP.
+func dialer(c functions.Cluster, dial Dial, log *slog.Logger) (Dial, error) {
+	switch {
+	case c.TLS != nil:
+		keys, err := openKeys(c.TLS, log)
+		return keys.dial, err
+	case dial != nil:
+		return dial, nil
+	}
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext, nil
 }
 
 func mechanism(s *functions.SASL, secrets Secrets) (sasl.Mechanism, error) {

@@ -187,7 +187,7 @@ func (f *fetcher) pace(ctx context.Context) error {
 // fetch is one request and its delivery to the task, which it waits for.
 func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	f.sent, f.full = time.Now(), false
-	resp, err := send[*kmsg.FetchResponse](asking, f, compose(r.asked, r.wait))
+	resp, err := send[*bypassedResponse](asking, f, bypassedRequest{compose(r.asked, r.wait), &f.in.bypass})
 	if err == nil && resp != nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -196,8 +196,13 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 		return f.trouble(ctx, err)
 	}
 	f.failures = 0
-	d, err := f.read(ctx, resp, r.asked)
+	d, err := f.read(ctx, resp.FetchResponse, r.asked)
 	empty := d == nil || len(d.parts) == 0
+	if empty {
+		f.in.bypass.put(resp.room)
+	} else {
+		d.room = resp.room
+	}
 	if f.release(r, d); empty { // else d is the task's
 		return err
 	}

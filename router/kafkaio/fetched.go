@@ -12,6 +12,7 @@ type delivery struct {
 	from    *fetcher
 	parts   []portion
 	batches []held
+	room    *[]byte // of the answer
 }
 
 // portion is what a delivery has of one source.
@@ -42,11 +43,11 @@ func (f *fetcher) blank() *delivery {
 	return d
 }
 
-// clear takes every view out of d, so that the answer can be collected, and keeps the room.
+// clear takes every view out of d, and keeps its lists.
 func (d *delivery) clear() {
 	clear(d.parts)
 	clear(d.batches)
-	d.parts, d.batches = d.parts[:0], d.batches[:0]
+	d.parts, d.batches, d.room = d.parts[:0], d.batches[:0], nil
 }
 
 // add takes the batches of one partition, which may be none. Nothing of it changes the source.

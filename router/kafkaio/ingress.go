@@ -40,12 +40,13 @@ type partitionKey struct {
 
 // Ingress reads the partitions of one task. It implements router.Ingress.
 type Ingress struct {
-	cfg   IngressConfig
-	rules rules
-	cl    *kgo.Client
-	adm   *kadm.Client
-	watch *watch
-	spawn func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
+	cfg    IngressConfig
+	rules  rules
+	cl     *kgo.Client
+	adm    *kadm.Client
+	watch  *watch
+	bypass bypass
+	spawn  func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
 
 	ready  chan struct{} // capacity 1
 	look   chan struct{} // capacity 1: asks for a discovery at once
@@ -80,22 +81,33 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		cfg: cfg, rules: rules, watch: newWatch(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
+		bypass: bypass{kept: map[uint64]*[]byte{}},
 		bounds: bounds{topics: map[string]bool{}},
 		reader: reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &room{}, names: map[string]string{}},
 	}
 	i.finder.started = cfg.Started
 	i.finder.adopt(i, cfg.Positions)
-	opts, err := options(cfg.Ingress.Cluster, cfg.Secrets, "weir-ingress", i.watch, cfg.Dial)
-	if err != nil {
-		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
-	}
-	i.cl, err = kgo.NewClient(append(opts, kgo.WithPools(i.reader.plain), kgo.MaxDecompressBatchBytes(maxPlainBytes))...)
-	if err != nil {
+	if i.cl, err = i.client(); err != nil {
 		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
 	}
 	i.adm = kadm.NewClient(i.cl)
 	i.reader.codec = i.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // the library's, with the bound and the room above
 	return i, nil
+}
+
+// client makes one whose answers to fetches pass it by, above TLS, and that decompresses into the reader's room.
+func (i *Ingress) client() (*kgo.Client, error) {
+	cluster := i.cfg.Ingress.Cluster
+	dial, err := dialer(cluster, i.cfg.Dial, i.cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+	cluster.TLS = nil // dial has it
+	opts, err := options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.over(dial))
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(append(opts, kgo.WithPools(i.reader.plain), kgo.MaxDecompressBatchBytes(maxPlainBytes))...)
 }
 
 // Run implements router.Ingress.

@@ -20,6 +20,7 @@ const (
 // reader hands out deliveries record by record, in place. It belongs to the task.
 type reader struct {
 	work     *delivery // nil: there is none
+	spent    *[]byte   // the answer that the last Poll has handed out the last of
 	part     int       // of work, the one at hand
 	batch    int       // of the part, the one at hand
 	open     bool      // walk is in that batch
@@ -37,6 +38,8 @@ type reader struct {
 // Poll implements router.Ingress.
 func (i *Ingress) Poll(limit int) *router.Fetch {
 	r := &i.reader
+	i.bypass.put(r.spent)
+	r.spent = nil
 	if r.broken || r.work == nil && !i.take() {
 		r.forget()
 		return nil
@@ -78,9 +81,10 @@ func (i *Ingress) take() bool {
 	return true
 }
 
-// giveBack lets the fetcher use the room of the delivery again. The bytes of its records stay as they are.
+// giveBack lets the fetcher use the delivery again. The bytes of its records stay as they are until the next Poll.
 func (i *Ingress) giveBack() {
 	d := i.reader.work
+	i.reader.spent = d.room
 	d.clear()
 	i.mu.Lock()
 	d.from.spare = d

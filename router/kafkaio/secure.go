@@ -154,6 +154,9 @@ func misfit(address string, conn net.Conn, err error) *ConnectionError {
 	if errors.As(err, &known) {
 		return known
 	}
+	if bypassed, ok := conn.(*bypassedConn); ok {
+		conn = bypassed.Conn
+	}
 	_, encrypted := conn.(*tls.Conn)
 	switch {
 	case errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):

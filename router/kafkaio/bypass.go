@@ -1,0 +1,195 @@
+package kafkaio
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// shownBytes is how much of an answer the client library gets to see: its header has 5 bytes, and room for tags that nobody has yet.
+	shownBytes = 64
+	// ticketBytes is the number that follows them.
+	ticketBytes = 8
+	// maxAnswerBytes is the library's own limit: it refuses what claims to be larger, with a guess at what that is instead.
+	maxAnswerBytes = 100 << 20
+)
+
+var errTicket = errors.New("the connection ended behind its answer")
+
+// bypass brings the answers to fetches past the client library, into memory that is used again: the library makes each anew, which is most of the
+// garbage of a job (docs/decisions/056). A connection keeps such an answer here, and hands on its beginning and a ticket; where the library then
+// has that decoded, a bypassedResponse takes the whole. All fetches of a client with such connections have to be bypassedRequests.
+type bypass struct {
+	free sync.Pool // of *[]byte
+
+	mu      sync.Mutex // guards what follows; a leaf
+	tickets uint64     // given out, one to each connection
+	kept    map[uint64]*[]byte
+}
+
+// over makes connections of dial pass their answers by.
+func (b *bypass) over(dial Dial) Dial {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.tickets++
+		return &bypassedConn{Conn: conn, bypass: b, ticket: b.tickets}, nil
+	}
+}
+
+// room is memory for an answer, until it is put back.
+func (b *bypass) room(size int) *[]byte {
+	room, ok := b.free.Get().(*[]byte)
+	if !ok {
+		room = new([]byte)
+	}
+	*room = slices.Grow((*room)[:0], size)[:size]
+	return room
+}
+
+// put takes the memory of an answer back, of which nobody has a view any more; there may be none.
+func (b *bypass) put(room *[]byte) {
+	if room != nil {
+		b.free.Put(room)
+	}
+}
+
+// swap keeps an answer under a ticket, or none, and returns what was there.
+func (b *bypass) swap(ticket uint64, room *[]byte) *[]byte {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.kept[ticket]
+	if delete(b.kept, ticket); room != nil {
+		b.kept[ticket] = room
+	}
+	return before
+}
+
+// bypassedConn is a connection that knows the answers to fetches by their correlation ids. The library writes each request at once, and has an
+// answer decoded before it reads the next.
+type bypassedConn struct {
+	net.Conn
+	bypass *bypass
+	ticket uint64
+
+	mu      sync.Mutex // guards fetches; a leaf
+	fetches []uint32   // correlation ids that have no answer yet
+
+	// Who reads owns what follows.
+	head   [4 + shownBytes + ticketBytes]byte
+	unread []byte // of head
+	left   int    // bytes of another answer, which come as they are
+}
+
+// Write notes which request is a fetch: i32 length, i16 key, i16 version, i32 correlation id.
+func (c *bypassedConn) Write(p []byte) (int, error) {
+	if be := binary.BigEndian; len(p) >= 12 && int16(be.Uint16(p[4:])) == kmsg.Fetch.Int16() {
+		c.mu.Lock()
+		c.fetches = append(c.fetches, be.Uint32(p[8:]))
+		c.mu.Unlock()
+	}
+	return c.Conn.Write(p)
+}
+
+// Read hands out what the broker has sent, but of an answer to a fetch only what stands for it. After an error it is of no use.
+func (c *bypassedConn) Read(p []byte) (int, error) {
+	if len(c.unread) == 0 && c.left == 0 {
+		if err := c.next(); err != nil {
+			return 0, err
+		}
+	}
+	if len(c.unread) > 0 {
+		n := copy(p, c.unread)
+		c.unread = c.unread[n:]
+		return n, nil
+	}
+	n, err := c.Conn.Read(p[:min(len(p), c.left)])
+	c.left -= n
+	return n, err
+}
+
+// next begins an answer: i32 length, i32 correlation id.
+func (c *bypassedConn) next() error {
+	be := binary.BigEndian
+	if _, err := io.ReadFull(c.Conn, c.head[:4]); err != nil {
+		return err
+	}
+	size := int(be.Uint32(c.head[:]))
+	if size < 4 || size > maxAnswerBytes {
+		c.unread, c.left = c.head[:4], size
+		return nil
+	}
+	if _, err := io.ReadFull(c.Conn, c.head[4:8]); err != nil {
+		return err
+	}
+	if !c.awaited(be.Uint32(c.head[4:])) {
+		c.unread, c.left = c.head[:8], size-4
+		return nil
+	}
+	room := c.bypass.room(size)
+	if _, err := io.ReadFull(c.Conn, (*room)[copy(*room, c.head[4:8]):]); err != nil {
+		return err
+	}
+	shown := (*room)[:min(size, shownBytes)]
+	c.unread = be.AppendUint64(append(be.AppendUint32(c.head[:0], uint32(len(shown)+ticketBytes)), shown...), c.ticket)
+	c.bypass.swap(c.ticket, room)
+	return nil
+}
+
+// awaited says, once, that a correlation id is that of a fetch.
+func (c *bypassedConn) awaited(id uint32) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	at := slices.Index(c.fetches, id)
+	if at >= 0 {
+		c.fetches = slices.Delete(c.fetches, at, at+1)
+	}
+	return at >= 0
+}
+
+// Close forgets an answer that nobody has taken.
+func (c *bypassedConn) Close() error {
+	c.bypass.swap(c.ticket, nil)
+	return c.Conn.Close()
+}
+
+// bypassedRequest is a fetch whose answer is a *bypassedResponse.
+type bypassedRequest struct {
+	kmsg.Request
+	bypass *bypass
+}
+
+// ResponseKind implements kmsg.Request.
+func (r bypassedRequest) ResponseKind() kmsg.Response {
+	return &bypassedResponse{FetchResponse: r.Request.ResponseKind().(*kmsg.FetchResponse), bypass: r.bypass}
+}
+
+// bypassedResponse is the answer to a fetch, as views of room.
+type bypassedResponse struct {
+	*kmsg.FetchResponse
+	bypass *bypass
+	room   *[]byte
+}
+
+// ReadFrom implements kmsg.Response: it gets what the library has left of what stood for the answer, behind the header.
+func (r *bypassedResponse) ReadFrom(b []byte) error {
+	left := len(b) - ticketBytes
+	if left >= 0 {
+		r.room = r.bypass.swap(binary.BigEndian.Uint64(b[left:]), nil)
+	}
+	if r.room == nil {
+		return errTicket
+	}
+	return r.FetchResponse.ReadFrom((*r.room)[min(len(*r.room), shownBytes)-left:])
+}
