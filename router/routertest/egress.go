@@ -144,7 +144,11 @@ func (s egressSuite) publish(t *testing.T) {
 	ctx, e := s.opened(t, EgressTopic{Name: name})
 	l := s.lane(ctx, t, e, name+"/0", false, 0, nil)
 	for n := range 20 {
-		publish(ctx, t, l, uint64(n+1), outbox(name, keyed(n*20, n*20+20)...))
+		box := outbox(name, keyed(n*20, n*20+20)...)
+		publish(ctx, t, l, uint64(n+1), box)
+		for _, piece := range box { // the caller's again
+			clear(piece)
+		}
 		wantValues(t, s.w.Read(t, name), 0, n*20+20)
 	}
 	wantOrder(t, s.w.Read(t, name))

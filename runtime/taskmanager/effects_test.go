@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -59,5 +60,35 @@ func TestATypeOfASentMessageIsNoAllocation(t *testing.T) {
 	})
 	if allocations >= batchMessages {
 		t.Errorf("%v allocations for %d messages", allocations, 2*batchMessages)
+	}
+}
+
+// shortKeys is an egress that takes keys of up to 3 bytes, and counts how often it is asked.
+type shortKeys struct {
+	sink
+	asked int
+}
+
+func (s *shortKeys) Check(r *router.EgressRecord) error {
+	if string(r.Topic) != "out" { // a dead letter
+		return nil
+	}
+	if s.asked++; len(r.Key) > 3 {
+		return router.ErrTooLarge
+	}
+	return nil
+}
+
+func TestOfABatchEveryRecordIsCheckedThatIsLargerThanThoseThatPassed(t *testing.T) {
+	task, egress := benchTask(t, functions.ExactlyOnce), &shortKeys{}
+	task.program.clusters[0].egress = egress
+	for _, key := range []string{"bo", "al", "x", "ann", "bert", "cy", "carl", "dan"} {
+		task.mailbox.append(&functions.Message{Sender: functions.NoSender, Key: []byte(key)})
+	}
+	if err := task.process(); err != nil {
+		t.Fatal(err)
+	}
+	if failed := task.stats.failures.Load(); failed != 2 || egress.asked != 4 {
+		t.Errorf("%d invocations failed after %d questions, want 2 after 4", failed, egress.asked)
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 )
 
 // TestFramesAndOwnMessagesShareChunks has a mailbox filled from both sides, as that of a task that others send to: the order stays,
-// what a snapshot holds does not change, and no frame costs a chunk.
+// what a snapshot holds does not change though memory is used again, and no frame costs a chunk.
 func TestFramesAndOwnMessagesShareChunks(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	message := func(n int) *functions.Message {
@@ -23,22 +24,24 @@ func TestFramesAndOwnMessagesShareChunks(t *testing.T) {
 	for range 20_000 {
 		switch random.IntN(4) {
 		case 0:
-			var frame []byte
+			frame := buffers.Take(0)
 			for range 1 + random.IntN(3) {
 				frame = functions.AppendMessage(frame, message(sent))
 				sent++
 			}
 			m.add(frame)
+			m.hold(frame)
 		case 1:
 			m.append(message(sent))
 			sent++
 			last := m.chunks[len(m.chunks)-1]
 			made[&last[:cap(last)][cap(last)-1]] = true
 		case 2:
+			m.recycle()
+		}
+		if random.IntN(50) == 0 {
 			for _, p := range m.capture() {
-				if random.IntN(10) == 0 {
-					snapshots = append(snapshots, held{p.run, bytes.Clone(p.run)})
-				}
+				snapshots = append(snapshots, held{p.run, bytes.Clone(p.run)})
 			}
 		}
 		var got functions.Message

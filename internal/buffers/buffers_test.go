@@ -1,0 +1,21 @@
+package buffers_test
+
+import (
+	"testing"
+
+	"github.com/weir-run/weir/internal/buffers"
+)
+
+func TestWhatIsTakenIsEmptyAndHasRoomWhateverWasPutBack(t *testing.T) {
+	for size, want := range map[int]int{
+		0: buffers.MinBytes, buffers.MinBytes: buffers.MinBytes, buffers.MinBytes + 1: 2 * buffers.MinBytes,
+		buffers.MaxBytes: buffers.MaxBytes, buffers.MaxBytes + 1: buffers.MaxBytes + 1,
+	} {
+		for _, room := range []int{0, 1, want - 1, want, want + 1, 2 * want} {
+			buffers.Put(make([]byte, room))
+			if b := buffers.Take(size); len(b) != 0 || cap(b) != want {
+				t.Errorf("behind a buffer of %d bytes, one for %d has %d in room for %d, want none in %d", room, size, len(b), cap(b), want)
+			}
+		}
+	}
+}
