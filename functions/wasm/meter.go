@@ -90,8 +90,8 @@ type openBlock struct {
 
 // way is what holds on all ways to a place.
 type way struct {
-	far   uint32   // the most that may have run since the last check
-	fresh narrowed // those that have what their locals have
+	far   uint32      // the most that may have run since the last check
+	fresh narrowedSet // those that have what their locals have
 }
 
 // noWay is what holds where no way leads.

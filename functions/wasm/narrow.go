@@ -10,10 +10,10 @@ import "slices"
 // maxNarrowed is how many locals of a function are kept so: Go has as many registers.
 const maxNarrowed = 16
 
-// narrowed is a set of them, by their places in plan.narrowed.
-type narrowed uint16
+// narrowedSet is a set of them, by their places in plan.narrowed.
+type narrowedSet uint16
 
-const allNarrowed = ^narrowed(0)
+const allNarrowed = ^narrowedSet(0)
 
 // narrow plans an i32.wrap_i64.
 func (w *planner) narrow(at int) {

@@ -56,7 +56,7 @@ func (j *master) finishChange(view DeployedView, err error) {
 		return
 	}
 	j.change = nil
-	j.reserve(nil)
+	j.keepFunctions(nil)
 	if c.release != nil {
 		c.release()
 	}

@@ -44,8 +44,8 @@ func (j *master) own() {
 	j.manager.owners.changes.Add(1)
 }
 
-// reserve keeps the functions of a version for the job, whichever becomes the current one, until it is called with nil.
-func (j *master) reserve(former *ownership) {
+// keepFunctions keeps those of a version for the job, whichever becomes the current one, until it is called with nil.
+func (j *master) keepFunctions(former *ownership) {
 	owned := *j.owned.Load()
 	owned.former = former
 	j.owned.Store(&owned)

@@ -25,7 +25,7 @@ func (j *master) deploy(ctx context.Context, next *deployedVersion, view func(ui
 		return nil
 	}
 	j.change = &change{version: next.Number, next: next, previous: j.record.Current, release: release, view: view, done: done}
-	j.reserve(j.owned.Load())
+	j.keepFunctions(j.owned.Load())
 	if j.phase != running || j.ends() {
 		return j.replace(ctx)
 	}

@@ -2,6 +2,7 @@ package abi
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"unsafe"
 )
@@ -107,7 +108,7 @@ func (b *Batch) count(at int, n uint64) {
 // extend appends n bytes, whatever they held before, and returns where they are. It is the one check of bounds that a block has.
 func (b *Batch) extend(n int) unsafe.Pointer {
 	if b.size += n; b.size > len(b.buf) {
-		b.buf = append(b.buf, make([]byte, b.size+minGrowth)...)
+		b.grow()
 	}
 	return unsafe.Add(start(b.buf), b.size-n)
 }
@@ -115,5 +116,7 @@ func (b *Batch) extend(n int) unsafe.Pointer {
 // minGrowth is the least by which the buffer of a Batch grows: it comes to what batches take in few steps.
 const minGrowth = 4 << 10
 
-// padTail clears the last 8 bytes of a block before its parts are copied in, so that padding is zero.
-func padTail(block []byte) { le.PutUint64(block[len(block)-8:], 0) }
+func (b *Batch) grow() {
+	b.buf = slices.Grow(b.buf, b.size-len(b.buf)+minGrowth)
+	b.buf = b.buf[:cap(b.buf)]
+}

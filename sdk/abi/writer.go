@@ -184,3 +184,6 @@ func (w *Writer) Finish() int {
 	le.PutUint64(w.out[8:], uint64(w.at))
 	return w.at
 }
+
+// padTail clears the last 8 bytes of a block before its parts are copied in, so that padding is zero.
+func padTail(block []byte) { le.PutUint64(block[len(block)-8:], 0) }

@@ -138,8 +138,8 @@ func (h *Host) remember(name string, lives []Peer) {
 }
 
 // reinstate has a process that was replaced take the place of its successor again, when a new attempt has tasks at its address and not
-// at the successor's: the JobManager has gone back to it. Attempts that were there before say nothing, as they may be over. The caller
-// holds mu.
+// at the successor's: the JobManager has gone back to it. Attempts that were there before say nothing, as they may be over. One that
+// was placed before its process began anew keeps the successor from connecting again, until the next attempt says otherwise. The caller holds mu.
 func (h *Host) reinstate(places []Place) {
 	for name, lives := range h.lives {
 		for at, life := range slices.Backward(lives[:len(lives)-1]) {

@@ -30,7 +30,7 @@ const (
 const (
 	// maxControlBytes bounds a control message: a Deploy holds a manifest, which has up to 64 MiB.
 	maxControlBytes = 72 << 20
-	// maxDataBytes bounds a frame: a task closes one at 32 KiB, and the last message of it may be as large as messages get.
+	// maxDataBytes bounds a frame: 32 KiB of messages, and one more that may be as large as messages get.
 	maxDataBytes = functions.MaxMessageBytes + 64<<10
 	// maxOpenBytes bounds the packet that names a channel: numbers, and the uid of a job.
 	maxOpenBytes = 256
