@@ -19,9 +19,9 @@ const (
 // GroupOf is the key group of a key with this Hash, among groups (a power of two).
 func GroupOf(hash uint64, groups int) KeyGroup { return KeyGroup(hash & uint64(groups-1)) }
 
-// Owner is the task, of tasks, that owns a key group, of groups (a power of two): contiguous ranges as in Flink's KeyGroupRangeAssignment.
+// Owner is the task, of tasks, that owns a key group, of groups: contiguous ranges as in Flink's KeyGroupRangeAssignment.
 func Owner(group KeyGroup, groups, tasks int) int {
-	return int(group) * tasks >> bits.TrailingZeros(uint(groups))
+	return int(uint32(group) * uint32(tasks) / uint32(groups)) // there are at most 2^15 of each, and 64 bits take three times as long
 }
 
 // Range is the half-open range [from, to) of key groups that a task owns; it is the inverse of Owner.
