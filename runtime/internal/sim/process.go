@@ -274,17 +274,18 @@ func (w *world) arrive(p *process, c *channel, b []byte) {
 		inbox = to.inboxes[place{to.newest, c.to}]
 	}
 	to.mu.Unlock()
-	if inbox != nil {
-		inbox.Put(slices.Clone(b)) // the task's own, also when it comes twice
-	}
 	if late {
 		w.lateFrames++
 		if w.scheduler.random.IntN(3) == 0 {
+			again := slices.Clone(b) // b is the task's
 			w.scheduler.add(&pending{
 				lane: fmt.Sprintf("late/%d/%d>%d", c.attempt, c.from, c.to), kind: frame,
-				happen: func(verdict) { w.arrive(p, c, b) },
+				happen: func(verdict) { w.arrive(p, c, again) },
 			})
 		}
+	}
+	if inbox != nil {
+		inbox.Put(b)
 	}
 }
 
