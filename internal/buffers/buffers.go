@@ -41,7 +41,7 @@ func Put(b []byte) {
 	if size < MinBytes || size > MaxBytes || size&(size-1) != 0 {
 		return
 	}
-	spoil(b[:size])
+	Spoil(b[:size])
 	empty := b[:0]
 	free[bits.Len(uint(size-1))-minShift].Put(&empty)
 }

@@ -2,5 +2,5 @@
 
 package buffers
 
-// spoil does nothing but in builds that look for bugs.
-func spoil([]byte) {}
+// Spoil writes over memory that nobody is to look at any more, in builds that look for bugs; in this one it does nothing.
+func Spoil([]byte) {}

@@ -23,7 +23,7 @@ var table = []row{
 
 	{"router", []string{"functions"}},
 	{"router/routertest", []string{"router", "functions"}},
-	{"router/kafkaio", []string{"router", "functions", "internal/certs", "internal/planted"}},
+	{"router/kafkaio", []string{"router", "functions", "internal/buffers", "internal/certs", "internal/planted"}},
 	{"router/cronio", []string{"router", "functions"}},
 	{"router/httpio", []string{"router", "functions", "internal/telemetry"}},
 

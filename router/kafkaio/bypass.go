@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/internal/buffers"
 )
 
 const (
@@ -19,6 +21,8 @@ const (
 	ticketBytes = 8
 	// maxAnswerBytes is the library's own limit: it refuses what claims to be larger, with a guess at what that is instead.
 	maxAnswerBytes = 100 << 20
+	// keptAnswerBytes is from which size on the memory of answers is used again: those of a trickle would keep that of a flood from the collector.
+	keptAnswerBytes = 64 << 10
 )
 
 var errTicket = errors.New("the connection ended behind its answer")
@@ -50,9 +54,11 @@ func (b *bypass) over(dial Dial) Dial {
 
 // room is memory for an answer, until it is put back.
 func (b *bypass) room(size int) *[]byte {
-	room, ok := b.free.Get().(*[]byte)
-	if !ok {
-		room = new([]byte)
+	room := new([]byte)
+	if size >= keptAnswerBytes {
+		if free, ok := b.free.Get().(*[]byte); ok {
+			room = free
+		}
 	}
 	*room = slices.Grow((*room)[:0], size)[:size]
 	return room
@@ -60,7 +66,10 @@ func (b *bypass) room(size int) *[]byte {
 
 // put takes the memory of an answer back, of which nobody has a view any more; there may be none.
 func (b *bypass) put(room *[]byte) {
-	if room != nil {
+	if room == nil {
+		return
+	}
+	if buffers.Spoil(*room); len(*room) >= keptAnswerBytes {
 		b.free.Put(room)
 	}
 }
@@ -174,6 +183,9 @@ type bypassedRequest struct {
 func (r bypassedRequest) ResponseKind() kmsg.Response {
 	return &bypassedResponse{FetchResponse: r.Request.ResponseKind().(*kmsg.FetchResponse), bypass: r.bypass}
 }
+
+// Timeout implements kmsg.TimeoutRequest: the library gives a request whose type it does not know no time to wait at the broker.
+func (bypassedRequest) Timeout() int32 { return int32(fetchWait.Milliseconds()) }
 
 // bypassedResponse is the answer to a fetch, as views of room.
 type bypassedResponse struct {

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/iotest"
+	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -96,6 +98,37 @@ func TestAnAnswerGoesWithItsConnectionAndIsAskedForAgain(t *testing.T) {
 		t.Errorf("decoding it: %v, want %v, which heals", err, errTicket)
 	}
 }
+
+func TestAnAnswerStaysUntilTheNextPollAndThenGoes(t *testing.T) {
+	in, src := single(t)
+	s := stored{records: plainRecords(200, 1, 500)}
+	p := fetchOf(t, s)
+	room := in.bypass.room(len(p.RecordBatches))
+	p.RecordBatches = (*room)[:copy(*room, p.RecordBatches)]
+	if err := offer(in, src, p); err != nil {
+		t.Fatal(err)
+	}
+	in.queue[0].room = room
+	answer := weak.Make(&(*room)[0])
+	in.Poll(150)
+	last := in.Poll(150).Records[49].Value
+	before := bytes.Clone(last)
+	other := in.bypass.room(len(*room))
+	if copy(*other, bytes.Repeat([]byte("?"), len(*other))); !bytes.Equal(last, before) {
+		t.Error("the next answer is read over the last records that were handed out")
+	}
+	if in.Poll(150) != nil {
+		t.Fatal("there are more records")
+	}
+	runtime.GC()
+	if runtime.GC(); answer.Value() != nil {
+		t.Error("an ingress with nothing to do keeps its last answer")
+	}
+	runtime.KeepAlive(in)
+}
+
+// The library would end a fetch 5 s sooner without.
+var _ kmsg.TimeoutRequest = bypassedRequest{}
 
 // FuzzBypassedAnswers holds that whatever is no answer to a fetch comes as it was sent, but for a header that is cut off.
 func FuzzBypassedAnswers(f *testing.F) {

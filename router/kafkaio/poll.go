@@ -33,6 +33,7 @@ type reader struct {
 	fetch    router.Fetch // reused, as the fields below
 	records  []router.Record
 	headers  []router.Header
+	seen     int // the most records that there were since forget
 }
 
 // Poll implements router.Ingress.
@@ -52,6 +53,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 		i.failed <- err // the only one; Run ends with it
 		return nil
 	}
+	r.seen = max(r.seen, len(r.records))
 	next := part.src.start
 	next.Offset, next.LeaderEpoch = end.offset, end.epoch
 	r.fetch = router.Fetch{Partition: next.Partition, Topic: part.src.rule, Records: r.records, Next: next, HighWater: part.highWater}
@@ -209,11 +211,11 @@ func (r *reader) name(b []byte) string {
 
 // forget lets go of what was handed out, so that an idle ingress keeps no fetch in memory.
 func (r *reader) forget() {
-	if len(r.records) == 0 {
+	if r.seen == 0 && r.walk.all == nil {
 		return
 	}
-	clear(r.records)
-	clear(r.headers)
-	r.records, r.headers, r.fetch = r.records[:0], r.headers[:0], router.Fetch{}
+	clear(r.records[:min(r.seen+1, cap(r.records))]) // one more may have been read and left out
+	clear(r.headers[:cap(r.headers)])
+	r.records, r.headers, r.fetch, r.walk, r.seen = r.records[:0], r.headers[:0], router.Fetch{}, walker{}, 0
 	r.plain.forget()
 }
