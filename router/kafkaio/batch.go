@@ -131,24 +131,24 @@ func (w *walker) start(v *batchView, plain []byte) {
 // next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
 // follows.
 func (w *walker) next(r *router.Record) (headers []byte, err error) {
-	size, at := varintAt(w.all, w.at)
+	size, at := varintAt(w.all, w.at, 32)
 	if at < 0 || size < 1 || size > int64(len(w.all)-at) {
 		return nil, errBatch
 	}
 	w.at = at + int(size)
 	b := w.all[:w.at]
-	r.Time, at = varintAt(b, at+1) // behind the attributes, of which no bit is used
+	r.Time, at = varintAt(b, at+1, 64) // behind the attributes, of which no bit is used
 	if r.Time += w.time; w.fixed {
 		r.Time = w.time
 	}
-	delta, at := varintAt(b, at)
+	delta, at := varintAt(b, at, 32)
 	if delta < w.least || delta > w.most {
 		return nil, errBatch
 	}
 	r.Offset, w.least = w.base+delta, delta+1
-	size, at = varintAt(b, at)
+	size, at = varintAt(b, at, 32)
 	r.Key, at = bytesAt(b, at, size)
-	size, at = varintAt(b, at)
+	size, at = varintAt(b, at, 32)
 	r.Value, at = bytesAt(b, at, size)
 	if w.left--; at < 0 || w.left == 0 && w.at < len(w.all) {
 		return nil, errBatch
@@ -158,22 +158,23 @@ func (w *walker) next(r *router.Record) (headers []byte, err error) {
 
 // takeHeader splits a header off the bytes that follow the number of headers.
 func takeHeader(b []byte) (key, value, rest []byte, ok bool) {
-	size, at := varintAt(b, 0)
+	size, at := varintAt(b, 0, 32)
 	key, at = bytesAt(b, at, size)
-	size, at = varintAt(b, at)
+	size, at = varintAt(b, at, 32)
 	if value, at = bytesAt(b, at, size); at < 0 || key == nil {
 		return nil, nil, nil, false
 	}
 	return key, value, b[at:], true
 }
 
-// varintAt reads the varint at a place of b, and says where it ends. That is negative when it is damaged, and stays so through
-// this and bytesAt: a record is checked once, behind all of its fields.
-func varintAt(b []byte, at int) (v int64, end int) {
-	for u, shift := uint64(0), 0; uint(at) < uint(len(b)) && shift < 64; shift += 7 {
-		c := b[at]
+// varintAt reads the varint of up to so many bits at a place of b, and says where it ends. That is negative when it is damaged, and stays
+// so through this and bytesAt: a record is checked once, behind all of its fields.
+func varintAt(b []byte, at int, bits uint) (v int64, end int) {
+	for u, shift := uint64(0), uint(0); uint(at) < uint(len(b)) && shift < bits; shift += 7 {
+		c := uint64(b[at])
 		at++
-		if u |= uint64(c&0x7f) << (shift & 63); c < 0x80 {
+		u |= c & 0x7f << (shift & 63)
+		if c>>min(7, bits-shift) == 0 {
 			return int64(u>>1) ^ -int64(u&1), at
 		}
 	}

@@ -114,6 +114,26 @@ func TestRecordBoundIsNeverTooSmall(t *testing.T) {
 	}
 }
 
+func TestAVarintHasNoMoreBitsThanItsField(t *testing.T) {
+	for _, c := range []struct {
+		b    []byte
+		bits uint
+		v    int64
+		end  int
+	}{
+		{binary.AppendVarint(nil, math.MinInt32), 32, math.MinInt32, 5},
+		{binary.AppendVarint(nil, math.MinInt32-1), 32, 0, -1},
+		{binary.AppendVarint(nil, math.MinInt64), 64, math.MinInt64, 10},
+		{append(bytes.Repeat([]byte{0xff}, 9), 2), 64, 0, -1},
+		{append(bytes.Repeat([]byte{0x80}, 5), 0), 32, 0, -1},
+		{[]byte{0x80}, 32, 0, -1},
+	} {
+		if v, end := varintAt(c.b, 0, c.bits); v != c.v || end != c.end {
+			t.Errorf("%x in %d bits is %d up to %d, want %d up to %d", c.b, c.bits, v, end, c.v, c.end)
+		}
+	}
+}
+
 func FuzzBatches(f *testing.F) {
 	for _, codec := range []string{"none", "lz4"} {
 		f.Add(built(f, codec), true)

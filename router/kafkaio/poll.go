@@ -1,7 +1,6 @@
 package kafkaio
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -178,8 +177,8 @@ func (r *reader) fill(b *held, limit int) (mark, error) {
 
 // head reads the headers of a record, and returns their size in bytes.
 func (r *reader) head(record *router.Record, b []byte) (size int, err error) {
-	count, k := binary.Varint(b)
-	if k <= 0 || count < 0 || count > int64(len(b)) {
+	count, k := varintAt(b, 0, 32)
+	if k < 0 || count < 0 || count > int64(len(b)) {
 		return 0, errBatch
 	}
 	b = b[k:]

@@ -321,15 +321,19 @@ func FuzzFetchedBatches(f *testing.F) {
 			return
 		}
 		mend(b)
-		in.reader.work, in.reader.open, in.reader.broken, in.queue, src.at.offset = nil, false, false, nil, from
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.RecordBatches = b
 		if aborts {
 			p.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 0, FirstOffset: 0}, {ProducerID: math.MaxInt64, FirstOffset: math.MinInt64}}
 		}
-		got, next, err := polled(in, src, &p, int(limit)+1)
-		if err != nil {
-			return // the library is more lenient
+		var got []router.Record
+		var next router.Position
+		for _, at := range []int64{0, from} { // the library also reads the headers of records that are passed over
+			var err error
+			in.reader.work, in.reader.open, in.reader.broken, in.queue, src.at.offset = nil, false, false, nil, at
+			if got, next, err = polled(in, src, &p, int(limit)+1); err != nil {
+				return // it is more lenient
+			}
 		}
 		want, end, err := twin(src, &p, 1000)
 		hidden := hiddenIn(&p)
@@ -371,6 +375,7 @@ func mend(b []byte) {
 		if n < batchHeader || n > int64(len(b)) {
 			return
 		}
+		b[22] &^= 0x80 // which means nothing in Kafka, and to the library that records have no time
 		binary.BigEndian.PutUint32(b[17:], crc32c(b[21:n]))
 		b = b[n:]
 	}
