@@ -479,10 +479,8 @@ func (l *Lane) sort(p *outPart, rp kmsg.ProduceResponseTopicPartition, err error
 	if !refused(err) || p.topic == markerTopic {
 		return fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, err)
 	}
-	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) {
-		if b.count > 1 {
-			return &splitError{p.topic, len(b.plain) / 2}
-		}
+	if oversized(err) && b.count > 1 {
+		return &splitError{p.topic, len(b.plain) / 2}
 	}
 	index := b.index[0]
 	for _, e := range rp.ErrorRecords {
