@@ -219,7 +219,7 @@ func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) erro
 
 // sizeError says in the contract's word that a record is refused for its size.
 func sizeError(err error) error {
-	if errors.Is(err, router.ErrRefused) && oversized(err) {
+	if errors.Is(err, router.ErrRefused) && tooLarge(err) {
 		return fmt.Errorf("%w: %w", router.ErrTooLarge, err)
 	}
 	return err

@@ -299,8 +299,3 @@ func refused(err error) bool {
 	}
 	return false
 }
-
-// oversized says whether the broker refuses a batch for its size.
-func oversized(err error) bool {
-	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
-}

@@ -479,7 +479,7 @@ func (l *Lane) sort(p *outPart, rp kmsg.ProduceResponseTopicPartition, err error
 	if !refused(err) || p.topic == markerTopic {
 		return fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, err)
 	}
-	if oversized(err) && b.count > 1 {
+	if tooLarge(err) && b.count > 1 {
 		return &splitError{p.topic, len(b.plain) / 2}
 	}
 	index := b.index[0]
