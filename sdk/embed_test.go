@@ -41,7 +41,17 @@ import weir "github.com/weir-run/weir/sdk/go"
 
 var total, count = weir.Bytes("total"), weir.Int64("count")
 
+var (
+	mapped, shared = weir.Map[string, int64]("mapped"), weir.Broadcast[int64, string]("shared")
+	listed, joint  = weir.List[[]byte]("listed"), weir.OperatorList[string]("joint")
+)
+
 func init() {
+	weir.Handle("t/entries", func(c *weir.Call, s string) error {
+		mapped.Set(c, s, mapped.Get(c, s)+1)
+		joint.Append(c, shared.Get(c, 1))
+		return c.ReplyBytes(listed.Get(c, 0))
+	})
 	weir.Handle("t/echo", func(c *weir.Call, b []byte) error {
 		total.Set(c, append(total.Get(c), b...))
 		return c.ReplyBytes(total.Get(c))
@@ -77,7 +87,7 @@ func TestAGuestBuildsOfflineFromACopyOfTheSource(t *testing.T) {
 	}
 }
 
-// Half of a module is package json where a message needs it. Handle leaves it out by what the compiler inlines and folds.
+// Half of a module is package json where a message needs it. Handle, Map and List leave it out by what the compiler inlines and folds.
 func TestOnlyAGuestOfJSONCarriesPackageJSON(t *testing.T) {
 	for _, c := range []struct {
 		name, source string

@@ -29,15 +29,13 @@ func aggregate(name, kind string) Aggregate {
 // Add gives the state another number when the invocation succeeds. It reads nothing.
 func (a Aggregate) Add(c *Call, n int64) {
 	index := c.mapped(a.slot)
-	value := binary.LittleEndian.AppendUint64(c.entries[:0], uint64(n))
-	c.entries = value[:0]
 	group, message := c.pass.Place()
-	c.checkMap(c.hostMaps().MapSet(group, message, index, nil, value))
+	c.checkMap(c.hostMaps().MapSet(group, message, index, nil, c.numberValue(n)))
 }
 
 // Get is the number as this invocation sees it, with what it has added; 0 when nothing was.
 func (a Aggregate) Get(c *Call) int64 {
-	b, _ := c.entry(c.mapped(a.slot), c.key[:0])
+	b, _ := c.entry(c.mapped(a.slot), nil)
 	if len(b) != 8 {
 		return 0
 	}
@@ -46,7 +44,7 @@ func (a Aggregate) Get(c *Call) int64 {
 
 // Exists says whether the state was given a number.
 func (a Aggregate) Exists(c *Call) bool {
-	_, ok := c.entry(c.mapped(a.slot), c.key[:0])
+	_, ok := c.entry(c.mapped(a.slot), nil)
 	return ok
 }
 

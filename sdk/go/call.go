@@ -26,8 +26,9 @@ type Call struct {
 	err      error                     // of an effect that the running invocation could not take
 	log      func(level int32, line string)
 	maps     abi.Maps // in tests
-	key      []byte   // of an entry of a map
-	entries  []byte   // the value of one
+	number   [8]byte  // the key of an entry of a map
+	value    [8]byte  // the value of one, when it is a number that is set
+	entries  []byte   // any other value of one
 	copied   uint64   // turn that copies belong to
 	copies   []byte   // of values that the invocation has read
 	pcg      *rand.PCG

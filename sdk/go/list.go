@@ -17,20 +17,26 @@ type ListState[T any] struct{ entries *MapState[int64, T] }
 func List[T any](name string) *ListState[T] {
 	// Small enough to be inlined, for the reason that Handle has.
 	var other Codec[T] = jsonCodec[T]{}
-	var zero T
-	switch any(zero).(type) {
-	case int64, string, []byte:
+	switch any(jsonCodec[T]{}).(type) {
+	case jsonCodec[int64], jsonCodec[string], jsonCodec[[]byte]:
 		other = nil
 	}
-	return &ListState[T]{newMap[int64](name, "list[", "]", other)}
+	return newList(name, other)
+}
+
+// newList is not inlined, so that List is.
+//
+//go:noinline
+func newList[T any](name string, other Codec[T]) *ListState[T] {
+	return &ListState[T]{newEntries[int64](name, "list[", "]", other)}
 }
 
 // Append puts v behind all others when the invocation succeeds. It reads no entry, or the first when entries expire.
-func (l *ListState[T]) Append(c *Call, v T) { l.entries.put(c, c.key[:0], v) }
+func (l *ListState[T]) Append(c *Call, v T) { l.entries.put(c, nil, v) }
 
 // Len is how many entries there are as this invocation sees it.
 func (l *ListState[T]) Len(c *Call) int {
-	b, ok := c.entry(c.mapped(l.entries.slot), c.key[:0])
+	b, ok := c.entry(c.mapped(l.entries.slot), nil)
 	if !ok {
 		return 0
 	}

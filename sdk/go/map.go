@@ -27,21 +27,23 @@ type MapState[K MapKey, V any] struct {
 func Map[K MapKey, V any](name string) *MapState[K, V] {
 	// Small enough to be inlined, for the reason that Handle has.
 	var other Codec[V] = jsonCodec[V]{}
-	var zero V
-	switch any(zero).(type) {
-	case int64, string, []byte:
+	switch any(jsonCodec[V]{}).(type) {
+	case jsonCodec[int64], jsonCodec[string], jsonCodec[[]byte]:
 		other = nil
 	}
-	var key K
-	kind := "map[string]"
-	if _, number := any(key).(int64); number {
-		kind = "map[int64]"
-	}
-	return newMap[K](name, kind, "", other)
+	return newMap[K](name, other)
 }
 
-// newMap declares a state whose type is that of its values between two texts.
-func newMap[K MapKey, V any](name, before, behind string, other Codec[V]) *MapState[K, V] {
+func newMap[K MapKey, V any](name string, other Codec[V]) *MapState[K, V] {
+	var key K
+	if _, number := any(key).(int64); number {
+		return newEntries[K](name, "map[int64]", "", other)
+	}
+	return newEntries[K](name, "map[string]", "", other)
+}
+
+// newEntries declares a state whose type is that of its values between two texts.
+func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *MapState[K, V] {
 	var zero V
 	var codec any = other
 	switch any(zero).(type) {
@@ -59,23 +61,22 @@ func newMap[K MapKey, V any](name, before, behind string, other Codec[V]) *MapSt
 }
 
 // Get is the value of a key as this invocation sees it, with what it has set; V's zero value when there is none.
-func (m *MapState[K, V]) Get(c *Call, key K) V {
-	v, _ := m.find(c, key)
-	return v
+func (m *MapState[K, V]) Get(c *Call, key K) (v V) {
+	b, ok := c.entry(c.mapped(m.slot), mapKey(&c.number, key))
+	if !ok {
+		return v
+	}
+	if n, number := any(&v).(*int64); number && len(b) == 8 { // past the codec: calls are what a module pays most for (BenchmarkKinds)
+		*n = int64(binary.LittleEndian.Uint64(b))
+		return v
+	}
+	return m.parse(b)
 }
 
 // Exists says whether there is an entry with that key.
 func (m *MapState[K, V]) Exists(c *Call, key K) bool {
-	_, ok := c.entry(c.mapped(m.slot), appendMapKey(c.key[:0], key))
+	_, ok := c.entry(c.mapped(m.slot), mapKey(&c.number, key))
 	return ok
-}
-
-func (m *MapState[K, V]) find(c *Call, key K) (v V, ok bool) {
-	b, ok := c.entry(c.mapped(m.slot), appendMapKey(c.key[:0], key))
-	if ok {
-		v = m.parse(b)
-	}
-	return v, ok
 }
 
 func (m *MapState[K, V]) parse(b []byte) V {
@@ -84,30 +85,39 @@ func (m *MapState[K, V]) parse(b []byte) V {
 	}
 	v, err := m.codec.Parse(b)
 	if err != nil {
-		panic("state " + quoted(registered.states[m.slot-1].name) + ": " + err.Error())
+		panic("state " + quoted(m.Name()) + ": " + err.Error())
 	}
 	return v
 }
 
 // Set stores an entry when the invocation succeeds.
-func (m *MapState[K, V]) Set(c *Call, key K, v V) { m.put(c, appendMapKey(c.key[:0], key), v) }
+func (m *MapState[K, V]) Set(c *Call, key K, v V) { m.put(c, mapKey(&c.number, key), v) }
 
 func (m *MapState[K, V]) put(c *Call, key []byte, v V) {
 	index := c.mapped(m.slot)
+	var value []byte
+	if n, number := any(v).(int64); number { // as in Get
+		value = c.numberValue(n)
+	} else {
+		value = m.encode(c, v)
+	}
+	group, message := c.pass.Place()
+	c.checkMap(c.hostMaps().MapSet(group, message, index, key, value))
+}
+
+// encode is a value in the call's buffer.
+func (m *MapState[K, V]) encode(c *Call, v V) []byte {
 	value, err := m.codec.Append(c.entries[:0], v)
 	if err != nil {
-		panic("state " + quoted(registered.states[m.slot-1].name) + ": " + err.Error())
+		panic("state " + quoted(m.Name()) + ": " + err.Error())
 	}
 	c.entries = value[:0]
-	c.key = key
-	group, message := c.pass.Place()
-	c.checkMap(c.hostMaps().MapSet(group, message, index, c.key, value))
+	return value
 }
 
 // Delete takes an entry away when the invocation succeeds. There may be none.
 func (m *MapState[K, V]) Delete(c *Call, key K) {
-	c.key = appendMapKey(c.key[:0], key)
-	c.deleteEntry(c.mapped(m.slot), c.key)
+	c.deleteEntry(c.mapped(m.slot), mapKey(&c.number, key))
 }
 
 // Clear takes all entries away when the invocation succeeds.
@@ -123,7 +133,7 @@ func (m *MapState[K, V]) All(c *Call) iter.Seq2[K, V] { return m.walk(c, nil, ni
 
 // Range is All for the keys from from on, and below to.
 func (m *MapState[K, V]) Range(c *Call, from, to K) iter.Seq2[K, V] {
-	return m.walk(c, appendMapKey(nil, from), appendMapKey([]byte{}, to))
+	return m.walk(c, mapKey(new([8]byte), from), append([]byte{}, mapKey(&c.number, to)...))
 }
 
 // Prefix is All for the keys of a map that begin in the same way.
@@ -172,15 +182,13 @@ func (m *MapState[K, V]) ParseEntry(key, value []byte) (K, V) {
 
 func (m *MapState[K, V]) position() int { return m.slot - 1 }
 
-// appendMapKey appends a key in bytes that sort as keys do.
-func appendMapKey[K MapKey](b []byte, key K) []byte {
-	switch key := any(key).(type) {
-	case int64:
-		return binary.BigEndian.AppendUint64(b, uint64(key)^1<<63)
-	case string:
-		return append(b, key...)
+// mapKey is a key in bytes that sort as keys do, to be read only: those of a text, or room, which gets a number.
+func mapKey[K MapKey](room *[8]byte, key K) []byte {
+	if text, ok := any(key).(string); ok {
+		return bytesOf(text)
 	}
-	return b
+	binary.BigEndian.PutUint64(room[:], uint64(any(key).(int64))^1<<63)
+	return room[:]
 }
 
 func parseMapKey[K MapKey](b []byte) (key K) {
@@ -216,17 +224,22 @@ func (c *Call) mapped(slot int) int {
 
 // entry reads the value of a key into the call's buffer.
 func (c *Call) entry(index int, key []byte) ([]byte, bool) {
-	c.key = key
 	group, _ := c.pass.Place()
 	n := c.hostMaps().MapGet(group, index, key, c.entries[:cap(c.entries)])
 	if n > cap(c.entries) {
 		c.entries = make([]byte, 0, max(n, 256))
 		n = c.hostMaps().MapGet(group, index, key, c.entries[:cap(c.entries)])
 	}
-	if n == abi.MapAbsent || !c.checkMap(min(n, 0)) {
+	if n == abi.MapAbsent || !c.checkMap(n) {
 		return nil, false
 	}
 	return c.entries[:n], true
+}
+
+// numberValue is a number as states have it, until the next call.
+func (c *Call) numberValue(n int64) []byte {
+	binary.LittleEndian.PutUint64(c.value[:], uint64(n))
+	return c.value[:]
 }
 
 func (c *Call) deleteEntry(index int, key []byte) {
@@ -245,7 +258,7 @@ func (c *Call) scan(index int, from, to []byte) iter.Seq2[[]byte, []byte] {
 				page = make([]byte, abi.MapShort-n)
 				continue
 			}
-			if n == 0 || !c.checkMap(min(n, 0)) {
+			if n == 0 || !c.checkMap(n) {
 				return
 			}
 			var last []byte
@@ -263,9 +276,14 @@ func (c *Call) scan(index int, from, to []byte) iter.Seq2[[]byte, []byte] {
 
 // checkMap makes the invocation fail when the host refuses what it asks for.
 func (c *Call) checkMap(result int) bool {
+	if result < 0 { // apart, so that the rest is inlined
+		c.failMap(result)
+	}
+	return result >= 0
+}
+
+func (c *Call) failMap(result int) {
 	switch result {
-	case 0:
-		return true
 	case abi.MapKey:
 		c.fail(errMapKey)
 	case abi.MapValue:
@@ -277,5 +295,4 @@ func (c *Call) checkMap(result int) bool {
 	default:
 		panic("the host does not know this map")
 	}
-	return false
 }
