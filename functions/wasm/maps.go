@@ -19,40 +19,44 @@ type Maps interface {
 // ServeMaps sets who keeps the maps of functions for the calls that follow. Without anybody there are none.
 func (i *Instance) ServeMaps(m Maps) { i.maps = m }
 
-// guestBytes is a part of the guest's memory, as a view.
+// guestBytes is a part of the guest's memory, as a view. Who takes it charges for it.
 func (i *Instance) guestBytes(at, size uint64) []byte {
 	b, ok := i.memory.Read(uint32(at), uint32(size))
 	if !ok {
 		panic(fmt.Errorf("%w: a map was given %d bytes at %d, outside of the memory", ErrTrap, uint32(size), uint32(at)))
 	}
-	i.charge(int64(uint32(size) >> bulkShift))
 	return b
+}
+
+// chargeMap takes all that a call for a map costs at once: each look at the guest's fuel is a fortieth of BenchmarkKinds.
+func (i *Instance) chargeMap(entries int64, key, value []byte) {
+	i.charge(entries*costEntry + int64(len(key)>>bulkShift+len(value)>>bulkShift))
 }
 
 // signed is a parameter as an index; no group, message or map has a negative one.
 func signed(v uint64) int { return int(int32(v)) }
 
 func (i *Instance) mapGet(stack []uint64) {
-	i.charge(costEntry)
 	key, out := i.guestBytes(stack[2], stack[3]), i.guestBytes(stack[4], stack[5])
+	i.chargeMap(1, key, out)
 	i.mapped(stack, func() int { return i.maps.MapGet(signed(stack[0]), signed(stack[1]), key, out) })
 }
 
 func (i *Instance) mapSet(stack []uint64) {
-	i.charge(2 * costEntry) // the entry is written when the batch is done
 	key, value := i.guestBytes(stack[3], stack[4]), i.guestBytes(stack[5], stack[6])
+	i.chargeMap(2, key, value) // the entry is written when the batch is done
 	i.mapped(stack, func() int { return i.maps.MapSet(signed(stack[0]), signed(stack[1]), signed(stack[2]), key, value) })
 }
 
 func (i *Instance) mapDelete(stack []uint64) {
-	i.charge(2 * costEntry)
 	key := i.guestBytes(stack[3], stack[4])
+	i.chargeMap(2, key, nil)
 	i.mapped(stack, func() int { return i.maps.MapDelete(signed(stack[0]), signed(stack[1]), signed(stack[2]), key) })
 }
 
 func (i *Instance) mapNext(stack []uint64) {
-	i.charge(costEntry)
 	from, out := i.guestBytes(stack[2], stack[3]), i.guestBytes(stack[5], stack[6])
+	i.chargeMap(1, from, out)
 	var work int64
 	i.mapped(stack, func() (n int) {
 		n, work = i.maps.MapNext(signed(stack[0]), signed(stack[1]), from, stack[4]&1 != 0, out)
