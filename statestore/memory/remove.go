@@ -2,6 +2,7 @@ package memory
 
 import (
 	"hash/maphash"
+	"unsafe"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -71,7 +72,10 @@ func (t *table) repoint(slot uint64, from, to uint32) {
 
 // purge removes the entries deleted in an epoch that is sealed.
 func (t *table) purge() error {
-	for _, tag := range t.deleted {
+	for i, tag := range t.deleted {
+		if i%window == 0 {
+			t.warm(t.deleted[i:min(i+window, len(t.deleted))])
+		}
 		mask := t.mask()
 		for at := t.home(tag); t.slots[at] != 0; {
 			slot := t.slots[at]
@@ -86,6 +90,22 @@ func (t *table) purge() error {
 	}
 	t.deleted = t.deleted[:0]
 	return nil
+}
+
+// warm loads the slots of a window of tags and then their entries, as look does: purging took a seventh of BenchmarkDelayed of runtime/taskmanager.
+func (t *table) warm(tags []uint32) {
+	var cold [window]*byte
+	for i, tag := range tags {
+		cold[i] = (*byte)(unsafe.Pointer(&t.slots[t.home(tag)]))
+	}
+	sum, n := load(cold[:len(tags)]), 0
+	for _, tag := range tags {
+		if ref := t.first(tag); ref != 0 {
+			cold[n] = &t.at(ref)[0]
+			n++
+		}
+	}
+	t.sink += sum + load(cold[:n])
 }
 
 // reseed hashes all keys anew with a random seed, as too many have hashes alike: somebody may have chosen them.

@@ -29,6 +29,7 @@ type table struct {
 	hand     int         // the slot that was looked at last for what has expired
 	large    [][]byte
 	spare    []uint32 // unused numbers of large values
+	sink     uint64   // as that of Backend
 }
 
 func newTable(b *Backend, group functions.KeyGroup) *table {
