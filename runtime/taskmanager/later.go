@@ -65,8 +65,12 @@ func (t *task) cancelDelayed(function uint16, key, token []byte) {
 func (t *task) delayedEntry(group functions.KeyGroup, d *delayed) statestore.Entry {
 	name := len(t.written)
 	t.written = d.appendName(t.written)
-	key := t.written[name:len(t.written):len(t.written)]
-	return statestore.Entry{Group: group, State: functions.DelayedState, Hash: functions.Hash(key), Key: key}
+	return delayedAt(group, t.written[name:len(t.written):len(t.written)])
+}
+
+// delayedAt is the entry of a name.
+func delayedAt(group functions.KeyGroup, name []byte) statestore.Entry {
+	return statestore.Entry{Group: group, State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
 }
 
 // sendDue sends the delayed messages that are due, the earliest first, as far as there is room. Each leaves the state in the
@@ -85,14 +89,9 @@ func (t *task) sendDue() error {
 			break
 		}
 		if t.due == nil {
-			t.due = make([]statestore.Entry, 0, dueMessages)
+			t.due = make([]statestore.Entry, dueMessages)
 		}
-		t.due = t.due[:dueMessages]
-		n := 0
-		for n < dueMessages && t.alarms.next(t.now, &t.due[n]) {
-			n++
-		}
-		rang, err := t.sendEntries(t.due[:n])
+		rang, err := t.sendEntries(t.alarms.next(t.now, t.due))
 		if err != nil {
 			return err
 		}
@@ -224,44 +223,42 @@ func (t *task) pruneAlarms() error {
 	if g == nil {
 		return nil
 	}
-	kept, err := t.pruned(a.from+functions.KeyGroup(a.hand), g)
-	if err != nil {
-		return err
-	}
-	a.change(a.hand, g, func() { *g = kept })
-	return nil
+	var err error
+	a.change(a.hand, g, func() { *g, err = t.pruned(a.from+functions.KeyGroup(a.hand), g) })
+	return err
 }
 
-// pruned are those alarms of a key group whose messages are due when they say, one for each.
+// pruned takes all alarms of a key group off, and returns those whose messages are due when they say, one for each.
 func (t *task) pruned(group functions.KeyGroup, g *groupAlarms) (kept groupAlarms, err error) {
 	kept.number = g.number
 	var entries [batchMessages]statestore.Entry
+	var dues [batchMessages]int64
 	var d delayed
-	seen := map[uint64]int{} // by the hash of a name, where it stands in kept
-	for rest := g.heap; len(rest) > 0; {
-		n := min(len(rest), len(entries))
-		for i, a := range rest[:n] {
-			name := g.name(a)
-			entries[i] = statestore.Entry{Group: group, State: functions.DelayedState, Hash: functions.Hash(name), Key: name}
+	seen := map[uint64][]byte{} // names in kept, by their hash
+	var names []byte
+	for g.count > 0 {
+		n := min(g.count, len(entries))
+		for i := range n {
+			name := len(names)
+			dues[i] = g.first()
+			names = g.next(names)
+			entries[i] = delayedAt(group, names[name:])
 		}
 		if err := t.state.Read(t.now, entries[:n]); err != nil {
 			return kept, err
 		}
-		for i, a := range rest[:n] {
-			if !entries[i].Present {
+		for i, e := range entries[:n] {
+			if !e.Present {
 				continue
 			}
-			if err := d.parse(entries[i].Key, entries[i].Value); err != nil {
+			if err := d.parse(e.Key, e.Value); err != nil {
 				return kept, fmt.Errorf("key group %d: %w", group, err)
 			}
-			at, again := seen[entries[i].Hash]
-			if d.due != a.due || again && bytes.Equal(kept.name(alarm{at: at}), entries[i].Key) {
-				continue
+			if d.due == dues[i] && !bytes.Equal(seen[e.Hash], e.Key) {
+				seen[e.Hash] = e.Key
+				kept.add(d.due, e.Key)
 			}
-			seen[entries[i].Hash] = len(kept.names)
-			kept.add(a.due, entries[i].Key)
 		}
-		rest = rest[n:]
 	}
 	return kept, nil
 }

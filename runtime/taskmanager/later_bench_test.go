@@ -1,7 +1,9 @@
 package taskmanager
 
 import (
-	"fmt"
+	"encoding/binary"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 	"time"
 
@@ -10,56 +12,103 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// BenchmarkDelayed is what the task does for delayed messages, beside calling functions: one op is one message, which is delayed
-// and then sent. Each key has one, to itself, as a timer is. B/message is the memory of all, with their state.
+// BenchmarkDelayed is what the task does for delayed messages, beside calling functions: each of its keys of 16 bytes delays one to itself, as a timer is, and
+// then all are sent. Keys are numbered, or are 16 random bytes, which have nothing in common. B/message is all their memory, and B/alarm the part of it that says
+// when they are due.
 func BenchmarkDelayed(b *testing.B) {
-	for _, token := range []string{"", "close"} {
-		for _, messages := range []int{100_000, 1_000_000} {
-			b.Run(fmt.Sprintf("token %q/%d messages", token, messages), func(b *testing.B) {
-				b.ReportAllocs()
-				var spent time.Duration
-				for b.Loop() {
-					b.StopTimer()
-					t := benchTask(b, functions.ExactlyOnce)
-					delayAll(b, t, messages, token)
-					b.ReportMetric(float64(t.state.Stats().Bytes)/float64(messages), "B/entry")
-					b.ReportMetric(float64(t.alarms.bytes)/float64(messages), "B/alarm")
-					b.StartTimer()
-					began := processor.Time()
-					t.now += abi.MaxDelay
-					for t.alarms.count > 0 {
-						t.resetBatches()
-						if err := t.sendDue(); err != nil {
-							b.Fatal(err)
-						}
-						drain(b, t)
-					}
-					spent += processor.Time() - began
-				}
-				b.ReportMetric(float64(messages)*float64(b.N)/spent.Seconds(), "messages/cpu-s")
-			})
+	for _, run := range []struct {
+		name, token string
+		messages    int
+		key         func(int) []byte
+	}{
+		{"100k-without-token", "", 100_000, numberedKey}, {"100k", "close", 100_000, numberedKey},
+		{"10M", "close", 10_000_000, numberedKey}, {"10M-random", "close", 10_000_000, randomKey},
+	} {
+		b.Run(run.name, func(b *testing.B) {
+			var delaying, sending time.Duration
+			for b.Loop() {
+				t, began := benchTask(b, functions.ExactlyOnce), processor.Time()
+				delayAll(b, t, run.messages, run.token, run.key)
+				delaying += processor.Time() - began
+				b.ReportMetric(float64(t.state.Stats().Bytes+int64(t.alarms.bytes))/float64(run.messages), "B/message")
+				b.ReportMetric(float64(t.alarms.bytes)/float64(run.messages), "B/alarm")
+				began = processor.Time()
+				sendAll(b, t)
+				sending += processor.Time() - began
+			}
+			b.ReportMetric(float64(run.messages*b.N)/delaying.Seconds(), "delayed/cpu-s")
+			b.ReportMetric(float64(run.messages*b.N)/sending.Seconds(), "sent/cpu-s")
+		})
+	}
+}
+
+// BenchmarkDelayedAgain is a timer that takes the place of another one, as with each event of one of a million sessions.
+func BenchmarkDelayedAgain(b *testing.B) {
+	t, op := benchTask(b, functions.ExactlyOnce), &abi.Op{Kind: abi.Later, Topic: []byte("close"), Delay: 1_800_000}
+	for i := 1; b.Loop(); i++ {
+		key := numberedKey(rand.IntN(1_000_000))
+		t.delay(&functions.Message{Time: t.now, Key: key, SenderKey: key}, op)
+		if i%batchMessages == 0 {
+			writeDelayed(b, t)
+			turnDue(b, t)
+			t.now++
+		}
+		if i%epochMessages == 0 {
+			t.state.Seal().Release()
 		}
 	}
 }
 
+func numberedKey(i int) []byte { return strconv.AppendInt([]byte("customer"), int64(1e7+i), 10) }
+
+func randomKey(int) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, rand.Uint64()), rand.Uint64())
+}
+
+// writeDelayed ends a batch that has delayed messages.
+func writeDelayed(b testing.TB, t *task) {
+	if err := t.state.Write(t.writes); err != nil {
+		b.Fatal(err)
+	}
+	t.writes, t.written = t.writes[:0], t.written[:0]
+}
+
+// epochMessages are delayed or sent in one epoch.
+const epochMessages = 64 * pollRecords
+
 // delayAll has each key delay a message to itself, by up to an hour.
-func delayAll(b *testing.B, t *task, messages int, token string) {
+func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int) []byte) {
 	value := []byte("1")
 	for i := range messages {
-		key := fmt.Appendf(nil, "customer-%07d", i)
+		key := keyOf(i)
 		m := functions.Message{Kind: functions.KindSend, Time: t.now, Key: key, SenderKey: key, Value: value}
-		t.delay(&m, &abi.Op{Kind: abi.Later, Topic: []byte(token), Delay: int64(1 + i*7919%3_600_000)})
+		t.delay(&m, &abi.Op{Kind: abi.Later, Topic: []byte(token), Delay: 1 + rand.Int64N(3_600_000)})
 		if len(t.writes) == batchMessages || i == messages-1 {
-			if err := t.state.Write(t.writes); err != nil {
-				b.Fatal(err)
-			}
-			t.writes, t.written = t.writes[:0], t.written[:0]
+			writeDelayed(b, t)
 		}
-		if i%(64*pollRecords) == 0 { // an epoch
+		if i%epochMessages == 0 {
 			t.state.Seal().Release()
 		}
 	}
 	t.state.Seal().Release()
+}
+
+// sendAll has all delayed messages be due, and takes them away as they come.
+func sendAll(b *testing.B, t *task) {
+	t.now += abi.MaxDelay
+	for sealed := t.alarms.count; t.alarms.count > 0; {
+		t.resetBatches()
+		if err := t.sendDue(); err != nil {
+			b.Fatal(err)
+		}
+		drain(b, t)
+		t.mailbox.recycle()
+		t.timers.recycle()
+		if sealed-t.alarms.count >= epochMessages {
+			sealed = t.alarms.count
+			t.state.Seal().Release()
+		}
+	}
 }
 
 // drain takes all messages off the mailbox.

@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -40,7 +41,7 @@ func shown(d *delayed) string {
 }
 
 func TestAlarmsComeAsTheyAreDue(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random, room := rand.New(rand.NewPCG(1, 2)), make([]statestore.Entry, 3)
 	for groups := 1; groups < 12; groups++ {
 		a := newAlarms(3, 3+groups)
 		var twin []string // times and names, which sort as alarms come
@@ -55,8 +56,10 @@ func TestAlarmsComeAsTheyAreDue(t *testing.T) {
 			slices.Sort(twin)
 			now += random.Int64N(6)
 			var came []string
-			for e := (statestore.Entry{}); a.next(now, &e); {
-				came = append(came, fmt.Sprintf("%06d %d %s", e.Expires, e.Group, e.Key))
+			for a.due() <= now {
+				for _, e := range a.next(now, room) {
+					came = append(came, fmt.Sprintf("%06d %d %s", e.Expires, e.Group, e.Key))
+				}
 			}
 			if !slices.IsSortedFunc(came, func(a, b string) int { return strings.Compare(a[:6], b[:6]) }) {
 				t.Fatalf("out of order: %v", came)
@@ -70,11 +73,47 @@ func TestAlarmsComeAsTheyAreDue(t *testing.T) {
 				t.Fatalf("%d alarms, want %d", a.count, len(twin))
 			}
 		}
-		for e := (statestore.Entry{}); a.next(never-1, &e); {
+		for len(a.next(never-1, room)) > 0 {
 		}
 		if a.rest(); a.bytes != 0 || a.count != 0 || a.due() != never {
 			t.Errorf("nothing is left but %d bytes, %d alarms, and one due at %d", a.bytes, a.count, a.due())
 		}
+	}
+}
+
+func TestAlarmsKeepTheirNamesAndTheirOrderThroughAllMerges(t *testing.T) {
+	type told struct {
+		due  int64
+		name string
+	}
+	random := rand.New(rand.NewPCG(3, 4))
+	var g groupAlarms
+	var twin []told // in the order in which they were sent
+	take := func(n int) {
+		slices.SortStableFunc(twin, func(a, b told) int { return cmp.Compare(a.due, b.due) })
+		for _, want := range twin[:n] {
+			if got := (told{g.first(), string(g.next(nil))}); got != want {
+				t.Fatalf("%d %q came, want %d %q", got.due, got.name, want.due, want.name)
+			}
+		}
+		twin = twin[n:]
+	}
+	for number := range uint64(40_000) {
+		d := delayed{number: 1 + number, message: functions.Message{SenderKey: []byte(strconv.FormatUint(random.Uint64()>>random.IntN(64), 2))}}
+		due := random.Int64N(1 << (1 + random.IntN(40)))
+		if number/3000%4 == 0 { // as when all have the same delay
+			due = int64(number / 3)
+		}
+		g.add(due, d.appendName(nil))
+		if twin = append(twin, told{due, string(d.appendName(nil))}); random.IntN(2000) == 0 {
+			take(random.IntN(len(twin) / 8))
+		}
+	}
+	if g.levels[len(levelBytes)] == 0 || len(g.heap) > 300 {
+		t.Errorf("%d alarms are in %v runs, by level", g.count, g.levels)
+	}
+	if take(len(twin)); g.count != 0 || g.bytes != 0 || g.levels != [len(g.levels)]int{} {
+		t.Errorf("nothing is left but %d alarms, %d bytes and %v runs", g.count, g.bytes, g.levels)
 	}
 }
 
@@ -99,10 +138,7 @@ func replaceDelayed(t *testing.T, delay func(passed int64) int64) {
 				task.delay(&functions.Message{Key: key, SenderKey: key}, op)
 			}
 		}
-		if err := task.state.Write(task.writes); err != nil {
-			t.Fatal(err)
-		}
-		task.writes, task.written = task.writes[:0], task.written[:0]
+		writeDelayed(t, task)
 		for range task.groups {
 			turnDue(t, task)
 		}
@@ -138,10 +174,7 @@ func TestAlarmsDoNotGatherWhileTimersRing(t *testing.T) {
 	}
 	for range 2 * task.groups {
 		send("soon", 1)
-		if err := task.state.Write(task.writes); err != nil {
-			t.Fatal(err)
-		}
-		task.writes, task.written = task.writes[:0], task.written[:0]
+		writeDelayed(t, task)
 		task.now++
 		if sent := turnDue(t, task); len(sent) != 1 {
 			t.Fatalf("%d messages came, want one", len(sent))
@@ -159,9 +192,7 @@ func TestAClockThatIsSetChangesWhenMessagesComeAndNotWhich(t *testing.T) {
 		key := strconv.AppendInt(nil, int64(i), 10)
 		task.delay(&functions.Message{Key: key, SenderKey: key}, &abi.Op{Kind: abi.Later, Delay: int64(1 + i)})
 	}
-	if err := task.state.Write(task.writes); err != nil {
-		t.Fatal(err)
-	}
+	writeDelayed(t, task)
 	came := 0
 	for _, step := range []struct {
 		clock int64 // since began
@@ -191,9 +222,7 @@ func TestTimersThatAreLateDoNotFillTheMailbox(t *testing.T) {
 				key := strconv.AppendInt(nil, int64(i), 10)
 				task.delay(&functions.Message{Key: key, SenderKey: key, Value: make([]byte, size)}, &abi.Op{Kind: abi.Later, Topic: []byte("t"), Delay: 1})
 			}
-			if err := task.state.Write(task.writes); err != nil {
-				t.Fatal(err)
-			}
+			writeDelayed(t, task)
 			task.now += 10 * lateMillis
 			for task.alarms.due() != never || task.mailbox.bytes > 0 {
 				if err := task.process(); err != nil {
