@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Message is a control message: one of the structs of this file, by pointer.
+// Message is a control message: one of the structs that messages lists, by pointer.
 type Message any
 
 // Attempt names one life of a job's tasks.
@@ -331,97 +331,6 @@ type Line struct {
 	Level    int       `json:"level"`
 	Task     int       `json:"task"`
 	Text     string    `json:"text"`
-}
-
-// Between ResourceManager and the others.
-type (
-	// Offer is a TaskManager's registration and heartbeat.
-	Offer struct {
-		Slots   int    `json:"slots"`
-		Running int    `json:"running,omitempty"` // tasks that it has
-		Address string `json:"address,omitempty"` // where other processes reach it; empty within one
-		// Leader is the JobManager that it listens to, which may be another one than the ResourceManager has met.
-		Leader string `json:"leader,omitempty"`
-		// Apart are TaskManagers that it cannot reach, though the ResourceManager may.
-		Apart  []string         `json:"apart,omitempty"`
-		Labels functions.Labels `json:"labels,omitempty"`
-		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
-		Groups []string `json:"groups,omitempty"`
-	}
-	// Request asks for one slot per task; the answer is Grant or Refuse.
-	Request struct {
-		Attempt
-		Namespace string              `json:"namespace"`
-		Tasks     int                 `json:"tasks"`
-		Placement functions.Placement `json:"placement,omitzero"`
-		// Before is where each task of the last attempt was, which may have given its slots back long ago: its state is there.
-		Before []string `json:"before,omitempty"`
-	}
-	Grant struct {
-		Attempt
-		Places []Place `json:"places"` // per task
-	}
-	Refuse struct {
-		Attempt
-		Reason string `json:"reason"`
-	}
-	// Reserve asks ahead of another version of a job, of so many tasks: what its next attempt needs beside the slots that this
-	// one has is kept for it. The answer is Reserved. With no tasks it gives back what is kept.
-	Reserve struct {
-		Attempt
-		ID        uint64              `json:"id"`
-		Tasks     int                 `json:"tasks"`
-		Placement functions.Placement `json:"placement,omitzero"`
-	}
-	Reserved struct {
-		Attempt
-		ID     uint64   `json:"id"`
-		Places []string `json:"places,omitempty"` // TaskManagers of its tasks, as things are
-		Reason string   `json:"reason,omitempty"` // why nothing is kept
-	}
-	// Hold tells of slots that an attempt has since before this ResourceManager was there.
-	Hold struct {
-		Attempt
-		Namespace string              `json:"namespace"`
-		Places    []Place             `json:"places"` // per task
-		Placement functions.Placement `json:"placement,omitzero"`
-	}
-	// Release gives a job's slots back.
-	Release struct{ Attempt }
-	// Rebalance tells the JobManager that an attempt's tasks are to get other slots.
-	Rebalance struct {
-		Attempt
-		Why string `json:"why"`
-	}
-	// Lost tells the JobManager that a TaskManager no longer answers.
-	Lost struct {
-		TaskManager string `json:"taskManager"`
-	}
-	// Survey asks which TaskManagers there are; the answer is Surveyed with the same ID. With Tasks it asks, too, where so many of a
-	// job that runs would be, were it to begin another attempt: nothing is kept for it.
-	Survey struct {
-		ID        uint64              `json:"id"`
-		Job       string              `json:"job,omitempty"` // uid
-		Tasks     int                 `json:"tasks,omitempty"`
-		Placement functions.Placement `json:"placement,omitzero"`
-	}
-	Surveyed struct {
-		ID           uint64        `json:"id"`
-		TaskManagers []TaskManager `json:"taskManagers"`     // by name
-		Places       []string      `json:"places,omitempty"` // TaskManagers of the tasks asked for
-		Short        string        `json:"short,omitempty"`  // why there are none
-	}
-)
-
-// TaskManager is one of the cluster.
-type TaskManager struct {
-	Name      string           `json:"name"`
-	Address   string           `json:"address,omitempty" doc:"where other processes reach it"`
-	Labels    functions.Labels `json:"labels,omitempty"`
-	Slots     int              `json:"slots" doc:"that it offers; 0 while it is about to end"`
-	Used      int              `json:"used" doc:"slots that jobs hold"`
-	SlotGroup string           `json:"slotGroup,omitempty" doc:"of those jobs; absent when there are none"`
-	Jobs      []string         `json:"jobs,omitempty" doc:"that have tasks there"` // uids until the JobManager has named them
 }
 
 // messages lists every control message by its name on the wire.
