@@ -28,6 +28,8 @@ type Placement struct {
 	Strategy   string `json:"strategy,omitempty"`   // SpreadTasks or PackTasks; the former
 	SpreadOver string `json:"spreadOver,omitempty"` // name of a label: tasks are spread over its values first
 	SlotGroup  string `json:"slotGroup,omitempty"`  // its jobs share TaskManagers with one another and with no other's; DefaultSlotGroup
+	// PerTask is what a TaskManager needs to have free for each task beside a slot; nothing.
+	PerTask Resources `json:"perTask,omitzero"`
 }
 
 // Group is the slot group of the job.
@@ -102,6 +104,9 @@ func (p *parsing) placement(o *object) Placement {
 		}
 		w.Labels[name] = labels.entry(name).text("")
 	}
+	task := o.field("perTask").object()
+	w.PerTask = Resources{Cores: task.field("cores").float(0), Memory: task.field("memory").size(0)}
+	task.done()
 	o.done()
 	return w
 }
@@ -123,6 +128,12 @@ func (j *Job) checkPlacement(f *findings) {
 		if err := checkName(p.SlotGroup); err != nil {
 			f.add("placement.slotGroup", "", "slotGroup %q: %v", p.SlotGroup, err)
 		}
+	}
+	if err := CheckCores(p.PerTask.Cores); err != nil {
+		f.add("placement.perTask.cores", "write what one task keeps busy, such as 1 or 0.25", "cores %v", err)
+	}
+	if err := CheckMemory(p.PerTask.Memory); err != nil {
+		f.add("placement.perTask.memory", "write what one task takes with its state, with a unit, such as 512MiB", "memory %v", err)
 	}
 	if err := p.Labels.check(); err != nil {
 		f.add("placement.labels", "write them as TaskManagers have them, such as labels: {zone: a}", "placement: %v", err)

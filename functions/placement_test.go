@@ -13,7 +13,8 @@ func TestWhereTasksRunIsRead(t *testing.T) {
 		", placement: {labels: {zone: a, disk: ssd, rack: 7}, strategy: spread, spreadOver: host, slotGroup: billing}": {
 			Labels: functions.Labels{"zone": "a", "disk": "ssd", "rack": "7"}, Strategy: "spread", SpreadOver: "host", SlotGroup: "billing",
 		},
-		", placement: {strategy: pack}": {Strategy: "pack"},
+		", placement: {strategy: pack}":                       {Strategy: "pack"},
+		", placement: {perTask: {cores: 0.25, memory: 2GiB}}": {PerTask: functions.Resources{Cores: 0.25, Memory: 2 << 30}},
 	} {
 		same(t, parsed(t, strings.Replace(billing, "parallelism: 2", "parallelism: 2"+written, 1), nil).Placement, want)
 	}
@@ -26,9 +27,14 @@ func TestAPlacementThatCannotBeIsRefused(t *testing.T) {
 		"label without text": {"parallelism: 2", "placement: {labels: {zone: true}}", "3:53: zone is true, where text is expected\n  put it in quotes"},
 		"bad label": {"parallelism: 2", "placement: {labels: {zone: a b}}", `3:46: placement: label "zone=a b": character ' ' is not allowed; use letters, digits, '.', '_' and '-'
   write them as TaskManagers have them, such as labels: {zone: a}`},
-		"unknown strategy":  {"parallelism: 2", "placement: {strategy: spred}", "3:48: strategy \"spred\" is not known\n  did you mean \"spread\"?"},
-		"packed and spread": {"parallelism: 2", "placement: {strategy: pack, spreadOver: zone}", "3:66: spreadOver does not go with strategy pack\n  remove one of the two"},
-		"bad group":         {"parallelism: 2", "placement: {slotGroup: a/b}", `3:49: slotGroup "a/b": character '/' is not allowed`},
+		"unknown strategy":         {"parallelism: 2", "placement: {strategy: spred}", "3:48: strategy \"spred\" is not known\n  did you mean \"spread\"?"},
+		"packed and spread":        {"parallelism: 2", "placement: {strategy: pack, spreadOver: zone}", "3:66: spreadOver does not go with strategy pack\n  remove one of the two"},
+		"bad group":                {"parallelism: 2", "placement: {slotGroup: a/b}", `3:49: slotGroup "a/b": character '/' is not allowed`},
+		"cores with a unit":        {"parallelism: 2", "placement: {perTask: {cores: 500m}}", `3:55: cores: "500m" is not a number`},
+		"cores below none":         {"parallelism: 2", "placement: {perTask: {cores: -1}}", "3:55: cores -1 is not between 0.001 and 4096\n  write what one task keeps busy, such as 1 or 0.25"},
+		"cores that are no number": {"parallelism: 2", "placement: {perTask: {cores: NaN}}", "3:55: cores NaN is not between"},
+		"memory without a unit":    {"parallelism: 2", "placement: {perTask: {memory: 512}}", "3:56: memory 512B is not between 1MiB and 65536GiB\n  write what one task takes with its state, with a unit"},
+		"unknown resource":         {"parallelism: 2", "placement: {perTask: {core: 1}}", "3:48: unknown field \"core\"\n  did you mean \"cores\"?"},
 	})
 }
 
