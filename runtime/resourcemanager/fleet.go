@@ -79,7 +79,8 @@ func (f *fleet) begin() {
 // step looks at the slots as they are, and says what the driver is to do.
 func (f *fleet) step(now time.Time, s *slots) []order {
 	orders := f.decide(now, s)
-	s.outlook, s.labels, s.coming, s.most = f.outlook(), f.Labels, f.count(coming) > 0, f.most(s)
+	s.outlook, s.recruit, s.coming = f.outlook(), *f.recruit(), f.count(coming) > 0
+	s.recruits = f.count(coming) + max(0, f.Max-len(f.hired))
 	return orders
 }
 
@@ -138,7 +139,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 		switch {
 		case h.stage == coming && m != nil:
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
-			f.Labels = m.labels // who starts them may give them others than it was said
+			f.Labels, f.Resources = m.labels, m.resources // who starts them may give them others than it was said
 		case h.stage == coming && age > f.patience() && !h.calling:
 			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience())
 			s.close(name, true) // it may register yet
@@ -182,12 +183,9 @@ type demand struct {
 // may be started is left out: it would have them started and stopped for nothing.
 func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	trial, vacant := s.managers.copied(), f.Max-len(f.hired)
-	come := func(name string) {
-		trial[name] = &taskManager{slots: f.Slots, labels: f.Labels, tasks: map[string]int{}}
-	}
 	for name, h := range f.hired {
 		if h.stage == coming {
-			come(name)
+			trial[name] = f.recruit()
 		}
 	}
 	for i := range s.waiting {
@@ -195,28 +193,33 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 		if now.Sub(r.since) < demandAfter {
 			continue
 		}
-		n := f.filled(r.Tasks - trial.roomFor(&r.Placement))
-		if n > 0 && (d.jobs+n > vacant || !f.Labels.Have(r.Placement.Labels)) {
-			continue
+		n := 0
+		if short, next := r.Tasks-trial.roomFor(&r.Placement), f.recruit(); short > 0 {
+			if !next.suits(&r.Placement) {
+				continue
+			}
+			if n = filled(short, next.freeFor(&r.Placement)); d.jobs+n > vacant {
+				continue
+			}
 		}
 		for range n {
 			d.jobs++
-			come(fmt.Sprint("missing ", d.jobs))
+			trial[fmt.Sprint("missing ", d.jobs)] = f.recruit()
 		}
-		trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), r.Placement.Group())
+		trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), &r.Placement)
 		d.waits = true
 	}
-	d.spare = f.filled(f.Spare - trial.room())
+	d.spare = filled(f.Spare-trial.room(), f.Slots)
 	return d
 }
 
-// filled is how many TaskManagers so many slots take.
-func (f *fleet) filled(slots int) int { return (max(0, slots) + f.Slots - 1) / f.Slots }
-
-// most is how many slots there are for those who wait, once all are started that may be.
-func (f *fleet) most(s *slots) int {
-	return s.managers.room() + (f.count(coming)+max(0, f.Max-len(f.hired)))*f.Slots
+// recruit is a TaskManager as it is expected when it comes.
+func (f *fleet) recruit() *taskManager {
+	return &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
 }
+
+// filled is how many TaskManagers so many tasks take, of which each has room for some.
+func filled(tasks, each int) int { return (max(0, tasks) + each - 1) / each }
 
 func (f *fleet) count(in stage) int {
 	n := 0

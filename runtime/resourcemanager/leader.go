@@ -3,6 +3,7 @@ package resourcemanager
 import (
 	"errors"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -47,6 +48,7 @@ func (s *slots) follow(jobs string) {
 	clear(s.grants)
 	for _, m := range s.managers {
 		clear(m.tasks)
+		m.reserved = functions.Resources{}
 		m.way, m.away = nil, true // until it says that it has met that JobManager
 	}
 }

@@ -19,13 +19,13 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	if t.roomFor(p) < tasks {
 		return nil
 	}
-	open := t.where(func(m *taskManager) bool { return m.takes(p) && m.free() > 0 })
-	if together := open.company(); together.room() >= tasks {
+	open := t.where(func(m *taskManager) bool { return m.takes(p) && m.freeFor(p) > 0 })
+	if together := open.company(); together.roomFor(p) >= tasks {
 		open = together
 	}
 	candidates := make([]*candidate, 0, len(open))
 	for name, m := range open {
-		candidates = append(candidates, &candidate{name: name, value: m.labels[p.SpreadOver], free: m.free(), empty: m.used() == 0})
+		candidates = append(candidates, &candidate{name: name, value: m.labels[p.SpreadOver], free: m.freeFor(p), empty: m.used() == 0})
 	}
 	state := homesOf(before, tasks)
 	if p.Strategy == functions.PackTasks {
@@ -120,7 +120,7 @@ func (t table) where(is func(*taskManager) bool) table {
 func (t table) roomFor(p *functions.Placement) (free int) {
 	for _, m := range t {
 		if m.takes(p) {
-			free += m.free()
+			free += m.freeFor(p)
 		}
 	}
 	return free
@@ -149,7 +149,7 @@ func (t table) company() table {
 	}
 }
 
-// room is how many tasks they can be given.
+// room is how many tasks they can be given that need nothing but a slot.
 func (t table) room() (free int) {
 	for _, m := range t {
 		free += m.free()
@@ -165,17 +165,21 @@ func (t table) total() (slots int) {
 	return slots
 }
 
-// take gives places to tasks of a slot group, and leave takes them back. A TaskManager that is gone has none.
-func (t table) take(places []string, group string) {
-	for _, name := range places {
-		t[name].tasks[group]++
-	}
+// take gives places to tasks of a job, and leave takes them back.
+func (t table) take(places []string, p *functions.Placement) {
+	t.count(1, places, p.Group(), p.PerTask)
 }
 
-func (t table) leave(places []string, group string) {
+func (t table) leave(places []string, p *functions.Placement) {
+	t.count(-1, places, p.Group(), p.PerTask)
+}
+
+// count enters a task at each place, or with -1 takes it out. A TaskManager that is gone has none.
+func (t table) count(sign int, places []string, group string, each functions.Resources) {
 	for _, name := range places {
 		if m := t[name]; m != nil {
-			if m.tasks[group]--; m.tasks[group] == 0 {
+			m.reserved = m.reserved.Plus(sign, each)
+			if m.tasks[group] += sign; m.tasks[group] == 0 {
 				delete(m.tasks, group)
 			}
 		}

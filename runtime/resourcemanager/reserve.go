@@ -1,7 +1,6 @@
 package resourcemanager
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +12,13 @@ import (
 // whoever deploys it has an answer within the two minutes that a call may take.
 const startLimit = 90 * time.Second
 
+// keeping is what is kept for the next attempt of a job beside what this one has.
+type keeping struct {
+	places    []string
+	group     string                         // the slot group of that attempt
+	resources map[string]functions.Resources // by TaskManager: also one without more tasks may have larger ones
+}
+
 // reserve takes notice of what a version needs that is to take over from one that runs, in place of what it has needed before.
 func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(r request) bool { return r.ahead != nil && r.Job == m.Job })
@@ -21,8 +27,8 @@ func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 		return
 	}
 	if holds {
-		s.managers.leave(held.kept, held.group)
-		held.kept = nil
+		s.managers.keep(-1, &held.kept)
+		held.kept = keeping{}
 		s.grants[m.Job] = held
 	}
 	if m.Tasks > 0 {
@@ -50,31 +56,16 @@ func (s *slots) foresee(m *wire.Survey) (places []string, short string) {
 	return places, short
 }
 
-// missing says how many slots a job lacks that is to have so many tasks, and what may be done about it, or expected.
-func (s *slots) missing(more *wire.Request, tasks int) string {
-	advice := s.outlook
-	if s.fixed {
-		advice = "lower the parallelism, stop another job, or add slots"
-	}
-	needed := fmt.Sprintf("%d slots needed", tasks)
-	if len(more.Placement.Labels) > 0 {
-		needed += " with " + more.Placement.Labels.String()
-	}
-	free := s.managers.roomFor(&more.Placement)
-	return fmt.Sprintf("%s, of which the job has %d, and %d of %d are free: %d missing; %s",
-		needed, tasks-more.Tasks, free, s.managers.total(), more.Tasks-free, advice)
-}
-
 // without is the table as it is when a job has left its slots.
 func (s *slots) without(held *grant) table {
 	left := s.managers.copied()
-	left.leave(held.places, held.placement.Group())
+	left.leave(held.places, &held.placement)
 	left.vacated(held.places)
 	return left
 }
 
 // lasting is how many slots of a job its next version could have again: not those of a TaskManager that is about to end, or has not the
-// labels which that version asks for.
+// labels which that version asks for, and fewer where its tasks need more.
 func (s *slots) lasting(held *grant, next *functions.Placement) int {
 	return s.without(held).roomFor(next) - s.managers.roomFor(next)
 }
@@ -85,11 +76,8 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	answer := &wire.Reserved{Attempt: r.Attempt, ID: r.ahead.ID}
 	held := s.grants[r.Job]
 	if places := s.without(&held).choose(r.ahead.Tasks, &r.Placement, held.places); places != nil {
-		held.kept, held.group = beyond(places, held.places), r.Placement.Group()
-		if held.group != held.placement.Group() { // the slots that it has would keep nobody of its present group out
-			held.kept = places
-		}
-		s.managers.take(held.kept, held.group)
+		held.kept = held.toKeep(places, &r.Placement)
+		s.managers.keep(1, &held.kept)
 		s.grants[r.Job] = held
 		answer.Places = places
 		return answer
@@ -98,7 +86,7 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	switch total := s.managers.total(); {
 	case s.fixed && total > 0 && r.ahead.Tasks > total:
 		limit = -1
-	case !s.fixed && r.Tasks <= s.most && s.labels.Have(r.Placement.Labels):
+	case !s.fixed && s.recruit.suits(&r.Placement) && r.Tasks <= s.most(&r.Placement):
 		limit = startLimit
 	}
 	if now.Sub(r.since) <= limit {
@@ -106,6 +94,40 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	}
 	answer.Reason = s.missing(&r.Request, r.ahead.Tasks)
 	return answer
+}
+
+// most is how many tasks of a job there may be room for, once all TaskManagers are started that may be.
+func (s *slots) most(p *functions.Placement) int {
+	most := s.recruits * s.recruit.freeFor(p)
+	for _, m := range s.managers {
+		most += m.freeFor(p)
+	}
+	return most
+}
+
+// toKeep is what a next attempt at these places needs beyond what this one has.
+func (g *grant) toKeep(places []string, next *functions.Placement) keeping {
+	k := keeping{places: beyond(places, g.places), group: next.Group(), resources: map[string]functions.Resources{}}
+	if k.group != g.placement.Group() { // the slots that it has would keep nobody of its present group out
+		k.places = places
+	}
+	for _, name := range places {
+		k.resources[name] = k.resources[name].Plus(1, next.PerTask)
+	}
+	for _, name := range g.places {
+		if needed, stays := k.resources[name]; stays {
+			k.resources[name] = needed.Plus(-1, g.placement.PerTask)
+		}
+	}
+	return k
+}
+
+// keep enters what is kept for an attempt, or with -1 takes it out.
+func (t table) keep(sign int, k *keeping) {
+	t.count(sign, k.places, k.group, functions.Resources{})
+	for name, more := range k.resources {
+		t[name].reserved = t[name].reserved.Plus(sign, more)
+	}
 }
 
 // beyond is what of some places is not among others, each as often as it is there more often.

@@ -27,22 +27,19 @@ const settleAfter = 30 * time.Second
 // explainAfter is how long a request waits before a reason is given: TaskManagers that all start at once are there by then.
 const explainAfter = 3 * time.Second
 
-// byHand is what helps who waits for slots, where nothing starts TaskManagers.
-const byHand = "lower the parallelism, stop another job, or start a TaskManager"
-
 // slots is the slot table.
 type slots struct {
 	managers  table
 	grants    map[string]grant // by job uid
 	closed    map[string]bool  // names of TaskManagers that are told to end
 	waiting   []request
-	fixed     bool             // no TaskManager comes that is not there from the beginning
-	apart     bool             // the JobManager is in another process
-	jobs      string           // endpoint of the JobManager
-	outlook   string           // what those who wait for slots may do, or expect
-	labels    functions.Labels // of TaskManagers that are started as demand is
-	coming    bool             // some of those are on their way
-	most      int              // slots that are free, or that those would bring which may be started
+	fixed     bool        // no TaskManager comes that is not there from the beginning
+	apart     bool        // the JobManager is in another process
+	jobs      string      // endpoint of the JobManager
+	outlook   string      // what those who wait for slots may do, or expect
+	recruit   taskManager // what TaskManagers are like that are started as demand is
+	coming    bool        // some of those are on their way
+	recruits  int         // how many of those are on their way, or may be started
 	settle    time.Duration
 	changed   time.Time // when a TaskManager came or went last, or jobs were told to leave some
 	stepped   time.Time // when the last event was applied
@@ -59,6 +56,8 @@ type taskManager struct {
 	apart   []string // TaskManagers that it cannot reach
 	seen    time.Time
 	away    bool // it listens to another JobManager, or cannot be reached from here, and gets no task
+	// resources are what it offers, and reserved what the tasks need that hold its slots.
+	resources, reserved functions.Resources
 	// strangers are TaskManagers that it could not reach, and when it said so last.
 	strangers map[string]time.Time
 	hired     bool // of the fleet: it is stopped when it is empty
@@ -112,12 +111,25 @@ func (m *taskManager) free() int {
 	return max(0, m.slots-m.used())
 }
 
+// freeFor is how many tasks of a job it can be given, by slots, cores and memory.
+func (m *taskManager) freeFor(p *functions.Placement) int {
+	byCores, byMemory := m.unreserved().Fit(p.PerTask)
+	return min(m.free(), byCores, byMemory)
+}
+
+func (m *taskManager) unreserved() functions.Resources { return m.resources.Plus(-1, m.reserved) }
+
+// suits says that a task of a job could be there if nothing else were.
+func (m *taskManager) suits(p *functions.Placement) bool {
+	byCores, byMemory := m.resources.Fit(p.PerTask)
+	return m.labels.Have(p.Labels) && min(byCores, byMemory) > 0
+}
+
 type grant struct {
 	attempt   uint64
 	places    []string // per task
 	placement functions.Placement
-	kept      []string  // for the next attempt beside these
-	group     string    // the slot group of that attempt
+	kept      keeping   // for the next attempt beside these
 	spread    time.Time // when it was looked at last
 }
 
@@ -147,6 +159,7 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Offer:
 		known := s.manager(from, now)
 		known.slots, known.running, known.groups, known.address, known.labels, known.apart, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, m.Apart, now
+		known.resources = m.Resources
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.strange(m.Apart, now)
 		if s.fixed { // every job has its tasks here, whatever its slot group
@@ -241,7 +254,7 @@ func (s *slots) uneven(held *grant) bool {
 		m.apart = slices.Collect(maps.Keys(m.strangers))
 	}
 	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
-	without.leave(held.places, p.Group())
+	without.leave(held.places, p)
 	places := without.choose(len(held.places), p, held.places)
 	return places != nil && slices.Compare(s.managers.crowding(places, p.SpreadOver), s.managers.crowding(held.places, p.SpreadOver)) < 0
 }
@@ -277,7 +290,7 @@ func (s *slots) hold(now time.Time, m *wire.Hold) {
 		}
 		held.places = append(held.places, place.Endpoint)
 	}
-	s.managers.take(held.places, held.placement.Group())
+	s.managers.take(held.places, &held.placement)
 	s.grants[m.Job] = held
 }
 
@@ -287,8 +300,8 @@ func (s *slots) release(job string, attempt uint64) bool {
 	if !ok || held.attempt > attempt {
 		return false
 	}
-	s.managers.leave(held.places, held.placement.Group())
-	s.managers.leave(held.kept, held.group)
+	s.managers.leave(held.places, &held.placement)
+	s.managers.keep(-1, &held.kept)
 	delete(s.grants, job)
 	return true
 }
@@ -333,7 +346,7 @@ func (s *slots) survey() []wire.TaskManager {
 	for _, name := range slices.Sorted(maps.Keys(s.managers)) {
 		m := s.managers[name]
 		all = append(all, wire.TaskManager{
-			Name: name, Address: m.address, Labels: m.labels, Slots: m.slots, Used: m.used(), Jobs: jobs[name],
+			Name: name, Address: m.address, Labels: m.labels, Slots: m.slots, Used: m.used(), Resources: m.resources, Reserved: m.reserved, Jobs: jobs[name],
 			SlotGroup: strings.Join(slices.Sorted(maps.Keys(m.tasks)), ","), // several only while a takeover finds jobs
 		})
 	}
@@ -363,7 +376,8 @@ func (s *slots) located(names []string) []wire.Place {
 // vacate takes a TaskManager that is gone out of all grants: when it comes back it starts with free slots.
 func (s *slots) vacate(name string) {
 	for _, g := range s.grants {
-		for _, places := range [][]string{g.places, g.kept} {
+		delete(g.kept.resources, name)
+		for _, places := range [][]string{g.places, g.kept.places} {
 			for i := range places {
 				if places[i] == name {
 					places[i] = ""
@@ -385,7 +399,7 @@ func (s *slots) place(now time.Time) []action {
 			return answer != nil
 		}
 		if places := s.kept(&r).choose(r.Tasks, &r.Placement, r.Before); places != nil {
-			s.managers.take(places, r.Placement.Group())
+			s.managers.take(places, &r.Placement)
 			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, spread: now}
 			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})
 			return true
@@ -418,27 +432,4 @@ func (s *slots) explain(now time.Time) []action {
 		}
 	}
 	return actions
-}
-
-// shortage says what a request waits for, and what may help.
-func (s *slots) shortage(r *request) string {
-	labels, outlook := r.Placement.Labels, s.outlook
-	why := fmt.Sprintf("slots: %d needed", r.Tasks)
-	able := s.managers
-	if len(labels) > 0 {
-		why += " with " + labels.String()
-		able = s.managers.where(func(m *taskManager) bool { return m.labels.Have(labels) })
-		if !s.labels.Have(labels) { // nobody starts one
-			outlook = byHand + " with --labels " + labels.String()
-		}
-		if len(able) == 0 {
-			return fmt.Sprintf("%s, which none of %d TaskManagers has: %s", why, len(s.managers), outlook)
-		}
-	}
-	free := able.roomFor(&r.Placement)
-	why += fmt.Sprintf(", %d of %d are free", free, able.total())
-	if others := able.room() - free; others > 0 {
-		why += fmt.Sprintf(", and %d beside tasks of other slot groups", others)
-	}
-	return why + ": " + outlook
 }

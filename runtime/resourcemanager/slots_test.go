@@ -82,7 +82,7 @@ func TestAJobThatHasGivenItsSlotsBackComesToWhereItsStateIs(t *testing.T) {
 func TestAVersionWaitsLongerForSlotsThatAreOnTheirWay(t *testing.T) {
 	for coming, limit := range map[int]time.Duration{0: waitLimit, 1: waitLimit, 2: startLimit} {
 		s := newSlots(false, "jobmanager")
-		s.most = coming
+		s.recruit.slots, s.recruits = 1, coming
 		s.step(start, "t1", &wire.Offer{Slots: 1})
 		got := words(s.step(start, "jm", ask("a", 1, 1))) + words(s.step(start, "jm", ahead("a", 1, 1, 3)))
 		waited := time.Duration(0)

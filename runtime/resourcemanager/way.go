@@ -47,7 +47,7 @@ func (s *slots) makeWay(now time.Time) []action {
 // get; none when there is no such way.
 func (s *slots) clear(r *request) (jobs, places []string) {
 	others := s.managers.where(func(m *taskManager) bool {
-		return m.labels.Have(r.Placement.Labels) && !m.closed && m.way == nil && m.used() > 0 && !m.takes(&r.Placement)
+		return m.suits(&r.Placement) && !m.closed && m.way == nil && m.used() > 0 && !m.takes(&r.Placement)
 	})
 	byTasks := slices.SortedFunc(maps.Keys(others), func(a, b string) int {
 		return cmp.Or(cmp.Compare(others[a].used(), others[b].used()), cmp.Compare(a, b))
@@ -76,7 +76,7 @@ func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok b
 		if len(inside) > 0 {
 			jobs = append(jobs, job)
 			elsewhere[job] = slices.DeleteFunc(slices.Clone(held.places), func(place string) bool { return slices.Contains(names, place) })
-			trial.leave(inside, held.placement.Group())
+			trial.leave(inside, &held.placement)
 		}
 	}
 	for _, name := range names {
@@ -90,7 +90,7 @@ func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok b
 	}
 	for _, job := range jobs {
 		held := s.grants[job]
-		trial.leave(elsewhere[job], held.placement.Group())
+		trial.leave(elsewhere[job], &held.placement)
 	}
 	for i := range s.waiting {
 		if other := &s.waiting[i]; other.Job != r.Job && trial.roomFor(&other.Placement) >= other.Tasks {
@@ -103,7 +103,7 @@ func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok b
 		if found == nil {
 			return nil, nil, false
 		}
-		trial.take(found, held.placement.Group())
+		trial.take(found, &held.placement)
 	}
 	return jobs, places, true
 }

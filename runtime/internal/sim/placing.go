@@ -40,6 +40,7 @@ type Placing struct {
 type yard struct {
 	Placing
 	random     *rand.Rand
+	sizes      *rand.Rand // draws cores and memory; nil in a run where nobody names any
 	network    *wire.Network
 	leadership uint64
 	jobManager *wire.Endpoint
@@ -54,11 +55,12 @@ type yard struct {
 
 // machine is a TaskManager.
 type machine struct {
-	endpoint *wire.Endpoint // nil: it is on its way
-	comes    int            // when
-	slots    int
-	labels   functions.Labels
-	leaves   bool
+	endpoint  *wire.Endpoint // nil: it is on its way
+	comes     int            // when
+	slots     int
+	labels    functions.Labels
+	resources functions.Resources
+	leaves    bool
 }
 
 // placedJob is a job as its JobManager knows it.
@@ -80,9 +82,13 @@ func Place(seed uint64) *Placing {
 	y := &yard{
 		Placing: Placing{Seed: seed}, random: random, network: runtime.Local(), driver: &yardDriver{}, machines: map[string]*machine{}, jobs: map[string]*placedJob{},
 	}
+	if seed%3 > 0 {
+		y.sizes = rand.New(rand.NewPCG(seed, 0x5253))
+	}
 	if random.IntN(2) == 0 {
 		y.fleet = resourcemanager.Fleet{
 			Driver: y.driver, Name: "tm", Min: random.IntN(2), Max: 1 + random.IntN(4), Slots: 1 + random.IntN(4), Spare: random.IntN(4), Idle: 10 * time.Second, Labels: y.labels(),
+			Resources: y.offered(),
 		}
 	}
 	y.lead()
@@ -157,7 +163,7 @@ func (y *yard) pass() {
 // beat is a second of a TaskManager: it comes, tells how it is, or ends when it is rid of its tasks.
 func (y *yard) beat(name string) {
 	m := y.machines[name]
-	offer := &wire.Offer{Slots: m.slots, Labels: m.labels}
+	offer := &wire.Offer{Slots: m.slots, Labels: m.labels, Resources: m.resources}
 	for _, job := range slices.Sorted(maps.Keys(y.jobs)) {
 		j := y.jobs[job]
 		if n := y.tasksOf(j, name); n > 0 {
@@ -172,7 +178,7 @@ func (y *yard) beat(name string) {
 		return
 	case m.endpoint == nil:
 		m.endpoint = y.network.Join(name)
-		y.say("%s comes with %d slots and %s", name, m.slots, m.labels)
+		y.say("%s comes with %d slots, %s and %s", name, m.slots, m.resources, m.labels)
 	case m.leaves && offer.Running == 0:
 		y.lose(name)
 		return

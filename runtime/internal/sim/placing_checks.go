@@ -44,7 +44,34 @@ func (y *yard) granted(g *wire.Grant) {
 		if used > m.slots && found {
 			y.violate("slots", "%s has %d tasks in %d slots", name, used, m.slots)
 		}
+		if left := y.left(name); j.placement.PerTask.Cores > 0 && left.Cores < 0 || j.placement.PerTask.Memory > 0 && left.Memory < 0 {
+			y.violate("resources", "%s has %s, and %+v are left with %s", name, m.resources, left, g.Job)
+		}
 	}
+}
+
+// left is what the tasks of a TaskManager leave of its cores and memory, below 0 when they need more. Those that a takeover still
+// looks for do not count.
+func (y *yard) left(name string) functions.Resources {
+	left := y.machines[name].resources
+	for _, j := range y.jobs {
+		if n := y.tasksOf(j, name); j.found == 0 {
+			left.Cores -= float64(n) * j.placement.PerTask.Cores
+			left.Memory -= int64(n) * j.placement.PerTask.Memory
+		}
+	}
+	return left
+}
+
+// fitting is how many tasks of a job fit into so many slots, cores and memory, tried one by one.
+func fitting(j *placedJob, slots int, left functions.Resources) (n int) {
+	for task := j.placement.PerTask; n < slots; n++ {
+		left.Cores, left.Memory = left.Cores-task.Cores, left.Memory-task.Memory
+		if task.Cores > 0 && left.Cores < 0 || task.Memory > 0 && left.Memory < 0 {
+			break
+		}
+	}
+	return n
 }
 
 // near looks whether two tasks of a job that goes on with its state would better have one another's places.
@@ -93,9 +120,9 @@ func (y *yard) judge() {
 			hired++
 		}
 	}
-	started := 0 // slots that may be started
+	started := 0 // TaskManagers that may be started
 	if y.fleet.Driver != nil && !y.driver.failing.Load() {
-		started = (y.fleet.Max - hired) * y.fleet.Slots
+		started = y.fleet.Max - hired
 		if started > 0 && free < y.fleet.Spare {
 			y.violate("spare", "%d slots are free, and %d are to be", free, y.fleet.Spare)
 		}
@@ -107,7 +134,7 @@ func (y *yard) judge() {
 		}
 		room := y.roomFor(j)
 		if y.fleet.Labels.Have(j.placement.Labels) {
-			room += started
+			room += started * fitting(j, y.fleet.Slots, y.fleet.Resources)
 		}
 		switch {
 		case room >= j.tasks:
@@ -128,7 +155,7 @@ func (y *yard) roomFor(j *placedJob) (free int) {
 			others = others || n > 0 && o.placement.Group() != j.placement.Group()
 		}
 		if m.labels.Have(j.placement.Labels) && !others && !m.leaves {
-			free += max(0, m.slots-used)
+			free += fitting(j, m.slots-used, y.left(name))
 		}
 	}
 	return free

@@ -26,11 +26,22 @@ func (y *yard) labels() functions.Labels {
 	return labels
 }
 
+// offered draws the cores and the memory of a TaskManager.
+func (y *yard) offered() functions.Resources {
+	if y.sizes == nil || y.sizes.IntN(8) == 0 { // it is of an earlier release
+		return functions.Resources{}
+	}
+	return functions.Resources{Cores: float64(1 + y.sizes.IntN(4)), Memory: (1 + y.sizes.Int64N(8)) << 30}
+}
+
 // placement draws where a job is to run.
 func (y *yard) placement() functions.Placement {
 	p := functions.Placement{SlotGroup: []string{"", "", "default", "bills", "ads"}[y.random.IntN(5)]}
 	if y.random.IntN(3) == 0 {
 		p.Labels = y.labels()
+	}
+	if y.sizes != nil { // quarters add up exactly, also where they are checked
+		p.PerTask = functions.Resources{Cores: []float64{0, 0, 0.25, 0.75, 1, 2}[y.sizes.IntN(6)], Memory: y.sizes.Int64N(3) << 30}
 	}
 	switch y.random.IntN(4) {
 	case 0:
@@ -78,7 +89,7 @@ func (y *yard) happen() {
 
 // hire has somebody start a TaskManager by hand.
 func (y *yard) hire() {
-	y.machines[fmt.Sprintf("host-%d-%d", y.second, len(y.machines))] = &machine{slots: 1 + y.random.IntN(6), labels: y.labels(), comes: y.second}
+	y.machines[fmt.Sprintf("host-%d-%d", y.second, len(y.machines))] = &machine{slots: 1 + y.random.IntN(6), labels: y.labels(), resources: y.offered(), comes: y.second}
 }
 
 // lose ends a TaskManager, and with it all its tasks.
@@ -160,7 +171,7 @@ func (y *yard) obey(order string) {
 	switch {
 	case verb == "start" && m == nil:
 		y.Started++
-		y.machines[name] = &machine{slots: y.fleet.Slots, labels: y.fleet.Labels, comes: y.second + 1 + y.random.IntN(10)}
+		y.machines[name] = &machine{slots: y.fleet.Slots, labels: y.fleet.Labels, resources: y.fleet.Resources, comes: y.second + 1 + y.random.IntN(10)}
 	case verb == "stop" && m != nil && m.endpoint == nil:
 		delete(y.machines, name)
 	case verb == "stop" && m != nil:

@@ -14,6 +14,8 @@ type (
 		// Apart are TaskManagers that it cannot reach, though the ResourceManager may.
 		Apart  []string         `json:"apart,omitempty"`
 		Labels functions.Labels `json:"labels,omitempty"`
+		// Resources are all that it has for tasks, also those that some need already. One of an earlier release names none.
+		Resources functions.Resources `json:"resources,omitzero"`
 		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
 		Groups []string `json:"groups,omitempty"`
 	}
@@ -84,11 +86,13 @@ type (
 
 // TaskManager is one of the cluster.
 type TaskManager struct {
-	Name      string           `json:"name"`
-	Address   string           `json:"address,omitempty" doc:"where other processes reach it"`
-	Labels    functions.Labels `json:"labels,omitempty"`
-	Slots     int              `json:"slots" doc:"that it offers; 0 while it is about to end"`
-	Used      int              `json:"used" doc:"slots that jobs hold"`
-	SlotGroup string           `json:"slotGroup,omitempty" doc:"of those jobs; absent when there are none"`
-	Jobs      []string         `json:"jobs,omitempty" doc:"that have tasks there"` // uids until the JobManager has named them
+	Name      string              `json:"name"`
+	Address   string              `json:"address,omitempty" doc:"where other processes reach it"`
+	Labels    functions.Labels    `json:"labels,omitempty"`
+	Slots     int                 `json:"slots" doc:"that it offers; 0 while it is about to end"`
+	Used      int                 `json:"used" doc:"slots that jobs hold"`
+	Resources functions.Resources `json:"resources,omitzero" doc:"cores and memory that it offers"`
+	Reserved  functions.Resources `json:"reserved,omitzero" doc:"of those, what jobs say that their tasks there need; not what they use"`
+	SlotGroup string              `json:"slotGroup,omitempty" doc:"of those jobs; absent when there are none"`
+	Jobs      []string            `json:"jobs,omitempty" doc:"that have tasks there"` // uids until the JobManager has named them
 }

@@ -1,0 +1,101 @@
+package resourcemanager
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// byHand is what helps who waits for slots, where nothing starts TaskManagers.
+const byHand = "lower the parallelism, stop another job, or start a TaskManager"
+
+// shortage says what a request waits for, and what may help.
+func (s *slots) shortage(r *request) string {
+	p := &r.Placement
+	why := fmt.Sprintf("slots: %d needed%s", r.Tasks, wishes(p))
+	able := s.managers.where(func(m *taskManager) bool { return m.labels.Have(p.Labels) })
+	if len(able) == 0 && len(p.Labels) > 0 {
+		return fmt.Sprintf("%s, which none of %d TaskManagers has: %s", why, len(s.managers), s.advice(p))
+	}
+	why += fmt.Sprintf(", %d of %d are free%s", able.roomFor(p), able.total(), able.lacking(p))
+	if others := able.where(func(m *taskManager) bool { return !m.takes(p) }).room(); others > 0 {
+		why += fmt.Sprintf(", and %d beside tasks of other slot groups", others)
+	}
+	return why + ": " + s.advice(p)
+}
+
+// missing says how many slots a job lacks that is to have so many tasks, and what may be done about it, or expected.
+func (s *slots) missing(more *wire.Request, tasks int) string {
+	p := &more.Placement
+	free := s.managers.roomFor(p)
+	return fmt.Sprintf("%d slots needed%s, of which the job has %d, and %d of %d are free%s: %d missing; %s",
+		tasks, wishes(p), tasks-more.Tasks, free, s.managers.total(), s.managers.lacking(p), more.Tasks-free, s.advice(p))
+}
+
+// wishes words what a job asks of a slot, to follow "needed".
+func wishes(p *functions.Placement) string {
+	var all []string
+	if len(p.Labels) > 0 {
+		all = append(all, p.Labels.String())
+	}
+	if p.PerTask != (functions.Resources{}) {
+		all = append(all, p.PerTask.String()+" each")
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return " with " + strings.Join(all, " and ")
+}
+
+// lacking words the slots that nobody holds and a job cannot have, by what their TaskManager runs out of first.
+func (t table) lacking(p *functions.Placement) (text string) {
+	without := map[string]int{}
+	for _, m := range t {
+		useless := m.free() - m.freeFor(p)
+		if useless == 0 || !m.takes(p) {
+			continue
+		}
+		switch byCores, byMemory := m.unreserved().Fit(p.PerTask); {
+		case byCores < byMemory:
+			without["cores"] += useless
+		case byMemory < byCores:
+			without["memory"] += useless
+		default:
+			without["cores and memory"] += useless
+		}
+	}
+	for _, what := range slices.Sorted(maps.Keys(without)) {
+		text += fmt.Sprintf(", and %d without enough %s", without[what], what)
+	}
+	return text
+}
+
+// advice is what who waits for such slots may do, or expect.
+func (s *slots) advice(p *functions.Placement) string {
+	var flags string
+	if len(p.Labels) > 0 {
+		flags += " --labels " + p.Labels.String()
+	}
+	if p.PerTask.Cores > 0 {
+		flags += fmt.Sprintf(" --cores %g", p.PerTask.Cores)
+	}
+	if p.PerTask.Memory > 0 {
+		flags += " --memory " + functions.FormatSize(p.PerTask.Memory)
+	}
+	suits := func(m *taskManager) bool { return m.suits(p) }
+	switch {
+	case s.fixed:
+		return "lower the parallelism, stop another job, or add slots"
+	case suits(&s.recruit): // also where nothing is started, of a job that asks for nothing
+		return s.outlook
+	case p.PerTask == functions.Resources{}:
+		return byHand + " with" + flags
+	case len(s.managers.where(suits)) == 0: // no job that ends would help
+		return "lower placement.perTask, or start a TaskManager with at least" + flags
+	}
+	return "lower the parallelism or placement.perTask, stop another job, or start a TaskManager with at least" + flags
+}
