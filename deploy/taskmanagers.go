@@ -15,7 +15,7 @@ func (a *API) registerTaskManagers(api huma.API) {
 		OperationID: "list-taskmanagers",
 		Method:      http.MethodGet,
 		Path:        "/v1/taskmanagers",
-		Summary:     "List TaskManagers, with their slots, labels and jobs",
+		Summary:     "List TaskManagers, with their slots, cores, memory, labels and jobs",
 		Tags:        []string{"taskmanagers"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.TaskManagerView], error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/command"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
@@ -146,7 +147,7 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 		if err != nil {
 			return fleet, err
 		}
-		fleet.Driver = driver
+		fleet.Driver, fleet.Resources = driver, w.Config.member.offers
 	case driverProcess:
 		host, err := os.Hostname()
 		if err != nil {
@@ -156,12 +157,13 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 		if err != nil {
 			return fleet, fmt.Errorf("find the program of TaskManagers: %w", err)
 		}
-		fleet.Name += "-" + host // JobManagers of other hosts have processes of their own
+		fleet.Name += "-" + host                         // JobManagers of other hosts have processes of their own
+		fleet.Resources = w.Config.member.offered(f.max) // each by itself would offer all of the host
 		data := func(name string) string { return filepath.Join(w.Config.Data, fleetFolder, name) }
 		fleet.Driver = subprocess.New(subprocess.Config{
 			Lock: func(name string) string { return filepath.Join(data(name), lockName) },
 			Command: func(name string) *exec.Cmd {
-				cmd := exec.Command(self, f.arguments(name, data(name), address)...)
+				cmd := exec.Command(self, f.arguments(name, data(name), address, fleet.Resources)...)
 				cmd.Dir, cmd.Env, cmd.Stderr = f.heritage.dir, f.environ(), os.Stderr
 				return cmd
 			},
@@ -171,7 +173,7 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 }
 
 // arguments are those of a TaskManager on this host: the settings of this process, which others reach at an address, but for what is each one's own.
-func (f *fleetSettings) arguments(name, data, address string) []string {
+func (f *fleetSettings) arguments(name, data, address string, offers functions.Resources) []string {
 	values := maps.Clone(f.heritage.values)
 	for _, key := range ofJobManager() {
 		delete(values, key)
@@ -184,6 +186,7 @@ func (f *fleetSettings) arguments(name, data, address string) []string {
 		keyName: name, "data": data, keyJobManager: cmp.Or(f.jobManagers, address), keyRPC: net.JoinHostPort(host, "0"), keyRPCAddress: "",
 		"listen": "127.0.0.1:0", "data-plane": "127.0.0.1:0", "pprof": "",
 	})
+	maps.Copy(values, resourceSettings(offers))
 	if f.apart {
 		values[keyResourceManager] = address
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
@@ -170,14 +171,14 @@ func TestATaskManagerHasTheSettingsOfItsJobManager(t *testing.T) {
 	}}
 	want := "taskmanager --data=jm/taskmanagers/tm-1 --data-plane=127.0.0.1:0 --jobmanager=host-1:6123 --join-token=${env:TOKEN} --kafka=${env:BROKER} " +
 		"--listen=127.0.0.1:0 --metrics=false --name=tm-1 --pprof= --rpc=host-1:0 --rpc-address= --slots=3"
-	if got := strings.Join(f.arguments("tm-1", "jm/taskmanagers/tm-1", "host-1:6123"), " "); got != want {
+	if got := strings.Join(f.arguments("tm-1", "jm/taskmanagers/tm-1", "host-1:6123", functions.Resources{}), " "); got != want {
 		t.Errorf("%s", got)
 	}
 	if got := f.environ(); !slices.Equal(got, []string{"BROKER=b:9092", "TOKEN=t", "WEIR_SLOTS=3"}) {
 		t.Errorf("%s", got)
 	}
 	f.jobManagers = "host-1:6123,host-2:6123"
-	if got := f.arguments("tm-1", "", "host-1:6123"); !slices.Contains(got, "--jobmanager=host-1:6123,host-2:6123") {
+	if got := f.arguments("tm-1", "", "host-1:6123", functions.Resources{}); !slices.Contains(got, "--jobmanager=host-1:6123,host-2:6123") {
 		t.Errorf("%s", got)
 	}
 }

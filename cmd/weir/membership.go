@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -31,8 +32,9 @@ type membership struct {
 	ca         string
 	cert       string
 	key        string
-	labels     functions.Labels // of a TaskManager; of a JobManager: those of each that it has started
-	fleet      fleetSettings    // of a JobManager
+	labels     functions.Labels    // of a TaskManager; of a JobManager: those of each that it has started
+	offers     functions.Resources // likewise; 0 where the settings say nothing
+	fleet      fleetSettings       // of a JobManager
 }
 
 // Roles, as commands, log lines and metrics name them.
@@ -86,6 +88,7 @@ func memberFlags(role string) *pflag.FlagSet {
 	flags.String(keyClusterCA, "", "PEM file of the authority that the certificates of all processes come from")
 	flags.String(keyClusterCert, "", "PEM file of this process's certificate")
 	flags.String(keyClusterKey, "", "PEM file of that certificate's key, not encrypted")
+	addResourceFlags(flags, role)
 	if role == roleResourceManager {
 		flags.String(keyRPC, defaultResources, "address that takes the connections of JobManagers and TaskManagers")
 		flags.String(keyLabels, "", "labels of the TaskManagers that the driver starts, such as zone=a,disk=ssd")
@@ -117,6 +120,9 @@ func memberOf(role string, value func(key string) string) (membership, error) {
 	var err error
 	if m.labels, err = functions.ParseLabels(value(keyLabels)); err != nil {
 		return m, failed(fmt.Sprintf("configuration: %s is %q: %v", keyLabels, value(keyLabels), err), "write name=value, comma separated, such as zone=a,disk=ssd")
+	}
+	if m.offers, err = resourcesOf(value); err != nil {
+		return m, err
 	}
 	if role == roleTaskManager {
 		m.name = value(keyName)
@@ -262,6 +268,7 @@ func (m *membership) addTo(values map[string]any) {
 			values[key] = value
 		}
 	}
+	maps.Copy(values, resourceSettings(m.offers))
 	m.fleet.addTo(values)
 	if m.role == roleTaskManager {
 		values[keyName], values[keyJobManager] = m.name, strings.Join(m.jobManager, ",")

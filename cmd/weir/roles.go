@@ -114,7 +114,8 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	tasks := taskmanager.New(m.host.Join(w.Config.member.name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Modules: load,
-		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
+		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Offers: w.Config.member.offered(1),
+		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{

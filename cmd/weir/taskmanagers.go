@@ -14,7 +14,7 @@ import (
 func (s *shell) taskManagers() *cobra.Command {
 	return &cobra.Command{
 		Use:     "taskmanagers",
-		Short:   "List TaskManagers, with their slots, labels and jobs",
+		Short:   "List TaskManagers, with their slots, cores, memory, labels and jobs",
 		Example: "  weir taskmanagers",
 		Args:    arguments(0, 0),
 		RunE: s.asking(func(ctx context.Context, api *client, _ []string) error {
@@ -23,10 +23,17 @@ func (s *shell) taskManagers() *cobra.Command {
 				return err
 			}
 			return s.show(all, func(t *table) {
-				t.row("TASKMANAGER", "SLOTS", "GROUP", "LABELS", "ADDRESS", "JOBS")
+				t.row("TASKMANAGER", "SLOTS", "CORES", "MEMORY", "GROUP", "LABELS", "ADDRESS", "JOBS")
 				for i := range all {
 					m := &all[i]
-					t.row(m.Name, fmt.Sprintf("%d/%d", m.Used, m.Slots), or(m.SlotGroup), or(m.Labels.String()), or(m.Address), strings.Join(m.Jobs, ", "))
+					var cores, memory string
+					if m.Resources.Cores > 0 {
+						cores = fmt.Sprintf("%g/%g", m.Reserved.Cores, m.Resources.Cores)
+					}
+					if m.Resources.Memory > 0 {
+						memory = size(m.Reserved.Memory) + "/" + size(m.Resources.Memory)
+					}
+					t.row(m.Name, fmt.Sprintf("%d/%d", m.Used, m.Slots), or(cores), or(memory), or(m.SlotGroup), or(m.Labels.String()), or(m.Address), strings.Join(m.Jobs, ", "))
 				}
 			})
 		}),

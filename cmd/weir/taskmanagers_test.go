@@ -33,7 +33,7 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 	manager.until(t, "jobmanager leads")
 	follow(manager.lines)
 	for name, labels := range map[string]string{"t1": "zone=a", "t2": "zone=b,disk=ssd"} {
-		host := launch(t, s, roleTaskManager, "--data="+name, "--name="+name, "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=6", "--labels="+labels)
+		host := launch(t, s, roleTaskManager, "--data="+name, "--name="+name, "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=6", "--cores=3", "--labels="+labels)
 		follow(host.lines)
 	}
 	deploy := func(name, placement string) string {
@@ -44,14 +44,14 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 		}
 		return out
 	}
-	deploy("west", "{labels: {zone: a}}")
+	deploy("west", "{labels: {zone: a}, perTask: {cores: 1.25}}")
 	deploy("east", "{labels: {zone: b}}")
 	for _, job := range []string{"west", "east"} {
 		inState(t, dir, job, to, jobmanager.Running)
 	}
 	deploy("both", "{spreadOver: zone}")
 	inState(t, dir, "both", to, jobmanager.Running)
-	want := []string{"t1 with zone=a has 3 tasks of [both west]", "t2 with disk=ssd,zone=b has 3 tasks of [both east]"}
+	want := []string{"t1 with zone=a has 3 tasks of [both west], with 2.5 of 3 cores", "t2 with disk=ssd,zone=b has 3 tasks of [both east], with 0 of 3 cores"}
 	var got []string
 	err = poll(t.Context(), defaultTimeout, pollInterval, func() (bool, error) {
 		got = nil
@@ -61,7 +61,8 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 			return false, fmt.Errorf("%w: %s", err, out)
 		}
 		for i := range all {
-			got = append(got, fmt.Sprintf("%s with %s has %d tasks of %s", all[i].Name, all[i].Labels, all[i].Used, all[i].Jobs))
+			got = append(got, fmt.Sprintf("%s with %s has %d tasks of %s, with %g of %g cores",
+				all[i].Name, all[i].Labels, all[i].Used, all[i].Jobs, all[i].Reserved.Cores, all[i].Resources.Cores))
 		}
 		return slices.Equal(got, want), nil
 	})

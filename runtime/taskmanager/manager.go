@@ -29,8 +29,8 @@ const (
 	DefaultSlots = 64
 )
 
-// Config is what a Manager is made of. Every field but Slots, Reach, Link, Host, Address, Labels, Meter, Tracing, Spill, Rested
-// and Hung is required.
+// Config is what a Manager is made of. Every field but Slots, Reach, Link, Host, Address, Labels, Offers, Meter, Tracing, Spill,
+// Rested and Hung is required.
 type Config struct {
 	Slots   int // tasks that may run here; 0 is DefaultSlots
 	Storage checkpoint.Storage
@@ -53,8 +53,9 @@ type Config struct {
 	// Host connects this process with those of other tasks; nil when all tasks run here. Calls for jobs without a task here
 	// then go to the JobManager.
 	Host    *wire.Host
-	Address string           // where the others reach Host
-	Labels  functions.Labels // that jobs may ask for
+	Address string              // where the others reach Host
+	Labels  functions.Labels    // that jobs may ask for
+	Offers  functions.Resources // to jobs that say what their tasks need; nothing here holds them to it
 	// Resources is the endpoint of the ResourceManager where it is in a process of its own; by default it is in that of the JobManager.
 	Resources string
 }
@@ -201,7 +202,7 @@ func (m *Manager) offer() {
 			slots -= w.slots
 		}
 	}
-	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Groups: groups}
+	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
 	if m.config.Host != nil {
 		offer.Apart = m.config.Host.Apart()
 	}
