@@ -76,6 +76,19 @@ func TestWhatLargerTasksNeedIsKeptForThemAndNoMore(t *testing.T) {
 	}
 }
 
+func TestWhatWasKeptOnATaskManagerGoesWithIt(t *testing.T) {
+	c := offering(t, some(2, 0))
+	c.ask("a", 1, each(1, 0))
+	next := ahead("a", 1, 7, 1)
+	next.Placement = each(2, 0)
+	expects(t, "asked ahead", c.tell(next), "reserved a 7")
+	c.slots.step(c.now, "t1", &wire.Gone{})
+	c.until(1)
+	expects(t, "it is back", c.ask("b", 1, each(2, 0)), "grant b [t1]")
+	c.tell(released("a"))
+	expects(t, "nothing has become free", c.ask("c", 1, each(1, 0)), "")
+}
+
 func TestAJobIsSpreadOnlyOverTaskManagersThatHaveEnough(t *testing.T) {
 	c := offering(t, some(4, 0), some(0.5, 0))
 	expects(t, "one is too small", c.ask("a", 4, each(1, 0))+c.until(100), "grant a [t1 t1 t1 t1]")
