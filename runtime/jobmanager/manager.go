@@ -80,10 +80,10 @@ type Manager struct {
 	masters    map[string]*master
 	byUID      map[string]*master
 	owners     owners
-	proposal   map[string]bool // jobs that somebody waits for a deployment of
-	savepoints map[string]int  // readers of those with which something is done
-	removed    []removal       // jobs that were deleted and whose last record is still there
-	start      func(*master)   // nil when Run has ended, or is about to
+	proposal   map[string]*ownership // jobs that somebody waits for a deployment of, and what they are to have
+	savepoints map[string]int        // readers of those with which something is done
+	removed    []removal             // jobs that were deleted and whose last record is still there
+	start      func(*master)         // nil when Run has ended, or is about to
 	stopping   bool
 }
 
@@ -95,7 +95,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m := &Manager{
 		config: config, endpoint: endpoint, registry: registry{storage: config.Storage}, ready: make(chan struct{}), over: make(chan struct{}),
-		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string]bool{}, savepoints: map[string]int{},
+		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string]*ownership{}, savepoints: map[string]int{},
 		quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: newReaders(),
 	}
 	_, number := wire.ParseLeader(endpoint.Name())
@@ -389,24 +389,6 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 		err = deleted
 	}
 	return deployed, err
-}
-
-// propose keeps a job from being deployed twice at once. The first return value gives it back.
-func (m *Manager) propose(job string) (func(), error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch {
-	case m.stopping:
-		return nil, stopping("deploy again when it is back")
-	case m.proposal[job]:
-		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is under way", "wait for it to end")
-	}
-	m.proposal[job] = true
-	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		delete(m.proposal, job)
-	}, nil
 }
 
 // createLimit is how long the first record of a job may take to be written: what a storage may take for a small file when it is busy, with all its retries.

@@ -2,6 +2,8 @@ package jobmanager
 
 import (
 	"cmp"
+	"fmt"
+	"net/http"
 	"slices"
 	"sync/atomic"
 
@@ -29,31 +31,94 @@ type ownership struct {
 	namespace string
 	functions []string
 	job       *functions.Job // the current version, which nobody changes
-	former    *ownership     // of the version that comes back when a change is taken back: no other job gets its functions, and no call finds them
+	// kept is of the version that a change brings, and behind it of the one that may come back: no other job gets their functions, and no call finds them.
+	kept *ownership
 }
 
 // own shows the current version's functions to other masters, and what the job uses of its quota.
 func (j *master) own() {
 	job := j.version().Job
 	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == wantRunning))
-	var former *ownership
+	var kept *ownership
 	if owned := j.owned.Load(); owned != nil {
-		former = owned.former
+		kept = owned.kept
 	}
-	j.owned.Store(&ownership{namespace: job.Namespace, functions: functionNames(&job), job: &job, former: former})
+	j.owned.Store(&ownership{namespace: job.Namespace, functions: functionNames(&job), job: &job, kept: kept})
 	j.manager.owners.changes.Add(1)
 }
 
-// keepFunctions keeps those of a version for the job, whichever becomes the current one, until it is called with nil.
-func (j *master) keepFunctions(former *ownership) {
+// propose keeps a job from being deployed twice at once, and other jobs from its functions: a new one has no master to do so yet. The
+// first return value gives it back.
+func (m *Manager) propose(job *functions.Job) (func(), error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.stopping:
+		return nil, stopping("deploy again when it is back")
+	case m.proposal[job.Name] != nil:
+		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is under way", "wait for it to end")
+	}
+	if err := m.contested(job); err != nil {
+		return nil, err
+	}
+	m.proposal[job.Name] = &ownership{namespace: job.Namespace, functions: functionNames(job)}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.proposal, job.Name)
+	}, nil
+}
+
+// addFunctions keeps for the job those of a version that is to take over, and those that it has, unless another job came first. Looking
+// and keeping are one step: else two jobs both find a function free.
+func (j *master) addFunctions(next *functions.Job) error {
+	j.manager.mu.Lock()
+	defer j.manager.mu.Unlock()
+	if err := j.manager.contested(next); err != nil {
+		return err
+	}
+	j.keepFunctions(&ownership{namespace: next.Namespace, functions: functionNames(next), kept: j.owned.Load()})
+	return nil
+}
+
+// owns refuses a job whose function type another job of the same tenant has, or is about to: its HTTP ingress would be ambiguous.
+func (m *Manager) owns(job *functions.Job) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.contested(job)
+}
+
+// contested is owns for a caller that holds mu.
+func (m *Manager) contested(job *functions.Job) error {
+	mine := map[string]bool{}
+	for _, name := range functionNames(job) {
+		mine[name] = true
+	}
+	for _, j := range m.masters {
+		if name := j.owned.Load().taken(job.Namespace, mine); name != "" && j.name != job.Name {
+			return refusal(http.StatusConflict, "function-taken", "another job has this function",
+				fmt.Sprintf("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", name, j.name, job.Namespace))
+		}
+	}
+	for other, wanted := range m.proposal {
+		if name := wanted.taken(job.Namespace, mine); name != "" && other != job.Name {
+			return refusal(http.StatusConflict, "function-taken", "another job has this function",
+				fmt.Sprintf("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, job.Namespace, name))
+		}
+	}
+	return nil
+}
+
+// keepFunctions keeps those of some versions for the job, whichever becomes the current one, until it is called with nil.
+func (j *master) keepFunctions(kept *ownership) {
 	owned := *j.owned.Load()
-	owned.former = former
+	owned.kept = kept
 	j.owned.Store(&owned)
 }
 
-// taken is one of these functions of a tenant that the job has or may get back; empty when there is none.
+// taken is one of these functions of a tenant that the job has, is about to have, or may get back; empty when there is none.
 func (o *ownership) taken(namespace string, wanted map[string]bool) string {
-	for ; o != nil; o = o.former {
+	for ; o != nil; o = o.kept {
 		for _, name := range o.functions {
 			if o.namespace == namespace && wanted[name] {
 				return name
@@ -69,7 +134,7 @@ func (m *Manager) owner(call *router.Call) *master {
 	known := m.owners.known.Load()
 	if known == nil || known.changes != changes {
 		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*master{}}
-		for _, j := range slices.Backward(m.all()) { // of two that began at once with the same function, the first has it
+		for _, j := range slices.Backward(m.all()) { // of two with the same function, which two leaders may have made, the first has it
 			owned := j.owned.Load()
 			for _, function := range owned.functions {
 				known.jobs[ownedFunction{owned.namespace, function}] = j

@@ -169,27 +169,6 @@ func (r *record) older() (*deployedVersion, error) {
 	return target, nil
 }
 
-// owns refuses a job whose function type another job of the same tenant has: its HTTP ingress would be ambiguous.
-func (m *Manager) owns(job *functions.Job) error {
-	mine := map[string]bool{}
-	for _, name := range functionNames(job) {
-		mine[name] = true
-	}
-	m.mu.Lock()
-	others := make([]*master, 0, len(m.masters))
-	for _, j := range m.masters {
-		others = append(others, j)
-	}
-	m.mu.Unlock()
-	for _, j := range others {
-		if name := j.owned.Load().taken(job.Namespace, mine); name != "" && j.name != job.Name {
-			return refusal(http.StatusConflict, "function-taken", "another job has this function",
-				fmt.Sprintf("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", name, j.name, job.Namespace))
-		}
-	}
-	return nil
-}
-
 func functionNames(job *functions.Job) []string {
 	var names []string
 	for i := range job.Modules {

@@ -24,8 +24,12 @@ func (j *master) deploy(ctx context.Context, next *deployedVersion, view func(ui
 		done <- changed{err: err}
 		return nil
 	}
+	if err := j.addFunctions(&next.Job); err != nil {
+		release()
+		done <- changed{err: err}
+		return nil
+	}
 	j.change = &change{version: next.Number, next: next, previous: j.record.Current, release: release, view: view, done: done}
-	j.keepFunctions(j.owned.Load())
 	if j.phase != running || j.ends() {
 		return j.replace(ctx)
 	}

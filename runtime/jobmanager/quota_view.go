@@ -28,7 +28,7 @@ func (m *Manager) loadQuotas(ctx context.Context) error {
 
 // proposeUse is propose, and keeps what a new job would use for it. The master of one that is there does so itself.
 func (m *Manager) proposeUse(job *functions.Job, is bool) (func(), error) {
-	done, err := m.propose(job.Name)
+	done, err := m.propose(job)
 	if err != nil || is {
 		return done, err
 	}

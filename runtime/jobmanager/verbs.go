@@ -253,9 +253,6 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 	done := make(chan changed, 1)
 	j.inbox.Put(func(ctx context.Context) error {
 		target, err := j.record.older()
-		if err == nil {
-			err = m.owns(&target.Job)
-		}
 		if err != nil {
 			done <- changed{err: err}
 			return nil

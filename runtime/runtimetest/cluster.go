@@ -43,6 +43,8 @@ type Cluster struct {
 	Inline    int           // jobmanager.Config's
 	Reconcile time.Duration // likewise
 	Settle    time.Duration // resourcemanager.Config's
+	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
+	Check func(*functions.Job)
 	// Forget is jobmanager.Config's.
 	Forget func(ctx context.Context, job string) error
 	// Superseded, when it is set, answers for the JobManager of a leadership whether another one leads. Else each one knows when it asks.
@@ -113,7 +115,12 @@ func (c *Cluster) Start() {
 	}
 	jobs := jobmanager.Config{
 		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
-		Check: func(context.Context, *functions.Job) ([]string, error) { return nil, nil },
+		Check: func(_ context.Context, job *functions.Job) ([]string, error) {
+			if c.Check != nil {
+				c.Check(job)
+			}
+			return nil, nil
+		},
 		Letters: func(_ context.Context, _ *functions.Job, which jobmanager.Selection) ([]jobmanager.Letter, error) {
 			letters := slices.Clone(c.Letters)
 			for i := range letters {
