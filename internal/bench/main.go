@@ -75,6 +75,8 @@ var scenarios = []scenario{
 	{"http", false, (*bench).invoke},
 	{"pace", true, (*bench).pace},
 	{"stores", true, (*bench).stores},
+	{"kinds", true, (*bench).kinds},
+	{"timers", false, (*bench).timers},
 	{"reads", true, (*bench).reads},
 	{"hotkey", true, (*bench).hotkey},
 	{"hostile", false, (*bench).hostile},
