@@ -14,7 +14,6 @@ import (
 	"io"
 	"io/fs"
 	"net/netip"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,21 +26,10 @@ const (
 	heldPackets = 4096
 )
 
-// Direction is the way from one host to another.
-type Direction struct{ From, To netip.Addr }
-
-// Fault is what happens to the packets of a direction; the zero Fault is none.
-type Fault struct {
-	Cut   bool          // they are lost
-	Delay time.Duration // they come so much later
-}
-
 // Network is the wires between hosts.
 type Network struct {
+	*Faults
 	ports map[netip.Addr]*port // all are there when Run begins
-
-	mu     sync.RWMutex // guards faults
-	faults map[Direction]Fault
 }
 
 // port is where the network meets a host.
@@ -59,26 +47,12 @@ type held struct {
 
 // New is a network without hosts.
 func New() *Network {
-	return &Network{ports: map[netip.Addr]*port{}, faults: map[Direction]Fault{}}
+	return &Network{Faults: NewFaults(), ports: map[netip.Addr]*port{}}
 }
 
 // Join adds a host before Run. The device is closed by Run.
 func (n *Network) Join(address netip.Addr, device io.ReadWriteCloser) {
 	n.ports[address] = &port{device: device, held: make(chan held, heldPackets)}
-}
-
-// Set changes the fault of a direction.
-func (n *Network) Set(d Direction, f Fault) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.faults[d] = f
-}
-
-// Mend ends all faults.
-func (n *Network) Mend() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	clear(n.faults)
 }
 
 // Run carries packets until ctx is done.
@@ -119,10 +93,7 @@ func (n *Network) carry(from *port) error {
 		if !ok || to == nil {
 			continue // the system's own words, for no host
 		}
-		n.mu.RLock()
-		fault := n.faults[d]
-		n.mu.RUnlock()
-		switch {
+		switch fault, _ := n.of(d); {
 		case fault.Cut:
 		case fault.Delay > 0:
 			select {
