@@ -56,6 +56,8 @@ type Config struct {
 	Heap    string // of the JVM, from its start; empty is DefaultHeap
 	// Address is the IP address of a host of its own; empty is loopback. Certificates are for loopback only.
 	Address string
+	// Front is host:port of a proxy before the plain listener, to which the broker sends its clients; empty is none.
+	Front string
 	// Begin starts the process on that host; nil starts it here.
 	Begin func(*exec.Cmd) error
 	// Username and Password, when set, open a SASL listener as well, with PLAIN and SCRAM-SHA-512.
@@ -175,6 +177,9 @@ func (b *Broker) Restart(ctx context.Context) error {
 // await returns when every listener takes connections.
 func (b *Broker) await(ctx context.Context) error {
 	listeners := b.listeners()
+	if b.cfg.Front != "" {
+		listeners = append(listeners, listener{address: b.cfg.Front})
+	}
 	tick := time.NewTicker(dialInterval)
 	defer tick.Stop()
 	var dialer net.Dialer

@@ -1,11 +1,13 @@
 package kafkabroker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -187,7 +189,8 @@ func (b *Broker) properties() string {
 		protocols = append(protocols, l.name+":"+l.protocol)
 		settings += l.settings
 	}
-	advertised := strings.Join(listening, ",")
+	advertised := slices.Clone(listening)
+	advertised[0] = "PLAINTEXT://" + cmp.Or(b.cfg.Front, b.Address())
 	quorum := "controller.quorum.bootstrap.servers=" + controller
 	if b.old() {
 		quorum = "controller.quorum.voters=1@" + controller
@@ -212,5 +215,5 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
 transaction.max.timeout.ms=3600000
-`, quorum, advertised, controller, advertised, strings.Join(protocols, ","), settings, filepath.Join(b.cfg.Dir, "log"))
+`, quorum, strings.Join(listening, ","), controller, strings.Join(advertised, ","), strings.Join(protocols, ","), settings, filepath.Join(b.cfg.Dir, "log"))
 }
