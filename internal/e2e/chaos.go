@@ -36,6 +36,7 @@ var errPanic = errors.New("a process has ended with a panic: its log tells which
 type weathered struct {
 	storms, kills, stops, cuts int
 	skews                      int                        // wrong clocks
+	omitted                    int                        // storms, and parts of storms, that were drawn and cannot be made here
 	silences                   map[string][]time.Duration // by kind of storm: how long nothing came
 	failovers                  []time.Duration            // of storms that only kill: from the last kill until work went on
 	fed                        atomic.Int64
@@ -74,12 +75,23 @@ func (w *world) weather(ctx context.Context) (*weathered, error) {
 
 // storms has one storm after the other pass, each when work goes on after the one before, and then leaves the cluster alone.
 func (w *world) storms(ctx context.Context, a *audit, s *weathered) error {
+	for _, o := range w.machines.leftOut {
+		say("left out of the plan: %v", o)
+	}
 	begun, drawn := time.Now(), newForecast(w.options)
 	over := begun.Add(w.chaos - w.chaos/calmShare)
 	for {
 		next := drawn.next()
 		if s.storms >= leastStorms && time.Now().Add(next.hold).After(over) {
 			break
+		}
+		omitted, left := next.leaveOut(w.machines.leftOut)
+		if omitted != "" {
+			s.omitted++
+			say("left out: %s", omitted)
+		}
+		if !left {
+			continue
 		}
 		s.storms++
 		say("storm %d: %v", s.storms, &next)

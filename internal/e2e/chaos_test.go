@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/e2e/clock"
 	"github.com/weir-run/weir/internal/e2e/history"
 	"github.com/weir-run/weir/internal/e2e/workload"
 )
@@ -47,11 +46,7 @@ func TestStormsKillStopAndCutEarlyAndDoEverythingInTheEnd(t *testing.T) {
 			}
 			return n
 		}
-		kindsOf := [][]string{killings, stops, cuts, others}
-		if clock.Movable {
-			kindsOf = append(kindsOf, skews)
-		}
-		for _, kinds := range kindsOf {
+		for _, kinds := range [][]string{killings, stops, cuts, skews, others} {
 			if count(storms(seed, leastStorms), kinds) == 0 && !slices.Equal(kinds, others) {
 				t.Errorf("seed %d: none of the first storms is one of %q", seed, kinds)
 			}
@@ -72,6 +67,28 @@ func TestABrokerIsNotKilledAndStoppedAtOnce(t *testing.T) {
 		if does(killBroker) && does(stopBroker) {
 			t.Errorf("storm %d: %v", i+1, &s)
 			return
+		}
+	}
+}
+
+func TestWhatCannotBeMadeIsLeftOutAndAllElseStaysAsItWasDrawn(t *testing.T) {
+	slow, fill, kills := lasting{kind: slowNetwork}, lasting{kind: fillTask, victim: "tm1"}, []killing{{victim: "tm2"}}
+	for _, c := range []struct {
+		drawn         storm
+		omitted, left string
+	}{
+		{storm{kind: killTask, kills: kills}, "", "kill a TaskManager, kill tm2 after 0s"},
+		{storm{lasts: []lasting{slow}}, "", "slow the network, for 0s"},
+		{storm{lasts: []lasting{slow, fill}, kills: kills}, "fill the disk of a TaskManager (tm1)", "slow the network, for 0s, kill tm2 after 0s"},
+		{storm{lasts: []lasting{fill, slow}}, "fill the disk of a TaskManager (tm1), slow the network, for 0s", ""},
+	} {
+		omitted, passes := c.drawn.leaveOut([]omission{{kinds: skews}, {kinds: fills}})
+		left := ""
+		if passes {
+			left = c.drawn.String()
+		}
+		if omitted != c.omitted || left != c.left {
+			t.Errorf("%q is left out and %q is left; want %q and %q", omitted, left, c.omitted, c.left)
 		}
 	}
 }
@@ -104,7 +121,7 @@ func TestWorkGoesOnWhenAnInputThatCameAfterTheDisturbanceHasAnEffect(t *testing.
 }
 
 func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
-	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1"}}
+	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1"}, machines: &machines{}}
 	s := &weathered{
 		storms: 2, kills: 5, stops: 1, cuts: 3, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
 		silences: map[string][]time.Duration{killLeader: {4 * time.Second, time.Second, 2 * time.Second}},
@@ -116,6 +133,19 @@ func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 		"chaos: kills 5, stops 1, partitions 3, wrong clocks 2, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
 		"| kill the JobManager that leads | 3 | 2.0 s | 4.0 s |",
 	} {
+		if !bytes.Contains(text, []byte(want)) {
+			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestTheReportOfARunOnLoopbackSaysSoAndWhatWasLeftOut(t *testing.T) {
+	w := &world{options: &options{loopback: true}, machines: &machines{}}
+	if _, err := w.machines.layProxy(); err != nil {
+		t.Fatal(err)
+	}
+	text := w.chaosText(&weathered{omitted: 2}, nil)
+	for _, want := range []string{"on loopback behind a proxy", "(2 drawn)", "- " + fillTask + ", " + fillShared + ": without namespaces"} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
 		}

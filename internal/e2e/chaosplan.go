@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/weir-run/weir/internal/e2e/clock"
 )
 
 // What may last for a while in a storm. Those of soaks that end a broker or stop it are among them.
@@ -42,6 +40,7 @@ var (
 	skews    = []string{skewTask, skewLeader}
 	killings = []string{killTask, killLeader, killResources, killSeveral}
 	others   = []string{slowNetwork, fillTask, fillShared, killBroker}
+	fills    = []string{fillTask, fillShared}
 )
 
 const (
@@ -112,6 +111,31 @@ type storm struct {
 	rest  time.Duration // behind it
 }
 
+// omission is what cannot be done on this machine.
+type omission struct {
+	kinds []string
+	why   string
+}
+
+func (o omission) String() string { return strings.Join(o.kinds, ", ") + ": " + o.why }
+
+// leaveOut takes from a storm what cannot be done, and gives it. It is drawn all the same, so that a seed has the same storms on every
+// machine. Of a storm that is counted as such a thing nothing is left.
+func (s *storm) leaveOut(omissions []omission) (what string, left bool) {
+	omitted := func(l lasting) bool {
+		return slices.ContainsFunc(omissions, func(o omission) bool { return slices.Contains(o.kinds, l.kind) })
+	}
+	switch at := slices.IndexFunc(s.lasts, omitted); at {
+	case -1:
+		return "", true
+	case 0:
+		return s.String(), false
+	default:
+		what, s.lasts = s.lasts[at].String(), s.lasts[:at] // there are two at most
+		return what, true
+	}
+}
+
 // forecast draws storms: the same ones for a seed, however many there is time for.
 type forecast struct {
 	random      *rand.Rand
@@ -126,11 +150,7 @@ func newForecast(o *options) *forecast {
 	random := rand.New(rand.NewPCG(o.seed, 3))
 	f := &forecast{random: random, long: o.chaos >= longHoldFrom}
 	kills := &bag{random: random, kinds: killings} // which are short
-	lasts := [][]string{cuts, stops, skews, others}
-	if !clock.Movable {
-		lasts = [][]string{cuts, stops, others}
-	}
-	for _, kinds := range lasts {
+	for _, kinds := range [][]string{cuts, stops, skews, others} {
 		f.groups = append(f.groups, kills, &bag{random: random, kinds: kinds})
 		f.lasts = append(f.lasts, kinds...)
 	}

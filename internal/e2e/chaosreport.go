@@ -8,9 +8,8 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/weir-run/weir/internal/e2e/clock"
 )
 
 // chaosAndReport runs storms and writes a report, also of a run that failed after it had begun.
@@ -20,6 +19,7 @@ func (w *world) chaosAndReport(ctx context.Context) error {
 	if writing := os.WriteFile(w.report, w.chaosText(s, err), 0o600); writing != nil {
 		err = errors.Join(err, fmt.Errorf("write the report: %w", writing))
 	}
+	fmt.Print(w.shortfall(s))
 	fmt.Println(s.lastLine())
 	return err
 }
@@ -63,8 +63,23 @@ is committed. Silence is the longest time in which no effect came at all, from t
 			fmt.Fprintf(&b, "| %s | %d | %.1f s | %.1f s |\n", kind, len(all), percentile(all, 0.5).Seconds(), percentile(all, 1).Seconds())
 		}
 	}
-	if !clock.Movable {
-		b.WriteString("\nNo clock was set wrong: that takes Linux on amd64.\n")
+	if shortfall := w.shortfall(s); shortfall != "" {
+		b.WriteString("\n" + shortfall)
 	}
 	return b.Bytes()
+}
+
+// shortfall tells in what a run was less than the whole; empty when it was not.
+func (w *world) shortfall(s *weathered) string {
+	var b strings.Builder
+	if w.loopback {
+		b.WriteString("It ran on loopback behind a proxy, which holds bytes back where a network loses packets.\n")
+	}
+	if len(w.machines.leftOut) > 0 {
+		fmt.Fprintf(&b, "Left out of the plan, and counted nowhere (%d drawn):\n", s.omitted)
+	}
+	for _, o := range w.machines.leftOut {
+		fmt.Fprintf(&b, "- %v\n", o)
+	}
+	return b.String()
 }

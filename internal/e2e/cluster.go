@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,16 +58,16 @@ func (w *world) startCluster(ctx context.Context) error {
 	for n, address := range addresses {
 		config := binary.Config{
 			Path: w.weir, Data: filepath.Join(w.dir, jobManagerName(n)), Kafka: w.brokers, Log: w.log, Env: w.env,
-			Verb: append([]string{"jobmanager", "--rpc", address}, common...), Listen: listen[n],
+			Verb: append([]string{"jobmanager"}, common...), Listen: listen[n],
 		}
 		if w.jobManagers > 1 {
 			config.Up = "/healthz"
 			config.Verb = append(config.Verb, "--high-availability", highAvailability)
 		}
-		if w.machines != nil {
-			if err := w.machines.place(&config, w.machines.jobs[n], checkpoints); err != nil {
-				return err
-			}
+		if w.machines == nil {
+			config.Verb = append(config.Verb, "--rpc", address)
+		} else if err := w.machines.place(&config, w.machines.jobs[n], checkpoints); err != nil {
+			return err
 		}
 		jm, err := binary.Start(ctx, config)
 		if err != nil {
@@ -102,17 +101,16 @@ func (w *world) startCluster(ctx context.Context) error {
 
 // startResources starts a ResourceManager in a process of its own, and gives the settings by which others find it.
 func (w *world) startResources(ctx context.Context, common []string, checkpoints string) ([]string, error) {
-	address := net.JoinHostPort(w.machines.resources.Address.String(), resourcesPort)
 	config := binary.Config{
 		Path: w.weir, Data: filepath.Join(w.dir, resourceManagerName), Kafka: w.brokers, Log: w.log, Env: w.env, Up: "/healthz",
-		Verb: append([]string{"resourcemanager", "--rpc", address}, common...),
+		Verb: append([]string{"resourcemanager"}, common...),
 	}
 	if err := w.machines.place(&config, w.machines.resources, checkpoints); err != nil {
 		return nil, err
 	}
 	var err error
 	w.resources, err = binary.Start(ctx, config)
-	return append(common, "--resourcemanager", address), err
+	return append(common, "--resourcemanager", w.machines.reached(w.machines.resources)), err
 }
 
 // resourceManagerName is that of the one which is a process of its own.
@@ -131,7 +129,7 @@ func (w *world) addresses() (jobs []string, clients [][]string, err error) {
 	jobs, clients = free[:w.jobManagers], slices.Collect(slices.Chunk(free[w.jobManagers:], 2))
 	if w.machines != nil {
 		for n, h := range w.machines.jobs {
-			jobs[n] = net.JoinHostPort(h.Address.String(), rpcPort)
+			jobs[n] = w.machines.reached(h)
 		}
 	}
 	return jobs, clients, nil

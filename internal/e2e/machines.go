@@ -4,35 +4,46 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
 
 	"github.com/weir-run/weir/internal/binary"
+	"github.com/weir-run/weir/internal/e2e/clock"
 	"github.com/weir-run/weir/internal/e2e/network"
 )
 
 const (
-	// These are weir's usual ports, which every process of a cluster has on a machine of its own.
-	controlPort, dataPort, rpcPort, resourcesPort = "8088", "8089", "6123", "6124"
-	// brokerPort is the broker's on its machine.
-	brokerPort = 9092
+	// Every process has these ports on a host of its own. They are not the usual ones, at which something else may listen on all of loopback.
+	controlPort, dataPort = 24088, 24089
+	// peerPort is where it listens for the others, be it weir or the broker, which takes the next one too. A proxy does so at frontPort.
+	peerPort, frontPort = 24123, 24122
 	// taskDiskBytes holds a module and its machine code, 17 MB, and messages that move to disk.
 	taskDiskBytes = 64 << 20
 	// sharedDiskBytes holds the checkpoints of an hour.
 	sharedDiskBytes = 512 << 20
 )
 
+// wires join hosts: a network.Network, or a network.Proxy.
+type wires interface {
+	Host(netip.Addr) (*network.Host, error)
+	Set(network.Direction, network.Fault)
+	Run(context.Context) error
+}
+
 // machines are hosts for the broker and for each process of a cluster, with this process outside.
 type machines struct {
-	network   *network.Network
+	network   wires
+	reachedAt uint16 // the port that processes are told of one another
+	leftOut   []omission
 	broker    *network.Host
 	resources *network.Host
 	jobs      []*network.Host // by number of the JobManager
 	tasks     []*network.Host // likewise
 	disks     []*network.Disk // of the TaskManagers
-	shared    *network.Disk   // of all processes of the cluster, for checkpoints
+	shared    *network.Disk   // of all processes of the cluster, for checkpoints; nil where hosts have no disks
 	logs      []*os.File
 	saved     string // the folder that the shared disk was shown in, and is saved to
 	end       func() error
@@ -41,7 +52,7 @@ type machines struct {
 // tryMachines says whether they can be made here, which takes more than to be root: rights that containers may lack, and a kernel that
 // mounts a disk at several places (Linux 6.15). dir is for what it tries.
 func tryMachines(ctx context.Context, dir string) error {
-	m, err := openMachines(ctx, 1, 1)
+	m, err := openMachines(ctx, &options{jobManagers: 1, taskManagers: 1})
 	if err != nil {
 		return err
 	}
@@ -49,35 +60,40 @@ func tryMachines(ctx context.Context, dir string) error {
 }
 
 // openMachines makes them, and carries what they say to one another until end is called.
-func openMachines(ctx context.Context, jobManagers, taskManagers int) (_ *machines, err error) {
-	m := &machines{network: network.New()}
+func openMachines(ctx context.Context, o *options) (_ *machines, err error) {
+	m := &machines{}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, m.close())
 		}
 	}()
-	if m.shared, err = network.NewDisk(sharedDiskBytes); err != nil {
-		return nil, err
+	lay := m.layNetwork
+	if o.loopback {
+		lay = m.layProxy
 	}
-	address, err := freeSubnet()
+	address, err := lay()
 	if err != nil {
 		return nil, err
 	}
-	if err := m.network.Outside(address); err != nil {
-		return nil, fmt.Errorf("make a network: %w", err)
+	noClocks := clock.Try()
+	if noClocks != nil {
+		m.leftOut = append(m.leftOut, omission{skews, noClocks.Error()})
 	}
-	for range 2 + jobManagers + taskManagers {
+	for range 2 + o.jobManagers + o.taskManagers {
 		address = address.Next()
 		host, err := m.network.Host(address)
 		if err != nil {
 			return nil, err
+		}
+		if noClocks == nil {
+			host.Clock = &clock.Clock{}
 		}
 		switch {
 		case m.broker == nil:
 			m.broker = host
 		case m.resources == nil:
 			m.resources = host
-		case len(m.jobs) < jobManagers:
+		case len(m.jobs) < o.jobManagers:
 			m.jobs = append(m.jobs, host)
 		default:
 			m.tasks = append(m.tasks, host)
@@ -95,6 +111,29 @@ func openMachines(ctx context.Context, jobManagers, taskManagers int) (_ *machin
 		return errors.Join(append(errs, m.close())...)
 	}
 	return m, nil
+}
+
+// layNetwork prepares for hosts in namespaces, and gives the address that theirs follow.
+func (m *machines) layNetwork() (address netip.Addr, err error) {
+	packets := network.New()
+	m.network, m.reachedAt = packets, peerPort
+	if m.shared, err = network.NewDisk(sharedDiskBytes); err != nil {
+		return address, err
+	}
+	if address, err = freeSubnet(); err != nil {
+		return address, err
+	}
+	if err := packets.Outside(address); err != nil {
+		return address, fmt.Errorf("make a network: %w", err)
+	}
+	return address, nil
+}
+
+// layProxy does the same for hosts on loopback, in one of its 65,000 networks, so that two runs at once do not meet.
+func (m *machines) layProxy() (netip.Addr, error) {
+	m.network, m.reachedAt = network.NewProxy(peerPort, frontPort), frontPort
+	m.leftOut = append(m.leftOut, omission{fills, "without namespaces a host has no disk of its own"})
+	return netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(254)), byte(rand.IntN(256)), 1}), nil
 }
 
 func (m *machines) close() error {
@@ -119,19 +158,29 @@ func (m *machines) all() []*network.Host {
 	return slices.DeleteFunc(hosts, func(h *network.Host) bool { return h == nil })
 }
 
-// place has a process of weir run on a host, with a log of its own, and the shared disk in place of a folder.
+// reached is where the others find the process of a host.
+func (m *machines) reached(h *network.Host) string { return addressAt(h, m.reachedAt) }
+
+func addressAt(h *network.Host, port uint16) string {
+	return netip.AddrPortFrom(h.Address, port).String()
+}
+
+// place has a process of weir run on a host, with a log of its own, and the shared disk, if there is one, in place of a folder.
 func (m *machines) place(c *binary.Config, h *network.Host, shared string) error {
 	log, err := os.Create(c.Data + ".log")
 	if err != nil {
 		return fmt.Errorf("make a log: %w", err)
 	}
 	m.logs = append(m.logs, log)
-	address := h.Address.String()
-	c.Listen, c.Begin, c.Log = []string{net.JoinHostPort(address, controlPort), net.JoinHostPort(address, dataPort)}, h.Begin, log
-	m.saved = shared
+	c.Listen, c.Begin, c.Log = []string{addressAt(h, controlPort), addressAt(h, dataPort)}, h.Begin, log
+	c.Verb = append(c.Verb, "--rpc", addressAt(h, peerPort), "--rpc-address", m.reached(h))
 	if err := os.MkdirAll(shared, 0o700); err != nil {
 		return fmt.Errorf("make a folder: %w", err)
 	}
+	if m.shared == nil {
+		return nil
+	}
+	m.saved = shared
 	return h.Mount(m.shared, shared)
 }
 
@@ -141,7 +190,9 @@ func (m *machines) placeTask(c *binary.Config, h *network.Host, shared string) e
 		return err
 	}
 	c.Up = "/healthz" // it may be cut off from who leads
-	c.Verb = append(c.Verb, "--rpc", net.JoinHostPort(h.Address.String(), rpcPort))
+	if m.shared == nil {
+		return nil
+	}
 	disk, err := network.NewDisk(taskDiskBytes)
 	if err != nil {
 		return err

@@ -15,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -51,6 +50,7 @@ type options struct {
 	election    string
 	report      string
 	try         bool
+	loopback    bool // of chaos: a proxy in place of namespaces
 }
 
 func parse() (*options, error) {
@@ -69,7 +69,8 @@ func parse() (*options, error) {
 	flag.BoolVar(&o.keep, "keep", false, "keep data and logs also when all is well")
 	flag.DurationVar(&o.soak, "soak", 0, "run a soak for so long in place of the proof: kills, stops, deployments, and a look at what grows")
 	flag.DurationVar(&o.chaos, "chaos", 0, "run a cluster of 3 JobManagers and 4 TaskManagers, each on a host of its own, for so long: kills, stops, and a network that is cut")
-	flag.BoolVar(&o.try, "try-chaos", false, "only say whether this machine can give processes hosts of their own")
+	flag.BoolVar(&o.try, "try-chaos", false, "only say whether this machine gives this user the namespaces of chaos")
+	flag.BoolVar(&o.loopback, "loopback", false, "of chaos: run on loopback behind a proxy, without full disks, as is done for a user who gets no namespaces")
 	flag.StringVar(&o.report, "report", "", "where a soak or chaos writes its report; empty is bench/soak.md, or bench/chaos.md")
 	flag.IntVar(&o.taskManagers, "taskmanagers", 0, "run a cluster of a JobManager and so many TaskManagers, 3 or more, in place of one server")
 	flag.IntVar(&o.jobManagers, "jobmanagers", 1, "of a cluster: so many JobManagers, of which one leads")
@@ -98,6 +99,9 @@ func parse() (*options, error) {
 	}
 	if o.chaos != 0 && (o.chaos < shortestChaos || o.soak != 0 || o.embedded || o.s3 || o.topic) {
 		return nil, fmt.Errorf("e2e: wrong usage: chaos takes at least %v, and Apache Kafka, and no soak and another storage", shortestChaos)
+	}
+	if o.loopback && o.chaos == 0 {
+		return nil, errors.New("e2e: wrong usage: only chaos has a proxy on loopback")
 	}
 	if o.soak != 0 && (o.soak < shortestSoak || o.embedded) {
 		return nil, fmt.Errorf("e2e: wrong usage: a soak takes at least %v, and Apache Kafka", shortestSoak)
@@ -128,8 +132,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	run := prove
-	if (o.chaos > 0 || o.try) && os.Geteuid() != 0 {
-		run = proveAsRoot
+	if (o.chaos > 0 || o.try) && !o.loopback && os.Geteuid() != 0 {
+		run = proveWithoutRoot
 	}
 	if err := run(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
@@ -137,23 +141,30 @@ func main() {
 	}
 }
 
-// proveAsRoot is prove for a user who may not give processes a network and a disk of their own. It fetches what is not on this machine, since
-// nothing can be fetched from there.
-func proveAsRoot(ctx context.Context, o *options) error {
-	if o.chaos > 0 && runtime.GOOS == "linux" { // else it is refused
-		say("this is not root: it runs in a user namespace")
-		if out, err := exec.CommandContext(ctx, "go", "mod", "download").CombinedOutput(); err != nil {
-			return fmt.Errorf("fetch modules: %w: %s", err, out)
-		}
-		cache, err := kafkaCache()
-		if err != nil {
-			return err
-		}
-		if err := kafkabroker.Fetch(ctx, cache, o.kafka); err != nil {
-			return err
-		}
+// proveWithoutRoot is prove for a user who may not give processes a network and a disk of their own: in a user namespace, where that gives
+// the right to, and else on loopback. For the first it fetches what is not on this machine, since nothing can be fetched from there.
+func proveWithoutRoot(ctx context.Context, o *options) error {
+	err := network.AsRoot(ctx, "-try-chaos")
+	if o.try || ctx.Err() != nil {
+		return err
 	}
-	return network.AsRoot(ctx)
+	if err != nil {
+		say("this is not root, and gets no namespaces: %v", err)
+		o.loopback = true
+		return prove(ctx, o)
+	}
+	say("this is not root: it runs in a user namespace")
+	if out, err := exec.CommandContext(ctx, "go", "mod", "download").CombinedOutput(); err != nil {
+		return fmt.Errorf("fetch modules: %w: %s", err, out)
+	}
+	cache, err := kafkaCache()
+	if err != nil {
+		return err
+	}
+	if err := kafkabroker.Fetch(ctx, cache, o.kafka); err != nil {
+		return err
+	}
+	return network.AsRoot(ctx, os.Args[1:]...)
 }
 
 var errBad = errors.New("the history is bad")
@@ -164,16 +175,19 @@ func prove(ctx context.Context, o *options) (err error) {
 		return fmt.Errorf("make a folder: %w", err)
 	}
 	defer func() {
-		if err != nil || o.keep {
+		if err != nil && !o.try || o.keep {
 			fmt.Fprintf(os.Stderr, "e2e: data and logs are in %s\n", dir)
 			return
 		}
-		err = os.RemoveAll(dir)
+		err = errors.Join(err, os.RemoveAll(dir))
 	}()
 	if o.try {
 		return tryMachines(ctx, dir)
 	}
 	say("seed %d", o.seed)
+	if o.loopback {
+		say("it runs on loopback behind a proxy")
+	}
 	w, err := openWorld(ctx, o, dir)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ type world struct {
 	tasks       []*binary.Server    // TaskManagers of a cluster
 	resources   *binary.Server      // its ResourceManager where that is a process of its own; else nil
 	env         []string            // of every server process
-	machines    *machines           // nil where all run on loopback
+	machines    *machines           // nil but in chaos
 	objects     *s3server.Server    // nil without S3
 	network     *s3server.Proxy     // in front of it
 	healed      atomic.Bool         // no more faults there
@@ -75,7 +75,7 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 		}
 	}()
 	if w.chaos > 0 { // first, because nothing else tells whether they can be made here
-		if w.machines, err = openMachines(ctx, w.jobManagers, w.taskManagers); err != nil {
+		if w.machines, err = openMachines(ctx, o); err != nil {
 			return w, err
 		}
 	}
@@ -186,8 +186,8 @@ func (w *world) startBroker(ctx context.Context) error {
 	w.brokers = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	if w.machines != nil {
 		host := w.machines.broker
-		config.Port, config.Address, config.Begin = brokerPort, host.Address.String(), host.Begin
-		w.brokers = net.JoinHostPort(config.Address, strconv.Itoa(brokerPort))
+		w.brokers = w.machines.reached(host)
+		config.Port, config.Address, config.Front, config.Begin = peerPort, host.Address.String(), w.brokers, host.Begin
 	}
 	if w.embedded {
 		return nil

@@ -13,9 +13,6 @@ import (
 	"syscall"
 )
 
-// Movable says whether clocks can be set wrong here.
-const Movable = true
-
 // clockGettime is the function that is replaced.
 const clockGettime = "__vdso_clock_gettime"
 
@@ -37,6 +34,16 @@ type Clock struct {
 	ahead  int8     // by how many minutes
 	memory *os.File // of the process; nil before the first
 	place  int64    // where the minutes stand in it
+}
+
+// Try says why no clock can be set wrong on this machine, which may forbid to trace a process, or have no room in its vDSO; nil when one can.
+func Try() error {
+	var c Clock
+	cmd := exec.Command("true")
+	if err := c.Start(cmd); err != nil {
+		return err
+	}
+	return errors.Join(cmd.Wait(), c.memory.Close())
 }
 
 // Start starts a process with this clock.

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 )
 
-// Movable says whether clocks can be set wrong here.
-const Movable = false
+// Try says why no clock can be set wrong here.
+func Try() error { return errors.New("set a clock: the code for it is for Linux on amd64") }
 
 // Clock is that of the machine.
 type Clock struct{}
@@ -17,6 +17,4 @@ type Clock struct{}
 func (*Clock) Start(cmd *exec.Cmd) error { return cmd.Start() }
 
 // Set cannot be done here.
-func (*Clock) Set(int8) error {
-	return errors.New("set a clock: the code for it is for Linux on amd64")
-}
+func (*Clock) Set(int8) error { return Try() }

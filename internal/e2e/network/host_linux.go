@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -20,8 +21,20 @@ const deviceName = "weir-chaos%d"
 // Host is a machine of its own to the processes that it begins: with its address, its loopback, its mounts and its clock.
 type Host struct {
 	Address netip.Addr
-	Clock   clock.Clock // of the process that was begun last
+	Clock   *clock.Clock // of the process that was begun last; nil leaves it the machine's
 	thread  chan func()
+	pid     atomic.Int64 // of that process, for a Proxy to read meanwhile
+}
+
+func newHost(address netip.Addr) *Host {
+	h := &Host{Address: address, thread: make(chan func())}
+	go func() {
+		runtime.LockOSThread() // and never unlocked: the thread ends here, with its namespaces and its processes
+		for work := range h.thread {
+			work()
+		}
+	}()
+	return h
 }
 
 // Outside joins this process to the network, by a device beside those that the machine has.
@@ -39,13 +52,7 @@ func (n *Network) Outside(address netip.Addr) error {
 
 // Host makes a host and joins it. Its thread waits for work until Close.
 func (n *Network) Host(address netip.Addr) (*Host, error) {
-	h := &Host{Address: address, thread: make(chan func())}
-	go func() {
-		runtime.LockOSThread() // and never unlocked: a thread in namespaces of its own is of no use to others, and ends here
-		for work := range h.thread {
-			work()
-		}
-	}()
+	h := newHost(address)
 	err := h.do(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWNS); err != nil {
 			return fmt.Errorf("make namespaces: %w", err)
@@ -84,7 +91,15 @@ func (h *Host) do(work func() error) error {
 func (h *Host) Begin(cmd *exec.Cmd) error {
 	return h.do(func() error {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		return h.Clock.Start(cmd)
+		start := (*exec.Cmd).Start
+		if h.Clock != nil {
+			start = h.Clock.Start
+		}
+		if err := start(cmd); err != nil {
+			return err
+		}
+		h.pid.Store(int64(cmd.Process.Pid))
+		return nil
 	})
 }
 

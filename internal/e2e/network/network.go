@@ -4,7 +4,15 @@
 // It hides Linux: a host is a thread with a network and mounts of its own, and its only way out is a device whose other end is
 // read here. Its invariant: a packet between two hosts passes through Network, which loses it, keeps it for a while or hands it
 // on, as the fault of that direction says at that moment; nobody is told, as nobody is by a wire. Nothing outlives the process:
-// what the system gives for a host it takes back with its thread. It belongs to the proof of clusters, and knows none.
+// what the system gives for a host it takes back with its thread.
+//
+// Where there are no namespaces to be had, a host is an address of loopback, and Proxy does to connections what Network does to packets:
+//
+//	caller ──▶ address:front ── Proxy ──▶ address:port, the host's process
+//
+// There the invariant holds as long as processes are told, and tell one another, of fronts only.
+//
+// It belongs to the proof of clusters, and knows none.
 package network
 
 import (

@@ -8,10 +8,10 @@ import (
 	"syscall"
 )
 
-// AsRoot runs this program once more with the same arguments, as root of namespaces of its own, and returns how it has ended: there it may make hosts, which
+// AsRoot runs this program once more with some arguments, as root of namespaces of its own, and returns how it has ended: there it may make hosts, which
 // its user may not here (user_namespaces(7)). It reaches nothing outside of them but files, so that what it needs has to be there.
-func AsRoot(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
+func AsRoot(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -21,7 +21,7 @@ func AsRoot(ctx context.Context) error {
 		Pdeathsig:   syscall.SIGKILL,
 	}
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("run as root of a user namespace (where that is not allowed, run it as root, for example in a container): %w", err)
+		return fmt.Errorf("run as root of a user namespace: %w", err)
 	}
 	return nil
 }
