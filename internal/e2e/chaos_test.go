@@ -3,11 +3,13 @@ package main
 import (
 	"bytes"
 	"errors"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/weir-run/weir/internal/e2e/history"
+	"github.com/weir-run/weir/internal/e2e/network"
 	"github.com/weir-run/weir/internal/e2e/workload"
 )
 
@@ -148,6 +150,39 @@ func TestTheReportOfARunOnLoopbackSaysSoAndWhatWasLeftOut(t *testing.T) {
 	for _, want := range []string{"on loopback behind a proxy", "(2 drawn)", "- " + fillTask + ", " + fillShared + ": without namespaces"} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+// noted are wires that remember their faults.
+type noted struct {
+	wires
+	faults map[network.Direction]network.Fault
+}
+
+func (n noted) Set(d network.Direction, f network.Fault) { n.faults[d] = f }
+
+func TestACutAndASlowNetworkInOneStormDoNotUndoEachOther(t *testing.T) {
+	a, b := &network.Host{Address: netip.MustParseAddr("198.18.0.1")}, &network.Host{Address: netip.MustParseAddr("198.18.0.2")}
+	seen := noted{faults: map[network.Direction]network.Fault{}}
+	m := &machines{network: seen, spoiled: map[network.Direction][]*network.Fault{}}
+	cut := m.spoil([]*network.Host{a}, []*network.Host{b}, fromVictim, network.Fault{Cut: true})
+	slow := m.spoil([]*network.Host{a}, []*network.Host{b}, bothWays, network.Fault{Delay: time.Second})
+	for i, step := range []struct {
+		turn func(on bool) error
+		on   bool
+		want network.Fault
+	}{
+		{cut, true, network.Fault{Cut: true}},
+		{slow, true, network.Fault{Cut: true, Delay: time.Second}},
+		{cut, false, network.Fault{Delay: time.Second}},
+		{slow, false, network.Fault{}},
+	} {
+		if err := step.turn(step.on); err != nil {
+			t.Fatal(err)
+		}
+		if got := seen.faults[network.Direction{From: a.Address, To: b.Address}]; got != step.want {
+			t.Errorf("step %d: %+v; want %+v", i+1, got, step.want)
 		}
 	}
 }

@@ -95,18 +95,30 @@ func (w *world) hostOf(p *binary.Server) *network.Host {
 
 // spoil gives the ways between hosts a fault, and takes it back.
 func (m *machines) spoil(some, others []*network.Host, way way, f network.Fault) func(on bool) error {
-	set := func(f network.Fault) error {
+	return func(on bool) error {
 		for _, a := range some {
 			for _, b := range others {
 				if way != toVictim {
-					m.network.Set(network.Direction{From: a.Address, To: b.Address}, f)
+					m.turn(network.Direction{From: a.Address, To: b.Address}, &f, on)
 				}
 				if way != fromVictim {
-					m.network.Set(network.Direction{From: b.Address, To: a.Address}, f)
+					m.turn(network.Direction{From: b.Address, To: a.Address}, &f, on)
 				}
 			}
 		}
 		return nil
 	}
-	return either(func() error { return set(f) }, func() error { return set(network.Fault{}) })
+}
+
+// turn begins or ends one fault of a direction, and leaves it the others.
+func (m *machines) turn(d network.Direction, f *network.Fault, on bool) {
+	m.spoiled[d] = slices.DeleteFunc(m.spoiled[d], func(other *network.Fault) bool { return other == f })
+	if on {
+		m.spoiled[d] = append(m.spoiled[d], f)
+	}
+	var all network.Fault
+	for _, each := range m.spoiled[d] {
+		all = network.Fault{Cut: all.Cut || each.Cut, Delay: max(all.Delay, each.Delay)}
+	}
+	m.network.Set(d, all)
 }

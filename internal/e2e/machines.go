@@ -36,7 +36,8 @@ type wires interface {
 // machines are hosts for the broker and for each process of a cluster, with this process outside.
 type machines struct {
 	network   wires
-	reachedAt uint16 // the port that processes are told of one another
+	reachedAt uint16                                 // the port that processes are told of one another
+	spoiled   map[network.Direction][]*network.Fault // what is being done to a direction: a storm may do two things
 	leftOut   []omission
 	broker    *network.Host
 	resources *network.Host
@@ -61,7 +62,7 @@ func tryMachines(ctx context.Context, dir string) error {
 
 // openMachines makes them, and carries what they say to one another until end is called.
 func openMachines(ctx context.Context, o *options) (_ *machines, err error) {
-	m := &machines{}
+	m := &machines{spoiled: map[network.Direction][]*network.Fault{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, m.close())
