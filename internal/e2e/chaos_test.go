@@ -3,12 +3,13 @@ package main
 import (
 	"bytes"
 	"errors"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/e2e/clock"
 	"github.com/weir-run/weir/internal/e2e/history"
+	"github.com/weir-run/weir/internal/e2e/network"
 	"github.com/weir-run/weir/internal/e2e/workload"
 )
 
@@ -47,11 +48,7 @@ func TestStormsKillStopAndCutEarlyAndDoEverythingInTheEnd(t *testing.T) {
 			}
 			return n
 		}
-		kindsOf := [][]string{killings, stops, cuts, others}
-		if clock.Movable {
-			kindsOf = append(kindsOf, skews)
-		}
-		for _, kinds := range kindsOf {
+		for _, kinds := range [][]string{killings, stops, cuts, skews, others} {
 			if count(storms(seed, leastStorms), kinds) == 0 && !slices.Equal(kinds, others) {
 				t.Errorf("seed %d: none of the first storms is one of %q", seed, kinds)
 			}
@@ -72,6 +69,28 @@ func TestABrokerIsNotKilledAndStoppedAtOnce(t *testing.T) {
 		if does(killBroker) && does(stopBroker) {
 			t.Errorf("storm %d: %v", i+1, &s)
 			return
+		}
+	}
+}
+
+func TestWhatCannotBeMadeIsLeftOutAndAllElseStaysAsItWasDrawn(t *testing.T) {
+	slow, fill, kills := lasting{kind: slowNetwork}, lasting{kind: fillTask, victim: "tm1"}, []killing{{victim: "tm2"}}
+	for _, c := range []struct {
+		drawn         storm
+		omitted, left string
+	}{
+		{storm{kind: killTask, kills: kills}, "", "kill a TaskManager, kill tm2 after 0s"},
+		{storm{lasts: []lasting{slow}}, "", "slow the network, for 0s"},
+		{storm{lasts: []lasting{slow, fill}, kills: kills}, "fill the disk of a TaskManager (tm1)", "slow the network, for 0s, kill tm2 after 0s"},
+		{storm{lasts: []lasting{fill, slow}}, "fill the disk of a TaskManager (tm1), slow the network, for 0s", ""},
+	} {
+		omitted, passes := c.drawn.leaveOut([]omission{{kinds: skews}, {kinds: fills}})
+		left := ""
+		if passes {
+			left = c.drawn.String()
+		}
+		if omitted != c.omitted || left != c.left {
+			t.Errorf("%q is left out and %q is left; want %q and %q", omitted, left, c.omitted, c.left)
 		}
 	}
 }
@@ -104,7 +123,7 @@ func TestWorkGoesOnWhenAnInputThatCameAfterTheDisturbanceHasAnEffect(t *testing.
 }
 
 func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
-	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1"}}
+	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1"}, machines: &machines{}}
 	s := &weathered{
 		storms: 2, kills: 5, stops: 1, cuts: 3, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
 		silences: map[string][]time.Duration{killLeader: {4 * time.Second, time.Second, 2 * time.Second}},
@@ -118,6 +137,52 @@ func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestTheReportOfARunOnLoopbackSaysSoAndWhatWasLeftOut(t *testing.T) {
+	w := &world{options: &options{loopback: true}, machines: &machines{}}
+	if _, err := w.machines.layProxy(); err != nil {
+		t.Fatal(err)
+	}
+	text := w.chaosText(&weathered{omitted: 2}, nil)
+	for _, want := range []string{"on loopback behind a proxy", "(2 drawn)", "- " + fillTask + ", " + fillShared + ": without namespaces"} {
+		if !bytes.Contains(text, []byte(want)) {
+			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+// noted are wires that remember their faults.
+type noted struct {
+	wires
+	faults map[network.Direction]network.Fault
+}
+
+func (n noted) Set(d network.Direction, f network.Fault) { n.faults[d] = f }
+
+func TestACutAndASlowNetworkInOneStormDoNotUndoEachOther(t *testing.T) {
+	a, b := &network.Host{Address: netip.MustParseAddr("198.18.0.1")}, &network.Host{Address: netip.MustParseAddr("198.18.0.2")}
+	seen := noted{faults: map[network.Direction]network.Fault{}}
+	m := &machines{network: seen, spoiled: map[network.Direction][]*network.Fault{}}
+	cut := m.spoil([]*network.Host{a}, []*network.Host{b}, fromVictim, network.Fault{Cut: true})
+	slow := m.spoil([]*network.Host{a}, []*network.Host{b}, bothWays, network.Fault{Delay: time.Second})
+	for i, step := range []struct {
+		turn func(on bool) error
+		on   bool
+		want network.Fault
+	}{
+		{cut, true, network.Fault{Cut: true}},
+		{slow, true, network.Fault{Cut: true, Delay: time.Second}},
+		{cut, false, network.Fault{Delay: time.Second}},
+		{slow, false, network.Fault{}},
+	} {
+		if err := step.turn(step.on); err != nil {
+			t.Fatal(err)
+		}
+		if got := seen.faults[network.Direction{From: a.Address, To: b.Address}]; got != step.want {
+			t.Errorf("step %d: %+v; want %+v", i+1, got, step.want)
 		}
 	}
 }

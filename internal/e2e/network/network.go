@@ -4,7 +4,15 @@
 // It hides Linux: a host is a thread with a network and mounts of its own, and its only way out is a device whose other end is
 // read here. Its invariant: a packet between two hosts passes through Network, which loses it, keeps it for a while or hands it
 // on, as the fault of that direction says at that moment; nobody is told, as nobody is by a wire. Nothing outlives the process:
-// what the system gives for a host it takes back with its thread. It belongs to the proof of clusters, and knows none.
+// what the system gives for a host it takes back with its thread.
+//
+// Where there are no namespaces to be had, a host is an address of loopback, and Proxy does to connections what Network does to packets:
+//
+//	caller ──▶ address:front ── Proxy ──▶ address:port, the host's process
+//
+// There the invariant holds as long as processes are told, and tell one another, of fronts only.
+//
+// It belongs to the proof of clusters, and knows none.
 package network
 
 import (
@@ -14,7 +22,6 @@ import (
 	"io"
 	"io/fs"
 	"net/netip"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,21 +34,10 @@ const (
 	heldPackets = 4096
 )
 
-// Direction is the way from one host to another.
-type Direction struct{ From, To netip.Addr }
-
-// Fault is what happens to the packets of a direction; the zero Fault is none.
-type Fault struct {
-	Cut   bool          // they are lost
-	Delay time.Duration // they come so much later
-}
-
 // Network is the wires between hosts.
 type Network struct {
+	*Faults
 	ports map[netip.Addr]*port // all are there when Run begins
-
-	mu     sync.RWMutex // guards faults
-	faults map[Direction]Fault
 }
 
 // port is where the network meets a host.
@@ -59,26 +55,12 @@ type held struct {
 
 // New is a network without hosts.
 func New() *Network {
-	return &Network{ports: map[netip.Addr]*port{}, faults: map[Direction]Fault{}}
+	return &Network{Faults: NewFaults(), ports: map[netip.Addr]*port{}}
 }
 
 // Join adds a host before Run. The device is closed by Run.
 func (n *Network) Join(address netip.Addr, device io.ReadWriteCloser) {
 	n.ports[address] = &port{device: device, held: make(chan held, heldPackets)}
-}
-
-// Set changes the fault of a direction.
-func (n *Network) Set(d Direction, f Fault) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.faults[d] = f
-}
-
-// Mend ends all faults.
-func (n *Network) Mend() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	clear(n.faults)
 }
 
 // Run carries packets until ctx is done.
@@ -119,10 +101,7 @@ func (n *Network) carry(from *port) error {
 		if !ok || to == nil {
 			continue // the system's own words, for no host
 		}
-		n.mu.RLock()
-		fault := n.faults[d]
-		n.mu.RUnlock()
-		switch {
+		switch fault, _ := n.of(d); {
 		case fault.Cut:
 		case fault.Delay > 0:
 			select {
