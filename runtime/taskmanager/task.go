@@ -104,6 +104,7 @@ type task struct {
 	worked      bool // this turn of the loop did something
 	now         int64
 	steady      int64 // ms since the loop began, by a clock that nobody sets
+	yielder     yielder
 	stats       *taskStats
 	meter       *meter // nil: nothing is measured
 	spans       *spans // nil: nothing is traced
@@ -137,7 +138,9 @@ func (t *task) run(ctx context.Context) error {
 	t.meter.begin(ctx, t)
 	t.spans.attach(ctx)
 	defer func() { t.account.close(time.Now().UnixMilli()) }()
+	defer t.yielder.close()
 	began := time.Now()
+	busy := began // since the task has yielded or waited
 	for ctx.Err() == nil {
 		t.worked = false
 		now := time.Now()
@@ -149,6 +152,10 @@ func (t *task) run(ctx context.Context) error {
 			return nil
 		}
 		if t.worked {
+			if now.Sub(busy) >= yieldAfter {
+				t.yielder.yield()
+				busy = time.Now()
+			}
 			continue
 		}
 		timer.Reset(t.account.wait(t.wait()))
@@ -159,6 +166,7 @@ func (t *task) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		t.meter.resume()
+		busy = time.Now()
 	}
 	return nil
 }

@@ -1,0 +1,60 @@
+package taskmanager
+
+import (
+	"os"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// yieldAfter is how long a task works on before others have a turn. A yield takes some microseconds, and each goroutine that a request, a barrier or a
+// heartbeat passes through may wait that long.
+const yieldAfter = time.Millisecond
+
+// yielder lets the rest of the process run beside a task that always has work. Go takes a processor from a goroutine after 10 ms, and looks at
+// sockets only as seldom, unless one has nothing to run. With a busy task on each processor a read of state took 34 ms so, and takes 6 (scenario reads).
+//
+// runtime.Gosched is not enough, as the task is then something to run. So it waits for a pipe that it has just written to: Go finds that by looking at all
+// sockets. More processors for Go than the machine has would do as well, and cost a sixth of the throughput.
+type yielder struct {
+	from, to *os.File // nil until the first yield
+	polled   syscall.RawConn
+}
+
+func (y *yielder) yield() {
+	if y.open() {
+		var b [1]byte
+		written := false
+		// Nothing is lost with an error: sockets are looked at later then.
+		_ = y.polled.Read(func(fd uintptr) (done bool) {
+			if !written {
+				written = true
+				_, err := y.to.Write(b[:])
+				return err != nil
+			}
+			_, err := syscall.Read(int(fd), b[:])
+			return err != syscall.EAGAIN
+		})
+	}
+	runtime.Gosched() // to those whose sockets were found
+}
+
+// open makes the pipe, unless the process has no files left.
+func (y *yielder) open() bool {
+	if y.polled != nil {
+		return true
+	}
+	var err error
+	if y.from, y.to, err = os.Pipe(); err == nil {
+		y.polled, err = y.from.SyscallConn()
+	}
+	return err == nil
+}
+
+// close gives the pipe up until the next yield.
+func (y *yielder) close() {
+	if y.from != nil {
+		_, _ = y.from.Close(), y.to.Close() // it is empty
+	}
+	*y = yielder{}
+}

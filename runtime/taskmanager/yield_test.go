@@ -1,0 +1,43 @@
+package taskmanager
+
+import (
+	"net"
+	"runtime"
+	"sync/atomic"
+	"testing"
+)
+
+func TestWhoWaitsForASocketRunsWhenATaskYields(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var heard atomic.Int64
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for _, err := socket.Read(make([]byte, 1)); err == nil; _, err = socket.Read(make([]byte, 1)) {
+			heard.Add(1)
+		}
+	}()
+	defer func() { _ = socket.Close(); <-ended }()
+	var y yielder
+	defer y.close()
+	const datagrams = 100
+	yields := 0
+	for sent := range int64(datagrams) {
+		if _, err := socket.WriteTo([]byte{1}, socket.LocalAddr()); err != nil {
+			t.Fatal(err)
+		}
+		for ; heard.Load() <= sent; yields++ {
+			y.yield()
+		}
+		if sent == datagrams/2 {
+			y.close() // as at rest
+		}
+	}
+	if yields > 100*datagrams { // until Go looks by itself there is time for ten thousand and more
+		t.Errorf("%d datagrams were heard within %d yields", datagrams, yields)
+	}
+}
