@@ -8,10 +8,10 @@ names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste 
 [ -n "$names" ] || { echo "e2e: no test found" >&2; exit 1; }
 # Two packages at a time, each with a broker on ports of its own: most of the time is waiting for one to start.
 go test -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files | sort -u)
-# All runs share one weir with failpoints, which takes longer to link than to compile.
+# All runs share one weir with failpoints, which is built as `make build` does: so most of it is compiled already.
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-CGO_ENABLED=0 go build -tags failpoint -o "$dir/weir" ./cmd/weir
+CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
 run() { go run ./internal/e2e -weir "$dir/weir" "$@"; }
 case ${1-} in
 -short)

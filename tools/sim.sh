@@ -13,6 +13,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 go test -tags planted -c -o "$dir/sim.test" ./runtime/internal/sim
 
+export GOGC=800 GOMEMLIMIT=512MiB # a run keeps little and makes much garbage: collecting it as usual takes a third of the time
 shards=$(getconf _NPROCESSORS_ONLN)
 cd runtime/internal/sim
 pids= search=
