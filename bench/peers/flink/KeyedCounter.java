@@ -25,9 +25,9 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.ProducerRecord;
 
 /**
- * The keyed counter on Flink's DataStream API, JobManager and tasks in one process, counts on the heap. Between its
- * operators a record is one array, key before value, which Flink's own serializer for arrays copies whole: the least that
- * a shuffle can cost. Arguments and the contract are in ../README.md.
+ * The keyed counter on Flink's DataStream API, JobManager and tasks in one process, counts on the heap, or with
+ * -Dbackend=rocksdb there. Between its operators a record is one array, key before value, which Flink's own serializer
+ * for arrays copies whole: the least that a shuffle can cost. Arguments and the contract are in ../README.md.
  */
 public final class KeyedCounter {
   /** Every key of the load has so many bytes. */
@@ -74,7 +74,12 @@ public final class KeyedCounter {
 
   private static Configuration configuration(Map<String, String> given) {
     Configuration c = new Configuration();
-    c.setString("state.backend.type", "hashmap");
+    String backend = System.getProperty("backend", "hashmap");
+    c.setString("state.backend.type", backend);
+    if (backend.equals("rocksdb")) {
+      c.setString("execution.checkpointing.incremental", "true");
+      c.setString("taskmanager.memory.managed.size", "512m"); // as much as Weir has for state on disk
+    }
     c.setString("pipeline.object-reuse", "true");
     c.setString("pipeline.generic-types", "false");
     c.setString("execution.buffer-timeout.interval", "1 ms");

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/bench/feed"
 	"github.com/weir-run/weir/internal/bench/peers/tally"
 	"github.com/weir-run/weir/internal/kafkabroker"
@@ -137,6 +138,9 @@ func choose(only, delivery string) ([]entry, error) {
 		}
 		some = some || counts
 	}
+	if slices.Contains(names, rocksName) {
+		names = append(names, weirDiskName)
+	}
 	var chosen []entry
 	for _, e := range lineup {
 		if some && (only == "" || e.System == weirName || e.System == weirCName || slices.Contains(names, e.System)) && (delivery == "" || e.Delivery == delivery) {
@@ -180,11 +184,13 @@ func (c *contest) prepare(ctx context.Context, work, weir string, chosen []entry
 	cache = filepath.Join(cache, "weir-peers")
 	own := &weirSystem{binary: weir, dir: c.dir}
 	c.systems = map[string]system{
-		weirName:   own,
-		weirCName:  &weirSystem{binary: weir, dir: c.dir, module: guestInC},
-		"flink":    &javaSystem{name: "flink", library: "flink-streaming-java", cache: cache, dir: c.dir, options: flinkOptions},
-		"statefun": &javaSystem{name: "statefun", library: "statefun-flink-harness", cache: cache, dir: c.dir, options: flinkOptions},
-		"kstreams": &javaSystem{name: "kstreams", library: "kafka-streams", cache: cache, dir: c.dir},
+		weirName:     own,
+		weirCName:    &weirSystem{binary: weir, dir: c.dir, module: guestInC},
+		"flink":      &javaSystem{name: "flink", library: "flink-streaming-java", cache: cache, dir: c.dir, options: flinkOptions},
+		weirDiskName: &weirSystem{binary: weir, dir: c.dir, backend: functions.DiskState},
+		rocksName:    &javaSystem{name: "flink", library: "flink-streaming-java", cache: cache, dir: c.dir, options: append([]string{"-Dbackend=rocksdb"}, flinkOptions...)},
+		"statefun":   &javaSystem{name: "statefun", library: "statefun-flink-harness", cache: cache, dir: c.dir, options: flinkOptions},
+		"kstreams":   &javaSystem{name: "kstreams", library: "kafka-streams", cache: cache, dir: c.dir},
 	}
 	c.answer = map[string]answering{weirName: own, restateName: &restateSystem{cache: cache}}
 	for _, e := range chosen {

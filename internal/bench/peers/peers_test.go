@@ -19,12 +19,13 @@ func TestChosenRunsAlwaysHaveWeirBesideThem(t *testing.T) {
 		only, delivery string
 		want           string
 	}{
-		{"", "", "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, kstreams exactly-once 100, statefun exactly-once 1000, " +
-			"statefun exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, kstreams at-least-once 1000, statefun at-least-once 1000, weir at-least-once auto"},
+		{"", "", "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, " +
+			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, kstreams exactly-once 100, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, kstreams at-least-once 1000, statefun at-least-once 1000, weir at-least-once auto"},
 		{"kstreams", "", "weir exactly-once auto, weir, guest in C exactly-once auto, kstreams exactly-once 100, weir exactly-once auto, weir at-least-once auto, weir, guest in C at-least-once auto, kstreams at-least-once 1000, weir at-least-once auto"},
+		{"flink-rocksdb", exactlyOnce, "weir exactly-once auto, weir, guest in C exactly-once auto, weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, weir exactly-once auto"},
 		{"flink,kstreams", atLeastOnce, "weir at-least-once auto, weir, guest in C at-least-once auto, flink at-least-once 1000, kstreams at-least-once 1000, weir at-least-once auto"},
-		{"", exactlyOnce, "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, kstreams exactly-once 100, statefun exactly-once 1000, " +
-			"statefun exactly-once 100, weir exactly-once auto"},
+		{"", exactlyOnce, "weir exactly-once auto, weir, guest in C exactly-once auto, flink exactly-once 1000, flink exactly-once 100, " +
+			"weir, state on disk exactly-once auto, flink-rocksdb exactly-once 1000, kstreams exactly-once 100, statefun exactly-once 1000, statefun exactly-once 100, weir exactly-once auto"},
 	} {
 		chosen, err := choose(c.only, c.delivery)
 		var got []string

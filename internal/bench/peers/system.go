@@ -6,10 +6,13 @@ import (
 )
 
 const (
-	weirName    = "weir"
-	weirCName   = "weir, guest in C"
-	exactlyOnce = "exactly-once"
-	atLeastOnce = "at-least-once"
+	weirName  = "weir"
+	weirCName = "weir, guest in C"
+	// weirDiskName is what rocksName, Flink with RocksDB, is compared with.
+	weirDiskName = "weir, state on disk"
+	rocksName    = "flink-rocksdb"
+	exactlyOnce  = "exactly-once"
+	atLeastOnce  = "at-least-once"
 	// auto lets Weir choose its epochs, which is its default.
 	auto = "auto"
 )
@@ -34,6 +37,8 @@ var lineup = []entry{
 	{System: weirCName, Delivery: exactlyOnce, Interval: auto},
 	{System: "flink", Delivery: exactlyOnce, Interval: "1000"},
 	{System: "flink", Delivery: exactlyOnce, Interval: "100", Timed: true},
+	{System: weirDiskName, Delivery: exactlyOnce, Interval: auto},
+	{System: rocksName, Delivery: exactlyOnce, Interval: "1000"},
 	{System: "kstreams", Delivery: exactlyOnce, Interval: "100", Timed: true},
 	{System: "statefun", Delivery: exactlyOnce, Interval: "1000", Slow: true},
 	{System: "statefun", Delivery: exactlyOnce, Interval: "100", Slow: true, Timed: true},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/bench/page"
 	"github.com/weir-run/weir/internal/binary"
 	"github.com/weir-run/weir/internal/guest"
@@ -19,9 +21,10 @@ const guestInC = "internal/bench/guest/c/count.wasm"
 // weirSystem is the built weir, with the guest of the other benchmarks: the counter as the Go SDK writes it, built by the
 // standard compiler, or as a module that is there.
 type weirSystem struct {
-	binary string
-	dir    string
-	module string // empty: the one in Go
+	binary  string
+	dir     string
+	module  string // empty: the one in Go
+	backend string // of state; empty: memory
 }
 
 func (w *weirSystem) guest() string {
@@ -50,6 +53,7 @@ spec:
   namespace: %[1]s
   parallelism: %[2]d
   checkpoints: {interval: %[3]s}
+  state: {backend: %[4]s}
 ---
 kind: weir.v1/module
 spec: {file: guest.wasm}
@@ -73,7 +77,7 @@ func (w *weirSystem) start(ctx context.Context, a assignment) (process, error) {
 	if interval != auto {
 		interval += "ms"
 	}
-	job := fmt.Sprintf(weirJob, a.id, a.tasks, interval) + fmt.Sprintf(weirTopics, a.id, a.in, a.out, a.Delivery)
+	job := fmt.Sprintf(weirJob, a.id, a.tasks, interval, cmp.Or(w.backend, functions.MemoryState)) + fmt.Sprintf(weirTopics, a.id, a.in, a.out, a.Delivery)
 	return w.run(ctx, a.dir, a.id, job, a.brokers)
 }
 
@@ -81,7 +85,7 @@ func (w *weirSystem) start(ctx context.Context, a assignment) (process, error) {
 const callJob = "calls"
 
 func (w *weirSystem) serve(ctx context.Context, dir string, tasks int) (callee, error) {
-	return w.run(ctx, dir, callJob, fmt.Sprintf(weirJob, callJob, tasks, auto), "")
+	return w.run(ctx, dir, callJob, fmt.Sprintf(weirJob, callJob, tasks, auto, functions.MemoryState), "")
 }
 
 // run starts weir with one job. Without a broker it has none.
