@@ -96,8 +96,8 @@ func (m *MapState[K, V]) Set(c *Call, key K, v V) { m.put(c, mapKey(&c.number, k
 func (m *MapState[K, V]) put(c *Call, key []byte, v V) {
 	index := c.mapped(m.slot)
 	var value []byte
-	if n, number := any(v).(int64); number { // as in Get
-		value = c.numberValue(n)
+	if n, number := any(&v).(*int64); number { // as in Get; a V of any may hold a number, too
+		value = c.numberValue(*n)
 	} else {
 		value = m.encode(c, v)
 	}

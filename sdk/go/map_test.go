@@ -14,7 +14,7 @@ import (
 
 var (
 	stock  = weir.Map[string, int64]("stock")
-	orders = weir.Map[int64, map[string]string]("orders")
+	orders = weir.Map[int64, any]("orders") // JSON, also where it holds a number
 	labels = weir.Map[string, []byte]("labels")
 )
 
@@ -48,10 +48,10 @@ func store(c *weir.Call, text string) error {
 			if _, err := fmt.Sscan(rest, &n); err != nil {
 				return err
 			}
-			orders.Set(c, n, map[string]string{"n": rest})
+			orders.Set(c, n, n)
 		case "orders":
 			for n, order := range orders.Range(c, -5, 300) {
-				found = append(found, fmt.Sprint(n, "=", order["n"]))
+				found = append(found, fmt.Sprint(n, "=", order))
 			}
 		case "label":
 			labels.Set(c, "l", append(labels.Get(c, "l"), rest...))
