@@ -1,6 +1,7 @@
 package resourcemanager
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -127,6 +128,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 	for name, m := range s.managers {
 		if f.owns(name) {
 			m.hired = true
+			f.Resources = cmp.Or(f.Resources, m.resources) // another leader may have started it
 			if f.hired[name] == nil {
 				f.hired[name] = &hired{stage: there, since: now, busy: now}
 			}

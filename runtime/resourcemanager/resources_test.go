@@ -133,6 +133,15 @@ func TestTaskManagersAreStartedAsCoresAndMemoryCallFor(t *testing.T) {
 }
 
 // The simulation has no versions that ask ahead, and sees nothing of what is kept for them.
+func TestTaskManagersThatAnotherLeaderHasStartedTellWhatTheNextOnesHave(t *testing.T) {
+	r := newTroop(1, 4)
+	r.tell("tm-1", &wire.Offer{Slots: 2, Resources: some(1, 4)})
+	r.alive["tm-1"] = 2
+	r.until(5)
+	r.tell("jm", placed("a", 1, each(1, 0)))
+	expects(t, "one like the first", r.until(60), "1: start tm-2")
+}
+
 func TestNoTaskManagerIsGivenMoreThanItHasAndAllComesBack(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
