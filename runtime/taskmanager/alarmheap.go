@@ -12,6 +12,8 @@ const (
 	alarmBytes = 80
 	// mergeRuns of a level become one. With fewer an alarm would be merged more often, and each time costs as much as its entry in the state.
 	mergeRuns = 64
+	// minRuns have room in a heap that ever had as many.
+	minRuns = 4
 	// longRun is the bytes from which on a run takes no more alarms: it is copied when it grows, and when half of it is gone.
 	longRun = 16 << 10
 )
@@ -87,6 +89,9 @@ func (g *groupAlarms) next(names []byte) []byte {
 	names = append(names, g.heap[0].name...)
 	g.count--
 	g.drop(&g.heap)
+	if cap(g.heap) > max(4*len(g.heap), minRuns) { // what a burst has left would count as state
+		g.heap = append(alarmHeap(nil), g.heap...)
+	}
 	return names
 }
 

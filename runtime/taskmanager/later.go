@@ -234,10 +234,11 @@ func (t *task) pruned(group functions.KeyGroup, g *groupAlarms) (kept groupAlarm
 	var entries [batchMessages]statestore.Entry
 	var dues [batchMessages]int64
 	var d delayed
-	seen := map[uint64][]byte{} // names in kept, by their hash
 	var names []byte
+	var seen namesAt
 	for g.count > 0 {
 		n := min(g.count, len(entries))
+		names = names[:0]
 		for i := range n {
 			name := len(names)
 			dues[i] = g.first()
@@ -254,11 +255,33 @@ func (t *task) pruned(group functions.KeyGroup, g *groupAlarms) (kept groupAlarm
 			if err := d.parse(e.Key, e.Value); err != nil {
 				return kept, fmt.Errorf("key group %d: %w", group, err)
 			}
-			if d.due == dues[i] && !bytes.Equal(seen[e.Hash], e.Key) {
-				seen[e.Hash] = e.Key
+			if d.due == dues[i] && seen.first(d.due, e.Key) {
 				kept.add(d.due, e.Key)
 			}
 		}
 	}
 	return kept, nil
+}
+
+// namesAt are those of the alarms of one time. Most times have one, which needs no map.
+type namesAt struct {
+	due    int64
+	name   []byte
+	others map[string]bool
+}
+
+// first notes an alarm, which is not earlier than the last, and says whether it is the first of its time and name.
+func (n *namesAt) first(due int64, name []byte) bool {
+	if due != n.due {
+		*n = namesAt{due: due, name: append(n.name[:0], name...)}
+		return true
+	}
+	if bytes.Equal(name, n.name) || n.others[string(name)] {
+		return false
+	}
+	if n.others == nil {
+		n.others = map[string]bool{}
+	}
+	n.others[string(name)] = true
+	return true
 }

@@ -112,8 +112,8 @@ func TestAlarmsKeepTheirNamesAndTheirOrderThroughAllMerges(t *testing.T) {
 	if g.levels[len(levelBytes)] == 0 || len(g.heap) > 300 {
 		t.Errorf("%d alarms are in %v runs, by level", g.count, g.levels)
 	}
-	if take(len(twin)); g.count != 0 || g.bytes != 0 || g.levels != [len(g.levels)]int{} {
-		t.Errorf("nothing is left but %d alarms, %d bytes and %v runs", g.count, g.bytes, g.levels)
+	if take(len(twin)); g.count != 0 || g.size() > minRuns*alarmBytes || g.levels != [len(g.levels)]int{} {
+		t.Errorf("nothing is left but %d alarms, %d bytes and %v runs", g.count, g.size(), g.levels)
 	}
 }
 
