@@ -138,9 +138,9 @@ func (t *task) run(ctx context.Context) error {
 	t.meter.begin(ctx, t)
 	t.spans.attach(ctx)
 	defer func() { t.account.close(time.Now().UnixMilli()) }()
+	t.yielder.resume(0)
 	defer t.yielder.close()
 	began := time.Now()
-	busy := began // since the task has yielded or waited
 	for ctx.Err() == nil {
 		t.worked = false
 		now := time.Now()
@@ -152,10 +152,7 @@ func (t *task) run(ctx context.Context) error {
 			return nil
 		}
 		if t.worked {
-			if now.Sub(busy) >= yieldAfter {
-				t.yielder.yield()
-				busy = time.Now()
-			}
+			t.yielder.pace(now)
 			continue
 		}
 		timer.Reset(t.account.wait(t.wait()))
@@ -166,7 +163,7 @@ func (t *task) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		t.meter.resume()
-		busy = time.Now()
+		t.yielder.resume(0)
 	}
 	return nil
 }

@@ -7,9 +7,13 @@ import (
 	"time"
 )
 
-// yieldAfter is how long a task works on before others have a turn. A yield takes some microseconds, and each goroutine that a request, a barrier or a
-// heartbeat passes through may wait that long.
-const yieldAfter = time.Millisecond
+const (
+	// yieldAfter is how long a task works on before others have a turn. A yield takes some microseconds, and each goroutine that a request, a barrier or a
+	// heartbeat passes through may wait that long.
+	yieldAfter = time.Millisecond
+	// yieldBy is how long it does at most: twice what Go lets a goroutine run before others.
+	yieldBy = 20 * time.Millisecond
+)
 
 // yielder lets the rest of the process run beside a task that always has work. Go takes a processor from a goroutine after 10 ms, and looks at
 // sockets only as seldom, unless one has nothing to run. With a busy task on each processor a read of state took 34 ms so, and takes 6 (scenario reads).
@@ -19,14 +23,30 @@ const yieldAfter = time.Millisecond
 type yielder struct {
 	from, to *os.File // nil until the first yield
 	polled   syscall.RawConn
+	next     time.Time // of a yield
+}
+
+// resume notes that the task works again, after others had so long. It has as long then: beside goroutines that never wait, such as a
+// compiler's, it would get a millisecond in twenty.
+func (y *yielder) resume(after time.Duration) {
+	y.next = time.Now().Add(min(max(after, yieldAfter), yieldBy))
+}
+
+// pace yields if it was time for that when a turn began.
+func (y *yielder) pace(turn time.Time) {
+	if turn.Before(y.next) {
+		return
+	}
+	began := time.Now()
+	y.yield()
+	y.resume(time.Since(began))
 }
 
 func (y *yielder) yield() {
 	if y.open() {
 		var b [1]byte
 		written := false
-		// Nothing is lost with an error: sockets are looked at later then.
-		_ = y.polled.Read(func(fd uintptr) (done bool) {
+		err := y.polled.Read(func(fd uintptr) (done bool) {
 			if !written {
 				written = true
 				_, err := y.to.Write(b[:])
@@ -35,6 +55,9 @@ func (y *yielder) yield() {
 			_, err := syscall.Read(int(fd), b[:])
 			return err != syscall.EAGAIN
 		})
+		if err != nil { // Go cannot wait for this pipe, which would fill up. Sockets are looked at later, and nothing is lost.
+			y.close()
+		}
 	}
 	runtime.Gosched() // to those whose sockets were found
 }
@@ -54,7 +77,7 @@ func (y *yielder) open() bool {
 // close gives the pipe up until the next yield.
 func (y *yielder) close() {
 	if y.from != nil {
-		_, _ = y.from.Close(), y.to.Close() // it is empty
+		_, _ = y.from.Close(), y.to.Close() // nobody wants what is in it
 	}
 	*y = yielder{}
 }
