@@ -15,13 +15,16 @@ import (
 )
 
 // Start starts a process, which the system kills when this one ends. gone is closed when it has ended; how is in its log.
-func Start(cmd *exec.Cmd) (gone <-chan struct{}, err error) {
+func Start(cmd *exec.Cmd) (gone <-chan struct{}, err error) { return StartBy((*exec.Cmd).Start, cmd) }
+
+// StartBy is Start with another way to begin the process, such as on a host of its own.
+func StartBy(begin func(*exec.Cmd) error, cmd *exec.Cmd) (gone <-chan struct{}, err error) {
 	cmd.SysProcAttr = bound()
 	ended, started := make(chan struct{}), make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() // bound ties the child's life to the thread that starts it
 		defer runtime.UnlockOSThread()
-		err := cmd.Start()
+		err := begin(cmd)
 		started <- err
 		if err == nil {
 			_ = cmd.Wait()

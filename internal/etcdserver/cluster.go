@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,25 +41,57 @@ type Cluster struct {
 	members []*member
 }
 
+// Place is where a member runs. Addresses are host:port.
+type Place struct {
+	Listen  string // for clients
+	Reached string // what clients are told: Listen, or a proxy before it
+	Peer    string // that other members use
+	Begin   func(*exec.Cmd) error
+}
+
 type member struct {
-	name    string
-	address string // that clients use
-	peer    string // that other members use
-	cmd     *exec.Cmd
-	gone    <-chan struct{}
+	Place
+	name string
+	cmd  *exec.Cmd
+	gone <-chan struct{}
+}
+
+// Build builds etcd unless it is built, which may fetch modules.
+func Build(ctx context.Context) (binary string, err error) {
+	if binary, err = child.Build(ctx, "tools/etcd", "go.etcd.io/etcd/server/v3", "etcd"); err != nil {
+		return "", fmt.Errorf("make etcd: %w", err)
+	}
+	return binary, nil
 }
 
 // Start builds etcd unless it is built, starts so many members on free loopback ports with their data in dir, and waits until they
 // answer. With tls they show its certificate, and want one of its authority.
 func Start(ctx context.Context, dir string, members int, tls *functions.TLS) (*Cluster, error) {
-	binary, err := child.Build(ctx, "tools/etcd", "go.etcd.io/etcd/server/v3", "etcd")
-	if err != nil {
-		return nil, fmt.Errorf("make etcd: %w", err)
-	}
-	free, err := loopback.Free(2 * members)
+	binary, err := Build(ctx)
 	if err != nil {
 		return nil, err
 	}
+	free, err := loopback.Free(2 * members) // behind the build, in which others could take them
+	if err != nil {
+		return nil, err
+	}
+	var places []Place
+	for pair := range slices.Chunk(free, 2) {
+		places = append(places, Place{Listen: pair[0], Reached: pair[0], Peer: pair[1], Begin: (*exec.Cmd).Start})
+	}
+	return launch(ctx, binary, dir, places, tls)
+}
+
+// StartAt is Start with a member at each place, and without TLS.
+func StartAt(ctx context.Context, dir string, places []Place) (*Cluster, error) {
+	binary, err := Build(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return launch(ctx, binary, dir, places, nil)
+}
+
+func launch(ctx context.Context, binary, dir string, places []Place, tls *functions.TLS) (*Cluster, error) {
 	c := &Cluster{dir: dir, binary: binary, tls: tls, client: &http.Client{}}
 	if tls != nil {
 		files, err := certs.Open(tls, slog.New(slog.DiscardHandler))
@@ -67,8 +100,8 @@ func Start(ctx context.Context, dir string, members int, tls *functions.TLS) (*C
 		}
 		c.client.Transport = &http.Transport{TLSClientConfig: files.Client()}
 	}
-	for n := range members {
-		c.members = append(c.members, &member{name: fmt.Sprintf("etcd%d", n+1), address: free[2*n], peer: free[2*n+1]})
+	for n, place := range places {
+		c.members = append(c.members, &member{Place: place, name: fmt.Sprintf("etcd%d", n+1)})
 	}
 	if err := c.Restart(ctx, c.All()...); err != nil {
 		return nil, errors.Join(err, c.Stop())
@@ -80,7 +113,7 @@ func Start(ctx context.Context, dir string, members int, tls *functions.TLS) (*C
 func (c *Cluster) Addresses() []string {
 	var all []string
 	for _, m := range c.members {
-		all = append(all, m.address)
+		all = append(all, m.Reached)
 	}
 	return all
 }
@@ -136,12 +169,12 @@ func (c *Cluster) start(m *member) error {
 	defer log.Close() // the process has its own
 	var peers []string
 	for _, other := range c.members {
-		peers = append(peers, other.name+"=http://"+other.peer)
+		peers = append(peers, other.name+"=http://"+other.Peer)
 	}
 	args := []string{
 		"--name", m.name, "--data-dir", filepath.Join(c.dir, m.name), "--log-level", "warn",
-		"--listen-client-urls", c.url(m), "--advertise-client-urls", c.url(m),
-		"--listen-peer-urls", "http://" + m.peer, "--initial-advertise-peer-urls", "http://" + m.peer, "--initial-cluster", strings.Join(peers, ","),
+		"--listen-client-urls", c.url(m.Listen), "--advertise-client-urls", c.url(m.Reached),
+		"--listen-peer-urls", "http://" + m.Peer, "--initial-advertise-peer-urls", "http://" + m.Peer, "--initial-cluster", strings.Join(peers, ","),
 		"--unsafe-no-fsync", // a killed process loses nothing that it has written, and the disk is shared
 	}
 	if c.tls != nil {
@@ -149,7 +182,7 @@ func (c *Cluster) start(m *member) error {
 	}
 	cmd := exec.Command(c.binary, args...)
 	cmd.Stdout, cmd.Stderr = log, log
-	gone, err := child.Start(cmd)
+	gone, err := child.StartBy(m.Begin, cmd)
 	if err != nil {
 		return err
 	}
@@ -157,11 +190,11 @@ func (c *Cluster) start(m *member) error {
 	return nil
 }
 
-func (c *Cluster) url(m *member) string {
+func (c *Cluster) url(address string) string {
 	if c.tls != nil {
-		return "https://" + m.address
+		return "https://" + address
 	}
-	return "http://" + m.address
+	return "http://" + address
 }
 
 // await returns when a member answers as one of a majority.
@@ -169,7 +202,7 @@ func (c *Cluster) await(ctx context.Context, m *member) error {
 	tick := time.NewTicker(askAgain)
 	defer tick.Stop()
 	for {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url(m)+"/health", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url(m.Listen)+"/health", nil)
 		if err != nil {
 			return err
 		}
