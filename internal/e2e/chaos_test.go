@@ -3,8 +3,11 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net/netip"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,12 +17,21 @@ import (
 )
 
 func storms(seed uint64, n int) []storm {
-	f := newForecast(&options{seed: seed, chaos: longHoldFrom, jobManagers: chaosJobManagers, taskManagers: chaosTaskManagers})
+	return stormsOf(options{seed: seed, chaos: longHoldFrom, election: byEtcd}, n)
+}
+
+func stormsOf(o options, n int) []storm {
+	o.jobManagers, o.taskManagers = chaosJobManagers, chaosTaskManagers
+	f := newForecast(&o)
 	drawn := make([]storm, n)
 	for i := range drawn {
 		drawn[i] = f.next()
 	}
 	return drawn
+}
+
+func (s *storm) does(kinds ...string) bool {
+	return slices.ContainsFunc(s.lasts, func(l lasting) bool { return slices.Contains(kinds, l.kind) })
 }
 
 func told(drawn []storm) (texts []string) {
@@ -53,7 +65,7 @@ func TestStormsKillStopAndCutEarlyAndDoEverythingInTheEnd(t *testing.T) {
 				t.Errorf("seed %d: none of the first storms is one of %q", seed, kinds)
 			}
 			for _, kind := range kinds {
-				if count(storms(seed, 40), []string{kind}) == 0 {
+				if count(storms(seed, 48), []string{kind}) == 0 {
 					t.Errorf("seed %d: no storm is to %s", seed, kind)
 				}
 			}
@@ -61,15 +73,39 @@ func TestStormsKillStopAndCutEarlyAndDoEverythingInTheEnd(t *testing.T) {
 	}
 }
 
-func TestABrokerIsNotKilledAndStoppedAtOnce(t *testing.T) {
-	for i, s := range storms(401, 2000) {
-		does := func(kind string) bool {
-			return slices.ContainsFunc(s.lasts, func(l lasting) bool { return l.kind == kind })
+func TestNeitherTheBrokerNorEtcdIsTakenAwayTwiceAtOnce(t *testing.T) {
+	for i, s := range storms(401, 10_000) {
+		if s.does(killBroker) && s.does(stopBroker) || s.does(killMember) && s.does(killMajority) {
+			t.Fatalf("storm %d: %v", i+1, &s)
 		}
-		if does(killBroker) && does(stopBroker) {
-			t.Errorf("storm %d: %v", i+1, &s)
-			return
+	}
+}
+
+func TestNothingIsDoneToEtcdWhereKafkaChooses(t *testing.T) {
+	for i, s := range stormsOf(options{seed: 401, election: byKafka}, 2000) {
+		if s.does(ofEtcd...) {
+			t.Fatalf("storm %d: %v", i+1, &s)
 		}
+	}
+}
+
+// Whatever changes how storms are drawn gives the seed others.
+func TestTheStormsOfCIKillFortyTimesAndCutFromEtcdHoweverSlowItsMachineIs(t *testing.T) {
+	script, err := os.ReadFile("../../.ci/run")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := options{election: byEtcd}
+	_, flags, _ := strings.Cut(string(script), "\nchaos=")
+	if _, err := fmt.Sscanf(flags, "'-seed %d'", &o.seed); err != nil {
+		t.Fatalf("find the seed: %v", err)
+	}
+	kills, cut := 0, false
+	for _, s := range stormsOf(o, leastStorms) {
+		kills, cut = kills+len(s.kills), cut || s.does(cutFromEtcd)
+	}
+	if kills < 40 || !cut {
+		t.Errorf("seed %d: %d kills, a cut from etcd: %v", o.seed, kills, cut)
 	}
 }
 
@@ -123,7 +159,7 @@ func TestWorkGoesOnWhenAnInputThatCameAfterTheDisturbanceHasAnEffect(t *testing.
 }
 
 func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
-	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1"}, machines: &machines{}}
+	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1", election: byEtcd}, machines: &machines{}}
 	s := &weathered{
 		storms: 2, kills: 5, stops: 1, cuts: 3, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
 		silences: map[string][]time.Duration{killLeader: {4 * time.Second, time.Second, 2 * time.Second}},
@@ -131,7 +167,7 @@ func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	s.verdict.Doubled = 2
 	text := w.chaosText(s, errors.New("it rained"))
 	for _, want := range []string{
-		"DURATION=1m0s", "seed 7", "It **failed**: it rained.",
+		"DURATION=1m0s", "seed 7", "an election by etcd", "It **failed**: it rained.",
 		"chaos: kills 5, stops 1, partitions 3, wrong clocks 2, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
 		"| kill the JobManager that leads | 3 | 2.0 s | 4.0 s |",
 	} {

@@ -23,6 +23,9 @@ const (
 	slowNetwork   = "slow the network"
 	fillTask      = "fill the disk of a TaskManager"
 	fillShared    = "fill the disk of the checkpoints"
+	cutFromEtcd   = "cut a JobManager off from etcd"
+	killMember    = "kill a member of etcd"
+	killMajority  = "kill a majority of the members of etcd"
 )
 
 // What is over at once.
@@ -36,12 +39,19 @@ const (
 // stops, cuts and skews are counted as such; killings last no time.
 var (
 	stops    = []string{stopTask, stopLeader, stopResources, stopBroker}
-	cuts     = []string{cutTask, cutFromKafka, cutTasks, cutLeader, cutResources}
+	cuts     = []string{cutTask, cutFromKafka, cutTasks, cutLeader, cutResources, cutFromEtcd}
 	skews    = []string{skewTask, skewLeader}
 	killings = []string{killTask, killLeader, killResources, killSeveral}
-	others   = []string{slowNetwork, fillTask, fillShared, killBroker}
+	others   = []string{slowNetwork, fillTask, fillShared, killBroker, killMember, killMajority}
 	fills    = []string{fillTask, fillShared}
+	ofEtcd   = []string{cutFromEtcd, killMember, killMajority}
 )
+
+// clash says whether two things cannot last at once: the end of one would end the other.
+func clash(a, b string) bool {
+	both := func(kinds ...string) bool { return slices.Contains(kinds, a) && slices.Contains(kinds, b) }
+	return a == b || both(stopBroker, killBroker) || both(killMember, killMajority)
+}
 
 const (
 	// leastHold is longer than what a process may be silent for: a TaskManager and a connection 5 s, and who leads by Kafka 6 s.
@@ -68,6 +78,8 @@ const (
 	// mostSkew is how many minutes a clock is ahead or behind at most: more than the hour from which on Kafka refuses records, and less than
 	// the day for which answers are kept.
 	mostSkew = 120
+	// anyOneIn is which cut from etcd is of any JobManager; the others are of the one that leads, which has most to lose.
+	anyOneIn = 4
 )
 
 // theLeader stands for the name of the JobManager that leads when its storm comes.
@@ -84,13 +96,14 @@ const (
 
 // lasting is something that goes on for as long as its storm.
 type lasting struct {
-	kind   string
-	victim string        // the name of a process, or theLeader; empty: none of weir's
-	other  string        // of two that are cut off from each other, the second
-	way    way           // of cuts
-	flap   time.Duration // of cuts: how long one is whole, and broken, in turn; 0 leaves it broken
-	delay  time.Duration // of the slow network
-	ahead  int8          // of a wrong clock: by how many minutes; less than 0 is behind
+	kind    string
+	victim  string        // the name of a process, or theLeader; empty: none of weir's
+	other   string        // of two that are cut off from each other, the second
+	way     way           // of cuts
+	flap    time.Duration // of cuts: how long one is whole, and broken, in turn; 0 leaves it broken
+	delay   time.Duration // of the slow network
+	ahead   int8          // of a wrong clock: by how many minutes; less than 0 is behind
+	members []int         // of etcd, that are dead meanwhile
 
 	turn  func(on bool) error // begins and ends it
 	flaps int                 // how often it has come or gone
@@ -151,6 +164,9 @@ func newForecast(o *options) *forecast {
 	f := &forecast{random: random, long: o.chaos >= longHoldFrom}
 	kills := &bag{random: random, kinds: killings} // which are short
 	for _, kinds := range [][]string{cuts, stops, skews, others} {
+		if o.election != byEtcd {
+			kinds = slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool { return slices.Contains(ofEtcd, kind) })
+		}
 		f.groups = append(f.groups, kills, &bag{random: random, kinds: kinds})
 		f.lasts = append(f.lasts, kinds...)
 	}
@@ -187,9 +203,7 @@ func (f *forecast) next() storm {
 	}
 	s.lasts = []lasting{f.lasting(s.kind)}
 	if f.drawn > len(f.groups) && f.random.IntN(combinedOneIn) == 0 {
-		broker := []string{stopBroker, killBroker} // of which it can suffer one
-		kind := f.oneOf(f.lasts)
-		if kind != s.kind && !(slices.Contains(broker, kind) && slices.Contains(broker, s.kind)) {
+		if kind := f.oneOf(f.lasts); !clash(kind, s.kind) {
 			s.lasts = append(s.lasts, f.lasting(kind))
 		}
 	}
@@ -209,6 +223,15 @@ func (f *forecast) lasting(kind string) lasting {
 	case cutTasks:
 		two := f.random.Perm(len(f.tasks))
 		l.victim, l.other = f.tasks[two[0]], f.tasks[two[1]]
+	case cutFromEtcd:
+		l.victim = theLeader
+		if f.random.IntN(anyOneIn) == 0 {
+			l.victim = f.oneOf(f.jobs)
+		}
+	case killMember:
+		l.members = []int{f.random.IntN(etcdMembers)}
+	case killMajority: // all, or all but one, which answers and can decide nothing
+		l.members = f.random.Perm(etcdMembers)[f.random.IntN(2):]
 	case slowNetwork:
 		l.delay = f.between(leastDelay, delaySpread)
 	}
@@ -266,6 +289,9 @@ func (l *lasting) String() string {
 		if name != "" {
 			parts = append(parts, name)
 		}
+	}
+	for _, n := range l.members {
+		parts = append(parts, fmt.Sprintf("etcd%d", n+1))
 	}
 	if slices.Contains(cuts, l.kind) {
 		parts = append(parts, [...]string{"both ways", "what the first sends", "what the first is sent"}[l.way])

@@ -47,8 +47,8 @@ func (w *world) chaosText(s *weathered, failure error) []byte {
 	}
 	fmt.Fprintf(&b, `# Chaos
 
-Written by `+"`make chaos DURATION=%v`"+`, with seed %d, %d inputs a second and Apache Kafka %s. [Reliability](../docs/reliability.md#chaos) says what
-is done to the cluster. %s
+Written by `+"`make chaos DURATION=%v`"+`, with seed %d, %d inputs a second, Apache Kafka %s and an election by %s.
+[Reliability](../docs/reliability.md#chaos) says what is done to the cluster. %s
 
     %s
 
@@ -57,7 +57,7 @@ is committed. Silence is the longest time in which no effect came at all, from t
 
 | storm | times | silence, median | longest |
 |---|---|---|---|
-`, w.chaos, w.seed, w.rate, w.kafka, outcome, s.lastLine(), s.storms)
+`, w.chaos, w.seed, w.rate, w.kafka, w.election, outcome, s.lastLine(), s.storms)
 	for _, kind := range slices.Concat(killings, stops, cuts, skews, others) {
 		if all := s.silences[kind]; len(all) > 0 {
 			fmt.Fprintf(&b, "| %s | %d | %.1f s | %.1f s |\n", kind, len(all), percentile(all, 0.5).Seconds(), percentile(all, 1).Seconds())

@@ -33,6 +33,9 @@ func (w *world) switchOf(ctx context.Context, l *lasting, leader *binary.Server,
 	case killBroker:
 		s.kills++
 		return either(w.broker.Kill, func() error { return w.broker.Restart(ctx) })
+	case killMember, killMajority:
+		s.kills += len(l.members)
+		return either(func() error { return w.etcd.Kill(l.members...) }, func() error { return w.etcd.Restart(ctx, l.members...) })
 	case skewTask, skewLeader:
 		s.skews++
 		host := w.hostOf(victim)
@@ -50,6 +53,8 @@ func (w *world) switchOf(ctx context.Context, l *lasting, leader *binary.Server,
 	switch l.kind {
 	case cutTask:
 		to = w.machines.jobs
+	case cutFromEtcd:
+		to = w.machines.etcd
 	case cutTasks:
 		to = []*network.Host{w.hostOf(w.process(l.other, leader))}
 	case cutLeader, cutResources:

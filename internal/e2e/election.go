@@ -11,8 +11,10 @@ import (
 	"github.com/weir-run/weir/internal/etcdserver"
 )
 
-// elections are the ways in which one of several JobManagers is chosen.
-var elections = []string{"file", "kafka", "etcd"}
+// The ways in which one of several JobManagers is chosen.
+const byFile, byKafka, byEtcd = "file", "kafka", "etcd"
+
+var elections = []string{byFile, byKafka, byEtcd}
 
 // etcdMembers are so many that one may die.
 const etcdMembers = 3
@@ -20,15 +22,20 @@ const etcdMembers = 3
 // startElection brings what the JobManagers agree through, and says how they name it.
 func (w *world) startElection(ctx context.Context) (highAvailability string, err error) {
 	switch w.election {
-	case "kafka":
+	case byKafka:
 		return w.election, nil
-	case "etcd":
+	case byEtcd:
 		say("starting an etcd of %d members", etcdMembers)
 		dir := filepath.Join(w.dir, w.election)
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return "", err
 		}
-		if w.etcd, err = etcdserver.Start(ctx, dir, etcdMembers, nil); err != nil {
+		if w.machines == nil {
+			w.etcd, err = etcdserver.Start(ctx, dir, etcdMembers, nil)
+		} else {
+			w.etcd, err = etcdserver.StartAt(ctx, dir, w.machines.etcdPlaces())
+		}
+		if err != nil {
 			return "", err
 		}
 		return "etcd://" + strings.Join(w.etcd.Addresses(), ","), nil

@@ -13,12 +13,13 @@ import (
 	"github.com/weir-run/weir/internal/binary"
 	"github.com/weir-run/weir/internal/e2e/clock"
 	"github.com/weir-run/weir/internal/e2e/network"
+	"github.com/weir-run/weir/internal/etcdserver"
 )
 
 const (
 	// Every process has these ports on a host of its own. They are not the usual ones, at which something else may listen on all of loopback.
 	controlPort, dataPort = 24088, 24089
-	// peerPort is where it listens for the others, be it weir or the broker, which takes the next one too. A proxy does so at frontPort.
+	// peerPort is where it listens for the others, be it weir, or the broker or etcd, which take the next one too. A proxy does so at frontPort.
 	peerPort, frontPort = 24123, 24122
 	// taskDiskBytes holds a module and its machine code, 17 MB, and messages that move to disk.
 	taskDiskBytes = 64 << 20
@@ -33,7 +34,7 @@ type wires interface {
 	Run(context.Context) error
 }
 
-// machines are hosts for the broker and for each process of a cluster, with this process outside.
+// machines are hosts for the broker, for the members of etcd and for each process of a cluster, with this process outside.
 type machines struct {
 	network   wires
 	reachedAt uint16                                 // the port that processes are told of one another
@@ -43,6 +44,7 @@ type machines struct {
 	resources *network.Host
 	jobs      []*network.Host // by number of the JobManager
 	tasks     []*network.Host // likewise
+	etcd      []*network.Host // by number of the member; none where Kafka chooses
 	disks     []*network.Disk // of the TaskManagers
 	shared    *network.Disk   // of all processes of the cluster, for checkpoints; nil where hosts have no disks
 	logs      []*os.File
@@ -80,7 +82,11 @@ func openMachines(ctx context.Context, o *options) (_ *machines, err error) {
 	if noClocks != nil {
 		m.leftOut = append(m.leftOut, omission{skews, noClocks.Error()})
 	}
-	for range 2 + o.jobManagers + o.taskManagers {
+	hosts := 2 + o.jobManagers + o.taskManagers
+	if o.election == byEtcd {
+		hosts += etcdMembers
+	}
+	for range hosts {
 		address = address.Next()
 		host, err := m.network.Host(address)
 		if err != nil {
@@ -96,8 +102,10 @@ func openMachines(ctx context.Context, o *options) (_ *machines, err error) {
 			m.resources = host
 		case len(m.jobs) < o.jobManagers:
 			m.jobs = append(m.jobs, host)
-		default:
+		case len(m.tasks) < o.taskManagers:
 			m.tasks = append(m.tasks, host)
+		default:
+			m.etcd = append(m.etcd, host)
 		}
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // what is left to do at the end needs it
@@ -153,9 +161,9 @@ func (m *machines) close() error {
 	return errors.Join(errs...)
 }
 
-// all are the hosts of the broker and of the cluster's processes.
+// all are the hosts of the broker, of etcd and of the cluster's processes.
 func (m *machines) all() []*network.Host {
-	hosts := slices.Concat(m.jobs, m.tasks, []*network.Host{m.resources, m.broker})
+	hosts := slices.Concat(m.jobs, m.tasks, m.etcd, []*network.Host{m.resources, m.broker})
 	return slices.DeleteFunc(hosts, func(h *network.Host) bool { return h == nil })
 }
 
@@ -164,6 +172,14 @@ func (m *machines) reached(h *network.Host) string { return addressAt(h, m.reach
 
 func addressAt(h *network.Host, port uint16) string {
 	return netip.AddrPortFrom(h.Address, port).String()
+}
+
+// etcdPlaces are those of etcd's members. A proxy has one front for a host, so that they reach one another past it.
+func (m *machines) etcdPlaces() (places []etcdserver.Place) {
+	for _, h := range m.etcd {
+		places = append(places, etcdserver.Place{Listen: addressAt(h, peerPort), Reached: m.reached(h), Peer: addressAt(h, peerPort+1), Begin: h.Begin})
+	}
+	return places
 }
 
 // place has a process of weir run on a host, with a log of its own, and the shared disk, if there is one, in place of a folder.

@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -23,6 +24,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/e2e/history"
 	"github.com/weir-run/weir/internal/e2e/network"
+	"github.com/weir-run/weir/internal/etcdserver"
 	"github.com/weir-run/weir/internal/kafkabroker"
 )
 
@@ -74,14 +76,15 @@ func parse() (*options, error) {
 	flag.StringVar(&o.report, "report", "", "where a soak or chaos writes its report; empty is bench/soak.md, or bench/chaos.md")
 	flag.IntVar(&o.taskManagers, "taskmanagers", 0, "run a cluster of a JobManager and so many TaskManagers, 3 or more, in place of one server")
 	flag.IntVar(&o.jobManagers, "jobmanagers", 1, "of a cluster: so many JobManagers, of which one leads")
-	flag.StringVar(&o.election, "election", "file", "how that one is chosen: "+strings.Join(elections, ", "))
+	flag.StringVar(&o.election, "election", "", "how that one is chosen: "+strings.Join(elections, ", ")+"; empty is "+byFile+", and in chaos "+byEtcd)
 	flag.Parse()
 	if o.state == sentinelState || o.state == clusterState {
 		o.redis, o.state = o.state, functions.RedisState
 	}
 	if o.chaos != 0 {
-		o.jobManagers, o.taskManagers, o.election = chaosJobManagers, chaosTaskManagers, "kafka"
+		o.jobManagers, o.taskManagers, o.election = chaosJobManagers, chaosTaskManagers, cmp.Or(o.election, byEtcd)
 	}
+	o.election = cmp.Or(o.election, byFile)
 	if o.report == "" {
 		o.report = "bench/soak.md"
 		if o.chaos != 0 {
@@ -97,8 +100,8 @@ func parse() (*options, error) {
 	if o.embedded {
 		o.brokerKills = 0
 	}
-	if o.chaos != 0 && (o.chaos < shortestChaos || o.soak != 0 || o.embedded || o.s3 || o.topic) {
-		return nil, fmt.Errorf("e2e: wrong usage: chaos takes at least %v, and Apache Kafka, and no soak and another storage", shortestChaos)
+	if o.chaos != 0 && (o.chaos < shortestChaos || o.soak != 0 || o.embedded || o.s3 || o.topic || o.election == byFile) {
+		return nil, fmt.Errorf("e2e: wrong usage: chaos takes at least %v, and Apache Kafka, and no soak, no other storage and no election by a file", shortestChaos)
 	}
 	if o.loopback && o.chaos == 0 {
 		return nil, errors.New("e2e: wrong usage: only chaos has a proxy on loopback")
@@ -163,6 +166,11 @@ func proveWithoutRoot(ctx context.Context, o *options) error {
 	}
 	if err := kafkabroker.Fetch(ctx, cache, o.kafka); err != nil {
 		return err
+	}
+	if o.election == byEtcd {
+		if _, err := etcdserver.Build(ctx); err != nil {
+			return err
+		}
 	}
 	return network.AsRoot(ctx, os.Args[1:]...)
 }
