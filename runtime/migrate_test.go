@@ -32,7 +32,10 @@ var (
 )
 
 func TestAStateTakesOverWhatItWasWithAnotherType(t *testing.T) {
-	c := start(t, numbered)
+	onEveryBackend(t, numbered, takesOver)
+}
+
+func takesOver(t *testing.T, c *backed) {
 	c.Modules["v2"] = worded
 	c.Deploy(c.Job("job", "v1", 2))
 	c.Call("t/account", "ann", "")
@@ -47,14 +50,14 @@ func TestAStateTakesOverWhatItWasWithAnotherType(t *testing.T) {
 	}
 	c.Crash()
 	c.Start()
-	running(t, c, "job")
+	running(t, c.Cluster, "job")
 	for key, want := range map[string]string{"ann": "n1", "bob": "n2", "eve": ""} {
 		if got := c.Call("t/account", key, ""); string(got.Body) != want {
 			t.Errorf("%s: %+v", key, got)
 		}
 	}
 	const before = `[{"name":"n","type":"string","present":false},{"name":"n:int64","type":"int64","present":true,"value":1}]`
-	if got := shown(t, c, account, "ann", jobmanager.StateRead{At: "before"}); got != before {
+	if got := shown(t, c.Cluster, account, "ann", jobmanager.StateRead{At: "before"}); got != before {
 		t.Errorf("ann in the savepoint: %s", got)
 	}
 	var moved []string
@@ -66,7 +69,7 @@ func TestAStateTakesOverWhatItWasWithAnotherType(t *testing.T) {
 	if want := []string{"ann n: <nil>, n1", "ann n:int64: 1, <nil>", "bob n: <nil>, n2", "bob n:int64: 2, <nil>"}; err != nil || !slices.Equal(moved, want) {
 		t.Errorf("%q %v", moved, err)
 	}
-	edit(t, c, account, "bob", jobmanager.StateEdit{State: "n", Delete: true})
+	edit(t, c.Cluster, account, "bob", jobmanager.StateEdit{State: "n", Delete: true})
 	if got := c.Call("t/account", "bob", ""); string(got.Body) != "" {
 		t.Errorf("a deleted state is back: %+v", got)
 	}
@@ -76,7 +79,10 @@ func TestAStateTakesOverWhatItWasWithAnotherType(t *testing.T) {
 }
 
 func TestStateOfAllKeysIsMigratedAtOnce(t *testing.T) {
-	c := start(t, numbered)
+	onEveryBackend(t, numbered, migratedAtOnce)
+}
+
+func migratedAtOnce(t *testing.T, c *backed) {
 	moving := worded[0]
 	moving.Moves = []string{"n:int64"}
 	moving.Run = func(call *runtimetest.Call) error {
@@ -110,11 +116,11 @@ func TestStateOfAllKeysIsMigratedAtOnce(t *testing.T) {
 	}
 	c.Crash()
 	c.Start()
-	running(t, c, "job")
+	running(t, c.Cluster, "job")
 	const after = `[{"name":"n","type":"string","present":true,"value":"n1"},{"name":"n:int64","type":"int64","present":false}]`
 	for n := range 40 {
 		key := strconv.Itoa(n)
-		if got := shown(t, c, account, key, jobmanager.StateRead{Committed: true}); got != after && key != "13" {
+		if got := shown(t, c.Cluster, account, key, jobmanager.StateRead{Committed: true}); got != after && key != "13" {
 			t.Errorf("key %s has %s", key, got)
 		}
 	}

@@ -32,6 +32,7 @@ type Cluster struct {
 	Broker  *Broker
 	Storage *checkpoint.MemoryStorage
 	Modules map[string]Module // by digest
+	Backend string            // that a Job names for its state; Configure has to bring one that is not memory
 	// Configure, when it is set before Start, changes what the TaskManager is made of.
 	Configure func(*taskmanager.Config)
 	// Join, when it is set before Start, makes the roles' endpoints; nil joins a network in memory of their own.
@@ -188,6 +189,7 @@ func (c *Cluster) Job(name, digest string, parallelism int, targets ...string) *
 	job := &functions.Job{
 		Name: name, Namespace: "default", Parallelism: parallelism, KeyGroups: 16, Delivery: functions.ExactlyOnce,
 		Checkpoints: functions.Checkpoints{Retain: 3},
+		State:       functions.State{Backend: c.Backend},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: 1},
 		Modules: []functions.Module{{
 			File: digest, Digest: digest, Description: c.Modules[digest].Description(), DeadLetter: "dead", Retry: functions.Retry{Attempts: 1},

@@ -1,0 +1,104 @@
+package runtime_test
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/alicebob/miniredis/v2"
+	"github.com/alicebob/miniredis/v2/server"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/disk"
+	"github.com/weir-run/weir/statestore/redis"
+)
+
+// backed is a cluster that has all backends, each with as little memory as it takes: what a function reads comes from the file, or from Redis.
+type backed struct {
+	*runtimetest.Cluster
+	dir    string       // of the state on disk
+	opened atomic.Value // the name of the backend that a task has asked for last
+}
+
+// onEveryBackend runs a test with each backend as that of the cluster's jobs.
+func onEveryBackend(t *testing.T, module runtimetest.Module, test func(*testing.T, *backed)) {
+	for _, backend := range []string{functions.MemoryState, functions.DiskState, functions.RedisState} {
+		t.Run(backend, func(t *testing.T) {
+			withBackends(t, module, func(t *testing.T, c *backed) {
+				c.Backend = backend
+				test(t, c)
+			})
+		})
+	}
+}
+
+// withBackends runs a test in a bubble. Redis stays outside: the clock would stand for as long as it listens.
+func withBackends(t *testing.T, module runtimetest.Module, test func(*testing.T, *backed)) {
+	mini := miniredis.RunT(t)
+	mini.Server().SetPreHook(func(c *server.Peer, command string, _ ...string) bool {
+		asked := strings.EqualFold(command, "INFO")
+		if asked {
+			c.WriteBulk("redis_version:7.0.15\r\nrole:master\r\nmaxmemory_policy:noeviction\r\n")
+		}
+		return asked
+	})
+	synctest.Test(t, func(t *testing.T) {
+		store, err := redis.New(redis.Config{Addresses: []string{mini.Addr()}, CacheBytes: 1, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			if err := store.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+		c := &backed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), dir: t.TempDir()}
+		c.Modules["v1"] = module
+		c.Configure = func(config *taskmanager.Config) { c.equip(t, config, store) }
+		c.Start()
+		c.Ready()
+		test(t, c)
+	})
+}
+
+// equip gives a process the backends, as cmd/weir does.
+func (c *backed) equip(t *testing.T, config *taskmanager.Config, store *redis.Store) {
+	space, err := disk.Open(c.dir, disk.Config{Memory: disk.MinMemory})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inMemory := config.State
+	config.State = func(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
+		c.opened.Store(r.Backend)
+		switch r.Backend {
+		case functions.DiskState:
+			return space.New(r.From, r.To), nil
+		case functions.RedisState:
+			state, err := store.Open(ctx, redis.Task{Job: r.Job, Attempt: r.Attempt, From: r.From, To: r.To, States: r.States})
+			if err != nil {
+				return nil, err
+			}
+			r.Go(state.Run)
+			return state, nil
+		}
+		return inMemory(ctx, r)
+	}
+}
+
+// isOnItsBackend wants the tasks to have their state where the job says, and some of that on disk to be in a file.
+func (c *backed) isOnItsBackend(t *testing.T) {
+	t.Helper()
+	if got := c.opened.Load(); got != c.Backend {
+		t.Fatalf("tasks have their state in %s, and the job names %s", got, c.Backend)
+	}
+	if files, err := os.ReadDir(c.dir); c.Backend == functions.DiskState && len(files) == 0 {
+		t.Fatalf("all of the state is in memory, error %v", err)
+	}
+}
