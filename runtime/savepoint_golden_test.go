@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -25,6 +26,30 @@ func countedBurst() runtimetest.Module {
 	return module
 }
 
+// bringSavepoint makes the files of a directory the savepoint "moved".
+func bringSavepoint(t *testing.T, c *runtimetest.Cluster, dir string) {
+	t.Helper()
+	files, err := filepath.Glob(dir + "/*")
+	if err != nil || len(files) < 4 {
+		t.Fatalf("%v %v", files, err)
+	}
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Storage.Create(t.Context(), "savepoints/moved/"+filepath.Base(file), func(w io.Writer) error {
+			_, err := w.Write(b)
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := c.Jobs.VerifySavepoint(t.Context(), "moved"); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // The files in testdata/savepoint-v1 are those of `weir stop --savepoint` of release 0.1.0, of this job with two tasks in the middle
 // of its burst: state, messages in mailboxes and in flight, and messages on disk. Every later release has to go on from there.
 func TestASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
@@ -32,27 +57,9 @@ func TestASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
 		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
 		c.Modules["v1"] = countedBurst()
 		c.Configure = func(config *taskmanager.Config) { config.Spill.Memory = 8 << 10 }
-		files, err := filepath.Glob("testdata/savepoint-v1/*")
-		if err != nil || len(files) < 4 {
-			t.Fatalf("%v %v", files, err)
-		}
-		for _, file := range files {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := c.Storage.Create(t.Context(), "savepoints/moved/"+filepath.Base(file), func(w io.Writer) error {
-				_, err := w.Write(b)
-				return err
-			}); err != nil {
-				t.Fatal(err)
-			}
-		}
 		c.Start()
 		c.Ready()
-		if _, err := c.Jobs.VerifySavepoint(t.Context(), "moved"); err != nil {
-			t.Fatal(err)
-		}
+		bringSavepoint(t, c, "testdata/savepoint-v1")
 		c.Broker.Produce("in", "burst", []byte("go")) // the savepoint's position is behind it
 		from(t, c, c.Job("job", "v1", parallelism, "t/source"), "moved")
 		next := map[string]int{}
@@ -77,3 +84,24 @@ func TestASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
 }
 
 const goldenRest = 1301 // records that were not out yet
+
+// The files in testdata/savepoint-v1-kinds are those of `weir stop --savepoint` of release 0.1.0, of everyKind with two tasks in the middle of
+// goldenRound: values, maps and lists with and without a time to live, sums, broadcast state, operator lists, timers and delayed messages.
+// In the next two rounds what it holds expires, comes, is replaced and is taken back. Every later release has to go on from there.
+func TestEveryKindOfStateInASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
+	onEveryBackend(t, everyKind, func(t *testing.T, c *backed) {
+		for round := range goldenRound + 1 { // the savepoint's positions are behind these
+			beginRound(c, round)
+		}
+		time.Sleep(roundTime / 2)
+		bringSavepoint(t, c.Cluster, "testdata/savepoint-v1-kinds")
+		from(t, c.Cluster, c.Job("job", "v1", 3, "t/kinds"), "moved")
+		checkRound(t, c, goldenRound)
+		for _, round := range []int{goldenRound + 1, goldenRound + 2} {
+			beginRound(c, round)
+			checkRound(t, c, round)
+		}
+	})
+}
+
+const goldenRound = 3
