@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/binary"
 )
 
@@ -98,7 +99,7 @@ func plan(o *options, random *rand.Rand) []fault {
 // tally counts what the faults did.
 type tally struct {
 	workerKills, brokerKills, rescales, moves int
-	redisFaults                               int
+	redisFaults, redisFills                   int
 	hits                                      map[string]int
 	throughPercent                            int
 }
@@ -126,6 +127,11 @@ func (w *world) strike(ctx context.Context, faults []fault, through func() float
 	for i := range faults {
 		f := &faults[i]
 		ceiling.Store(math.Float64bits(f.at + ahead))
+		if w.state == functions.RedisState && i%fillEvery == 1 && f.at+ahead < 1 { // the ceiling has just let more inputs come
+			if err := w.fillRedis(ctx, t); err != nil {
+				return fmt.Errorf("ahead of fault %d of %d: %w", i+1, len(faults), err)
+			}
+		}
 		if err := w.awaitProgress(ctx, f.at, through); err != nil {
 			return fmt.Errorf("fault %d of %d: %w", i+1, len(faults), err)
 		}

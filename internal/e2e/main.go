@@ -59,7 +59,7 @@ func parse() (*options, error) {
 	flag.BoolVar(&o.embedded, "embedded", false, "run weir dev with its embedded broker in place of Apache Kafka")
 	flag.BoolVar(&o.s3, "s3", false, "keep checkpoints in an S3 server behind a faulty proxy, in place of a directory")
 	flag.BoolVar(&o.topic, "checkpoints-in-kafka", false, "keep checkpoints in a topic of the same Kafka, in place of a directory")
-	flag.StringVar(&o.state, "state", functions.MemoryState, "backend of the job's state: with disk all of it moves to disk, with redis a real one is killed, flushed and paused, and with "+sentinelState+" and "+clusterState+" its replica takes over each time")
+	flag.StringVar(&o.state, "state", functions.MemoryState, "backend of the job's state: with disk all of it moves to disk, with redis a real one is killed, flushed, paused and filled, and with "+sentinelState+" and "+clusterState+" its replica takes over when it is away")
 	flag.IntVar(&o.kills, "kills", 30, "how often weir is killed; half of them at the failpoints of a commit")
 	flag.IntVar(&o.brokerKills, "broker-kills", 5, "how often the broker is killed; the embedded one dies with weir")
 	flag.IntVar(&o.records, "records", 200_000, "input records")
@@ -211,7 +211,7 @@ func (w *world) proveOnce(ctx context.Context) error {
 		say("%d requests to S3, one in %d with a fault", w.network.Requests(), s3FaultEvery)
 	}
 	if w.state == functions.RedisState {
-		say("Redis was killed, flushed or paused %d times", r.redisFaults)
+		say("Redis was killed, flushed or paused %d times, and full %d times", r.redisFaults, r.redisFills)
 	}
 	verdict := history.Check(&r.history)
 	tell(&verdict)

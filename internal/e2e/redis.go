@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/internal/redisserver"
@@ -15,8 +16,10 @@ const (
 	// which one master has a replica.
 	sentinelState = "redis-sentinel"
 	clusterState  = "redis-cluster"
-	// redisPause is how long Redis stands still, or is dead, when nothing takes its place: some epochs.
+	// redisPause is how long Redis stands still, is full, or is dead, when nothing takes its place: some epochs.
 	redisPause = 2 * time.Second
+	// fillEvery is how many faults lie between two times at which Redis is full.
+	fillEvery = 4
 )
 
 // replicated is a Redis in which a replica takes the place of a master.
@@ -78,8 +81,28 @@ func (w *world) strikeRedis(ctx context.Context, t *tally) (err error) {
 	case 1:
 		return errors.Join(master.Kill(), lasts(), master.Restart(ctx), settle())
 	}
-	if said, err := master.Command("FLUSHALL"); err != nil || said != "OK" {
-		return fmt.Errorf("flush redis: %q, %w", said, err)
+	return master.Order("FLUSHALL")
+}
+
+// fillRedis leaves it no room, until it has refused a write of the job and for some attempts more. Inputs have to be on their way: a job at
+// rest writes nothing.
+func (w *world) fillRedis(ctx context.Context, t *tally) (err error) {
+	master := w.store
+	if w.replicated != nil {
+		if master, err = w.replicated.Master(); err != nil {
+			return err
+		}
 	}
-	return nil
+	if err := errors.Join(master.Order("CONFIG", "RESETSTAT"), master.Order("CONFIG", "SET", "maxmemory", "1")); err != nil {
+		return err
+	}
+	err = w.await(ctx, func() (bool, error) {
+		refusals, err := master.Command("INFO", "errorstats")
+		return strings.Contains(refusals, "errorstat_OOM"), errors.Join(err, w.supervise(ctx))
+	})
+	if err != nil {
+		return fmt.Errorf("wait for a write that a full redis refuses: %w", err)
+	}
+	t.redisFills++
+	return errors.Join(pause(ctx, redisPause), master.Order("CONFIG", "SET", "maxmemory", "0"))
 }

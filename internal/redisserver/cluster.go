@@ -51,7 +51,7 @@ func StartCluster(ctx context.Context, dir string) (c *Cluster, err error) {
 		c.Servers = append(c.Servers, s)
 		if i < masters {
 			from, to := i*slots/masters, (i+1)*slots/masters-1
-			if err := s.order("CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(from), strconv.Itoa(to)); err != nil {
+			if err := s.Order("CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(from), strconv.Itoa(to)); err != nil {
 				return c, err
 			}
 		}
@@ -62,7 +62,7 @@ func StartCluster(ctx context.Context, dir string) (c *Cluster, err error) {
 		if err != nil {
 			return c, err
 		}
-		if err := c.Servers[0].order("CLUSTER", "MEET", host, port, bus); err != nil {
+		if err := c.Servers[0].Order("CLUSTER", "MEET", host, port, bus); err != nil {
 			return c, err
 		}
 	}
@@ -80,7 +80,7 @@ func (c *Cluster) agree(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Servers[masters].order("CLUSTER", "REPLICATE", strings.TrimSpace(id)); err != nil {
+	if err := c.Servers[masters].Order("CLUSTER", "REPLICATE", strings.TrimSpace(id)); err != nil {
 		return err
 	}
 	if err := c.Servers[0].Await(ctx, "its replica", "state=online", "INFO", "replication"); err != nil {

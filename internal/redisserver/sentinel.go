@@ -57,7 +57,7 @@ func StartWatched(ctx context.Context, dir string) (w *Watched, err error) {
 	if w.Sentinel, err = startAt(ctx, free[2], filepath.Join(dir, "sentinel"), file, "--sentinel"); err != nil {
 		return w, err
 	}
-	if err := w.Sentinel.order("SENTINEL", "DEBUG", "info-period", "200", "publish-period", "200", "tilt-period", "1000"); err != nil {
+	if err := w.Sentinel.Order("SENTINEL", "DEBUG", "info-period", "200", "publish-period", "200", "tilt-period", "1000"); err != nil {
 		return w, err
 	}
 	return w, w.Settle(ctx)

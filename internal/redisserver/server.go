@@ -106,8 +106,8 @@ func (s *Server) Await(ctx context.Context, what, text string, command ...string
 	}
 }
 
-// order runs a command that answers OK.
-func (s *Server) order(args ...string) error {
+// Order runs a command that answers OK.
+func (s *Server) Order(args ...string) error {
 	said, err := s.Command(args...)
 	if err == nil && said != "OK" {
 		err = errors.New(said)
