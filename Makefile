@@ -1,4 +1,4 @@
-# Every target works from a fresh clone with Go and make alone; e2e also needs a JDK, Maven, kcat and redis-server.
+# Every target works from a fresh clone with Go and make alone; e2e also needs a JDK, Maven, kcat and redis-server, and docs the last.
 
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)

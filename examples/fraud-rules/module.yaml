@@ -1,7 +1,7 @@
 kind: weir.v1/job
 spec:
   name: fraud-rules
-  state: {backend: memory}   # or redis, or disk
+  state: {backend: redis}   # or memory, or disk
 ---
 kind: weir.v1/module
 spec: {file: fraud-rules.wasm}
