@@ -19,7 +19,7 @@ case ${1-} in
   run -seed 398 -kills 10 -broker-kills 2 -records 30000 "$@"
   run -seed 331 -embedded -kills 10 -records 20000 "$@"
   run -seed 401 -embedded -state disk -kills 10 -records 15000 "$@"
-  run -seed 405 -state redis -taskmanagers 3 -kills 10 -broker-kills 0 -records 12000 "$@"
+  run -seed 405 -embedded -state redis -kills 10 -records 12000 "$@"
   run -seed 302 -taskmanagers 3 -jobmanagers 2 -election etcd -kills 10 -broker-kills 1 -records 20000 "$@"
   run -seed 315 -s3 -kills 10 -broker-kills 1 -records 9000 -rate 400 "$@"
   run -seed 369 -checkpoints-in-kafka -taskmanagers 3 -kills 10 -broker-kills 1 -records 20000 -rate 800 "$@"
@@ -32,7 +32,8 @@ case ${1-} in
   run -taskmanagers 3 -jobmanagers 3
   run -taskmanagers 3 -jobmanagers 2 -election kafka -kills 20
   run -taskmanagers 3 -jobmanagers 3 -election etcd -kills 20
-  for state in disk redis redis-sentinel redis-cluster; do
+  run -state redis -taskmanagers 3 -kills 20 -broker-kills 2 -records 30000
+  for state in disk redis-sentinel redis-cluster; do
     run -state $state -kills 20 -broker-kills 2 -records 30000
   done
   run -s3 -kills 20 -broker-kills 2 -records 20000 -rate 400
