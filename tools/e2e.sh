@@ -32,7 +32,8 @@ case ${1-} in
   run -taskmanagers 3 -jobmanagers 3
   run -taskmanagers 3 -jobmanagers 2 -election kafka -kills 20
   run -taskmanagers 3 -jobmanagers 3 -election etcd -kills 20
-  for state in disk redis redis-sentinel redis-cluster; do
+  run -state redis -taskmanagers 3 -kills 20 -broker-kills 2 -records 30000
+  for state in disk redis-sentinel redis-cluster; do
     run -state $state -kills 20 -broker-kills 2 -records 30000
   done
   run -s3 -kills 20 -broker-kills 2 -records 20000 -rate 400
