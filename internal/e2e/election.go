@@ -36,8 +36,8 @@ func (w *world) startElection(ctx context.Context) (highAvailability string, err
 	return "file:" + filepath.Join(w.dir, "leader.lock"), nil
 }
 
-// etcdAway is several of the leases that etcd gives a leader.
-const etcdAway = 10 * time.Second
+// usualEtcdAway is twenty of the leases that etcd gives a leader, and twice as long as tasks go on without one.
+const usualEtcdAway = time.Minute
 
 // withoutEtcd kills all members of etcd for a while. Whoever leads goes on, and jobs commit.
 func (w *world) withoutEtcd(ctx context.Context) error {
@@ -47,11 +47,11 @@ func (w *world) withoutEtcd(ctx context.Context) error {
 	if err := w.findLeader(ctx); err != nil { // nobody is chosen meanwhile
 		return err
 	}
-	say("no etcd for %v", etcdAway)
+	say("no etcd for %v", w.etcdAway)
 	if err := w.etcd.Stop(); err != nil {
 		return err
 	}
-	if err := pause(ctx, etcdAway); err != nil {
+	if err := pause(ctx, w.etcdAway); err != nil {
 		return err
 	}
 	before := w.came.Load()

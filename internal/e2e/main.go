@@ -48,6 +48,7 @@ type options struct {
 	// jobManagers is how many JobManagers a cluster has; of several one leads, chosen by election.
 	jobManagers int
 	election    string
+	etcdAway    time.Duration
 	report      string
 	try         bool
 	loopback    bool // of chaos: a proxy in place of namespaces
@@ -75,6 +76,7 @@ func parse() (*options, error) {
 	flag.IntVar(&o.taskManagers, "taskmanagers", 0, "run a cluster of a JobManager and so many TaskManagers, 3 or more, in place of one server")
 	flag.IntVar(&o.jobManagers, "jobmanagers", 1, "of a cluster: so many JobManagers, of which one leads")
 	flag.StringVar(&o.election, "election", "file", "how that one is chosen: "+strings.Join(elections, ", "))
+	flag.DurationVar(&o.etcdAway, "etcd-away", usualEtcdAway, "with the election by etcd: how long all of its members are dead, ahead of the first kill")
 	flag.Parse()
 	if o.state == sentinelState || o.state == clusterState {
 		o.redis, o.state = o.state, functions.RedisState
