@@ -201,6 +201,71 @@ func givesUp(t *testing.T) {
 	goesOn(t, before, eventsOf(t, c.Jobs))
 }
 
+// taskChanges are what events tell of tasks, a change a line; names of TaskManagers are left out.
+func taskChanges(t *testing.T, events []jobmanager.Event) string {
+	t.Helper()
+	var b strings.Builder
+	for _, e := range events {
+		for _, c := range e.Tasks {
+			if c.Time.IsZero() || c.Time.After(e.Time) || (c.TaskManager == "") != (c.State == jobmanager.TaskScheduled) {
+				t.Errorf("%+v", e)
+			}
+			fmt.Fprintf(&b, "%s %s\n", c.Tasks, c.State)
+		}
+	}
+	return b.String()
+}
+
+func TestEventsTellEveryChangeOfTasksAndOutliveTheProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 2))
+		running(t, c, "job")
+		c.Deploy(c.Job("job", "v1", 1))
+		running(t, c, "job")
+		c.Stop()
+		c.Start()
+		c.Ready()
+		running(t, c, "job")
+		if _, err := c.Jobs.Cancel(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		inStateSoon(t, c, jobmanager.Canceled)
+		life := func(tasks, end string) string {
+			return strings.ReplaceAll("T scheduled\nT deploying\nT running\nT "+end+"\n", "T", tasks)
+		}
+		want := life("0-1", "finished") + life("0", "finished") + life("0", "canceled")
+		if got := taskChanges(t, eventsOf(t, c.Jobs)); got != want {
+			t.Errorf("got:\n%swant:\n%s", got, want)
+		}
+	})
+}
+
+func TestEventsTellWhichTasksWereLostWithATaskManager(t *testing.T) {
+	c := startProcesses(t, counter, 2)
+	c.Deploy(c.Job("job", "v1", 2))
+	attemptOf(t, c, "job")
+	job, err := c.Jobs.Job(t.Context(), "job")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lost := slices.IndexFunc(job.TaskStates, func(task jobmanager.TaskView) bool { return task.TaskManager == "taskmanager-2" })
+	c.End(1)
+	nextAttempt(t, c, job.Attempt)
+	var got []string
+	for _, e := range eventsOf(t, c.Jobs) {
+		for _, change := range e.Tasks {
+			if change.State == jobmanager.TaskFailed || change.State == jobmanager.TaskCanceled {
+				got = append(got, fmt.Sprint(change.Tasks, " ", change.State, " in ", change.TaskManager))
+			}
+		}
+	}
+	want := []string{fmt.Sprint(lost, " failed in taskmanager-2"), fmt.Sprint(1-lost, " canceled in taskmanager-1")}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestABoundedJobKeepsItsResult(t *testing.T) {
 	synctest.Test(t, keepsResult)
 }

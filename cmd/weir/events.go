@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,8 +18,8 @@ func (s *shell) events() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events JOB",
 		Short: "Print what has happened to a job",
-		Long: `Each change of a job's state, each attempt with its end, deployments, savepoints and takeovers, with their causes. They outlive the
-server: docs/events.md#kinds lists them.`,
+		Long: `Each change of a job's state, each attempt with its end, deployments, savepoints and takeovers, with their causes and with what
+has become of tasks. They outlive the server: docs/events.md#kinds lists them.`,
 		Example: `  weir events ad-billing
   weir events ad-billing --after 40 --follow -o json`,
 		Args:              arguments(1, 1),
@@ -37,7 +38,7 @@ server: docs/events.md#kinds lists them.`,
 					t.row("EVENT", "TIME", "STATE", "KIND", "ATTEMPT", "VER", "DETAIL")
 					for i := range events {
 						e := &events[i]
-						t.row(e.Number, clock(e.Time), e.State, e.Kind, e.Attempt, e.Version, e.Detail)
+						t.row(e.Number, clock(e.Time), e.State, e.Kind, e.Attempt, e.Version, detailOf(e))
 					}
 				})
 			})(cmd, args)
@@ -49,5 +50,20 @@ server: docs/events.md#kinds lists them.`,
 }
 
 func eventText(e *jobmanager.Event) string {
-	return fmt.Sprintf("%d  %s  %-11s  %s  %s", e.Number, clock(e.Time), e.State, e.Kind, printable(e.Detail))
+	return fmt.Sprintf("%d  %s  %-11s  %s  %s", e.Number, clock(e.Time), e.State, e.Kind, printable(detailOf(e)))
+}
+
+// detailOf is what an event says, with what has become of tasks.
+func detailOf(e *jobmanager.Event) string {
+	if len(e.Tasks) == 0 {
+		return e.Detail
+	}
+	changes := make([]string, len(e.Tasks))
+	for i, c := range e.Tasks {
+		changes[i] = c.Tasks + " " + string(c.State)
+		if c.TaskManager != "" {
+			changes[i] += " in " + c.TaskManager
+		}
+	}
+	return strings.TrimSpace(e.Detail + " (tasks " + strings.Join(changes, "; ") + ")")
 }

@@ -203,7 +203,8 @@ func (c *Controller) DiffCheckpoints(ctx context.Context, name string, from, to 
 func (c *Controller) Events(ctx context.Context, name string, after uint64, wait bool) ([]jobmanager.Event, error) {
 	_, err := c.Job(ctx, name)
 	events := []jobmanager.Event{
-		{Number: 1, Time: Epoch(), State: jobmanager.Created, Kind: "deployed", Version: 1, Detail: "version 1"},
+		{Number: 1, Time: Epoch(), State: jobmanager.Created, Kind: "deployed", Version: 1, Detail: "version 1",
+			Tasks: []jobmanager.TaskChange{{Tasks: "0-1", State: jobmanager.TaskScheduled, Time: Epoch()}}},
 		{Number: 2, Time: Epoch(), State: jobmanager.Running, Kind: "running", Attempt: 1, Version: 1, Detail: "checkpoint 1 is the first of this attempt"},
 	}
 	events = events[min(after, uint64(len(events))):]

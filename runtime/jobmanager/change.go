@@ -206,6 +206,7 @@ func (j *master) finished(ctx context.Context, from string, did *wire.Stats) err
 	if len(j.answeredFinal) < len(j.workers) {
 		return nil
 	}
+	j.wentToEnd = true
 	if j.settled = true; !j.goesOn { // else the entry of the next attempt says so, a moment later
 		last := j.repeated()
 		last.Final = true

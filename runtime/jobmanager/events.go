@@ -20,6 +20,8 @@ const (
 	maxDetailBytes = 4 << 10
 	// eventBytes is what an event takes beside its detail, about.
 	eventBytes = 200
+	// taskChangeBytes is what a change of tasks takes beside their numbers and their TaskManager, about.
+	taskChangeBytes = 90
 )
 
 // Kinds of events. An event by which the job comes to a state, and that has no more to say, has the state's name as its kind.
@@ -36,6 +38,7 @@ const (
 	eventFailed           = "failed" // the attempt
 	eventGaveUp           = "gave-up"
 	eventOvertaken        = "overtaken" // another JobManager has written, and the job is read again
+	eventDrained          = "drained"   // its JobManager ends
 	eventMoving           = "moving"
 	eventTakenOver        = "taken-over"
 	eventNotTakenOver     = "not-taken-over"
@@ -57,6 +60,17 @@ type Event struct {
 	Version int       `json:"version"`
 	Detail  string    `json:"detail" doc:"the cause, or what else there is to know, in one line"`
 	Result  *Result   `json:"result,omitempty"`
+
+	Tasks []TaskChange `json:"tasks,omitempty" doc:"how states of tasks have changed with it, or since the event before; the oldest first"`
+}
+
+// bytes is what the event takes in a file, about.
+func (e *Event) bytes() int {
+	size := eventBytes + len(e.Detail)
+	for _, c := range e.Tasks {
+		size += taskChangeBytes + len(c.Tasks) + len(c.TaskManager)
+	}
+	return size
 }
 
 // Result is what a job's last attempt has done, when it has ended behind a final checkpoint.
@@ -74,8 +88,8 @@ type Result struct {
 func extend(events []Event, e Event) []Event {
 	if n := len(events); n > 0 {
 		last := &events[n-1]
-		edit := e.Kind == eventStateSet || e.Kind == eventStateDeleted // each counts
-		if e.State == last.State && !edit && (e.Kind == string(e.State) || e.Kind == last.Kind && e.Detail == last.Detail) {
+		counts := e.Kind == eventStateSet || e.Kind == eventStateDeleted || len(e.Tasks) > 0
+		if e.State == last.State && !counts && (e.Kind == string(e.State) || e.Kind == last.Kind && e.Detail == last.Detail) {
 			return events
 		}
 		e.Attempt = max(e.Attempt, last.Attempt) // one whose beginning was in doubt may never have been
@@ -84,11 +98,11 @@ func extend(events []Event, e Event) []Event {
 	events = append(events, e)
 	size := 0
 	for i := range events {
-		size += eventBytes + len(events[i].Detail)
+		size += events[i].bytes()
 	}
 	for len(events) > keptEvents || size > maxHistoryBytes {
 		at := oldest(events)
-		size -= eventBytes + len(events[at].Detail)
+		size -= events[at].bytes()
 		events = slices.Delete(events, at, at+1)
 	}
 	return events
@@ -145,8 +159,10 @@ type chronicle struct {
 	noted       []Event // that the history does not have yet
 	told        turn    // what it was told last
 	tasks       []TaskView
-	failedIn    string  // TaskManager in which the attempt has failed
-	result      *Result // of an attempt that has taken its final checkpoint
+	untold      []TaskChange // that wait for an event: they make none of their own, which would cost the storage a file
+	failedIn    string       // TaskManager in which the attempt has failed
+	wentToEnd   bool         // its tasks have published a final epoch: the manifest does not tell, which is final behind a cancel too
+	result      *Result      // of an attempt that has taken its final checkpoint
 }
 
 // kindOf says whether an error that ends a term is a failure.
@@ -201,6 +217,10 @@ func (j *master) tell(ctx context.Context) {
 	}
 	if now.phase != j.told.phase {
 		j.tellTasks(cause)
+	}
+	// That a JobManager has begun is no news where the job's state stays, and would be with tasks.
+	if len(j.noted) > 0 && j.told.state != "" {
+		j.noted[0].Tasks, j.untold = j.untold, nil
 	}
 	j.told = now
 	j.history.add(j.noted, now.claim)

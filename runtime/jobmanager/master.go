@@ -243,6 +243,9 @@ func (j *master) begin(ctx context.Context) error {
 		return j.open(ctx)
 	}
 	j.abandon()
+	if j.phase == idle { // else tasks that have just ended would go from running to scheduled
+		j.tellTasks("the next attempt begins")
+	}
 	j.attempt = wire.Attempt{Job: j.record.UID, Attempt: j.manifest.Attempt + 1}
 	next := j.repeated()
 	next.Version, next.Parallelism, next.Final = j.record.Current, j.version().Job.Parallelism, false
@@ -400,6 +403,7 @@ func (j *master) halted(ctx context.Context) error {
 		return err
 	}
 	if j.draining {
+		j.note(eventDrained, "its JobManager ends, and the next one goes on with it")
 		j.ended = true
 		return nil
 	}

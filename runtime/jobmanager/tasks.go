@@ -2,7 +2,17 @@ package jobmanager
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"time"
+)
+
+const (
+	// maxNamedPlaces is how many TaskManagers an event tells apart: the changes of a job that is spread over a hundred would
+	// leave room for a few attempts only.
+	maxNamedPlaces = 8
+	// maxRangesBytes bounds the numbers of the tasks of one change, likewise.
+	maxRangesBytes = 128
 )
 
 // TaskState is a state of a task's life (Flink's names).
@@ -26,18 +36,27 @@ type TaskView struct {
 	TaskManager string    `json:"taskManager,omitempty" doc:"where it is, or was"`
 }
 
-// tellTasks follows the attempt from phase to phase.
+// TaskChange tells of tasks that came to one state together.
+type TaskChange struct {
+	Tasks       string    `json:"tasks" doc:"their numbers, such as 0-3,7"`
+	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
+	Time        time.Time `json:"time"`
+	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only the one that has failed is named"`
+}
+
+// tellTasks follows the attempt from phase to phase. What changes goes with the next event.
 func (j *master) tellTasks(cause string) {
 	now := time.Now()
 	before := j.tasks
 	switch j.phase {
 	case requesting:
-		j.tasks, j.failedIn = make([]TaskView, j.version().Job.Parallelism), ""
+		j.tasks, j.failedIn, j.wentToEnd = make([]TaskView, j.version().Job.Parallelism), "", false
 	case deploying, running:
 		j.tasks = make([]TaskView, len(j.placeOf))
 	default:
 		j.tasks = slices.Clone(before)
 	}
+	var changed []TaskView
 	for i := range j.tasks {
 		t := TaskView{Task: i, Since: now, Cause: cause}
 		if i < len(before) {
@@ -55,9 +74,12 @@ func (j *master) tellTasks(cause string) {
 		}
 		if i < len(before) && t.State == before[i].State && t.TaskManager == before[i].TaskManager {
 			t = before[i]
+		} else {
+			changed = append(changed, t)
 		}
 		j.tasks[i] = t
 	}
+	j.untold = append(j.untold, together(changed)...)
 }
 
 // endOf is the state of a task whose attempt ends, or has.
@@ -69,8 +91,51 @@ func (j *master) endOf(t TaskView) TaskState {
 		return TaskFailed
 	case j.phase == halting:
 		return t.State
-	case j.failedIn == "" && j.manifest != nil && j.manifest.Final:
+	case j.failedIn == "" && j.wentToEnd:
 		return TaskFinished
 	}
 	return TaskCanceled
+}
+
+// together makes one change of tasks that have come to the same state in the same TaskManager.
+func together(tasks []TaskView) (changes []TaskChange) {
+	places := map[string]bool{}
+	for i := range tasks {
+		places[tasks[i].TaskManager] = true
+	}
+	numbers := map[TaskChange][]int{}
+	for _, t := range tasks {
+		c := TaskChange{State: t.State, Time: t.Since, TaskManager: t.TaskManager}
+		if len(places) > maxNamedPlaces && t.State != TaskFailed {
+			c.TaskManager = ""
+		}
+		if numbers[c] == nil {
+			changes = append(changes, c)
+		}
+		numbers[c] = append(numbers[c], t.Task)
+	}
+	for i, c := range changes {
+		changes[i].Tasks = ranges(numbers[c])
+	}
+	return changes
+}
+
+// ranges writes ascending numbers as 0-3,7.
+func ranges(numbers []int) string {
+	var text string
+	for from, to := 0, 0; from < len(numbers); from = to + 1 {
+		if len(text) > maxRangesBytes {
+			return text + "…"
+		}
+		to = from
+		for to+1 < len(numbers) && numbers[to+1] == numbers[to]+1 {
+			to++
+		}
+		text += strconv.Itoa(numbers[from])
+		if to > from {
+			text += "-" + strconv.Itoa(numbers[to])
+		}
+		text += ","
+	}
+	return strings.TrimSuffix(text, ",")
 }
