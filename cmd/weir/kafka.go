@@ -26,13 +26,16 @@ func (s *shell) brokerFlags(cmd *cobra.Command) *cobra.Command {
 
 // access is what flags say of reaching a broker, and the environment where they do not.
 func (s *shell) access(flags *pflag.FlagSet) (access, error) {
-	return accessOf(func(key string) string {
-		flag := flags.Lookup(key)
-		if value, ok := s.lookup(variable(key)); ok && !flag.Changed {
-			return fromEnvironment(key, value)
-		}
-		return flag.Value.String()
-	})
+	return accessOf(func(key string) string { return s.setting(flags, key) })
+}
+
+// setting is what a flag says, or its environment variable where it was not given.
+func (s *shell) setting(flags *pflag.FlagSet, key string) string {
+	flag := flags.Lookup(key)
+	if value, ok := s.lookup(variable(key)); ok && !flag.Changed {
+		return fromEnvironment(key, value)
+	}
+	return flag.Value.String()
 }
 
 // broker connects to a Kafka cluster: the one that was named, or the server's own.

@@ -20,7 +20,7 @@ func (s *shell) savepoints() *cobra.Command {
 		s.savepointsCreate(), s.savepointsList(),
 		s.savepoint("describe", "Describe a savepoint", http.MethodGet, ""),
 		s.savepoint("verify", "Read all of a savepoint, and compare it with its checksums", http.MethodPost, ":verify"),
-		s.savepointsDelete())
+		s.savepointsCopy(), s.savepointsDelete())
 }
 
 func (s *shell) savepointsCreate() *cobra.Command {

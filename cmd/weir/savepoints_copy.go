@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// savepointsCopy opens both storages itself: a cluster knows its own alone, and may be gone by the time of a move.
+func (s *shell) savepointsCopy() *cobra.Command {
+	var from, to string
+	cmd := &cobra.Command{
+		Use:   "copy SAVEPOINT --from STORAGE --to STORAGE",
+		Short: "Copy a savepoint from one storage of checkpoints to another",
+		Long: "A storage is a directory, s3://bucket/prefix or kafka://topic, as in --checkpoint-storage. No server is asked. The copy counts\n" +
+			"when all of it has been read back and compared with its checksums; one that was cut short is completed by the same command.",
+		Example: "  weir savepoints copy before-the-sale --from /mnt/weir --to kafka://weir-checkpoints --kafka broker:9092",
+		Args:    arguments(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if from == "" || to == "" {
+				return misused("--from and --to name the storages: a directory, s3://bucket/prefix or kafka://topic")
+			}
+			ctx, cancel := s.bounded(cmd)
+			defer cancel()
+			var copied *checkpoint.Savepoint
+			err := s.during("copying "+args[0], func() (err error) {
+				copied, err = s.copySavepoint(ctx, cmd.Flags(), args[0], from, to)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return s.show(map[string]any{"copied": copied.Name, "to": to, "bytes": copied.Bytes()}, func(t *table) {
+				t.row("copied", fmt.Sprintf("%s: %s in %s, to %s", copied.Name, size(copied.Bytes()), plural(len(copied.SHA256), "file"), to))
+			})
+		},
+	}
+	broker, _ := s.lookup("WEIR_KAFKA")
+	cmd.Flags().StringVar(&from, "from", "", "storage that has the savepoint")
+	cmd.Flags().StringVar(&to, "to", "", "storage that is to have it")
+	cmd.Flags().String("kafka", broker, "broker of a storage in a topic, host:port (environment: WEIR_KAFKA)")
+	cmd.Flags().AddFlagSet(accessFlags())
+	checkpointFlags().VisitAll(func(flag *pflag.Flag) {
+		if flag.Name != keyCheckpoints {
+			cmd.Flags().AddFlag(flag)
+		}
+	})
+	return cmd
+}
+
+func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
+	var storages [2]checkpoint.Storage
+	for i, address := range []string{from, to} {
+		storage, closeStorage, unopened := s.openNamed(ctx, flags, address)
+		if unopened != nil {
+			return nil, unopened
+		}
+		defer func() { err = errors.Join(err, closeStorage()) }()
+		storages[i] = storage
+	}
+	copied, err := checkpoint.CopySavepoint(ctx, storages[0], storages[1], name)
+	switch {
+	case errors.Is(err, checkpoint.ErrExists):
+		return nil, failed(fmt.Sprintf("%s has a savepoint %s already", to, name), "weir savepoints delete removes it, asked of the server of that storage")
+	case errors.Is(err, checkpoint.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged):
+		return nil, failed(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list lists those of a server's storage")
+	}
+	return copied, err
+}
+
+// openNamed opens a storage with the settings of flags, and of the environment where they say nothing.
+func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address string) (checkpoint.Storage, func() error, error) {
+	text := func(key string) string {
+		if key == keyCheckpoints {
+			return address
+		}
+		return s.setting(flags, key)
+	}
+	c := checkpointStorageOf(text, func(key string) bool { return text(key) == "true" })
+	_, inTopic := c.topic()
+	if !inTopic {
+		c.weak = "" // it is meant for the other one
+	}
+	if err := c.check(text("kafka")); err != nil {
+		return nil, nil, err
+	}
+	if c.isDirectory() {
+		return openBeside(s.path(strings.TrimPrefix(address, fileScheme)))
+	}
+	w := &wiring{Config: Config{checkpoints: c}, Secrets: s.secret, Log: slog.New(slog.NewTextHandler(s.err, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	if inTopic {
+		a, err := s.access(flags)
+		if err == nil {
+			w.Broker, err = s.cluster(text("kafka"), a)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	return openStorage(ctx, w)
+}
+
+// openBeside opens a directory that servers may use meanwhile. Nobody may use the one in a server's data directory but that, which
+// writes over files that it has deleted: its lock is taken.
+func openBeside(path string) (checkpoint.Storage, func() error, error) {
+	release := func() error { return nil }
+	data := filepath.Dir(filepath.Clean(path))
+	if _, err := os.Stat(filepath.Join(data, lockName)); err == nil && filepath.Base(path) == checkpointFolder {
+		held, err := lock(data)
+		if err != nil {
+			return nil, nil, failed(err.Error(), "stop that server, or go by another directory, and copy savepoints/NAME between the two by hand")
+		}
+		release = held.Close
+	}
+	directory, err := checkpoint.Directory(path)
+	if err != nil {
+		return nil, nil, errors.Join(err, release())
+	}
+	return directory, func() error { return errors.Join(directory.Close(), release()) }, nil
+}

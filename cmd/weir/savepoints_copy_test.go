@@ -1,0 +1,56 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Close)
+	dir := t.TempDir()
+	write(t, dir, "control.wasm", string(small(t, "control")))
+	write(t, dir, "module.yaml", spreadDocument)
+	kafka := []string{"--kafka=" + broker.ListenAddrs()[0], "--checkpoint-topic-allow=min.insync.replicas"}
+	serve := func(topic string) (to string) {
+		server := begin(t, shellIn(dir, wire), "stderr", append([]string{
+			"server", "--listen=127.0.0.1:0", "--data-plane=127.0.0.1:0", "--data=" + topic, "--checkpoint-storage=kafka://" + topic,
+		}, kafka...)...)
+		to = "--server=http://" + server.until(t, `server is listening.* control=(\S+)`)[1]
+		follow(server.lines) // else it waits for a reader
+		return to
+	}
+	first, second := serve("first"), serve("second")
+	succeeds(t, dir, "deploy", first)
+	inState(t, dir, "spread", first, jobmanager.Running)
+	succeeds(t, dir, "savepoints", "create", "spread", "--name=moved", first)
+
+	for _, c := range []struct {
+		from, to string
+		exit     int
+		says     string
+	}{
+		{"between", "kafka://second", exitFailed, "between has no complete savepoint moved"},
+		{"kafka://first", "between", exitDone, "copied  moved: "},
+		{"between", "kafka://second", exitDone, "in 2 files, to kafka://second"},
+		{"kafka://first", "kafka://second", exitFailed, "kafka://second has a savepoint moved already"},
+		{"between", "second/" + checkpointFolder, exitFailed, "stop that server"},
+	} {
+		out, code := outcome(t, dir, append([]string{"savepoints", "copy", "moved", "--from", c.from, "--to", c.to}, kafka...)...)
+		if code != c.exit || !strings.Contains(out, c.says) {
+			t.Fatalf("from %s to %s: exit %d, %s", c.from, c.to, code, out)
+		}
+	}
+	succeeds(t, dir, "savepoints", "verify", "moved", second)
+	succeeds(t, dir, "deploy", "--savepoint=moved", second)
+	if view := inState(t, dir, "spread", second, jobmanager.Running); !strings.Contains(view, `"moved"`) {
+		t.Errorf("it does not come from the savepoint: %s", view)
+	}
+}
