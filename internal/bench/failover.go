@@ -110,59 +110,72 @@ func (b *bench) failover(ctx context.Context) error {
 		if b.large {
 			j.function = "keep"
 		}
-		silences, restarts, err := b.failovers(ctx, j, kind)
+		found, err := b.failovers(ctx, j, kind)
 		if err != nil {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
-		slices.Sort(silences)
 		name := "failover: kill -9 of a TaskManager to the first committed record of later input, "
-		target := "<= 5"
 		if kind == "jobmanager" {
 			name = "failover: kill -9 of the JobManager that leads to the first committed record of later input, "
-			b.add("failover: restarts of tasks after kills of JobManagers", float64(restarts), "", "<= 0")
+			b.add("failover: restarts of tasks after kills of JobManagers", float64(found.restarts), "", "<= 0")
+		} else {
+			b.addTimes("failover: kill -9 of a TaskManager to all tasks running, ", found.running, "<= 3")
 		}
-		b.add(name+"p50", silences[len(silences)/2].Seconds(), "s", "")
-		b.add(name+fmt.Sprintf("longest of %d", len(silences)), silences[len(silences)-1].Seconds(), "s", target)
+		b.addTimes(name, found.silences, "<= 5")
 	}
 	return nil
 }
 
-// failovers kills processes of one kind, one after the other, and starts each again. restarts counts attempts of the job.
-func (b *bench) failovers(ctx context.Context, j job, kind string) (silences []time.Duration, restarts uint64, err error) {
+// addTimes adds the median and the longest, which of so few stands for the 99th percentile.
+func (b *bench) addTimes(name string, times []time.Duration, target string) {
+	slices.Sort(times)
+	b.add(name+"p50", times[len(times)/2].Seconds(), "s", "")
+	b.add(name+fmt.Sprintf("longest of %d", len(times)), times[len(times)-1].Seconds(), "s", target)
+}
+
+// failedOver is what has followed kills.
+type failedOver struct {
+	silences []time.Duration // from each to output of later input
+	running  []time.Duration // from each of a TaskManager until all tasks ran
+	restarts uint64          // attempts of the job
+}
+
+// failovers kills processes of one kind, one after the other, and starts each again.
+func (b *bench) failovers(ctx context.Context, j job, kind string) (_ *failedOver, err error) {
 	k, err := dialWith(b.kafka, 0)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	defer k.Close()
 	for _, topic := range []string{j.in(), j.out()} {
 		if err := k.recreate(ctx, topic); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
 	machine.Quiet(ctx)
 	c, err := b.cluster(ctx, j.name, spares)
 	defer func() { err = errors.Join(err, c.kill()) }()
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	leads, err := c.leader(ctx)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	if err := b.deploy(ctx, leads, j); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	d := b.usual()
 	var pairs []uint64
 	if b.large {
 		if pairs, err = b.fill(ctx, leads, k, j, b.held, keyDigits); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		d.next = uniform(b.held)
 	}
 	before, err := attempt(ctx, leads, j)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	d.rate, d.warm, d.measured, d.prompt = failoverRate, 10*time.Second, 2*failovers*betweenFailovers, true
 	var killed []time.Time
@@ -171,23 +184,63 @@ func (b *bench) failovers(ctx context.Context, j job, kind string) (silences []t
 		return err
 	})
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	if leads, err = c.leader(ctx); err != nil {
-		return nil, 0, err
-	}
-	after, err := attempt(ctx, leads, j)
+	over, err := c.followed(ctx, j, kind, killed, found)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
+	}
+	over.restarts -= before
+	return over, exact(append(pairs, found.pairs...), true)
+}
+
+// followed finds what has followed kills, in the output and in the job's events.
+func (c *cluster) followed(ctx context.Context, j job, kind string, killed []time.Time, output *timing) (*failedOver, error) {
+	leads, err := c.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	over := &failedOver{}
+	if over.restarts, err = attempt(ctx, leads, j); err != nil {
+		return nil, err
 	}
 	for _, at := range killed {
-		silence := found.after(at)
+		silence := output.after(at)
 		if silence == 0 {
-			return nil, 0, fmt.Errorf("no silence follows the kill at %v", at)
+			return nil, fmt.Errorf("no silence follows the kill at %v", at)
 		}
-		silences = append(silences, silence)
+		over.silences = append(over.silences, silence)
 	}
-	return silences, after - before, exact(append(pairs, found.pairs...), true)
+	if kind == "jobmanager" {
+		return over, nil
+	}
+	var events []jobmanager.Event
+	if err := leads.Get(ctx, "/v1/jobs/"+j.name+"/events", &events); err != nil {
+		return nil, err
+	}
+	over.running, err = untilRunning(killed, events)
+	return over, err
+}
+
+// untilRunning is how long after each kill all tasks ran for good: an attempt that fails before the next kill does not count. The
+// JobManager has the clock of this process.
+func untilRunning(killed []time.Time, events []jobmanager.Event) ([]time.Duration, error) {
+	took := make([]time.Duration, len(killed))
+	for i := range events {
+		if events[i].Kind == "moving" && events[i].Time.After(killed[len(killed)-1]) { // to the one that came back last
+			break
+		}
+		for _, change := range events[i].Tasks {
+			next, _ := slices.BinarySearchFunc(killed, change.Time, time.Time.Compare)
+			if next > 0 && change.State == jobmanager.TaskRunning {
+				took[next-1] = change.Time.Sub(killed[next-1])
+			}
+		}
+	}
+	if at := slices.Index(took, 0); at >= 0 {
+		return nil, fmt.Errorf("no tasks begin to run behind the kill at %v", killed[at])
+	}
+	return took, nil
 }
 
 // killInTurn kills processes of one kind and starts each again, and tells when it has killed them.

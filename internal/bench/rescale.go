@@ -2,10 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/weir-run/weir/internal/bench/machine"
+	"github.com/weir-run/weir/internal/binary"
 )
 
 const (
@@ -17,7 +21,10 @@ const (
 	rescaleLimit = 6 * time.Second
 )
 
-// rescale gives a job with much state other parallelisms under load, and takes the silence of the output that follows.
+// roomForFour has one task in each TaskManager, and then two.
+var roomForFour = roles{jobManagers: 1, taskManagers: 2, slots: 2}
+
+// rescale gives a job with much state other parallelisms under load, in one process and across two TaskManagers.
 func (b *bench) rescale(ctx context.Context) error {
 	k, err := dial(b.kafka)
 	if err != nil {
@@ -29,7 +36,34 @@ func (b *bench) rescale(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer b.end(s)
+	err = b.rescaled(ctx, s, k, j, "")
+	b.end(s)
+	if err != nil {
+		return err
+	}
+	j.name = "rescale-apart"
+	return b.rescaleApart(ctx, k, j)
+}
+
+func (b *bench) rescaleApart(ctx context.Context, k *topics, j job) (err error) {
+	if err := errors.Join(k.recreate(ctx, j.in()), k.recreate(ctx, j.out())); err != nil {
+		return err
+	}
+	machine.Quiet(ctx)
+	c, err := b.cluster(ctx, j.name, roomForFour)
+	defer func() { err = errors.Join(err, c.kill()) }()
+	if err != nil {
+		return err
+	}
+	leads, err := c.leader(ctx)
+	if err != nil {
+		return err
+	}
+	return b.rescaled(ctx, leads, k, j, " in two TaskManagers")
+}
+
+// rescaled deploys and fills the job, changes it, and takes the silence of the output that follows.
+func (b *bench) rescaled(ctx context.Context, s *binary.Server, k *topics, j job, where string) error {
 	if err := b.deploy(ctx, s, j); err != nil {
 		return err
 	}
@@ -66,7 +100,7 @@ func (b *bench) rescale(ctx context.Context) error {
 		silences = append(silences, silence.Seconds()*1e3)
 	}
 	slices.Sort(silences)
-	name := fmt.Sprintf("rescale: 2 to 4 tasks with %d keys of %d bytes at %d updates/s, ", b.held, userBytes, b.rate)
+	name := fmt.Sprintf("rescale: 2 to 4 tasks%s with %d keys of %d bytes at %d updates/s, ", where, b.held, userBytes, b.rate)
 	target := ""
 	if b.held >= stateGoalKeys {
 		target = "<= 500"
