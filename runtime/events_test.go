@@ -260,9 +260,9 @@ func TestEventsTellWhichTasksWereLostWithATaskManager(t *testing.T) {
 			}
 		}
 	}
-	want := []string{fmt.Sprint(lost, " failed in taskmanager-2"), fmt.Sprint(1-lost, " canceled in taskmanager-1")}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
+	// The other one has failed too if it was the first to notice.
+	if want := fmt.Sprint(lost, " failed in taskmanager-2"); len(got) != 2 || !slices.Contains(got, want) {
+		t.Errorf("got %q, want %q and the end of the other task", got, want)
 	}
 }
 

@@ -128,6 +128,9 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 	delete(j.workers, taskManager)
 	j.sent = false
 	if j.phase == halting {
+		if j.failedIn != "" { // another one may have told first that its connection broke
+			j.failedIn = taskManager
+		}
 		return j.haltedByAll(ctx)
 	}
 	return nil
