@@ -16,7 +16,7 @@ const (
 )
 
 // yielder lets the rest of the process run beside a task that always has work. Go takes a processor from a goroutine after 10 ms, and looks at
-// sockets only as seldom, unless one has nothing to run. With a busy task on each processor a read of state took 34 ms so, and takes 6 (scenario reads).
+// sockets only as seldom, unless one has nothing to run. With a busy task on each processor a read of state took 34 ms so, and takes 6 (decision 059).
 //
 // runtime.Gosched is not enough, as the task is then something to run. So it waits for a pipe that it has just written to: Go finds that by looking at all
 // sockets. More processors for Go than the machine has would do as well, and cost a sixth of the throughput.
