@@ -78,7 +78,7 @@ type Backend interface {
 // Sealed is one epoch's delta, immutable.
 type Sealed struct {
 	Blocks []Block
-	// Committed is for backends that keep state where it outlives them, and nil in others. It is told the number of the
+	// Committed is for backends that keep state where it outlives them, and nil in others and when there is nothing to keep. It is told the number of the
 	// checkpoint that has this delta, with all that were sealed before it: those of checkpoints that have failed join the next.
 	// Calls come in order, from one goroutine, each ahead of Release; it must not block. A crash may come before it.
 	Committed func(checkpoint uint64)
@@ -91,6 +91,12 @@ type Sealed struct {
 	Before func(e *Entry) bool
 	// Release gives the memory back, from any goroutine, once.
 	Release func()
+}
+
+// Point is a place in the history of a job's state, at which a backend has kept a key group.
+type Point struct {
+	Origin     int64  // names the attempt
+	Checkpoint uint64 // the state has all changes of those before, any of this one, and none of a later one
 }
 
 // Block is the encoded changes of one key group: one per key and epoch, the last write.

@@ -99,7 +99,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	return &node{
 		Run: func(ctx context.Context) error {
 			group, ctx := errgroup.WithContext(ctx)
-			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks) })
+			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space) })
 			if w.Tiered {
 				group.Go(func() error { return cache.run(ctx) })
 			}

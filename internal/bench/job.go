@@ -112,7 +112,7 @@ func (b *bench) fresh(ctx context.Context, k *topics, j job) (*binary.Server, er
 		}
 	}
 	machine.Quiet(ctx)
-	return b.server(ctx, j.name)
+	return b.server(ctx, j.name, j.env...)
 }
 
 // deploy deploys a job and waits until it runs.

@@ -26,11 +26,11 @@ const (
 // state fills a job with keys of userBytes, updates them at random on a schedule, and kills the server at half of it; with a
 // tenth of the keys first, for the ratio. The counts of the fill and of the updates must join without a gap.
 func (b *bench) state(ctx context.Context) error {
-	few, err := b.hold(ctx, "few", b.held/10)
+	few, err := b.hold(ctx, keeper("state-few"), b.held/10)
 	if err != nil {
 		return fmt.Errorf("%d keys: %w", b.held/10, err)
 	}
-	many, err := b.hold(ctx, "many", b.held)
+	many, err := b.hold(ctx, keeper("state-many"), b.held)
 	if err != nil {
 		return fmt.Errorf("%d keys: %w", b.held, err)
 	}
@@ -77,14 +77,18 @@ func (h *holding) show(b *bench) {
 	b.add(name+"checkpoints on disk that the latest manifest names", h.named/1e6, "MB", "")
 }
 
+// keeper is a job whose keys have userBytes each.
+func keeper(name string) job {
+	return job{name: name, parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true, function: "keep"}
+}
+
 // hold runs one size.
-func (b *bench) hold(ctx context.Context, name string, keys int64) (*holding, error) {
+func (b *bench) hold(ctx context.Context, j job, keys int64) (*holding, error) {
 	k, err := dial(b.kafka)
 	if err != nil {
 		return nil, err
 	}
 	defer k.Close()
-	j := job{name: "state-" + name, parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true, function: "keep"}
 	s, err := b.fresh(ctx, k, j)
 	if err != nil {
 		return nil, err

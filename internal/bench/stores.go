@@ -40,7 +40,7 @@ func (b *bench) stores(ctx context.Context) error {
 		{functions.RedisState, "count", cachedKeys, inRedis, "in Redis, all cached", ""},
 		{functions.RedisState, "count", sparseKeys, inRedis, "in Redis, a tenth cached", ">= 150000"},
 		{functions.DiskState, "count", b.keys, nil, "on disk, all in memory", ">= 270000"},
-		{functions.DiskState, "keep", b.held, []string{fmt.Sprintf("WEIR_STATE_MEMORY=%dKiB", b.held*userBytes/heldShare>>10)}, "of 91 bytes on disk, memory for a tenth", ">= 180000"},
+		{functions.DiskState, "keep", b.held, b.littleMemory(), "of 91 bytes on disk, memory for a tenth", ">= 180000"},
 	} {
 		j := job{
 			name: fmt.Sprintf("stores-%s-%s-%d", run.backend, run.function, run.keys), parallelism: 1, interval: "1s", delivery: "exactly-once", kafka: true,
@@ -56,5 +56,24 @@ func (b *bench) stores(ctx context.Context) error {
 		}
 	}
 	b.add("stores: throughput with state in Redis, all cached, against memory", perCPU[functions.RedisState]/perCPU[functions.MemoryState], "", ">= 0.7")
+	return nil
+}
+
+// littleMemory has a server keep a tenth of the large state in memory.
+func (b *bench) littleMemory() []string {
+	return []string{fmt.Sprintf("WEIR_STATE_MEMORY=%dKiB", b.held*userBytes/heldShare>>10)}
+}
+
+// resume is the scenario state with most of that on disk: what images cost a task, and what they spare a recovery.
+func (b *bench) resume(ctx context.Context) error {
+	j := keeper("resume")
+	j.backend, j.env = functions.DiskState, b.littleMemory()
+	h, err := b.hold(ctx, j, b.held)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("resume: %d keys of %d bytes on disk, memory for a tenth, %d updates/s: ", h.keys, userBytes, h.rate)
+	b.add(name+"pause of a task, p99", h.pause, "ms", "")
+	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
 	return nil
 }

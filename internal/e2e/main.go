@@ -8,6 +8,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -230,7 +231,26 @@ func (w *world) proveOnce(ctx context.Context) error {
 	if !verdict.Good() {
 		return errBad
 	}
+	if w.state == functions.DiskState && r.workerKills > 0 {
+		if err := w.resumed(); err != nil {
+			return err
+		}
+	}
 	return r.enough(w.options)
+}
+
+// resumed wants some task to have begun from images of its key groups: else the run says nothing of them.
+func (w *world) resumed() error {
+	log, err := os.ReadFile(w.log.Name())
+	if err != nil {
+		return fmt.Errorf("read the log: %w", err)
+	}
+	n := bytes.Count(log, []byte("state resumed from this host's disk"))
+	say("%d tasks have begun from images on disk", n)
+	if n == 0 {
+		return errors.New("no task has begun from images on disk")
+	}
+	return nil
 }
 
 // tell prints what was found and the totals.

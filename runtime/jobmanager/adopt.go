@@ -140,14 +140,11 @@ func (j *master) overwrite(ctx context.Context) error {
 }
 
 // lastEpoch is the number of the last entry that committed an epoch, as this one or an earlier one.
-func lastEpoch(m *checkpoint.Manifest) (number uint64) {
+func lastEpoch(m *checkpoint.Manifest) uint64 {
 	if planted.Is(planted.RepeatTakenForEpoch) {
 		return m.Number
 	}
-	for i := range m.Snapshots {
-		number = max(number, m.Snapshots[i].Number)
-	}
-	return number
+	return m.LastEpoch()
 }
 
 // adopted counts answers; with the last one epochs are cut again.

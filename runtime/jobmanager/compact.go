@@ -70,6 +70,15 @@ func (j *master) compact() {
 	}
 }
 
+// folded is the last epoch whose changes are in a base, or on their way into one.
+func (j *master) folded() uint64 {
+	last := checkpoint.Latest(j.manifest.Bases)
+	if j.fold != nil {
+		last = max(last, checkpoint.Latest(j.fold.deltas))
+	}
+	return last
+}
+
 // borrows says that state is in files of the savepoint that the job was started from: a fold makes it the job's own.
 func (j *master) borrows() bool {
 	own := filesPrefix(j.record.UID)

@@ -61,7 +61,7 @@ func (j *master) act(ctx context.Context, a action) ([]action, error) {
 		j.epochCommitted(ctx, a.epoch)
 		return more, nil
 	case complete:
-		j.broadcast(&wire.Complete{Attempt: j.attempt, Trigger: a.trigger, Number: j.manifest.Number})
+		j.broadcast(&wire.Complete{Attempt: j.attempt, Trigger: a.trigger, Number: j.manifest.Number, Folded: j.folded()})
 	case abort:
 		j.ledger.failed++
 		j.trace.end(0, a.reason)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -249,6 +250,9 @@ func (j *master) begin(ctx context.Context) error {
 	j.attempt = wire.Attempt{Job: j.record.UID, Attempt: j.manifest.Attempt + 1}
 	next := j.repeated()
 	next.Version, next.Parallelism, next.Final = j.record.Current, j.version().Job.Parallelism, false
+	if next.Begin(); j.version().Job.State.Kind() != functions.DiskState { // no other outlives its attempt
+		next.Origins = nil
+	}
 	if err := j.append(ctx, next); err != nil {
 		return err
 	}

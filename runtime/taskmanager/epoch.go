@@ -352,6 +352,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		return fmt.Errorf("epoch of trigger %d is complete but unknown here", c.Trigger)
 	}
 	w.forgetThrough(c.Trigger)
+	w.tellFolded(c.Folded)
 	for s := range e.all { // also those of epochs before that failed: this one has committed them
 		if s.delta.Committed != nil {
 			s.delta.Committed(c.Number)

@@ -175,14 +175,13 @@ func (k *kept) back(m *checkpoint.Manifest) bool {
 }
 
 // restoreState gives every task its key groups: those that the attempt before has left in this process as they are, and the
-// others from the storage, in parallel.
+// others from this host's disk and the storage, in parallel.
 func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error {
+	w.follow(m)
 	missing := w.adoptState(m)
 	for i, t := range w.local {
-		for _, r := range missing[i] {
-			if err := checkpoint.Restore(ctx, w.config.Storage, m, r.from, r.to, t.load); err != nil {
-				return fmt.Errorf("restore state of task %d: %w", t.id, err)
-			}
+		if err := t.restore(ctx, m, missing[i]); err != nil {
+			return fmt.Errorf("restore state of task %d: %w", t.id, err)
 		}
 		t.alarms.begin()
 	}

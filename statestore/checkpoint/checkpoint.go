@@ -111,6 +111,7 @@ type Manifest struct {
 	Snapshots   []FileRef `json:"snapshots"`          // of this epoch: positions, mailboxes, in-flight messages
 	Segments    []FileRef `json:"segments,omitempty"` // that the snapshots refer to: messages out of memory
 	Lanes       []Lane    `json:"lanes"`
+	Origins     []Origin  `json:"origins,omitempty"` // of the last attempts, the oldest first, where hosts keep state beyond one
 	// Inline holds snapshot files that are small, by the name by which the others refer to them; see InlineBytes. They follow
 	// the JSON as they are.
 	Inline map[string][]byte `json:"-"`

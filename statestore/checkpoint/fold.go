@@ -128,10 +128,7 @@ func MergeFiles(ctx context.Context, storage Storage, name string, deltas []File
 // joinFiles rests for share times as long as it works.
 func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKind, bases, deltas []FileRef,
 	from, to functions.KeyGroup, share time.Duration, join func(bases, deltas [][]byte) ([]byte, error)) (FileRef, error) {
-	ref := FileRef{Name: name}
-	for _, input := range append(append([]FileRef(nil), bases...), deltas...) {
-		ref.Number = max(ref.Number, input.Number)
-	}
+	ref := FileRef{Name: name, Number: max(Latest(bases), Latest(deltas))}
 	source, err := openBlocks(ctx, storage, bases, deltas)
 	if err != nil {
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)

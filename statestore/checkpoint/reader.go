@@ -18,6 +18,7 @@ const tailBytes = 64 << 10
 // Snapshot is an open snapshot file whose footer is verified. Read may be called from several goroutines.
 type Snapshot struct {
 	name     string
+	number   uint64 // as in its FileRef
 	file     File
 	sections []Section
 }
@@ -36,7 +37,7 @@ func OpenSnapshot(ctx context.Context, storage Storage, ref FileRef) (*Snapshot,
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("snapshot %s: %w", ref.Name, err), file.Close())
 	}
-	return &Snapshot{name: ref.Name, file: file, sections: sections}, nil
+	return &Snapshot{name: ref.Name, number: ref.Number, file: file, sections: sections}, nil
 }
 
 func readSections(file File, ref FileRef) ([]Section, error) {

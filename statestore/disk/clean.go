@@ -38,17 +38,17 @@ func (l *log) emptiest() (spot, bool) {
 	found := -1
 	for i := range l.extents {
 		x := &l.extents[i]
-		if x.size == 0 || i == l.writing || 2*x.live > x.end {
+		if x.Size == 0 || i == l.writing || 2*x.Live > x.End {
 			continue
 		}
-		if found < 0 || x.live*l.extents[found].end < l.extents[found].live*x.end {
+		if found < 0 || x.Live*l.extents[found].End < l.extents[found].Live*x.End {
 			found = i
 		}
 	}
 	if found < 0 {
 		return spot{}, false
 	}
-	return spot{number: found, serial: l.extents[found].serial}, true
+	return spot{number: found, serial: l.extents[found].Serial}, true
 }
 
 // rescue moves a record to the end of the log, if it counts. An entry that is in memory too is written when it leaves that.

@@ -11,11 +11,13 @@
 //	mover.go, load.go    entries on their way between memory and disk
 //	log.go, clean.go     what the group has on disk: records in extents, which are cleaned as those of a log-structured file system
 //	file.go              the file, which hands out extents
+//	image.go             a key group as of a checkpoint: its index and entries in memory in a file, and its extents held
+//	keeper.go, shelf.go  when images are taken and used, and how they outlive a task and its process
 //
 // It is what Bitcask (Sheehy and Smith, 2010) does for a database, and as there the index has every key's place: some 11 bytes a key,
 // in memory. Its invariant: an entry is in one place, which the index says; only of one that came from the disk and has not changed since
-// the record is still there. The backend owns its key groups. It is not durable: no crash needs the file, since the checkpoint is the
-// truth, and it is removed when the last task that uses it ends, or when the next process starts.
+// the record is still there. The backend owns its key groups. It is not durable, and syncs nothing: the checkpoint is the truth. Images
+// spare a recovery most of that, and whatever is missing or damaged of them is found by a checksum, and read from the checkpoint.
 package disk
 
 import (
@@ -37,6 +39,7 @@ type Backend struct {
 	hand      int      // the group after which room is looked for
 	mover     mover
 	reclaimer reclaimer
+	keeper    keeper
 	found     []packed // of the last lookup
 	err       error    // of entries on their way: some may be in neither place, so that nothing is served any more
 }
@@ -44,7 +47,7 @@ type Backend struct {
 // Load applies a block; see statestore.Backend.
 func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	if err := b.load(group, block); err != nil {
-		return fmt.Errorf("load key group %d: %w", group, err)
+		return b.failed(fmt.Errorf("load key group %d: %w", group, err))
 	}
 	return nil
 }
@@ -203,6 +206,7 @@ func (b *Backend) oldest() *table {
 func (b *Backend) Seal() statestore.Sealed {
 	s := sealed(b.dirty)
 	b.dirty = b.dirty[:0]
+	b.keep(&s)
 	return s
 }
 
@@ -249,7 +253,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 			}
 			return nil
 		}); err != nil {
-			return err
+			return b.failed(err)
 		}
 	}
 	return nil
@@ -275,21 +279,16 @@ func (b *Backend) Stats() statestore.Stats {
 // State counts entries that have expired until they are reclaimed.
 func (b *Backend) State(state uint16) (sum statestore.Kept) {
 	for _, t := range b.tables {
-		if t == nil {
-			continue
-		}
-		for i := range t.kept {
-			if t.kept[i].state == state {
-				sum.Keys += t.kept[i].Keys
-				sum.Bytes += t.kept[i].Bytes
-			}
-		}
+		kept := t.keptOf(state)
+		sum.Keys += kept.Keys
+		sum.Bytes += kept.Bytes
 	}
 	return sum
 }
 
-// Close frees all memory and removes what is on disk.
+// Close frees all memory, and removes what is on disk and no image holds.
 func (b *Backend) Close() error {
+	b.leave()
 	var errs []error
 	for _, t := range b.tables {
 		if t != nil {

@@ -32,3 +32,6 @@ func (b *Backend) Extents() (bytes int64) {
 	}
 	return bytes
 }
+
+// AwaitImages returns when those that were committed are written.
+func (b *Backend) AwaitImages() { b.keeper.writer.Wait() }

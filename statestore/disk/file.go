@@ -1,12 +1,15 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/bits"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 )
@@ -34,7 +37,7 @@ type storage interface {
 // memory of it.
 const maxSpare = 64 << 20
 
-// file has the state on disk of all tasks of a process. It is there while someone has an extent of it, and never synced.
+// file has the state on disk of all tasks of a process. It is there while a key group or an image has an extent of it, and never synced.
 type file struct {
 	dir   string
 	open  func(dir string) (storage, error) // another one in tests
@@ -43,7 +46,7 @@ type file struct {
 
 	mu    sync.Mutex // guards what follows, and all of a volume but its storage
 	on    *volume    // nil: nobody has an extent
-	given uint32     // extents so far, of all volumes
+	given uint32     // the last serial number; the first is drawn, as an earlier process has given some out
 }
 
 // volume is the file from its first extent to its last.
@@ -51,6 +54,7 @@ type volume struct {
 	storage
 	end   int64
 	users int               // extents that are taken
+	holds map[int64]int     // by where they are: how many have them beside the first
 	free  map[int64][]int64 // extents that were given back, by size
 	holes map[int64][]int64 // those whose room the disk has back
 	bytes int64             // of free
@@ -59,11 +63,15 @@ type volume struct {
 	trimmer  sync.WaitGroup
 }
 
+func newVolume(s storage) *volume {
+	return &volume{storage: s, holds: map[int64]int{}, free: map[int64][]int64{}, holes: map[int64][]int64{}}
+}
+
 // place is an extent as the file gives it out. Its serial number, from 1 on, is that of no other, also when the part of the file is given out again.
 type place struct {
-	at     int64
-	size   int
-	serial uint32
+	At     int64
+	Size   int
+	Serial uint32
 }
 
 // take gives out an extent of at least so many bytes, and the file that it is in.
@@ -75,19 +83,19 @@ func (f *file) take(size int) (on *volume, p place, err error) {
 		if err != nil {
 			return nil, place{}, describe(f.dir, err)
 		}
-		f.on = &volume{storage: opened, free: map[int64][]int64{}, holes: map[int64][]int64{}}
+		f.on = newVolume(opened)
 	}
 	v, n := f.on, int64(1)<<bits.Len(uint(size-1))
 	v.users++
 	f.given = max(f.given+1, 1)
-	p = place{size: int(n), serial: f.given}
+	p = place{Size: int(n), Serial: f.given}
 	ok := false
-	if p.at, ok = pop(v.free, n); ok {
+	if p.At, ok = pop(v.free, n); ok {
 		v.bytes -= n
 		return v, p, nil
 	}
-	if p.at, ok = pop(v.holes, n); !ok {
-		p.at = v.end
+	if p.At, ok = pop(v.holes, n); !ok {
+		p.At = v.end
 		v.end += n
 	}
 	return v, p, nil
@@ -102,16 +110,58 @@ func pop(extents map[int64][]int64, size int64) (at int64, ok bool) {
 	return list[len(list)-1], true
 }
 
+// reopen goes on with the file of an earlier process, of which these extents are taken. What lies between them is free.
+func (f *file) reopen(name string, taken []place) error {
+	opened, err := os.OpenFile(filepath.Join(f.dir, name), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	v := newVolume(osFile{opened})
+	slices.SortFunc(taken, func(a, b place) int { return cmp.Compare(a.At, b.At) })
+	for _, p := range taken {
+		if p.At < v.end { // images of two times, which a loss of power has left
+			return errors.Join(errDamaged, opened.Close())
+		}
+		for v.end < p.At {
+			n := min(int64(1)<<(bits.Len64(uint64(p.At-v.end))-1), maxExtentBytes)
+			v.free[n] = append(v.free[n], v.end)
+			v.bytes, v.end = v.bytes+n, v.end+n
+		}
+		v.end += int64(p.Size)
+	}
+	if err := opened.Truncate(v.end); err != nil {
+		return errors.Join(err, opened.Close())
+	}
+	v.users, f.on = len(taken), v
+	return nil
+}
+
+// hold has extents that are taken stay until they are given back once more, and says in which file they are.
+func (f *file) hold(taken []place) *volume {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range taken {
+		f.on.holds[p.At]++
+	}
+	return f.on
+}
+
 // give takes an extent back, and with the last one removes the file.
 func (f *file) give(p place) {
 	f.mu.Lock()
-	v, n := f.on, int64(p.size)
+	v, n := f.on, int64(p.Size)
+	if v.holds[p.At] > 0 {
+		v.holds[p.At]--
+		f.mu.Unlock()
+		return
+	}
+	delete(v.holds, p.At)
 	v.users--
 	last := v.users == 0
 	if last {
 		f.on = nil
 	} else {
-		v.free[n] = append(v.free[n], p.at)
+		v.free[n] = append(v.free[n], p.At)
 		if v.bytes += n; v.bytes > f.spare && !v.trimming {
 			v.trimming = true
 			v.trimmer.Go(func() { f.trim(v) })

@@ -31,6 +31,7 @@ func (b *Backend) load(group functions.KeyGroup, block []byte) error {
 	if err != nil {
 		return err
 	}
+	t.behind += int64(len(block))
 	var m mover
 	if t.used > 0 {
 		return m.apply(t, block)
@@ -44,7 +45,17 @@ func (b *Backend) load(group functions.KeyGroup, block []byte) error {
 	return m.ingest(t, block)
 }
 
-// apply changes a table by every entry of a block. Other groups load meanwhile, so only this one gives memory up.
+// fit has a table that is being loaded give memory up, while there is too much in use. Other groups load meanwhile, so only this one does.
+func (m *mover) fit(t *table) error {
+	for t.account.over() && len(t.chunks) > 0 {
+		if _, err := m.spill(t, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply changes a table by every entry of a block.
 func (m *mover) apply(t *table, block []byte) error {
 	window, found := make([]statestore.Entry, 0, loadWindow), make([]packed, loadWindow)
 	put := func() error {
@@ -62,12 +73,8 @@ func (m *mover) apply(t *table, block []byte) error {
 				return err
 			}
 		}
-		for window = window[:0]; t.account.over() && len(t.chunks) > 0; {
-			if _, err := m.spill(t, 0); err != nil {
-				return err
-			}
-		}
-		return nil
+		window = window[:0]
+		return m.fit(t)
 	}
 	for e, err := range statestore.Entries(block) {
 		if err != nil {

@@ -39,9 +39,9 @@ type log struct {
 // extent is a part of the file.
 type extent struct {
 	place
-	end, live int // bytes of its records, and of those that count
-	records   int
-	marked    bool // marks of its records mean what they say
+	End, Live int // bytes of its records, and of those that count
+	Records   int
+	Marked    bool // marks of its records mean what they say
 }
 
 // spot is a place in a log. Its extent may be gone, and another one have the number.
@@ -54,16 +54,16 @@ type spot struct {
 // room finds the place of a record, behind which the next one follows: in the log, and in its extent.
 func (l *log) room(size int) (ref uint32, x *extent, err error) {
 	n := l.writing
-	if n < 0 || l.extents[n].end+size > l.extents[n].size {
+	if n < 0 || l.extents[n].End+size > l.extents[n].Size {
 		if n, err = l.extend(size); err != nil {
 			return 0, nil, err
 		}
 	}
 	x = &l.extents[n]
-	ref = refOf(n, x.end)
-	x.end += size
-	x.live += size
-	x.records++
+	ref = refOf(n, x.End)
+	x.End += size
+	x.Live += size
+	x.Records++
 	l.written += int64(size)
 	l.live += int64(size)
 	l.records++
@@ -84,7 +84,7 @@ func (l *log) extend(size int) (int, error) {
 	if shared {
 		size = usual
 	}
-	n := slices.IndexFunc(l.extents, func(x extent) bool { return x.size == 0 })
+	n := slices.IndexFunc(l.extents, func(x extent) bool { return x.Size == 0 })
 	if n < 0 {
 		n = len(l.extents)
 	}
@@ -98,8 +98,8 @@ func (l *log) extend(size int) (int, error) {
 	if n == len(l.extents) {
 		l.extents = append(l.extents, extent{})
 	}
-	l.on, l.extents[n] = on, extent{place: where, marked: true}
-	l.taken += int64(where.size)
+	l.on, l.extents[n] = on, extent{place: where, Marked: true}
+	l.taken += int64(where.Size)
 	if shared {
 		l.close()
 		l.writing = n
@@ -110,7 +110,7 @@ func (l *log) extend(size int) (int, error) {
 // close has no more records follow in the extent that takes them.
 func (l *log) close() {
 	n := l.writing
-	if l.writing = -1; n >= 0 && l.extents[n].live == 0 {
+	if l.writing = -1; n >= 0 && l.extents[n].Live == 0 {
 		l.giveBack(n)
 	}
 }
@@ -127,9 +127,9 @@ func (l *log) usual() int { return int(2 * l.written / int64(l.records)) }
 func (l *log) release(ref uint32, size int) {
 	n, _ := l.extent(ref)
 	x := &l.extents[n]
-	x.live -= size
+	x.Live -= size
 	l.live -= int64(size)
-	if x.live == 0 && n != l.writing {
+	if x.Live == 0 && n != l.writing {
 		l.giveBack(n)
 	}
 }
@@ -137,16 +137,16 @@ func (l *log) release(ref uint32, size int) {
 // giveBack returns an extent in which nothing counts.
 func (l *log) giveBack(n int) {
 	x := &l.extents[n]
-	l.taken -= int64(x.size)
-	l.written -= int64(x.end)
-	l.records -= x.records
+	l.taken -= int64(x.Size)
+	l.written -= int64(x.End)
+	l.records -= x.Records
 	l.file.give(x.place)
 	*x = extent{}
 }
 
 // has says whether there are records at a place.
 func (l *log) has(at spot) bool {
-	return at.number < len(l.extents) && l.extents[at.number].serial == at.serial && at.offset < l.extents[at.number].end
+	return at.number < len(l.extents) && l.extents[at.number].Serial == at.serial && at.offset < l.extents[at.number].End
 }
 
 // after is the first place from one on that has records.
@@ -155,8 +155,8 @@ func (l *log) after(from spot) (spot, bool) {
 		return from, true
 	}
 	for n := from.number; n < len(l.extents); n++ {
-		if x := &l.extents[n]; x.end > 0 && x.serial != from.serial {
-			return spot{number: n, serial: x.serial}, true
+		if x := &l.extents[n]; x.End > 0 && x.Serial != from.serial {
+			return spot{number: n, serial: x.Serial}, true
 		}
 	}
 	return spot{}, false
@@ -165,7 +165,7 @@ func (l *log) after(from spot) (spot, bool) {
 // unmark has the marks of all records mean nothing any more.
 func (l *log) unmark() {
 	for i := range l.extents {
-		l.extents[i].marked = false
+		l.extents[i].Marked = false
 	}
 	l.close()
 }
@@ -173,7 +173,7 @@ func (l *log) unmark() {
 // free gives all extents back.
 func (l *log) free() {
 	for i := range l.extents {
-		if l.extents[i].size > 0 {
+		if l.extents[i].Size > 0 {
 			l.file.give(l.extents[i].place)
 		}
 	}

@@ -78,7 +78,7 @@ func (m *miss) expect() {
 	for at := t.home(tag); t.slots[at] != 0; at = t.next(at) {
 		if ref := uint32(t.slots[at]); uint32(t.slots[at]>>32) == tag && ref&onDisk != 0 {
 			n, offset := t.extent(ref)
-			t.on.Expect(t.extents[n].at+int64(offset), int64(t.usual()))
+			t.on.Expect(t.extents[n].At+int64(offset), int64(t.usual()))
 		}
 	}
 }
@@ -123,12 +123,12 @@ func (m *mover) bring(t *table, e *statestore.Entry) (packed, error) {
 func (m *mover) read(t *table, ref uint32) (packed, error) {
 	n, offset := t.extent(ref)
 	x := &t.extents[n]
-	if err := m.load(t.on, x.at+int64(offset), min(t.usual(), x.end-offset)); err != nil {
+	if err := m.load(t.on, x.At+int64(offset), min(t.usual(), x.End-offset)); err != nil {
 		return nil, err
 	}
 	size := recordBytes(m.in)
-	if size > len(m.in) && size <= x.end-offset {
-		if err := m.load(t.on, x.at+int64(offset), size); err != nil {
+	if size > len(m.in) && size <= x.End-offset {
+		if err := m.load(t.on, x.At+int64(offset), size); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +149,7 @@ func recordBytes(b []byte) int { return rounded(packed(b).length() + entryTail) 
 
 // sum is the checksum of a record. It begins with the extent's serial number, since a disk that loses a write has what stood there before.
 func (x *extent) sum(p packed) uint32 {
-	return crc32.Update(x.serial, castagnoli, p[:p.length()])
+	return crc32.Update(x.Serial, castagnoli, p[:p.length()])
 }
 
 // check is the record at the start of b, if it is whole.
@@ -157,7 +157,7 @@ func (l *log) check(b packed, x *extent) (packed, error) {
 	if len(b) < entryHead || recordBytes(b) > len(b) || x.sum(b) != b.tail() {
 		return nil, describe(l.on.Name(), errDamaged)
 	}
-	if !x.marked {
+	if !x.Marked {
 		b.setMark(0)
 	}
 	return b, nil
@@ -167,17 +167,17 @@ func (l *log) check(b packed, x *extent) (packed, error) {
 // next read.
 func (m *mover) walk(t *table, from spot, visit func(packed, uint32) error) (spot, error) {
 	x := t.extents[from.number] // a copy, since what is visited may move
-	if err := m.load(t.on, x.at+int64(from.offset), min(windowBytes, x.end-from.offset)); err != nil {
+	if err := m.load(t.on, x.At+int64(from.offset), min(windowBytes, x.End-from.offset)); err != nil {
 		return from, err
 	}
-	if size := recordBytes(m.in); size > len(m.in) && size <= x.end-from.offset {
-		if err := m.load(t.on, x.at+int64(from.offset), size); err != nil {
+	if size := recordBytes(m.in); size > len(m.in) && size <= x.End-from.offset {
+		if err := m.load(t.on, x.At+int64(from.offset), size); err != nil {
 			return from, err
 		}
 	}
 	for window := m.in; len(window) > 0; {
 		whole := len(window) >= entryHead && recordBytes(window) <= len(window)
-		if !whole && len(window) < len(m.in) && from.offset+len(window) < x.end {
+		if !whole && len(window) < len(m.in) && from.offset+len(window) < x.End {
 			break // the next window begins with it
 		}
 		p, err := t.log.check(window, &x)
@@ -202,7 +202,7 @@ func (m *mover) store(t *table, p packed) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	at := x.at + int64(x.end-size)
+	at := x.At + int64(x.End-size)
 	if t.on != m.on || at != m.to+int64(len(m.out)) || len(m.out) >= windowBytes {
 		if err := m.flush(); err != nil {
 			return 0, err

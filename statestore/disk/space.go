@@ -1,12 +1,11 @@
 package disk
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
+	"math/rand/v2"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 )
@@ -16,6 +15,10 @@ const (
 	DefaultMemory = 512 << 20
 	// MinMemory works, and is for tests, in which everything is to move to disk: a usual task needs a thousand times as much.
 	MinMemory = 64 << 10
+
+	// An image outlasts unusedSweeps without a task: longer than restarts wait, and than a cluster takes to give a host its tasks back.
+	sweepEvery   = time.Minute
+	unusedSweeps = 10
 )
 
 // Config of a Space. The zero value is good.
@@ -26,11 +29,12 @@ type Config struct {
 
 // Space is the memory and the directory that the backends of a process share.
 type Space struct {
-	pool pool
-	file file
+	pool  pool
+	file  file
+	shelf shelf
 }
 
-// Open gives a directory to this process, which is the only one that uses it, and removes what an earlier one has left there.
+// Open gives a directory to this process, which is the only one that uses it, and removes what an earlier one has left there, but for its images.
 func Open(dir string, cfg Config) (*Space, error) {
 	if cfg.Memory == 0 {
 		cfg.Memory = DefaultMemory
@@ -41,27 +45,29 @@ func Open(dir string, cfg Config) (*Space, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	if err := empty(dir); err != nil {
+	s := &Space{file: file{dir: dir, open: create, spare: maxSpare, log: cfg.Log, given: rand.Uint32()}}
+	s.shelf.file, s.shelf.log = &s.file, cfg.Log
+	if err := s.shelf.open(); err != nil {
 		return nil, fmt.Errorf("remove state that an earlier process has left: %w", err)
 	}
-	s := &Space{file: file{dir: dir, open: create, spare: maxSpare, log: cfg.Log}}
 	s.pool.limit = cfg.Memory
 	s.pool.least = min(minTaskBytes, s.pool.limit/minTaskPart)
 	return s, nil
 }
 
-// empty removes what is in a directory, and not the directory, which may be a mount or lead to another disk.
-func empty(dir string) error {
-	left, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for _, entry := range left {
-		if err := os.RemoveAll(filepath.Join(dir, entry.Name())); err != nil {
-			return err
+// Run removes, until ctx is done, what is on disk of key groups that no task has had for ten minutes: those of a job that is at
+// rest, was deleted, or runs elsewhere.
+func (s *Space) Run(ctx context.Context) error {
+	sweeps := time.NewTicker(sweepEvery)
+	defer sweeps.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-sweeps.C:
+			s.shelf.sweep(unusedSweeps)
 		}
 	}
-	return nil
 }
 
 // New returns an empty backend for the key groups [from, to). It takes nothing before the first write.

@@ -2,7 +2,6 @@ package disk
 
 import (
 	"fmt"
-	"hash/maphash"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -24,7 +23,7 @@ const (
 type table struct {
 	group   functions.KeyGroup
 	account *account
-	seed    maphash.Seed
+	seed    seed
 	index
 	log
 	chunks   []chunk
@@ -33,24 +32,26 @@ type table struct {
 	grain    int    // its size
 	expiring bool   // there may be entries that expire
 	kept     []kept
+	imaged   bool  // an image was taken of it
+	behind   int64 // bytes of blocks since
 	delta
 }
 
 // kept is what a table has of one state, on disk and in memory.
 type kept struct {
-	state uint16
+	State uint16
 	statestore.Kept
 }
 
 func newTable(group functions.KeyGroup, a *account, f *file) *table {
 	return &table{
-		group: group, account: a, seed: maphash.MakeSeed(), first: firstChunk, open: -1,
+		group: group, account: a, seed: newSeed(), first: firstChunk, open: -1,
 		log: log{file: f, writing: -1}, delta: delta{base: firstBase},
 	}
 }
 
 func (t *table) tag(state uint16, key []byte) uint32 {
-	return uint32(maphash.Bytes(t.seed, key)) + uint32(state)*0x9E3779B1
+	return uint32(t.seed.hash(key)) + uint32(state)*0x9E3779B1
 }
 
 // lookup is the entry of a tag, state and key in memory, or nil; then stored says that the disk may have it.
@@ -242,10 +243,22 @@ func (t *table) moveTo(a *account) {
 	t.account = a
 }
 
+// keptOf is what a table, which may be nil, has of a state.
+func (t *table) keptOf(state uint16) statestore.Kept {
+	if t != nil {
+		for i := range t.kept {
+			if t.kept[i].State == state {
+				return t.kept[i].Kept
+			}
+		}
+	}
+	return statestore.Kept{}
+}
+
 // tally notes that a state has gained or lost entries.
 func (t *table) tally(state uint16, keys, bytes int) {
 	for i := range t.kept {
-		if t.kept[i].state == state {
+		if t.kept[i].State == state {
 			t.kept[i].Keys += int64(keys)
 			t.kept[i].Bytes += int64(bytes)
 			return

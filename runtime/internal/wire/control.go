@@ -70,6 +70,7 @@ type (
 		Attempt
 		Trigger uint64 `json:"trigger"`
 		Number  uint64 `json:"number"`
+		Folded  uint64 `json:"folded,omitempty"` // the last epoch whose changes are in a base, or on their way into one
 	}
 	// Abort tells that a trigger's epoch failed: what it sealed joins the next one.
 	Abort struct {

@@ -1,0 +1,196 @@
+package disk
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"unsafe"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// imageFormat changes with anything that an image or a record holds. One of another format is thrown away: the checkpoint has it all.
+	imageFormat = 1
+	imageSuffix = ".image"
+)
+
+// image is a key group as it was at a seal: its index and its entries in memory as they stood, and the extents that they refer to,
+// which it holds as a hard link would. Records are never written over, so these stay as they were. Its file is
+//
+//	one line   the CRC-32C of the rest of the line in eight hexadecimal digits, and these fields as JSON
+//	the body   the slots of the index, and each chunk up to its end, in the byte order of the machine
+//
+// It does not change once it is written.
+type image struct {
+	Format int
+	Job    string
+	Group  functions.KeyGroup
+	Point  statestore.Point
+
+	Volume  string // the file of its extents
+	Extents []extent
+	Writing int
+
+	Seed        seed
+	Slots, Used int
+	Chunks      []chunkShape
+	First       uint32
+	Open, Grain int
+	Expiring    bool
+	Kept        []kept
+	Base        uint32
+
+	Bytes int64  // of the body
+	Sum   uint32 // its CRC-32C
+
+	path string
+	body []byte // until it is written
+}
+
+type chunkShape struct{ Size, End int }
+
+// imageBytes is about what an image of the table takes.
+func (t *table) imageBytes() int64 { return int64(slotBytes*len(t.slots) + chunkBytes*len(t.chunks)) }
+
+// image copies a table that has just been sealed.
+func (t *table) image(job string) *image {
+	m := &image{
+		Format: imageFormat, Job: job, Group: t.group, Extents: slices.Clone(t.extents), Writing: t.writing, Seed: t.seed, Slots: len(t.slots), Used: t.used,
+		First: t.first, Open: t.open, Grain: t.grain, Expiring: t.expiring, Kept: slices.Clone(t.kept), Base: t.base,
+	}
+	if t.taken > 0 {
+		m.Volume = filepath.Base(t.on.Name())
+	}
+	m.body = append(make([]byte, 0, t.imageBytes()), t.index.bytes()...)
+	for _, c := range t.chunks {
+		m.Chunks = append(m.Chunks, chunkShape{len(c.bytes), c.end})
+		m.body = append(m.body, c.bytes[:c.end]...)
+	}
+	t.file.hold(m.places())
+	return m
+}
+
+func (x *index) bytes() []byte {
+	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(x.slots))), slotBytes*len(x.slots))
+}
+
+func (m *image) places() (all []place) {
+	for _, x := range m.Extents {
+		if x.Size > 0 {
+			all = append(all, x.place)
+		}
+	}
+	return all
+}
+
+// write makes its file, which is not synced: what a loss of power leaves of it fails a checksum.
+func (m *image) write(dir string) error {
+	body := m.body
+	m.body, m.Bytes, m.Sum = nil, int64(len(body)), crc32.Checksum(body, castagnoli)
+	fields, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, "*"+imageSuffix)
+	if err != nil {
+		return err
+	}
+	m.path = f.Name()
+	if _, err = fmt.Fprintf(f, "%s%s\n", lineSum(fields), fields); err == nil {
+		_, err = f.Write(body)
+	}
+	return errors.Join(err, f.Close())
+}
+
+func lineSum(fields []byte) []byte {
+	return fmt.Appendf(nil, "%08x", crc32.Checksum(fields, castagnoli))
+}
+
+// readImage reads the first line of a file that has all of its body.
+func readImage(path string) (*image, error) {
+	f, size, err := openSized(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // it is only read
+	line, err := bufio.NewReader(f).ReadBytes('\n')
+	if err != nil {
+		return nil, err
+	}
+	m := &image{path: path}
+	at := max(bytes.IndexByte(line, '{'), 0)
+	if fields := line[at : len(line)-1]; !bytes.Equal(line[:at], lineSum(fields)) || json.Unmarshal(fields, m) != nil ||
+		m.Format != imageFormat || size != int64(len(line))+m.Bytes {
+		return nil, errDamaged
+	}
+	return m, nil
+}
+
+func openSized(path string) (f *os.File, size int64, err error) {
+	if f, err = os.Open(path); err != nil {
+		return nil, 0, err
+	}
+	if size, err = f.Seek(0, io.SeekEnd); err == nil {
+		_, err = f.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil
+}
+
+// restore makes an empty table what an image says, whose extents are held for it. After an error it is to be freed.
+func (t *table) restore(m *image, on *volume) error {
+	t.on, t.extents, t.writing = on, slices.Clone(m.Extents), m.Writing
+	for _, x := range t.extents {
+		t.taken += int64(x.Size)
+		t.written += int64(x.End)
+		t.live += int64(x.Live)
+		t.records += x.Records
+	}
+	t.close() // behind its end are records of before, which have the extent's checksum
+	t.seed, t.first, t.open, t.grain, t.expiring, t.kept, t.base = m.Seed, m.First, m.Open, m.Grain, m.Expiring, slices.Clone(m.Kept), m.Base
+	if err := t.resize(m.Slots); err != nil {
+		return err
+	}
+	t.account.chargeIndex(slotBytes * m.Slots)
+	t.used = m.Used
+	parts := [][]byte{t.index.bytes()}
+	for _, shape := range m.Chunks {
+		c, err := t.account.take(shape.Size)
+		if err != nil {
+			return err
+		}
+		c.end = shape.End
+		t.chunks, parts = append(t.chunks, c), append(parts, c.bytes[:c.end])
+	}
+	return m.readBody(parts)
+}
+
+func (m *image) readBody(parts [][]byte) error {
+	f, size, err := openSized(m.path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // it is only read
+	body, sum := io.NewSectionReader(f, size-m.Bytes, m.Bytes), uint32(0)
+	for _, part := range parts {
+		if _, err := io.ReadFull(body, part); err != nil {
+			return err
+		}
+		sum = crc32.Update(sum, castagnoli, part)
+	}
+	if sum != m.Sum {
+		return errDamaged
+	}
+	return nil
+}

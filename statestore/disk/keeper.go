@@ -1,0 +1,169 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// sealImageBytes is how much a seal copies into images, which takes a millisecond or two, unless its epoch has changed more than half of that.
+	sealImageBytes = 4 << 20
+	// leastImageBytes is what an image counts for at least: making its file costs as much.
+	leastImageBytes = 64 << 10
+	// imagePause is how long no image is taken after one could not be written, as on a full disk.
+	imagePause = time.Minute
+)
+
+// keeper renews the images of a backend's key groups. An image is renewed when the changes since outweigh it, so that as much is written as
+// has changed, and a recovery replays no more than it reads of images: neither grows with what is on disk. A key group with nothing there has none.
+type keeper struct {
+	job      string // empty: no images are kept
+	origin   int64
+	from, to functions.KeyGroup
+	hand     int // the table that was looked at last
+
+	folded atomic.Uint64 // the last checkpoint whose changes are, or will be, in a base of the job
+	busy   atomic.Bool   // images of a seal are neither written nor given up
+	paused atomic.Int64  // until when, in unix ms
+	broken atomic.Bool   // the disk has failed the backend
+	writer sync.WaitGroup
+}
+
+func (k *keeper) has(m *image) bool { return m.Job == k.job && k.from <= m.Group && m.Group < k.to }
+
+// Follow has the backend keep images of its key groups, as those of a job in the attempt with an origin: see statestore.Point. It is called
+// once, before anything else.
+func (b *Backend) Follow(job string, origin int64) {
+	k := &b.keeper
+	k.job, k.origin, k.from, k.to = job, origin, b.from, b.from+functions.KeyGroup(len(b.tables))
+	b.space.shelf.use(b, true)
+}
+
+// Folding tells that changes up to a checkpoint become part of a base, from which they cannot be told: images that lack some are
+// renewed. Any goroutine may call it.
+func (b *Backend) Folding(checkpoint uint64) { b.keeper.folded.Store(checkpoint) }
+
+// Resume takes an empty key group from its image, if there is one that is whole and at a point that is usable, and returns the first checkpoint
+// whose changes are to be loaded then. With 0 the group is still empty. It is called as Load is.
+func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point) bool) (since uint64, err error) {
+	at, err := b.place(group)
+	if err != nil {
+		return 0, err
+	}
+	shelf := &b.space.shelf
+	m, on := shelf.lend(groupOf{b.keeper.job, group})
+	if m == nil {
+		return 0, nil
+	}
+	t := newTable(group, &b.account, &b.space.file)
+	if !usable(m.Point) {
+		t.extents = m.Extents // to give them back
+	} else if err := t.restore(m, on); err != nil {
+		shelf.log.Warn("key group is read from the checkpoint, since its image cannot be used", "key_group", group, "err", describe(m.path, err))
+	} else {
+		*at, t.imaged = t, true
+		if err := new(mover).fit(t); err != nil {
+			return 0, b.failed(fmt.Errorf("resume key group %d: %w", group, err))
+		}
+		return m.Point.Checkpoint, nil
+	}
+	shelf.drop(func(other *shelved) bool { return other.image == m })
+	return 0, t.free()
+}
+
+// Holds says whether a key group has entries of a state. It is called as Load is.
+func (b *Backend) Holds(group functions.KeyGroup, state uint16) bool {
+	return b.tables[group-b.from].keptOf(state).Keys > 0
+}
+
+// failed notes an error of the disk, after which nothing is resumed from what this backend has there.
+func (b *Backend) failed(err error) error {
+	if errors.Is(err, ErrDisk) {
+		b.keeper.broken.Store(true)
+	}
+	return err
+}
+
+// keep has a seal take the images that are due. They are written when it is committed.
+func (b *Backend) keep(s *statestore.Sealed) {
+	k, changed := &b.keeper, int64(0)
+	for _, block := range s.Blocks {
+		b.tables[block.Group-b.from].behind += int64(len(block.Bytes))
+		changed += int64(len(block.Bytes))
+	}
+	if k.job == "" || b.err != nil || k.busy.Load() || time.Now().UnixMilli() < k.paused.Load() {
+		return
+	}
+	var images []*image
+	for seen, left := 0, max(sealImageBytes, 2*changed); seen < min(len(b.tables), candidates) && left > 0; seen++ {
+		k.hand = (k.hand + 1) % len(b.tables)
+		if t := b.tables[k.hand]; t != nil && b.due(t) {
+			images = append(images, t.image(k.job))
+			left -= max(t.imageBytes(), leastImageBytes)
+			t.imaged, t.behind = true, 0
+		}
+	}
+	if len(images) == 0 {
+		return
+	}
+	k.busy.Store(true)
+	s.Committed = func(checkpoint uint64) {
+		committed := images
+		images = nil
+		k.writer.Go(func() { b.shelve(committed, checkpoint) })
+	}
+	s.Release = func() {
+		for _, m := range images {
+			b.space.shelf.discard(m)
+			k.busy.Store(false)
+		}
+	}
+}
+
+func (b *Backend) due(t *table) bool {
+	if t.taken == 0 && !t.imaged {
+		return false
+	}
+	k := &b.keeper
+	p := b.space.shelf.point(groupOf{k.job, t.group})
+	return p.Origin != k.origin || p.Checkpoint <= k.folded.Load() || t.behind > max(t.imageBytes(), leastImageBytes)
+}
+
+// shelve writes images whose seal is in a checkpoint. They do not have all of that when their own epoch has failed, and has joined the next.
+func (b *Backend) shelve(images []*image, checkpoint uint64) {
+	k, shelf := &b.keeper, &b.space.shelf
+	defer k.busy.Store(false)
+	var err error
+	for _, m := range images {
+		m.Point = statestore.Point{Origin: k.origin, Checkpoint: checkpoint}
+		if err == nil {
+			err = m.write(b.space.file.dir)
+		}
+		if err != nil {
+			shelf.discard(m)
+			continue
+		}
+		shelf.put(m)
+	}
+	if err != nil {
+		k.paused.Store(time.Now().Add(imagePause).UnixMilli())
+		shelf.log.Warn("image of a key group is not written, and a recovery may read all of it", "err", describe(b.space.file.dir, err))
+	}
+}
+
+// leave waits for images that are being written. A disk that has failed may be full: then also those go that no task has.
+func (b *Backend) leave() {
+	k, shelf := &b.keeper, &b.space.shelf
+	k.writer.Wait()
+	shelf.use(b, false)
+	if k.broken.Load() || errors.Is(b.err, ErrDisk) {
+		shelf.drop(func(m *shelved) bool { return k.has(m.image) })
+		shelf.sweep(1)
+	}
+}

@@ -1,0 +1,177 @@
+package disk
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+// shelf has the last image of each key group that has one, for whichever task of this process or the next has the group.
+type shelf struct {
+	file *file
+	log  *slog.Logger
+
+	mu     sync.Mutex // guards what follows; the file's is taken behind it
+	images map[groupOf]*shelved
+	users  map[*Backend]bool // that are open, and follow a job
+}
+
+type groupOf struct {
+	job   string
+	group functions.KeyGroup
+}
+
+type shelved struct {
+	*image
+	unused int // sweeps in a row that have found no task with its key group
+}
+
+// open takes over the images that an earlier process has left, and removes all else from the directory. That itself stays: it may be
+// a mount, or lead to another disk.
+func (s *shelf) open() error {
+	s.images, s.users = map[groupOf]*shelved{}, map[*Backend]bool{}
+	left, err := os.ReadDir(s.file.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, entry := range left {
+		if !strings.HasSuffix(entry.Name(), imageSuffix) {
+			continue
+		}
+		m, err := readImage(filepath.Join(s.file.dir, entry.Name()))
+		if err != nil {
+			continue // as when the process died while it wrote; the one before is there then
+		}
+		if other := s.images[groupOf{m.Job, m.Group}]; other == nil || other.Point.Checkpoint < m.Point.Checkpoint {
+			s.images[groupOf{m.Job, m.Group}] = &shelved{image: m}
+		}
+	}
+	stays, err := s.reopen()
+	if err != nil {
+		s.log.Warn("state on disk is read from checkpoints, since what an earlier process has left is of no use", "err", err)
+		clear(s.images)
+	}
+	for _, entry := range left {
+		if stays[entry.Name()] {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(s.file.dir, entry.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reopen has the images hold their extents again, and names the files that all of this is in.
+func (s *shelf) reopen() (names map[string]bool, err error) {
+	names = map[string]bool{}
+	volume, taken := "", []place(nil)
+	for _, m := range s.images {
+		names[filepath.Base(m.path)] = true
+		if m.Volume == "" {
+			continue
+		}
+		if volume != "" && volume != m.Volume {
+			return nil, errDamaged
+		}
+		volume, taken = m.Volume, append(taken, m.places()...)
+	}
+	if volume == "" {
+		return names, nil
+	}
+	if err := s.file.reopen(volume, taken); err != nil {
+		return nil, err
+	}
+	names[volume] = true
+	return names, nil
+}
+
+// point is where the image of a key group stands; zero when there is none.
+func (s *shelf) point(of groupOf) statestore.Point {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m := s.images[of]; m != nil {
+		return m.Point
+	}
+	return statestore.Point{}
+}
+
+// lend is the image of a key group, or nil, with its extents held once more, and the file that has them.
+func (s *shelf) lend(of groupOf) (*image, *volume) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.images[of]
+	if m == nil {
+		return nil, nil
+	}
+	return m.image, s.file.hold(m.places())
+}
+
+// put has an image that is written take the place of the one before.
+func (s *shelf) put(m *image) {
+	s.mu.Lock()
+	before := s.images[groupOf{m.Job, m.Group}]
+	s.images[groupOf{m.Job, m.Group}] = &shelved{image: m}
+	s.mu.Unlock()
+	if before != nil {
+		s.discard(before.image)
+	}
+}
+
+// drop takes the images off that gone picks, which is called with the mutex held.
+func (s *shelf) drop(gone func(*shelved) bool) {
+	var dropped []*image
+	s.mu.Lock()
+	for of, m := range s.images {
+		if gone(m) {
+			dropped = append(dropped, m.image)
+			delete(s.images, of)
+		}
+	}
+	s.mu.Unlock()
+	for _, m := range dropped {
+		s.discard(m)
+	}
+}
+
+// discard ends an image that is not on the shelf: its file goes ahead of its extents.
+func (s *shelf) discard(m *image) {
+	if m.path != "" {
+		if err := os.Remove(m.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Warn("file of state is left behind", "err", err)
+		}
+	}
+	for _, p := range m.places() {
+		s.file.give(p)
+	}
+}
+
+// use notes whether a backend is open.
+func (s *shelf) use(b *Backend, open bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.users[b] = true; !open {
+		delete(s.users, b)
+	}
+}
+
+// sweep drops the images that so many sweeps in a row have found without a task.
+func (s *shelf) sweep(after int) {
+	s.drop(func(m *shelved) bool {
+		for b := range s.users {
+			if b.keeper.has(m.image) {
+				m.unused = 0
+				return false
+			}
+		}
+		m.unused++
+		return m.unused >= after
+	})
+}
