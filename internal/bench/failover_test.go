@@ -27,3 +27,11 @@ func TestAFailoverLastsUntilTasksRunForGood(t *testing.T) {
 		t.Errorf("a kill that no attempt follows: %v", got)
 	}
 }
+
+func TestOutputThatWasCommittedBeforeAKillDoesNotEndItsSilence(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	found := timing{silent: []silence{{at(1), at(2), at(1)}, {at(10), at(13), at(9)}, {at(13), at(15), at(10)}, {at(20), at(29), at(19)}}}
+	if got := found.after(at(10)); got != 5*time.Second {
+		t.Errorf("later input comes out after %v, want 5s", got)
+	}
+}

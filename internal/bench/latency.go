@@ -87,9 +87,7 @@ type timing struct {
 	millis  []float64   // of each record behind the warm-up, sorted at the end
 	seconds [][]float64 // the same by the second of its schedule, from the end of the warm-up on
 	pairs   []uint64
-	gap     time.Duration // longest time without a record that was later scheduled than all before
-	from    time.Time     // of the last record before that gap
-	silent  []silence     // all gaps that are long enough to be told from others
+	silent  []silence // all gaps that are long enough to be told from others
 	others  others
 }
 
@@ -104,31 +102,34 @@ func (t *timing) add(since time.Duration, millis float64) {
 }
 
 // silence is a time without a record that was later scheduled than all before.
-type silence struct{ from, to time.Time }
+type silence struct {
+	from, to time.Time
+	behind   time.Time // when the last of those was scheduled
+}
 
-// audible is the longest gap that nobody takes for a silence: those of epochs are shorter.
-const audible = 20 * time.Millisecond
+const (
+	// audible is the longest gap that nobody takes for a silence: those of epochs are shorter.
+	audible = 20 * time.Millisecond
+	// killTakes is how long after it is ordered a kill may let records through, on a busy machine.
+	killTakes = 100 * time.Millisecond
+)
 
 // note takes notice of the gap before a record that was later scheduled than all before.
-func (t *timing) note(any bool, from, to time.Time) {
-	if gap := to.Sub(from); any && gap > audible {
-		t.silent = append(t.silent, silence{from, to})
-		if gap > t.gap {
-			t.gap, t.from = gap, from
-		}
+func (t *timing) note(s silence) {
+	if s.to.Sub(s.from) > audible {
+		t.silent = append(t.silent, s)
 	}
 }
 
-// after is how long after a moment records came again that were scheduled later than all before: the end of the longest silence that began
-// within a second of it, or around it.
-func (t *timing) after(at time.Time) time.Duration {
-	var longest silence
+// after is how long after a kill records came that were scheduled behind it; 0 when there was no silence. There may be two: a recovery
+// publishes what was committed before the kill while it reads the state.
+func (t *timing) after(killed time.Time) (took time.Duration) {
 	for _, s := range t.silent {
-		if s.to.After(at) && s.from.Before(at.Add(published)) && s.to.Sub(s.from) > longest.to.Sub(longest.from) {
-			longest = s
+		if s.behind.Before(killed.Add(killTakes)) {
+			took = max(took, s.to.Sub(killed))
 		}
 	}
-	return max(longest.to.Sub(at), 0)
+	return took
 }
 
 // within is the longest silence of which a part lies between two moments; 0 when there is none.
@@ -240,7 +241,9 @@ func (l *load) receive(ctx context.Context, consumer *kgo.Client) (*timing, erro
 				found.add(since, float64(now.UnixNano()-s.of(i))/1e6)
 			}
 			if i > front {
-				found.note(front >= 0, arrived, now)
+				if front >= 0 {
+					found.note(silence{arrived, now, time.Unix(0, s.of(front))})
+				}
 				front, arrived = i, now
 			}
 		})

@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// published is how long records committed before the kill may still be on their way to the consumer.
-const published = time.Second
-
 // crash is a kill of the server under load and its start right behind.
 type crash struct {
 	killed  time.Time
@@ -29,14 +26,13 @@ func (c *crash) strike(ctx context.Context, l *load) error {
 	return nil
 }
 
-// output is when the first record came that was later scheduled than all before the kill: the end of the longest silence,
-// which is what a consumer notices.
+// output is when records came that were scheduled behind the kill.
 func (c *crash) output(found *timing) (time.Time, error) {
-	end := found.from.Add(found.gap)
-	if found.from.After(c.killed.Add(published)) || end.Before(c.killed) {
-		return end, fmt.Errorf("the longest silence, of %v, is not that of the kill", found.gap)
+	took := found.after(c.killed)
+	if took == 0 {
+		return time.Time{}, fmt.Errorf("no silence follows the kill at %v", c.killed)
 	}
-	return end, nil
+	return c.killed.Add(took), nil
 }
 
 // recovery kills the server under load and starts it again at once.
@@ -47,10 +43,11 @@ func (b *bench) recovery(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.output(found); err != nil {
+	first, err := c.output(found)
+	if err != nil {
 		return err
 	}
-	b.add("recovery: kill -9 to the first committed record of later input, 10 k records/s", found.gap.Seconds()*1e3, "ms", "<= 700")
+	b.add("recovery: kill -9 to the first committed record of later input, 10 k records/s", first.Sub(c.killed).Seconds()*1e3, "ms", "<= 700")
 	b.add("recovery: kill -9 to ready", c.ready.Sub(c.killed).Seconds()*1e3, "ms", "")
 	return nil
 }
