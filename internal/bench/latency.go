@@ -34,12 +34,13 @@ func (b *bench) latency(ctx context.Context) error {
 		return err
 	}
 	for _, run := range []struct {
-		delivery, interval, target string
-		prompt                     bool
+		delivery, interval string
+		median, target     string
+		prompt             bool
 	}{
 		{delivery: "exactly-once", interval: "10ms", target: "<= 60"},
-		{delivery: "exactly-once", interval: "auto"},
-		{delivery: "at-least-once", interval: "auto", prompt: true, target: "<= 10"},
+		{delivery: "exactly-once", interval: "auto", median: "<= 12", target: "<= 30"},
+		{delivery: "at-least-once", interval: "auto", prompt: true, median: "<= 2", target: "<= 10"},
 	} {
 		j := job{name: "latency-" + run.delivery + "-" + run.interval, parallelism: 1, interval: run.interval, delivery: run.delivery, kafka: true}
 		load := b.usual()
@@ -50,7 +51,7 @@ func (b *bench) latency(ctx context.Context) error {
 			return fmt.Errorf("%s, interval %s: %w", run.delivery, run.interval, err)
 		}
 		name := run.delivery + " latency at 10 k records/s, epochs " + run.interval + ", "
-		b.add(name+"p50", found.quantile(0.5), "ms", "")
+		b.add(name+"p50", found.quantile(0.5), "ms", run.median)
 		b.add(name+"p99", found.quantile(0.99), "ms", run.target)
 		b.add(name+"p99.9", found.quantile(0.999), "ms", "")
 		b.add(name+"max", found.quantile(1), "ms", "")

@@ -23,12 +23,12 @@ const (
 // drain is one way to drain a topic.
 type drain struct{ name, delivery, guest, text, target string }
 
-// drains are the keyed counter under both guarantees and with both guests.
+// drains are the keyed counter under both guarantees and with both guests. Exactly-once may make 15 % fewer.
 var drains = []drain{
-	{"alo", "at-least-once", goGuest, "at-least-once", ">= 400000"},
-	{"eo", "exactly-once", goGuest, "exactly-once", ">= 400000"},
+	{"alo", "at-least-once", goGuest, "at-least-once", ">= 1500000"},
+	{"eo", "exactly-once", goGuest, "exactly-once", ">= 1275000"},
 	{"alo-c", "at-least-once", cGuest, "at-least-once, guest in C", ">= 2000000"},
-	{"eo-c", "exactly-once", cGuest, "exactly-once, guest in C", ""},
+	{"eo-c", "exactly-once", cGuest, "exactly-once, guest in C", ">= 1700000"},
 }
 
 // throughput drains a full topic through each of drains, with a job's default parallelism.
