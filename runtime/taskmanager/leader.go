@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -152,6 +153,9 @@ func (w *worker) steady() bool {
 // adopt lets another JobManager take the tasks over: it knows which of the epochs that are undecided here are committed. For
 // the others it is as if they had failed; every task seals for the last of them, so that all have sealed for the same.
 func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
+	if c.Number < w.last.number {
+		return fmt.Errorf("checkpoint %d was committed, and the log ends with %d: it has been put back", w.last.number, c.Number)
+	}
 	w.term.Store(c.Term)
 	for _, e := range append([]*epoch(nil), w.epochs...) {
 		switch {
