@@ -133,28 +133,52 @@ func TestStateOnDiskOfAnUndonePastIsNotUsed(t *testing.T) {
 		backup := filesOf(t, h.Storage)
 		h.restart()
 		h.Call("t/hoard", "0", "100")
+		h.restart() // an attempt renews all images
+		h.Call("t/hoard", "0", "0")
 		h.Stop()
-		for name := range filesOf(t, h.Storage) {
-			if err := h.Storage.Delete(t.Context(), name); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for name, content := range backup {
-			if err := h.Storage.Create(t.Context(), name, func(w io.Writer) error { _, err := io.WriteString(w, content); return err }); err != nil {
-				t.Fatal(err)
-			}
-		}
+		putBack(t, h.Storage, backup)
 		away := h.dir
 		h.dir = t.TempDir()
 		time.Sleep(time.Second)
 		h.restart()
-		for range 10 {
+		for range 15 {
 			h.Call("t/hoard", "1", "0")
 		}
 		h.dir = away
 		h.restart()
 		h.add(0, 1)
 	})
+}
+
+func TestTasksThatAreAheadOfTheLogAreNotTakenOver(t *testing.T) {
+	c := startProcesses(t, hoard, 2)
+	c.Reconcile = reconcile
+	c.Deploy(c.Job("job", "v1", 2))
+	c.Call("t/hoard", "ann", "1")
+	backup := filesOf(t, c.Storage)
+	for range 3 {
+		c.Call("t/hoard", "ann", "100")
+	}
+	c.EndJobManager()
+	putBack(t, c.Storage, backup)
+	c.Lead()
+	attemptOf(t, c, "job")
+	if got := c.Call("t/hoard", "ann", "1"); string(got.Body) != "2" {
+		t.Errorf("the answer is %+v, and the log has 1", got)
+	}
+}
+
+func putBack(t *testing.T, storage checkpoint.Storage, backup map[string]string) {
+	for name := range filesOf(t, storage) {
+		if err := storage.Delete(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, content := range backup {
+		if err := storage.Create(t.Context(), name, func(w io.Writer) error { _, err := io.WriteString(w, content); return err }); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func filesOf(t *testing.T, storage checkpoint.Storage) map[string]string {

@@ -231,7 +231,7 @@ func (w *world) proveOnce(ctx context.Context) error {
 	if !verdict.Good() {
 		return errBad
 	}
-	if w.state == functions.DiskState && r.workerKills > 0 {
+	if w.state == functions.DiskState && r.workerKills > 0 && !w.embedded { // weir dev does not log it
 		if err := w.resumed(); err != nil {
 			return err
 		}

@@ -33,5 +33,8 @@ func (b *Backend) Extents() (bytes int64) {
 	return bytes
 }
 
+// Reboot has images be of another run of the machine than the next process is.
+func (s *Space) Reboot() { s.shelf.boot = "another" }
+
 // AwaitImages returns when those that were committed are written.
 func (b *Backend) AwaitImages() { b.keeper.writer.Wait() }

@@ -214,13 +214,15 @@ func (v *volume) read(b []byte, at int64) error {
 // describe says what a person can do.
 func describe(name string, err error) error {
 	switch {
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case full(err):
 		return fmt.Errorf("%w: the disk of %s is full: make room there, or keep the state in memory: %w", ErrDisk, name, err)
 	case errors.Is(err, errDamaged), errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: %s is damaged; look at the disk: %w", ErrDisk, name, err)
 	}
 	return fmt.Errorf("%w: %s: %w", ErrDisk, name, err)
 }
+
+func full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // osFile is a file of the operating system.
 type osFile struct{ *os.File }

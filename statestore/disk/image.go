@@ -32,6 +32,7 @@ const (
 // It does not change once it is written.
 type image struct {
 	Format int
+	Boot   string // see bootID
 	Job    string
 	Group  functions.KeyGroup
 	Point  statestore.Point
@@ -46,6 +47,7 @@ type image struct {
 	First       uint32
 	Open, Grain int
 	Expiring    bool
+	Lapsed      int64
 	Kept        []kept
 	Base        uint32
 
@@ -59,13 +61,13 @@ type image struct {
 type chunkShape struct{ Size, End int }
 
 // imageBytes is about what an image of the table takes.
-func (t *table) imageBytes() int64 { return int64(slotBytes*len(t.slots) + chunkBytes*len(t.chunks)) }
+func (t *table) imageBytes() int64 { return int64(slotBytes*len(t.slots) + t.held) }
 
 // image copies a table that has just been sealed.
 func (t *table) image(job string) *image {
 	m := &image{
 		Format: imageFormat, Job: job, Group: t.group, Extents: slices.Clone(t.extents), Writing: t.writing, Seed: t.seed, Slots: len(t.slots), Used: t.used,
-		First: t.first, Open: t.open, Grain: t.grain, Expiring: t.expiring, Kept: slices.Clone(t.kept), Base: t.base,
+		First: t.first, Open: t.open, Grain: t.grain, Expiring: t.expiring, Lapsed: t.lapsed, Kept: slices.Clone(t.kept), Base: t.base,
 	}
 	if t.taken > 0 {
 		m.Volume = filepath.Base(t.on.Name())
@@ -92,10 +94,17 @@ func (m *image) places() (all []place) {
 	return all
 }
 
-// write makes its file, which is not synced: what a loss of power leaves of it fails a checksum.
-func (m *image) write(dir string) error {
+// bootID names this run of the machine, where the system tells it. Nothing is synced, so what an earlier run has left may lack any record: checksums
+// would find each when it is read, at the price of an attempt.
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it checksums have to do
+	return string(bytes.TrimSpace(id))
+}
+
+// write makes its file.
+func (m *image) write(dir, boot string) error {
 	body := m.body
-	m.body, m.Bytes, m.Sum = nil, int64(len(body)), crc32.Checksum(body, castagnoli)
+	m.Boot, m.body, m.Bytes, m.Sum = boot, nil, int64(len(body)), crc32.Checksum(body, castagnoli)
 	fields, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -158,7 +167,8 @@ func (t *table) restore(m *image, on *volume) error {
 		t.records += x.Records
 	}
 	t.close() // behind its end are records of before, which have the extent's checksum
-	t.seed, t.first, t.open, t.grain, t.expiring, t.kept, t.base = m.Seed, m.First, m.Open, m.Grain, m.Expiring, slices.Clone(m.Kept), m.Base
+	t.seed, t.first, t.open, t.grain, t.base = m.Seed, m.First, m.Open, m.Grain, m.Base
+	t.expiring, t.lapsed, t.kept = m.Expiring, m.Lapsed, slices.Clone(m.Kept)
 	if err := t.resize(m.Slots); err != nil {
 		return err
 	}
@@ -166,12 +176,11 @@ func (t *table) restore(m *image, on *volume) error {
 	t.used = m.Used
 	parts := [][]byte{t.index.bytes()}
 	for _, shape := range m.Chunks {
-		c, err := t.account.take(shape.Size)
-		if err != nil {
+		if err := t.grow(shape.Size); err != nil {
 			return err
 		}
-		c.end = shape.End
-		t.chunks, parts = append(t.chunks, c), append(parts, c.bytes[:c.end])
+		c := &t.chunks[len(t.chunks)-1]
+		c.end, parts = shape.End, append(parts, c.bytes[:shape.End])
 	}
 	return m.readBody(parts)
 }

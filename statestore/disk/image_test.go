@@ -109,6 +109,14 @@ func (h *history) commit() {
 	h.b.AwaitImages()
 }
 
+// renew has an image taken, as a fold does.
+func (h *history) renew() (folded uint64) {
+	folded = uint64(len(h.deltas) - 1)
+	h.b.Folding(folded)
+	h.commit()
+	return folded
+}
+
 // grow commits epochs that change more than there is, and says how many bytes all have.
 func (h *history) grow() (bytes int) {
 	for range 40 {
@@ -185,9 +193,7 @@ func TestARecoveryReplaysLittle(t *testing.T) {
 func TestAnImageIsRenewedAheadOfAFold(t *testing.T) {
 	h := newHistory(t, 1)
 	h.grow()
-	folded := uint64(len(h.deltas) - 1)
-	h.b.Folding(folded)
-	h.commit()
+	folded := h.renew()
 	h.end()
 	b := h.space.New(0, 1)
 	defer closed(t, b)
@@ -210,7 +216,12 @@ func TestAKeyGroupIsReadWholeWhenItsImageIsOfNoUse(t *testing.T) {
 		"Torn":        edit(func(b []byte) []byte { return b[:len(b)-1] }),
 		"DamagedLine": edit(func(b []byte) []byte { b[slices.Index(b, '\n')-2] ^= 1; return b }),
 		"DamagedBody": edit(func(b []byte) []byte { b[len(b)-1] ^= 1; return b }),
-		"NoRecords":   func(h *history) error { return os.Remove(h.files("*[0-9]")[0]) },
+		"Rebooted": func(h *history) error {
+			h.space.Reboot()
+			h.renew()
+			return nil
+		},
+		"NoRecords": func(h *history) error { return os.Remove(h.files("*[0-9]")[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHistory(t, 1)
@@ -227,6 +238,42 @@ func TestAKeyGroupIsReadWholeWhenItsImageIsOfNoUse(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWhatAClockThatWasAheadHasRemovedComesBack(t *testing.T) {
+	h := newHistory(t, 1)
+	inAnHour := time.Now().Add(time.Hour).UnixMilli()
+	e := []statestore.Entry{{State: 1, Key: []byte("k"), Hash: functions.Hash([]byte("k")), Present: true, Value: []byte("v"), Expires: inAnHour}}
+	if err := errors.Join(h.b.Write(e), h.b.Read(inAnHour+time.Hour.Milliseconds(), nil)); err != nil {
+		t.Fatal(err)
+	}
+	h.now["k"] = "v"
+	h.grow()
+	h.begin()
+	if err := h.check(); err != nil {
+		t.Error(err)
+	}
+	h.end()
+}
+
+func TestAnImageDoesNotHoldOnToWhatWasDeleted(t *testing.T) {
+	h := newHistory(t, 1)
+	for _, present := range []bool{true, false} {
+		for n := range uint64(10) {
+			e := statestore.Entry{State: 1, Present: present}
+			if setKey(&e, n); present {
+				e.Value = make([]byte, 100<<10)
+			}
+			if e.Group = 0; h.b.Write([]statestore.Entry{e}) != nil {
+				t.Fatal("it is not written")
+			}
+		}
+		h.commit()
+	}
+	if records := h.files("*[0-9]"); len(records) > 0 {
+		t.Errorf("%v is there for no value", records)
+	}
+	h.end()
 }
 
 func TestDamagedRecordsEndOneAttemptAndNotTheNext(t *testing.T) {

@@ -1,8 +1,10 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,17 +23,18 @@ const (
 )
 
 // keeper renews the images of a backend's key groups. An image is renewed when the changes since outweigh it, so that as much is written as
-// has changed, and a recovery replays no more than it reads of images: neither grows with what is on disk. A key group with nothing there has none.
+// has changed, and a recovery replays no more than it reads of images: neither grows with what is on disk. So is one that alone holds much of the disk.
+// A key group with nothing there has none.
 type keeper struct {
 	job      string // empty: no images are kept
 	origin   int64
 	from, to functions.KeyGroup
 	hand     int // the table that was looked at last
 
-	folded atomic.Uint64 // the last checkpoint whose changes are, or will be, in a base of the job
-	busy   atomic.Bool   // images of a seal are neither written nor given up
-	paused atomic.Int64  // until when, in unix ms
-	broken atomic.Bool   // the disk has failed the backend
+	folded atomic.Uint64         // the last checkpoint whose changes are, or will be, in a base of the job
+	busy   atomic.Bool           // images of a seal are neither written nor given up
+	paused atomic.Int64          // until when, in unix ms
+	fault  atomic.Pointer[error] // of the disk, that the backend has met
 	writer sync.WaitGroup
 }
 
@@ -62,7 +65,7 @@ func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point)
 		return 0, nil
 	}
 	t := newTable(group, &b.account, &b.space.file)
-	if !usable(m.Point) {
+	if !usable(m.Point) || m.Lapsed > time.Now().UnixMilli() { // a clock that was ahead has removed what the checkpoint still has
 		t.extents = m.Extents // to give them back
 	} else if err := t.restore(m, on); err != nil {
 		shelf.log.Warn("key group is read from the checkpoint, since its image cannot be used", "key_group", group, "err", describe(m.path, err))
@@ -85,7 +88,7 @@ func (b *Backend) Holds(group functions.KeyGroup, state uint16) bool {
 // failed notes an error of the disk, after which nothing is resumed from what this backend has there.
 func (b *Backend) failed(err error) error {
 	if errors.Is(err, ErrDisk) {
-		b.keeper.broken.Store(true)
+		b.keeper.fault.Store(&err)
 	}
 	return err
 }
@@ -101,12 +104,12 @@ func (b *Backend) keep(s *statestore.Sealed) {
 		return
 	}
 	var images []*image
-	for seen, left := 0, max(sealImageBytes, 2*changed); seen < min(len(b.tables), candidates) && left > 0; seen++ {
-		k.hand = (k.hand + 1) % len(b.tables)
-		if t := b.tables[k.hand]; t != nil && b.due(t) {
-			images = append(images, t.image(k.job))
-			left -= max(t.imageBytes(), leastImageBytes)
-			t.imaged, t.behind = true, 0
+	left := max(sealImageBytes, 2*changed)
+	for _, t := range b.due() {
+		images = append(images, t.image(k.job))
+		t.imaged, t.behind, t.freed = true, 0, 0
+		if left -= max(t.imageBytes(), leastImageBytes); left <= 0 {
+			break
 		}
 	}
 	if len(images) == 0 {
@@ -126,13 +129,24 @@ func (b *Backend) keep(s *statestore.Sealed) {
 	}
 }
 
-func (b *Backend) due(t *table) bool {
-	if t.taken == 0 && !t.imaged {
-		return false
-	}
+// due are the tables, of the next ones, whose images are to be renewed: the oldest first.
+func (b *Backend) due() []*table {
 	k := &b.keeper
-	p := b.space.shelf.point(groupOf{k.job, t.group})
-	return p.Origin != k.origin || p.Checkpoint <= k.folded.Load() || t.behind > max(t.imageBytes(), leastImageBytes)
+	var tables []*table
+	at := map[*table]uint64{}
+	for range min(len(b.tables), candidates) {
+		k.hand = (k.hand + 1) % len(b.tables)
+		t := b.tables[k.hand]
+		if t == nil || t.taken == 0 && !t.imaged {
+			continue
+		}
+		p := b.space.shelf.point(groupOf{k.job, t.group})
+		if p.Origin != k.origin || p.Checkpoint <= k.folded.Load() || t.behind > max(t.imageBytes(), leastImageBytes) || t.freed > t.taken/2+minExtentBytes {
+			tables, at[t] = append(tables, t), p.Checkpoint
+		}
+	}
+	slices.SortFunc(tables, func(x, y *table) int { return cmp.Compare(at[x], at[y]) })
+	return tables
 }
 
 // shelve writes images whose seal is in a checkpoint. They do not have all of that when their own epoch has failed, and has joined the next.
@@ -143,7 +157,7 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 	for _, m := range images {
 		m.Point = statestore.Point{Origin: k.origin, Checkpoint: checkpoint}
 		if err == nil {
-			err = m.write(b.space.file.dir)
+			err = m.write(b.space.file.dir, shelf.boot)
 		}
 		if err != nil {
 			shelf.discard(m)
@@ -157,13 +171,17 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 	}
 }
 
-// leave waits for images that are being written. A disk that has failed may be full: then also those go that no task has.
+// leave waits for images that are being written. After a fault of the disk they go, and when it is full also those that no task has.
 func (b *Backend) leave() {
 	k, shelf := &b.keeper, &b.space.shelf
 	k.writer.Wait()
 	shelf.use(b, false)
-	if k.broken.Load() || errors.Is(b.err, ErrDisk) {
-		shelf.drop(func(m *shelved) bool { return k.has(m.image) })
+	_ = b.failed(b.err) // its caller has it
+	fault := k.fault.Load()
+	if fault == nil {
+		return
+	}
+	if shelf.drop(func(m *shelved) bool { return k.has(m.image) }); full(*fault) {
 		shelf.sweep(1)
 	}
 }

@@ -30,6 +30,7 @@ type log struct {
 	extents []extent // by number; one without a size is a number that is free
 	writing int      // the extent that takes small records; -1: none
 	taken   int64    // bytes of all extents
+	freed   int64    // bytes of those that were given back since the last image, which may hold them
 	written int64    // bytes of all records in them
 	live    int64    // of these, in records that count
 	records int      // their number, whether they count or not
@@ -138,6 +139,7 @@ func (l *log) release(ref uint32, size int) {
 func (l *log) giveBack(n int) {
 	x := &l.extents[n]
 	l.taken -= int64(x.Size)
+	l.freed += int64(x.Size)
 	l.written -= int64(x.End)
 	l.records -= x.Records
 	l.file.give(x.place)

@@ -273,7 +273,7 @@ func (m *mover) leave(t *table, p packed, tag uint32, at int, now int64) (err er
 	t.away = t.away || recorded
 	gone := p.has(flagAbsent)
 	if !gone && p.expired(now-reclaimAfter) {
-		t.tally(p.state(), -1, -p.keyLen()-p.valueLen())
+		t.lapse(p)
 		t.detach(p)
 		gone = true
 	}

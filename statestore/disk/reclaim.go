@@ -85,7 +85,7 @@ func (b *Backend) reclaimFrom(t *table) (seen int, done bool, err error) {
 		if at := t.index.find(t.tag(p.state(), p.key()), ref); at >= 0 { // else it is in memory, and had its turn, or does not count
 			t.torn = t.torn || t.recorded(p)
 			t.index.remove(at)
-			t.tally(p.state(), -1, -p.keyLen()-p.valueLen())
+			t.lapse(p)
 			t.release(ref, recordBytes(p))
 		}
 		return nil
@@ -103,7 +103,7 @@ func (b *Backend) reclaimMemory(t *table) (seen int) {
 			continue
 		}
 		t.index.remove(t.slotOf(t.tag(p.state(), p.key()), p))
-		t.tally(p.state(), -1, -p.keyLen()-p.valueLen())
+		t.lapse(p)
 		t.detach(p)
 		p[6] |= flagDead
 	}

@@ -16,6 +16,7 @@ import (
 // shelf has the last image of each key group that has one, for whichever task of this process or the next has the group.
 type shelf struct {
 	file *file
+	boot string
 	log  *slog.Logger
 
 	mu     sync.Mutex // guards what follows; the file's is taken behind it
@@ -46,8 +47,8 @@ func (s *shelf) open() error {
 			continue
 		}
 		m, err := readImage(filepath.Join(s.file.dir, entry.Name()))
-		if err != nil {
-			continue // as when the process died while it wrote; the one before is there then
+		if err != nil || m.Boot != s.boot {
+			continue // of one that the process was writing when it died, the one before is still there
 		}
 		if other := s.images[groupOf{m.Job, m.Group}]; other == nil || other.Point.Checkpoint < m.Point.Checkpoint {
 			s.images[groupOf{m.Job, m.Group}] = &shelved{image: m}

@@ -46,7 +46,7 @@ func Open(dir string, cfg Config) (*Space, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Space{file: file{dir: dir, open: create, spare: maxSpare, log: cfg.Log, given: rand.Uint32()}}
-	s.shelf.file, s.shelf.log = &s.file, cfg.Log
+	s.shelf.file, s.shelf.boot, s.shelf.log = &s.file, bootID(), cfg.Log
 	if err := s.shelf.open(); err != nil {
 		return nil, fmt.Errorf("remove state that an earlier process has left: %w", err)
 	}

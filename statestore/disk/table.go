@@ -30,6 +30,8 @@ type table struct {
 	first    uint32 // number of chunks[0]
 	open     int    // the chunk that takes small entries; -1: none
 	grain    int    // its size
+	held     int    // bytes of all chunks
+	lapsed   int64  // the latest expiry of an entry that was removed for it
 	expiring bool   // there may be entries that expire
 	kept     []kept
 	imaged   bool  // an image was taken of it
@@ -168,12 +170,10 @@ func (t *table) alloc(size int) (packed, uint32, error) {
 		if len(t.chunks) == 1<<numberBits {
 			return nil, 0, fmt.Errorf("%w: a key group has a million large values in memory; a new job with more keyGroups has room", statestore.ErrFull)
 		}
-		c, err := t.account.take(want)
-		if err != nil {
+		at = len(t.chunks)
+		if err := t.grow(want); err != nil {
 			return nil, 0, err
 		}
-		at = len(t.chunks)
-		t.chunks = append(t.chunks, c)
 		if size <= maxPacked {
 			t.open = at
 		}
@@ -184,6 +184,16 @@ func (t *table) alloc(size int) (packed, uint32, error) {
 	c.end += size
 	p.init(size)
 	return p, ref, nil
+}
+
+// grow puts an empty chunk behind the others.
+func (t *table) grow(size int) error {
+	c, err := t.account.take(size)
+	if err != nil {
+		return err
+	}
+	t.chunks, t.held = append(t.chunks, c), t.held+size
+	return nil
 }
 
 // entries yields what is in memory, also absent entries.
@@ -209,6 +219,7 @@ func (c *chunk) entries(yield func(packed) bool) {
 
 // shift takes the oldest chunk out, to which nothing refers any more.
 func (t *table) shift() {
+	t.held -= len(t.chunks[0].bytes)
 	t.account.give(t.chunks[0])
 	t.chunks[0] = chunk{}
 	t.chunks = t.chunks[1:]
@@ -232,12 +243,8 @@ func (t *table) free() error {
 
 // moveTo charges another account for what the table has in memory.
 func (t *table) moveTo(a *account) {
-	n := 0
-	for _, c := range t.chunks {
-		n += len(c.bytes)
-	}
 	for account, sign := range map[*account]int{t.account: -1, a: 1} {
-		account.charge(sign * n)
+		account.charge(sign * t.held)
 		account.chargeIndex(sign * slotBytes * len(t.slots))
 	}
 	t.account = a
@@ -253,6 +260,12 @@ func (t *table) keptOf(state uint16) statestore.Kept {
 		}
 	}
 	return statestore.Kept{}
+}
+
+// lapse counts an entry out that has expired, which no delta tells.
+func (t *table) lapse(p packed) {
+	t.tally(p.state(), -1, -p.keyLen()-p.valueLen())
+	t.lapsed = max(t.lapsed, p.expires())
 }
 
 // tally notes that a state has gained or lost entries.
