@@ -86,7 +86,7 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	switch total := s.managers.total(); {
 	case s.fixed && total > 0 && r.ahead.Tasks > total:
 		limit = -1
-	case !s.fixed && s.recruit.suits(&r.Placement) && r.Tasks <= s.most(&r.Placement):
+	case s.recruits > 0 && s.recruit.suits(&r.Placement) && r.Tasks <= s.most(&r.Placement):
 		limit = startLimit
 	}
 	if now.Sub(r.since) <= limit {
@@ -98,11 +98,7 @@ func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 
 // most is how many tasks of a job there may be room for, once all TaskManagers are started that may be.
 func (s *slots) most(p *functions.Placement) int {
-	most := s.recruits * s.recruit.freeFor(p)
-	for _, m := range s.managers {
-		most += m.freeFor(p)
-	}
-	return most
+	return s.managers.roomFor(p) + s.recruits*s.recruit.freeFor(p)
 }
 
 // toKeep is what a next attempt at these places needs beyond what this one has.

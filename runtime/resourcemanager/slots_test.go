@@ -95,6 +95,23 @@ func TestAVersionWaitsLongerForSlotsThatAreOnTheirWay(t *testing.T) {
 	}
 }
 
+func TestAVersionWaitsNoLongerForSlotsOfAnotherSlotGroup(t *testing.T) {
+	for coming := range 2 { // none, and too few
+		s := newSlots(false, "jobmanager")
+		s.recruit.slots, s.recruits = 1, coming
+		beat := func(at time.Time) string {
+			return words(s.step(at, "t1", &wire.Offer{Slots: 1})) + words(s.step(at, "t2", &wire.Offer{Slots: 4, Groups: []string{"bills"}}))
+		}
+		got := beat(start) + words(s.step(start, "jm", ask("a", 1, 1))) + words(s.step(start, "jm", ahead("a", 1, 1, 3)))
+		for waited := time.Second; waited <= waitLimit+time.Second; waited += time.Second {
+			got += beat(start.Add(waited))
+		}
+		if want := "grant a [t1]reserved a 1 3 slots needed, of which the job has 1, and 0 of 5 are free: 2 missing; " + byHand; got != want {
+			t.Errorf("%d slots may come: %q", coming, got)
+		}
+	}
+}
+
 type line struct {
 	second int
 	from   string
