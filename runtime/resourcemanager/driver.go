@@ -32,6 +32,6 @@ type Fleet struct {
 	Spare  int              // so many slots are free beside those that jobs wait for, as far as Max allows
 	Idle   time.Duration    // how long one is without tasks before it is stopped
 	Labels functions.Labels // of each, until one registers with others
-	// Resources are those of each, likewise. With none, nothing is started for tasks that need some.
+	// Resources are those of each, until one registers with more cores, or more memory. With none, nothing is started for tasks that need some.
 	Resources functions.Resources
 }

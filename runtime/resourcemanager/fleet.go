@@ -1,13 +1,14 @@
 package resourcemanager
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/functions"
 )
 
 const (
@@ -40,6 +41,8 @@ type fleet struct {
 	spoilt   string               // name that failed last: another one is tried before it
 	left     map[string]time.Time // when who had a name was last heard of
 	trouble  string               // why none could be started, until one comes
+	latest   functions.Resources  // of the one that came last
+	came     time.Time            // when it did
 }
 
 // hired is a TaskManager that a driver was told to start, or that has the name of one.
@@ -128,7 +131,8 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 	for name, m := range s.managers {
 		if f.owns(name) {
 			m.hired = true
-			f.Resources = cmp.Or(f.Resources, m.resources) // another leader may have started it
+			// Another leader may have started it, and its settings may name only one of the two.
+			f.Resources = functions.Resources{Cores: max(f.Resources.Cores, m.resources.Cores), Memory: max(f.Resources.Memory, m.resources.Memory)}
 			if f.hired[name] == nil {
 				f.hired[name] = &hired{stage: there, since: now, busy: now}
 			}
@@ -141,7 +145,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 		switch {
 		case h.stage == coming && m != nil:
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
-			f.Labels, f.Resources = m.labels, m.resources // who starts them may give them others than it was said
+			f.Labels, f.latest, f.came = m.labels, m.resources, now // who starts them may give them others than it was said
 		case h.stage == coming && age > f.patience() && !h.calling:
 			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience())
 			s.close(name, true) // it may register yet
@@ -215,9 +219,14 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	return d
 }
 
-// recruit is a TaskManager as it is expected when it comes.
+// recruit is a TaskManager as it is expected when it comes. One that came with less than that is taken for the rule only as long as a
+// failure to start one would pause: all may be so, and would be started in vain one after the other, or only that one.
 func (f *fleet) recruit() *taskManager {
-	return &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
+	next := &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
+	if f.stepped.Before(f.came.Add(maxRetryPause)) {
+		next.resources = f.latest
+	}
+	return next
 }
 
 // filled is how many TaskManagers so many tasks take, of which each has room for some.

@@ -130,9 +130,31 @@ func TestTaskManagersAreStartedAsCoresAndMemoryCallFor(t *testing.T) {
 	expects(t, "one for each task, though it has two slots", r.until(60), "1: start tm-1, start tm-2")
 	expects(t, "they come without what they were said to have", r.comes("tm-1")+r.comes("tm-2"), "")
 	expects(t, "no others are started in vain", r.until(60), "10: stop tm-2, stop tm-1")
+	r.obeyed("tm-1", nil)
+	r.obeyed("tm-2", nil)
+	expects(t, "the next ones may have it", r.goes("tm-1")+r.goes("tm-2")+r.until(60), "50: start tm-3, start tm-4")
 }
 
-// The simulation has no versions that ask ahead, and sees nothing of what is kept for them.
+func TestTheNextTaskManagersAreExpectedWithTheMostOfEachThatWasSaidOrSeen(t *testing.T) {
+	for name, test := range map[string]struct {
+		said, want functions.Resources
+		seen       []functions.Resources
+	}{
+		"only cores are said":    {said: some(2, 0), seen: []functions.Resources{some(2, 4)}, want: some(2, 4)},
+		"one has less":           {said: some(2, 4), seen: []functions.Resources{some(1, 8)}, want: some(2, 8)},
+		"a small one comes last": {seen: []functions.Resources{some(4, 8), some(1, 1)}, want: some(4, 8)},
+	} {
+		r := newTroop(0, 4)
+		r.Resources = test.said
+		for i, resources := range test.seen {
+			r.tell(fmt.Sprint("tm-", i+1), &wire.Offer{Slots: 2, Resources: resources})
+		}
+		if got := r.recruit().resources; got != test.want {
+			t.Errorf("%s: %s, want %s", name, got, test.want)
+		}
+	}
+}
+
 func TestTaskManagersThatAnotherLeaderHasStartedTellWhatTheNextOnesHave(t *testing.T) {
 	r := newTroop(1, 4)
 	r.tell("tm-1", &wire.Offer{Slots: 2, Resources: some(1, 4)})
@@ -142,6 +164,7 @@ func TestTaskManagersThatAnotherLeaderHasStartedTellWhatTheNextOnesHave(t *testi
 	expects(t, "one like the first", r.until(60), "1: start tm-2")
 }
 
+// The simulation has no versions that ask ahead, and sees nothing of what is kept for them.
 func TestNoTaskManagerIsGivenMoreThanItHasAndAllComesBack(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
