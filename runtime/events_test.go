@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
@@ -207,7 +208,8 @@ func taskChanges(t *testing.T, events []jobmanager.Event) string {
 	var b strings.Builder
 	for _, e := range events {
 		for _, c := range e.Tasks {
-			if c.Time.IsZero() || c.Time.After(e.Time) || (c.TaskManager == "") != (c.State == jobmanager.TaskScheduled) {
+			placed := c.State != jobmanager.TaskScheduled
+			if c.Time.IsZero() || c.Time.After(e.Time) || (c.TaskManager != "") != placed && c.State != jobmanager.TaskCanceled {
 				t.Errorf("%+v", e)
 			}
 			fmt.Fprintf(&b, "%s %s\n", c.Tasks, c.State)
@@ -252,8 +254,10 @@ func TestEventsTellWhichTasksWereLostWithATaskManager(t *testing.T) {
 	lost := slices.IndexFunc(job.TaskStates, func(task jobmanager.TaskView) bool { return task.TaskManager == "taskmanager-2" })
 	c.End(1)
 	nextAttempt(t, c, job.Attempt)
+	events := eventsOf(t, c.Jobs)
+	taskChanges(t, events) // by a clock that goes on
 	var got []string
-	for _, e := range eventsOf(t, c.Jobs) {
+	for _, e := range events {
 		for _, change := range e.Tasks {
 			if change.State == jobmanager.TaskFailed || change.State == jobmanager.TaskCanceled {
 				got = append(got, fmt.Sprint(change.Tasks, " ", change.State, " in ", change.TaskManager))
@@ -264,6 +268,42 @@ func TestEventsTellWhichTasksWereLostWithATaskManager(t *testing.T) {
 	if want := fmt.Sprint(lost, " failed in taskmanager-2"); len(got) != 2 || !slices.Contains(got, want) {
 		t.Errorf("got %q, want %q and the end of the other task", got, want)
 	}
+}
+
+func TestTasksOfEveryTaskManagerThatIsLostHaveFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t)
+		s.report(0, nil)
+		s.report(1, nil)
+		for _, e := range s.tasks {
+			expect[*wire.Adopt](t, e)
+			e.Send("jobmanager/1", &wire.Adopted{Attempt: s.attempt})
+		}
+		s.tasks[0].Send("jobmanager/1", &wire.Failed{Attempt: s.attempt, Error: "the connection broke"})
+		s.resources.Send("jobmanager/1", &wire.Lost{TaskManager: "taskmanager-2"})
+		s.resources.Send("jobmanager/1", &wire.Lost{TaskManager: "taskmanager-1"})
+		s.expectNext()
+		if got, want := taskChanges(t, eventsOf(t, s.jobs)), "0 failed\n1 failed\n"; !strings.HasSuffix(got, want) {
+			t.Errorf("got:\n%swant in the end:\n%s", got, want)
+		}
+	})
+}
+
+func TestTasksThatWaitForSlotsAreCanceledWithTheirJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t)
+		job := s.before.Job("new", "v1", 2)
+		job.Namespace = "new"
+		go func() { _, _ = s.jobs.Deploy(limited(t), job, jobmanager.DeployOptions{}) }() // the cancel answers it
+		expect[*wire.Request](t, s.resources)
+		if _, err := s.jobs.Cancel(limited(t), "new"); err != nil {
+			t.Fatal(err)
+		}
+		events, err := s.jobs.Events(t.Context(), "new", 0, false)
+		if got, want := taskChanges(t, events), "0-1 scheduled\n0-1 canceled\n"; err != nil || got != want {
+			t.Errorf("%v, got:\n%swant:\n%s", err, got, want)
+		}
+	})
 }
 
 func TestABoundedJobKeepsItsResult(t *testing.T) {

@@ -160,7 +160,7 @@ type chronicle struct {
 	told        turn    // what it was told last
 	tasks       []TaskView
 	untold      []TaskChange // that wait for an event: they make none of their own, which would cost the storage a file
-	failedIn    string       // TaskManager in which the attempt has failed
+	failedIn    []string     // TaskManagers in which the attempt has failed, or that were lost behind that
 	wentToEnd   bool         // its tasks have published a final epoch: the manifest does not tell, which is final behind a cancel too
 	result      *Result      // of an attempt that has taken its final checkpoint
 }

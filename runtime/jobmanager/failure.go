@@ -57,7 +57,7 @@ func (j *master) failed(f *wire.Failed) {
 		return
 	}
 	j.forgetEnds()
-	j.lastError, j.failedIn = f.Error, f.TaskManager
+	j.lastError, j.failedIn = f.Error, append(j.failedIn, f.TaskManager)
 	j.note(eventFailed, f.Error)
 	j.log.Warn("attempt failed", "attempt", j.attempt.Attempt, "err", f.Error)
 	j.state = Failing

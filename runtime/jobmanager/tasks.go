@@ -44,13 +44,16 @@ type TaskChange struct {
 	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only the one that has failed is named"`
 }
 
-// tellTasks follows the attempt from phase to phase. What changes goes with the next event.
+// tellTasks follows the attempt from phase to phase. What changes goes with the next event, and has its time when that is noted already.
 func (j *master) tellTasks(cause string) {
 	now := time.Now()
+	if len(j.noted) > 0 {
+		now = j.noted[0].Time
+	}
 	before := j.tasks
 	switch j.phase {
 	case requesting:
-		j.tasks, j.failedIn, j.wentToEnd = make([]TaskView, j.version().Job.Parallelism), "", false
+		j.tasks, j.failedIn, j.wentToEnd = make([]TaskView, j.version().Job.Parallelism), nil, false
 	case deploying, running:
 		j.tasks = make([]TaskView, len(j.placeOf))
 	default:
@@ -85,13 +88,15 @@ func (j *master) tellTasks(cause string) {
 // endOf is the state of a task whose attempt ends, or has.
 func (j *master) endOf(t TaskView) TaskState {
 	switch {
+	case t.State == TaskScheduled && j.phase == idle: // else slots may be asked for again
+		return TaskCanceled
 	case t.State != TaskDeploying && t.State != TaskRunning:
 		return t.State
-	case j.failedIn != "" && j.failedIn == t.TaskManager:
+	case slices.Contains(j.failedIn, t.TaskManager):
 		return TaskFailed
 	case j.phase == halting:
 		return t.State
-	case j.failedIn == "" && j.wentToEnd:
+	case len(j.failedIn) == 0 && j.wentToEnd:
 		return TaskFinished
 	}
 	return TaskCanceled

@@ -128,8 +128,8 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 	delete(j.workers, taskManager)
 	j.sent = false
 	if j.phase == halting {
-		if j.failedIn != "" { // another one may have told first that its connection broke
-			j.failedIn = taskManager
+		if len(j.failedIn) > 0 { // another one may have told first that its connection broke
+			j.failedIn = append(j.failedIn, taskManager)
 		}
 		return j.haltedByAll(ctx)
 	}
