@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -99,4 +100,28 @@ func TestAFunctionThatWasTakenWhileAJobWasCheckedIsRefused(t *testing.T) {
 	c.Ready()
 	_, err := c.Jobs.Deploy(t.Context(), c.Job("slow", "v1", 1), jobmanager.DeployOptions{})
 	refused(t, err, "function-taken", "t/counter", "job quick")
+}
+
+func TestAJobWhoseFirstRecordIsInDoubtKeepsItsFunctionsUntilItIsMadeWithout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Modules["a"] = idleModule("t/a")
+		deploy := func(name string) error {
+			_, err := c.Jobs.Deploy(t.Context(), c.Job(name, "v1", 1), jobmanager.DeployOptions{})
+			return err
+		}
+		failing(c, "ack", "registry/", 1, syscall.EIO)
+		if err := deploy("first"); !errors.Is(err, syscall.EIO) {
+			t.Fatalf("the first one: %v", err)
+		}
+		refused(t, deploy("second"), "function-taken", "t/counter", "job first")
+		failing(c, "list", "registry/first/", 1, syscall.EIO)
+		if err := deploy("second"); !errors.Is(err, syscall.EIO) {
+			t.Fatalf("while nobody can tell: %v", err)
+		}
+		c.Deploy(c.Job("first", "a", 1))
+		if err := deploy("second"); err != nil {
+			t.Errorf("the function is not free again: %v", err)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -80,10 +81,11 @@ type Manager struct {
 	masters    map[string]*master
 	byUID      map[string]*master
 	owners     owners
-	proposal   map[string]*ownership // jobs that somebody waits for a deployment of, and what they are to have
-	savepoints map[string]int        // readers of those with which something is done
-	removed    []removal             // jobs that were deleted and whose last record is still there
-	start      func(*master)         // nil when Run has ended, or is about to
+	proposal   map[string][]ownedFunction // jobs that somebody waits for a deployment of, and what they are to have
+	unmade     map[ownedFunction]*record  // first records whose write has failed, and that may be there
+	savepoints map[string]int             // readers of those with which something is done
+	removed    []removal                  // jobs that were deleted and whose last record is still there
+	start      func(*master)              // nil when Run has ended, or is about to
 	stopping   bool
 }
 
@@ -95,8 +97,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m := &Manager{
 		config: config, endpoint: endpoint, registry: registry{storage: config.Storage}, ready: make(chan struct{}), over: make(chan struct{}),
-		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string]*ownership{}, savepoints: map[string]int{},
-		quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: newReaders(),
+		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string][]ownedFunction{}, unmade: map[ownedFunction]*record{},
+		savepoints: map[string]int{}, quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: newReaders(),
 	}
 	_, number := wire.ParseLeader(endpoint.Name())
 	m.resources, m.leads = cmp.Or(config.Resources, wire.LeaderName(resourceManager, number)), number > 0
@@ -181,6 +183,7 @@ func (m *Manager) add(j *master) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.masters[j.record.Name], m.byUID[j.record.UID] = j, j
+	maps.DeleteFunc(m.unmade, func(_ ownedFunction, r *record) bool { return r.Name == j.name })
 	m.owners.changes.Add(1)
 	if m.start == nil {
 		close(j.over)
@@ -407,6 +410,7 @@ func (m *Manager) create(ctx context.Context, job *functions.Job, plan *plan, vi
 	defer cancel()
 	if err := m.registry.save(saving, r); err != nil {
 		m.config.Log.Warn("job is not made, or is there with the next JobManager", "job", job.Name, "err", err)
+		m.keepUnmade(r)
 		return DeployedView{}, err
 	}
 	j := newMaster(m, r)

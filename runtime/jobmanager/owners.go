@@ -2,7 +2,9 @@ package jobmanager
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -26,24 +28,31 @@ type ownersAt struct {
 
 type ownedFunction struct{ namespace, function string }
 
-// ownership is which function types a job has, and of which tenant.
+// functionsOf are the function types of a version.
+func functionsOf(job *functions.Job) (all []ownedFunction) {
+	for _, name := range functionNames(job) {
+		all = append(all, ownedFunction{job.Namespace, name})
+	}
+	return all
+}
+
+// ownership is which function types a job has.
 type ownership struct {
-	namespace string
-	functions []string
+	functions []ownedFunction
 	job       *functions.Job // the current version, which nobody changes
-	// kept is of the version that a change brings, and behind it of the one that may come back: no other job gets their functions, and no call finds them.
-	kept *ownership
+	// kept are those of the version that a change brings, and of the one that may come back: no other job gets them, and no call finds them.
+	kept []ownedFunction
 }
 
 // own shows the current version's functions to other masters, and what the job uses of its quota.
 func (j *master) own() {
 	job := j.version().Job
 	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == wantRunning))
-	var kept *ownership
+	var kept []ownedFunction
 	if owned := j.owned.Load(); owned != nil {
 		kept = owned.kept
 	}
-	j.owned.Store(&ownership{namespace: job.Namespace, functions: functionNames(&job), job: &job, kept: kept})
+	j.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
 	j.manager.owners.changes.Add(1)
 }
 
@@ -52,16 +61,16 @@ func (j *master) own() {
 func (m *Manager) propose(job *functions.Job) (func(), error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch {
+	switch _, proposed := m.proposal[job.Name]; {
 	case m.stopping:
 		return nil, stopping("deploy again when it is back")
-	case m.proposal[job.Name] != nil:
+	case proposed:
 		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is under way", "wait for it to end")
 	}
 	if err := m.contested(job); err != nil {
 		return nil, err
 	}
-	m.proposal[job.Name] = &ownership{namespace: job.Namespace, functions: functionNames(job)}
+	m.proposal[job.Name] = functionsOf(job)
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -77,55 +86,84 @@ func (j *master) addFunctions(next *functions.Job) error {
 	if err := j.manager.contested(next); err != nil {
 		return err
 	}
-	j.keepFunctions(&ownership{namespace: next.Namespace, functions: functionNames(next), kept: j.owned.Load()})
+	j.keepFunctions(slices.Concat(functionsOf(next), j.owned.Load().functions))
 	return nil
 }
 
-// owns refuses a job whose function type another job of the same tenant has, or is about to: its HTTP ingress would be ambiguous.
-func (m *Manager) owns(job *functions.Job) error {
+// keepUnmade keeps the functions of a job whose first record may be there though its write failed: the next JobManager would run it.
+func (m *Manager) keepUnmade(r *record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range functionsOf(&r.version(r.Current).Job) {
+		m.unmade[f] = r
+	}
+}
+
+// vacant is contested for a job that is only looked at, and keeps nothing. Functions that are kept for a job which was not made are free
+// from here on when the storage has no record of it.
+func (m *Manager) vacant(ctx context.Context, job *functions.Job) error {
+	for _, f := range functionsOf(job) {
+		m.mu.Lock()
+		r := m.unmade[f]
+		m.mu.Unlock()
+		if r == nil || r.Name == job.Name {
+			continue
+		}
+		if err := m.config.Storage.Refresh(ctx, registryPrefix); err != nil {
+			return fmt.Errorf("look for records of job %s: %w", r.Name, err)
+		}
+		newest, err := m.registry.newest(ctx, r.Name)
+		if err != nil {
+			return err
+		}
+		if newest == nil || newest.Deleted {
+			m.mu.Lock()
+			maps.DeleteFunc(m.unmade, func(_ ownedFunction, of *record) bool { return of == r }) // not those of a try since
+			m.mu.Unlock()
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.contested(job)
 }
 
-// contested is owns for a caller that holds mu.
+// contested refuses a job whose function type another job of the same tenant has, is about to, or may get back: its HTTP ingress would be
+// ambiguous. The caller holds mu.
 func (m *Manager) contested(job *functions.Job) error {
-	mine := map[string]bool{}
-	for _, name := range functionNames(job) {
-		mine[name] = true
+	taken := func(format string, args ...any) error {
+		return refusal(http.StatusConflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
+	}
+	mine := map[ownedFunction]bool{}
+	for _, f := range functionsOf(job) {
+		if r := m.unmade[f]; r != nil && r.Name != job.Name {
+			return taken("job %s of namespace %s may have been made with function %s, though its deployment failed; deploy that job again, and delete it if it is not wanted",
+				r.Name, f.namespace, f.function)
+		}
+		mine[f] = true
 	}
 	for _, j := range m.masters {
-		if name := j.owned.Load().taken(job.Namespace, mine); name != "" && j.name != job.Name {
-			return refusal(http.StatusConflict, "function-taken", "another job has this function",
-				fmt.Sprintf("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", name, j.name, job.Namespace))
+		owned := j.owned.Load()
+		for _, f := range slices.Concat(owned.functions, owned.kept) {
+			if mine[f] && j.name != job.Name {
+				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, j.name, f.namespace)
+			}
 		}
 	}
 	for other, wanted := range m.proposal {
-		if name := wanted.taken(job.Namespace, mine); name != "" && other != job.Name {
-			return refusal(http.StatusConflict, "function-taken", "another job has this function",
-				fmt.Sprintf("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, job.Namespace, name))
+		for _, f := range wanted {
+			if mine[f] && other != job.Name {
+				return taken("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, f.namespace, f.function)
+			}
 		}
 	}
 	return nil
 }
 
 // keepFunctions keeps those of some versions for the job, whichever becomes the current one, until it is called with nil.
-func (j *master) keepFunctions(kept *ownership) {
+func (j *master) keepFunctions(kept []ownedFunction) {
 	owned := *j.owned.Load()
 	owned.kept = kept
 	j.owned.Store(&owned)
-}
-
-// taken is one of these functions of a tenant that the job has, is about to have, or may get back; empty when there is none.
-func (o *ownership) taken(namespace string, wanted map[string]bool) string {
-	for ; o != nil; o = o.kept {
-		for _, name := range o.functions {
-			if o.namespace == namespace && wanted[name] {
-				return name
-			}
-		}
-	}
-	return ""
 }
 
 // owner is the job of a tenant that has a function, or nil.
@@ -135,9 +173,8 @@ func (m *Manager) owner(call *router.Call) *master {
 	if known == nil || known.changes != changes {
 		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*master{}}
 		for _, j := range slices.Backward(m.all()) { // of two with the same function, which two leaders may have made, the first has it
-			owned := j.owned.Load()
-			for _, function := range owned.functions {
-				known.jobs[ownedFunction{owned.namespace, function}] = j
+			for _, f := range j.owned.Load().functions {
+				known.jobs[f] = j
 			}
 		}
 		m.owners.known.Store(known)

@@ -102,7 +102,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		return nil, refusal(http.StatusConflict, "job-too-old", "the job has no numbers left", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
-	if err := m.owns(job); err != nil {
+	if err := m.vacant(ctx, job); err != nil {
 		return nil, err
 	}
 	quota, err := m.quotas.check(job.Name, useOf(job, true))
