@@ -5,9 +5,12 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -114,6 +117,55 @@ func TestTasksThatNobodyKnowsAreEnded(t *testing.T) {
 			t.Errorf("%+v", got)
 		}
 	}
+}
+
+func TestATaskManagerWithoutALeaderRunsOnForAWhileThenEndsItsTasksAndRegistersAnew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const grace = 30 * time.Second
+		var invoked atomic.Int64
+		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
+		c.Modules["v1"] = runtimetest.Module{{Type: "t/pass", Run: func(c *runtimetest.Call) error {
+			invoked.Add(1)
+			c.Put("out", c.Key, c.Value)
+			return nil
+		}}}
+		network := runtime.Local()
+		var leader []*wire.Endpoint
+		c.Join = func(name string) *wire.Endpoint {
+			if name != runtime.JobManager && name != runtime.ResourceManager {
+				return network.Join(name)
+			}
+			leader = append(leader, network.Join(runtime.LeaderName(name, 1)))
+			return leader[len(leader)-1]
+		}
+		c.Start()
+		c.Ready()
+		c.Deploy(c.Job("job", "v1", 2, "t/pass"))
+		time.Sleep(quiet)
+		for _, e := range leader {
+			network.Leave(e)
+		}
+		n := 0
+		for _, pause := range []time.Duration{grace - time.Second, 3 * time.Second} { // a record within it, and one behind
+			time.Sleep(pause)
+			n = feed(c, n, 1)
+			synctest.Wait()
+			if invoked.Load() != 1 || c.Broker.Count("out") != 0 {
+				t.Fatalf("of %d records %d have run and %d are out, want 1 and none", n, invoked.Load(), c.Broker.Count("out"))
+			}
+		}
+		resources := network.Join("resourcemanager/2")
+		jobs := leads(t, network.Join("jobmanager/2"), jobmanager.Config{Storage: c.Storage})
+		if offer := expect[*wire.Offer](t, resources); offer.Slots != taskmanager.DefaultSlots || offer.Running != 0 {
+			t.Errorf("%+v, want all slots free", offer)
+		}
+		place := wire.Place{Endpoint: "taskmanager-1"}
+		resources.Send("jobmanager/2", &wire.Grant{Attempt: expect[*wire.Request](t, resources).Attempt, Places: []wire.Place{place, place}})
+		check(t, wait(t, c, "out", n), n)
+		if view, err := jobs.Job(t.Context(), "job"); err != nil || view.Attempt != 2 {
+			t.Errorf("%+v, %v", view, err)
+		}
+	})
 }
 
 // Its record may be one that the next leader has not read.
