@@ -1,6 +1,10 @@
 package runtime_test
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -32,6 +36,55 @@ func TestAJobScaledFromEveryParallelismToEveryOtherLosesAndDoublesNothing(t *tes
 		at = next
 	}
 	check(t, wait(t, c, "out", n), n)
+}
+
+func TestAJobThatLosesATaskManagerWhileItIsScaledLosesAndDoublesNothing(t *testing.T) {
+	for _, step := range [][2]int{{2, 5}, {5, 3}} {
+		for nth, file := range []string{"the record", "the final epoch", "the next attempt", "its first epoch"} {
+			t.Run(fmt.Sprintf("%d to %d, behind %s", step[0], step[1], file), func(t *testing.T) { losesWhileScaled(t, step[0], step[1], int64(nth)) })
+		}
+	}
+}
+
+// losesWhileScaled ends the TaskManager of the first task when so many manifests have followed the record of the scale.
+func losesWhileScaled(t *testing.T, before, after int, manifests int64) {
+	c := startProcesses(t, chain, 3)
+	c.Deploy(c.Job("job", "v1", before, "t/source"))
+	job := inState(t, c, "job", jobmanager.Running)
+	lost := slices.Index([]string{"taskmanager-1", "taskmanager-2", "taskmanager-3"}, job.TaskStates[0].TaskManager)
+	n := feed(c, 0, 100)
+	wait(t, c, "out", n)
+	var files atomic.Int64
+	c.Fault(func(step, name string) error {
+		counts := strings.HasPrefix(name, "registry/") || strings.Contains(name, "/manifest-") && files.Load() > 0
+		if step == "ack" && counts && files.Add(1) == manifests+1 {
+			c.End(lost)
+		}
+		return nil
+	})
+	n = feed(c, n, 300)
+	_, broken := c.Jobs.Scale(t.Context(), "job", after, jobmanager.DeployOptions{})
+	if files.Load() <= manifests {
+		t.Fatalf("no TaskManager was lost: %v", broken)
+	}
+	for known := 3; known == 3; {
+		all, err := c.Jobs.TaskManagers(limited(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		known = len(all)
+	}
+	nextAttempt(t, c, job.Attempt)
+	if broken != nil { // it was taken back
+		if _, err := c.Jobs.Scale(t.Context(), "job", after, jobmanager.DeployOptions{}); err != nil {
+			t.Fatalf("%v, behind %v", err, broken)
+		}
+	}
+	n = feed(c, n, 100)
+	check(t, wait(t, c, "out", n), n)
+	if job = inState(t, c, "job", jobmanager.Running); len(job.TaskStates) != after {
+		t.Errorf("%+v", job)
+	}
 }
 
 func TestAJobKeepsItsScaleUntilADeploymentNamesAnother(t *testing.T) {
