@@ -2,8 +2,10 @@ package wire_test
 
 import (
 	"encoding/binary"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -163,6 +165,51 @@ func TestASlowTaskHoldsNobodyElseBack(t *testing.T) {
 	}
 	if held := bs[0].receive(); len(held) != wire.Window/size {
 		t.Errorf("the slow task has %d frames waiting", len(held))
+	}
+}
+
+// metered is a connection that counts its bytes, of both ways.
+type metered struct {
+	net.Conn
+	bytes *atomic.Int64
+}
+
+func (c metered) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.bytes.Add(int64(n))
+	return n, err
+}
+
+func (c metered) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.bytes.Add(int64(n))
+	return n, err
+}
+
+func TestChannelsThatAreIdleCostNoByte(t *testing.T) {
+	const keepAlive = 4 * (28 + 8) // of a second: a ping and its answer, each way
+	for _, tasks := range []int{1, 16} {
+		synctest.Test(t, func(t *testing.T) {
+			var bytes atomic.Int64
+			s := &streets{pipes: true, wrap: func(c net.Conn) net.Conn { return metered{c, &bytes} }}
+			a, b, places := twoHosts(t, s, slices.Repeat([]string{"a", "b"}, tasks)...)
+			_, as := join(t, a, attempt, places)
+			_, bs := join(t, b, attempt, places)
+			for i := range as {
+				for _, w := range [][2]*worker{{as[i], bs[0]}, {bs[i], as[0]}} { // those to other tasks are never used
+					w[0].send(w[1].id, 1, 100)
+					w[1].receive()
+				}
+			}
+			<-time.After(time.Second / 2) // of the bubble: between two pings
+			bytes.Store(0)
+			<-time.After(time.Minute)
+			if got := bytes.Load(); got != 60*keepAlive {
+				t.Errorf("%d channels: %d bytes in a minute, want %d", 2*tasks*tasks, got, 60*keepAlive)
+			}
+			a.stop()
+			b.stop()
+		})
 	}
 }
 
