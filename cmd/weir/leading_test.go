@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -9,11 +10,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -73,5 +77,48 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 	}
 	if err := decoder.Decode(&line); !errors.Is(err, io.EOF) {
 		t.Errorf("the log is followed on: %+v, %v", line, err)
+	}
+}
+
+// The election never tells it that its lease is over. The bubble's clock stands still while a wish is answered.
+func TestAJobManagerThatTakesItsLeaseForValidWhileAnotherLeadsEndsWhateverItsClockDoes(t *testing.T) {
+	for name, takes := range map[string]time.Duration{"it stands still, and somebody deploys": 0, "it goes on, and nobody asks": reignLook} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { leadsBesideAnother(t, takes) }) })
+	}
+}
+
+func leadsBesideAnother(t *testing.T, takes time.Duration) {
+	storage, log := &checkpoint.MemoryStorage{}, slog.New(slog.DiscardHandler)
+	first, err := jobmanager.Lead(t.Context(), storage, jobmanager.Leadership{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &reign{lost: make(chan struct{}), storage: storage, number: first.Number, over: make(chan struct{}), log: log}
+	jobs := jobmanager.New(roles.Local().Join(roles.LeaderName(roles.JobManager, first.Number)), jobmanager.Config{
+		Storage: storage, Superseded: r.superseded, Log: log,
+		Check: func(context.Context, *functions.Job) ([]string, error) {
+			return nil, errors.New("it acts as the leader")
+		},
+	})
+	ended := make(chan error, 1)
+	go func() { ended <- runAll(t.Context(), r, jobs) }()
+	synctest.Wait()
+	began := time.Now()
+	if _, err := jobmanager.Lead(t.Context(), storage, jobmanager.Leadership{}); err != nil {
+		t.Fatal(err)
+	}
+	if takes == 0 {
+		var problem *router.Problem
+		if _, err := jobs.Deploy(t.Context(), &functions.Job{Name: "job"}, jobmanager.DeployOptions{}); !errors.As(err, &problem) || problem.Type != "not-leader" {
+			t.Errorf("the deployment: %v", err)
+		}
+	}
+	select {
+	case err := <-ended:
+		if !errors.Is(err, errNotLeading) || time.Since(began) != takes {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	case <-time.After(time.Hour):
+		t.Error("it leads on")
 	}
 }
