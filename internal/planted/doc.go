@@ -38,6 +38,8 @@ const (
 	SavepointWithoutMessages
 	KeptStateOfAnotherEpoch
 	ChangesNotTakenBack
+	SlotGivenTwice
+	SlotGroupIgnored
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -60,6 +62,7 @@ var Names = []string{
 	"a savepoint is complete before its output is out", "a savepoint lacks messages that were in flight",
 	"state that was kept is taken for whatever epoch comes",
 	"what a failed attempt has changed stays in the state",
+	"a slot is given twice behind a takeover", "slot groups are ignored",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 }

@@ -47,7 +47,7 @@ var table = []row{
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
-	{"runtime/resourcemanager", []string{"runtime/internal/wire", "functions"}},
+	{"runtime/resourcemanager", []string{"runtime/internal/wire", "functions", "internal/planted"}},
 	{"runtime/resourcemanager/drivertest", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},

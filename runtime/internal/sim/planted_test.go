@@ -36,9 +36,9 @@ func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 			defer planted.Plant(planted.None)
 			var finds []string
 			for seed := uint64(1); seed <= plantedSeeds && len(finds) < plantedFinds && !slices.Contains(finds, told[bug.String()]); seed++ {
-				if r := simulate(t, seed, sim.Options{}); !r.Good() {
-					finds = append(finds, r.Check)
-					t.Logf("seed %d, check %q: %s", seed, r.Check, r.Violation)
+				if check, violation := hunt(t, bug, seed); check != "" {
+					finds = append(finds, check)
+					t.Logf("seed %d, check %q: %s", seed, check, violation)
 				}
 			}
 			if !slices.Contains(finds, told[bug.String()]) {
@@ -49,6 +49,20 @@ func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 	if len(told)+len(kept) != len(planted.Names)-1 {
 		t.Errorf("the table in docs/reliability.md has %d bugs, testdata/found.json %d, and %d can be planted", len(told), len(kept), len(planted.Names)-1)
 	}
+}
+
+// hunt makes the run of a seed that can meet a bug: those of the ResourceManager take one that places jobs, as far as CI makes these.
+func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) {
+	t.Helper()
+	if bug != planted.SlotGivenTwice && bug != planted.SlotGroupIgnored {
+		r := simulate(t, seed, sim.Options{})
+		return r.Check, r.Violation
+	}
+	if seed > plantedSeeds/placingShare {
+		return "", ""
+	}
+	r := place(t, seed)
+	return r.Check, r.Violation
 }
 
 // TestEverySeedThatFoundABugFindsItAgain puts each bug back for its seed. A change of what the platform does, and in which
