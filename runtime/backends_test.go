@@ -23,7 +23,8 @@ import (
 // backed is a cluster that has all backends, each with as little memory as it takes: what a function reads comes from the file, or from Redis.
 type backed struct {
 	*runtimetest.Cluster
-	dir    string       // of the state on disk
+	dir    string // of the state on disk
+	redis  *miniredis.Miniredis
 	opened atomic.Value // the name of the backend that a task has asked for last
 }
 
@@ -59,7 +60,7 @@ func withBackends(t *testing.T, module runtimetest.Module, test func(*testing.T,
 				t.Error(err)
 			}
 		})
-		c := &backed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), dir: t.TempDir()}
+		c := &backed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), dir: t.TempDir(), redis: mini}
 		c.Modules["v1"] = module
 		c.Configure = func(config *taskmanager.Config) { c.equip(t, config, store) }
 		c.Start()

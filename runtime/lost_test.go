@@ -47,7 +47,7 @@ func nextAttempt(t *testing.T, c *runtimetest.Cluster, before uint64) {
 // watchedState says what becomes of a write once it is made.
 type watchedState struct {
 	statestore.Backend
-	wrote func() error
+	wrote func([]statestore.Entry) error
 }
 
 func (s watchedState) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
@@ -58,7 +58,18 @@ func (s watchedState) Write(entries []statestore.Entry) error {
 	if err := s.Backend.Write(entries); err != nil {
 		return err
 	}
-	return s.wrote()
+	return s.wrote(entries)
+}
+
+// watchState makes the backends of a process watchedStates.
+func watchState(wrote func([]statestore.Entry) error) func(*taskmanager.Config) {
+	return func(config *taskmanager.Config) {
+		state := config.State
+		config.State = func(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
+			backend, err := state(ctx, r)
+			return watchedState{backend, wrote}, err
+		}
+	}
 }
 
 // startWatched is startProcesses with state that is noted and watched.
@@ -66,11 +77,7 @@ func startWatched(t *testing.T, taskManagers int, adopted, loaded *atomic.Uint64
 	c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
 	c.Modules["v1"], c.Processes, c.Inline = counter, taskManagers, -1
 	c.Configure = func(config *taskmanager.Config) {
-		state := config.State
-		config.State = func(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
-			backend, err := state(ctx, r)
-			return watchedState{backend, wrote}, err
-		}
+		watchState(func([]statestore.Entry) error { return wrote() })(config)
 		noteState(adopted, loaded)(config)
 	}
 	c.Start()

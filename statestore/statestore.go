@@ -54,7 +54,8 @@ type Backend interface {
 	// the background, some of it in each epoch, and never stands in a delta. That is only what has expired at the last now: a
 	// clock may have been ahead before.
 	Read(now int64, entries []Entry) error
-	// Write applies every entry in order, and keeps nothing of their bytes. The last write of a key wins.
+	// Write applies every entry in order, and keeps nothing of their bytes. The last write of a key wins. Without entries it is a chance
+	// to give memory back, what has expired too, though no epoch follows.
 	Write(entries []Entry) error
 	// Seal ends the epoch: it returns what was written since the last Seal, without copying state, and starts a new
 	// delta. An epoch without writes has no blocks.

@@ -158,7 +158,7 @@ func (m *meter) failed(t *task, target uint16) {
 	m.counted.functions[target].failures++
 }
 
-// sealed takes what is known at a barrier: how much state each function has.
+// sealed takes what is known at a barrier, or behind a look for what has expired: how much state each function has.
 func (m *meter) sealed(t *task) {
 	if m == nil {
 		return

@@ -38,6 +38,7 @@ type program struct {
 	egresses          map[string]*egressTarget
 	clusters          []*cluster
 	deadLetterCluster int
+	expiring          []uint16 // states with a time to live; of a map or a list, the list of its keys, which goes last
 	renews            bool     // some state expires after use
 	maps              bool     // some function has called states
 	shared            []uint16 // states that keys share: broadcast ones, and operator lists
@@ -147,6 +148,9 @@ func (p *program) linkModule(i int, module *functions.Module, dictionary *functi
 			stateID, known := dictionary.StateID(state.Owner(spec.Type), state.Name)
 			if !known {
 				return fmt.Errorf("state %q of %s is not in the job's dictionary", state.Name, spec.Type)
+			}
+			if state.Expires != nil {
+				p.expiring = append(p.expiring, stateID)
 			}
 			if state.Shared() {
 				p.shared = append(p.shared, stateID)

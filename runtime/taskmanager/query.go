@@ -144,10 +144,11 @@ func (w *worker) stats() *wire.Stats {
 	return s
 }
 
-// observe copies the gauges of the state to where others may read them.
+// observe copies the gauges of the state to where others may read them, and notices what expires in it.
 func (t *task) observe() {
 	s := t.state.Stats()
 	t.stats.keys.Store(s.Keys)
 	t.stats.stateBytes.Store(s.Bytes + int64(t.alarms.bytes))
 	t.meter.sealed(t)
+	t.planReclaim()
 }

@@ -2,7 +2,6 @@ package taskmanager
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -97,6 +96,7 @@ type task struct {
 	urgent      bool // and that something waits
 	dirty       bool // something changed since the last seal
 	account     account
+	reclaiming  reclaiming
 	done        bool // the ingresses are done, and an epoch will say so
 	waiting     bool // something waits for the commit point
 	stopped     bool // a final barrier has passed
@@ -173,7 +173,7 @@ func (t *task) wait() time.Duration {
 	if t.stopped || t.held() { // others have to pass the last barrier, or what is due would not run
 		return idleWait
 	}
-	wait := t.retries.wait(t.steady)
+	wait := min(t.retries.wait(t.steady), t.reclaiming.wait(t.steady))
 	switch {
 	case t.takesMessages():
 		wait = min(wait, t.alarms.wait(t.now))
@@ -198,11 +198,8 @@ func (t *task) turn() error {
 	}
 	t.settle()
 	t.noticeEnd()
-	if t.account.records > 0 { // no epoch may come that measures it, and no write that lets the backend give up what has expired
-		if err := errors.Join(t.state.Read(t.now, nil), t.settleState()); err != nil {
-			return err
-		}
-		t.stats.stateBytes.Store(t.state.Stats().Bytes + int64(t.alarms.bytes))
+	if err := t.reclaim(); err != nil {
+		return err
 	}
 	t.account.settle(t.now, t.stats.stateBytes.Load())
 	if err := t.process(); err != nil {

@@ -14,7 +14,7 @@ const (
 	shrinkShare = 4
 )
 
-// reclaim gives back the memory of entries that have expired, a part of them at the first write of each epoch: then no entry has a
+// reclaim gives back the memory of entries that have expired, a part of them ahead of the first change of each epoch: then no entry has a
 // record in the epoch's delta, and nothing is to be recorded, since what has expired is absent for everybody already.
 func (b *Backend) reclaim() error {
 	if b.now < b.reclaimed-statestore.LookBack { // the clock was ahead

@@ -255,6 +255,9 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 			return err
 		}
 	}
+	if len(b.dirty)+len(entries) == 0 { // or alone, since none may come
+		b.sendGone()
+	}
 	found, err := b.look(entries)
 	if err != nil {
 		return err

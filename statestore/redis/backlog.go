@@ -31,14 +31,16 @@ type backlog struct {
 	epochs []epoch       // by seal
 	bytes  int           // of those that are committed
 	there  uint64        // the last seal that Redis has
+	last   uint64        // the last checkpoint that was told of
 	room   chan struct{} // closed, and made anew, when there is less
 }
 
-// epoch is what one Seal returned.
+// epoch is what one Seal returned, or what was found to have expired.
 type epoch struct {
 	seal       uint64
 	blocks     []statestore.Block
-	checkpoint uint64 // that has it; 0: none yet
+	committed  bool
+	checkpoint uint64 // that has it
 }
 
 func newBacklog() *backlog {
@@ -51,14 +53,22 @@ func (l *backlog) add(seal uint64, blocks []statestore.Block) {
 	l.epochs = append(l.epochs, epoch{seal: seal, blocks: blocks})
 }
 
-// commit notes the checkpoint of everything up to a seal.
+// empty tells that Redis has all that was sealed.
+func (l *backlog) empty() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.epochs) == 0
+}
+
+// commit notes the checkpoint of everything up to a seal; 0 is the same as before.
 func (l *backlog) commit(seal, checkpoint uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.last = max(l.last, checkpoint)
 	for i := range l.epochs {
 		e := &l.epochs[i]
-		if e.checkpoint == 0 && e.seal <= seal {
-			e.checkpoint = checkpoint
+		if !e.committed && e.seal <= seal {
+			e.committed, e.checkpoint = true, l.last
 			l.bytes += e.size()
 		}
 	}
@@ -87,7 +97,7 @@ func (l *backlog) take() []epoch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := 0
-	for n < len(l.epochs) && l.epochs[n].checkpoint != 0 {
+	for n < len(l.epochs) && l.epochs[n].committed {
 		n++
 	}
 	return slices.Clone(l.epochs[:n])

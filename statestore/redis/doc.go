@@ -17,5 +17,5 @@
 // number of the first hash, and KEY the key as the function knows it. A value is as the function has stored it; one that expires, or
 // that begins with the four bytes "\x00ttl", has these before it and 8 bytes with the time in unix ms, little endian, or 0.
 // The mark is ATTEMPT/WRITES/CHECKPOINT: how often that attempt has written to the key group, and the checkpoint that the last
-// of these writes has brought it to; 0 while it is filled, and between the parts of a large write.
+// of these writes has brought it to; 0 from when it is filled until the first one, and between the parts of a large write.
 package redis

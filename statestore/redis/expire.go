@@ -17,7 +17,7 @@ const (
 	// sweepEntries and sweepBytes bound one look, since Redis does nothing else meanwhile.
 	sweepEntries = 1000
 	sweepBytes   = 1 << 20
-	// maxGone is how many that were found may wait for an epoch, while a task writes nothing: it may be held back until there is less state.
+	// maxGone is how many that were found may wait for Redis to get the epochs before them, while a task writes nothing.
 	maxGone = 100_000
 )
 
@@ -45,7 +45,7 @@ type sweep struct {
 	due    int64 // when it looks again
 	next   int   // the key group, by its place among the task's
 	cursor string
-	gone   []*item // found, and deleted from Redis with the next epoch
+	gone   []*item // found, and deleted from Redis with the next epoch, or by sendGone
 }
 
 // reclaim looks at some entries of one key group and takes away those that have expired, ahead of an epoch's first change. They are absent
@@ -109,6 +109,16 @@ func (b *Backend) expire(e *statestore.Entry, bytes int64, there uint64) {
 	b.sweep.gone = append(b.sweep.gone, it)
 	sum := b.kept[e.State]
 	b.kept[e.State] = statestore.Kept{Keys: sum.Keys - 1, Bytes: sum.Bytes - int64(len(e.Key)) - bytes}
+}
+
+// sendGone has what was found deleted under a seal of its own, which needs no checkpoint: it is absent in all of them. Nothing has changed since the last Seal.
+func (b *Backend) sendGone() {
+	if len(b.sweep.gone) == 0 || !b.backlog.empty() {
+		return
+	}
+	b.backlog.add(b.seal, b.sweep.take())
+	b.backlog.commit(b.seal, 0)
+	b.seal++
 }
 
 // take is what was found, as blocks that delete it, without what was written again in the same epoch.

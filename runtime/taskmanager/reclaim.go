@@ -1,0 +1,74 @@
+package taskmanager
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+)
+
+const (
+	// minReclaimPause lies between two looks for what has expired while they find some, in ms: so often backends use all of their budget.
+	minReclaimPause = 128
+	// maxReclaimPause is where pauses stop to double while looks find nothing: of state in memory each takes 0.3 ms at most.
+	maxReclaimPause = 10_000
+)
+
+// reclaiming is when a task next has its backend look for what has expired, which that does by itself only when it is written to. A task
+// that holds nothing with a time to live is never woken for it.
+type reclaiming struct {
+	due   int64 // by task.steady
+	pause int64 // before that; 0: no look is planned
+}
+
+func (r *reclaiming) plan(now, pause int64) { r.due, r.pause = now+pause, pause }
+
+// wait is how long the task may sleep.
+func (r *reclaiming) wait(now int64) time.Duration {
+	if r.pause == 0 {
+		return idleWait
+	}
+	return max(time.Duration(r.due-now)*time.Millisecond, 0)
+}
+
+// planReclaim begins the looks when the state has got something that expires.
+func (t *task) planReclaim() {
+	if t.reclaiming.pause == 0 && t.holdsExpiring() {
+		t.reclaiming.plan(t.steady, maxReclaimPause)
+	}
+}
+
+// holdsExpiring tells that there are entries of a state that has a time to live in the version that runs, or answers to requests.
+func (t *task) holdsExpiring() bool {
+	held := func(state uint16) bool { return t.state.State(state).Keys > 0 }
+	return held(functions.AnswersState) || slices.ContainsFunc(t.program.expiring, held)
+}
+
+// reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back. That changes nothing for
+// anybody, so no epoch is asked for.
+func (t *task) reclaim() error {
+	r := &t.reclaiming
+	due := r.pause > 0 && t.steady >= r.due
+	if !due && t.account.records == 0 {
+		return nil
+	}
+	if err := errors.Join(t.state.Read(t.now, nil), t.settleState()); err != nil {
+		return err
+	}
+	if !due { // no epoch may come that measures it
+		t.stats.stateBytes.Store(t.state.Stats().Bytes + int64(t.alarms.bytes))
+		return nil
+	}
+	before := t.stats.keys.Load()
+	t.observe()
+	switch {
+	case t.stats.keys.Load() < before:
+		r.plan(t.steady, minReclaimPause)
+	case t.holdsExpiring():
+		r.plan(t.steady, min(2*r.pause, maxReclaimPause))
+	default:
+		*r = reclaiming{}
+	}
+	return nil
+}
