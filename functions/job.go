@@ -222,5 +222,5 @@ type Expiry struct {
 // What an Expiry is counted from.
 const (
 	AfterWrite = "write" // of the value
-	AfterUse   = "use"   // any call of the function for the key that succeeded
+	AfterUse   = "use"   // any call of the function for the key that succeeded; for an entry of a map, one that read or set it
 )

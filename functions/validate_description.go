@@ -137,8 +137,8 @@ func checkMap(f *findings, path string, spec *FunctionSpec, state *StateSpec) {
 	case state.Shared():
 		f.add(path, "keep the time in the entries, and delete those that are over", "state %q of function %s is %s, and states that keys share have no time to live",
 			state.Name, spec.Type, state.Type)
-	case state.Expires.After == AfterUse:
-		f.add(path, "use TTL in place of IdleTTL", "state %q of function %s is %s, and entries of maps and lists expire after they were set, not after use",
+	case state.Expires.After == AfterUse && key == List:
+		f.add(path, "have them expire after write, or keep them in a map", "state %q of function %s is %s, and entries of lists expire after they were appended, not after use",
 			state.Name, spec.Type, state.Type)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/statestore"
 )
 
 // expiring is a module like another one, in which entries of some maps or lists go so many ms after they were set.
@@ -62,6 +64,71 @@ func TestAnEntryOfAMapGoesWhenItsTimeIsOver(t *testing.T) {
 		does(t, c, "t/shelf", step{0, "0", "{a=3 c=2}"}, step{500, "0", "{a=3}"}, step{500, "0 1", "{} {x=1}"},
 			step{0, "0+a=4 0", "{a=4}"}, step{900, "0+a=5 0", "{a=5}"}, step{900, "0", "{a=5}"}) // also when no key comes or goes
 		c.Stop()
+	})
+}
+
+// usedShelves are shelves whose first map loses entries 160 s after their last use, or up to 10 s later.
+func usedShelves() runtimetest.Module {
+	m := expiring(shelves, 160_000, "first")
+	m[0].Expires["first"].After = functions.AfterUse
+	return m
+}
+
+func TestAnEntryOfAMapInUseStays(t *testing.T) {
+	onEveryBackend(t, usedShelves(), func(t *testing.T, c *backed) {
+		c.Deploy(c.Job("job", "v1", 2))
+		does(t, c.Cluster, "t/shelf",
+			step{0, "0+a=1 0+b=1 0+c=1 0+d=1 0+e=1 0+f=1", ""},
+			step{159_999, "0?a 0+b=2 0?c 0-c 0?d 0+d=2 0?none", "1 1 1 "},
+			step{0, "0?e fail", ""},               // a call that fails is no use
+			step{0, "0", "{a=1 b=2 d=2 e=1 f=1}"}, // nor is a page of entries
+			step{10_001, "0", "{a=1 b=2 d=2}"},
+		)
+		c.Crash()
+		c.Start()
+		running(t, c.Cluster, "job")
+		does(t, c.Cluster, "t/shelf", step{0, "0?a", "1"})
+		for range 5 { // the list of keys stays with it
+			does(t, c.Cluster, "t/shelf", step{159_999, "0?a", "1"})
+		}
+		does(t, c.Cluster, "t/shelf", step{169_999, "0", "{a=1}"}, step{1, "0?a 0", " {}"})
+	})
+}
+
+// A read does not tell the host of which message in a batch it is.
+func TestWhatOnlyAFailedMessageOfABatchHasReadDoesNotStay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, usedShelves())
+		c.Deploy(c.Job("job", "v1", 1, "t/shelf"))
+		does(t, c, "t/shelf", step{0, "0+a=1 0+b=1 0+c=1 0+d=1", ""})
+		time.Sleep(100 * time.Second)
+		var records []runtimetest.Record
+		for _, do := range []string{"0?a", "0?b", "0?c fail", "0?d"} {
+			records = append(records, runtimetest.Record{Key: []byte("ann"), Value: []byte(do)})
+		}
+		c.Broker.ProduceRecord("in", records...)
+		does(t, c, "t/shelf", step{100_000, "0", "{a=1 b=1 d=1}"})
+		if dead := c.Broker.Records("dead"); len(dead) != 1 {
+			t.Errorf("dead letters %+v", dead)
+		}
+	})
+}
+
+func TestAnEntryThatIsOnlyReadIsWrittenSixteenTimesInItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var written atomic.Int64
+		c := wired(t, usedShelves(), watchState(func(entries []statestore.Entry) error {
+			if slices.ContainsFunc(entries, func(e statestore.Entry) bool { return e.State&functions.MapEntries != 0 }) {
+				written.Add(1)
+			}
+			return nil
+		}))
+		c.Deploy(c.Job("job", "v1", 1))
+		does(t, c, "t/shelf", step{0, "0+a=1", ""})
+		does(t, c, "t/shelf", slices.Repeat([]step{{1001, "0?a", "1"}}, 160)...)
+		if got := written.Load(); got != 1+16 {
+			t.Errorf("it is written %d times", got)
+		}
 	})
 }
 

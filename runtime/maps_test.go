@@ -19,7 +19,7 @@ import (
 
 var shelf = functions.TypeName{Namespace: "t", Name: "shelf"}
 
-// shelves has two maps beside a value. Each word of a message is done: "a+b=c" sets b to c in map a, "a-b" deletes it, "a" tells all of it, "fail" fails; the
+// shelves has two maps beside a value. Each word of a message is done: "a+b=c" sets b to c in map a, "a-b" deletes it, "a" tells all of it, "a?b" tells b, "fail" fails; the
 // reply has what the words tell.
 var shelves = runtimetest.Module{{Type: "t/shelf", States: []string{"first:map[string]string", "calls:int64", "second:map[string]string"}, Run: func(c *runtimetest.Call) error {
 	var told []string
@@ -38,6 +38,8 @@ var shelves = runtimetest.Module{{Type: "t/shelf", States: []string{"first:map[s
 			}
 		case entry[0] == '-':
 			c.SetEntry(index, entry[1:], nil)
+		case entry[0] == '?':
+			told = append(told, string(c.Entry(index, entry[1:])))
 		}
 	}
 	c.SetInt(0, c.Int(0)+1)

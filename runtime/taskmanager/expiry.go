@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -27,9 +28,16 @@ func lifetimesOf(specs []functions.StateSpec) (l lifetimes) {
 		if l == nil {
 			l = make(lifetimes, len(specs))
 		}
-		l[i] = lifetime{s.Expires.Millis, s.Expires.After == functions.AfterUse}
+		l[i] = lifetimeOf(s.Expires)
 	}
 	return l
+}
+
+func lifetimeOf(e *functions.Expiry) lifetime {
+	if e == nil {
+		return lifetime{}
+	}
+	return lifetime{e.Millis, e.After == functions.AfterUse}
 }
 
 // expiry is when a value of a state goes that is written now, by the time of its batch; 0 is never.
@@ -48,6 +56,11 @@ func (l lifetime) expiry(now int64) int64 {
 		now += l.millis / idleShare
 	}
 	return now + l.millis
+}
+
+// covers tells that a value which is used now need not be written again: it stays for its time, and no longer than one that is.
+func (l lifetime) covers(expires, now int64) bool {
+	return expires >= now+l.millis && expires <= l.expiry(now)
 }
 
 // renewed tells that a state's values stay while they are in use.
@@ -85,14 +98,13 @@ func (t *task) findRenewals(b *batch) {
 				continue
 			}
 			e := &entries[state]
-			latest := function.lifetimes.expiry(state, t.now)
-			if !e.Present || e.Expires >= t.now+l.millis && e.Expires <= latest {
+			if !e.Present || l.covers(e.Expires, t.now) {
 				continue
 			}
 			from := len(t.renewals.values)
 			t.renewals.values = append(t.renewals.values, e.Value...)
 			again := *e
-			again.Value, again.Expires = t.renewals.values[from:], latest
+			again.Value, again.Expires = t.renewals.values[from:], l.expiry(t.now)
 			t.renewals.list = append(t.renewals.list, renewal{group: i, entry: again})
 		}
 		entries = entries[len(function.reads):]
@@ -113,6 +125,20 @@ func (t *task) renew(b *batch, group, first int) {
 func wrote(writes []statestore.Entry, state uint16) bool {
 	return slices.ContainsFunc(writes, func(w statestore.Entry) bool { return w.State == state })
 }
+
+// use has an entry stay longer that get has just found, in a map whose entries expire after use. A read does not say which message it is of, so
+// the entry is written again as by the first of its group. The result is that of abi.Maps.
+func (m *Maps) use(group, index int, s mapped, key []byte) int {
+	e := &m.entry[0]
+	if m.written(s.state|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.covers(e.Expires, m.task.now) {
+		return 0
+	}
+	m.used |= 1 << group
+	return m.write(group, 0, index, key, e.Value, true)
+}
+
+// errRenewal has the messages of a group run one by one, of which some have succeeded and one has failed: what only that one has read is not used.
+var errRenewal = errors.New("it is not known which message has used an entry")
 
 // lookedThrough is how many entries of a map are read at once to see which are gone: enough for a backend that has to ask others.
 const lookedThrough = 1024

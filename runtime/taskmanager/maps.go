@@ -46,6 +46,7 @@ type Maps struct {
 	asked   []askedChange  // of broadcast states
 	sizes   map[string]int // by state and key: what an entry takes when they are made
 	grown   int            // bytes by which they make these larger
+	used    uint64         // a bit for each group whose reads have renewed entries, see use
 	err     error          // of the state; ends the attempt
 }
 
@@ -76,7 +77,7 @@ func (m *Maps) Begin() {
 	}
 	clear(m.latest)
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
-	m.full, m.asked, m.sizes, m.grown = false, nil, nil, 0
+	m.full, m.asked, m.sizes, m.grown, m.used = false, nil, nil, 0, 0
 	m.entry[0], m.alive = statestore.Entry{}, living{group: -1}
 }
 
@@ -165,7 +166,11 @@ func (m *Maps) MapGet(group, index int, key, out []byte) int {
 	case s.aggregate != "":
 		value, present = m.look(group, s.state, m.batch.groups[group].hash, m.address(group))
 	default:
-		value, present = m.get(group, s.state, key)
+		if value, present = m.get(group, s.state, key); present && s.idle {
+			if refused := m.use(group, index, s, key); refused != 0 {
+				return refused
+			}
+		}
 	}
 	if !present {
 		return abi.MapAbsent
@@ -258,6 +263,9 @@ func (m *Maps) settle(group, done int) error {
 	from := m.settled
 	for m.settled < len(m.writes) && m.writes[m.settled].group <= group {
 		m.settled++
+	}
+	if m.used&(1<<group) != 0 && done > 0 && done < int(m.batch.groups[group].count) {
+		return errRenewal
 	}
 	m.finals, m.existed = m.finals[:0], m.existed[:0]
 	before := len(m.task.writes)

@@ -162,10 +162,7 @@ func (p *program) linkModule(i int, module *functions.Module, dictionary *functi
 				continue
 			}
 			if key, _, ok := state.Map(); ok {
-				m := mapped{state: stateID, list: key == functions.List}
-				if state.Expires != nil {
-					m.millis = state.Expires.Millis
-				}
+				m := mapped{state: stateID, list: key == functions.List, lifetime: lifetimeOf(state.Expires)}
 				f.called, f.maps, maps = append(f.called, m), append(f.maps, m), append(maps, state)
 				continue
 			}

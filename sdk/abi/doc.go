@@ -40,7 +40,9 @@
 // has its length, as an int64, map_set appends an entry, and map_delete takes the first one away, so that the others move up. An entry cannot be set or deleted by its place. operator[TYPE] is a list
 // that the keys of a key group share.
 //
-// Where the description has a map or a list expire after "write", each entry does, counted from when it was set. It cannot expire after "use", and a state that keys share not at all.
+// Where the description has a map or a list expire after "write", each entry does, counted from when it was set. Entries of a map can expire after "use", which is
+// a map_set, or a map_get that finds the entry, by a message that succeeds. Such a map_get may write the entry again, and then return MapFull. map_next is no use, since a guest
+// may not look at all that it gets: it calls map_get for those that it does. A list cannot expire after "use", and a state that keys share not at all.
 //
 // States of type sum[int64], min[int64] and max[int64] do not travel either, and are called in the same way, without a key: map_set gives the state another int64,
 // which the host adds, or keeps when it is the least or the greatest.

@@ -164,7 +164,11 @@ func behindPrefix(prefix string) []byte {
 
 func (m *MapState[K, V]) walk(c *Call, from, to []byte) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		for key, value := range c.scan(c.mapped(m.slot), from, to) {
+		index, idle := c.mapped(m.slot), registered.states[m.slot-1].expires == "use"
+		for key, value := range c.scan(index, from, to) {
+			if idle { // the host does not know how far a page is looked at
+				c.entry(index, key)
+			}
 			if !yield(parseMapKey[K](key), m.parse(value)) {
 				return
 			}

@@ -33,9 +33,16 @@ func (v *Value[T]) IdleTTL(d time.Duration) *Value[T] {
 	return v
 }
 
-// TTL is that of a Number for each entry, counted from when it was last set. There is no IdleTTL for entries, and a broadcast state has neither.
+// TTL is that of a Number for each entry, counted from when it was last set. A broadcast state has none.
 func (m *MapState[K, V]) TTL(d time.Duration) *MapState[K, V] {
 	expire(m.slot, "write", d)
+	return m
+}
+
+// IdleTTL is TTL counted from the last call that succeeded and has set or read the entry: by Get, by Exists, or as one that a walk came to. The entry
+// stays for up to a sixteenth longer.
+func (m *MapState[K, V]) IdleTTL(d time.Duration) *MapState[K, V] {
+	expire(m.slot, "use", d)
 	return m
 }
 

@@ -15,7 +15,15 @@ var (
 	login = weir.String("login").IdleTTL(time.Hour)
 	seats = weir.Map[string, int64]("seats").TTL(time.Minute)
 	queue = weir.List[string]("queue").TTL(time.Minute)
+
+	guests = weir.Map[string, int64]("guests").IdleTTL(time.Minute)
 )
+
+func registerExpiring() {
+	weir.Handle("t/enter", enter, code, login)
+	weir.Handle("t/wait", wait, seats, queue)
+	weir.Handle("t/visit", visit, guests)
+}
 
 // wait sets an entry of the map, and appends one to the list; "-" takes the first one away, and "fail" fails. The reply has what is there.
 func wait(c *weir.Call, text string) error {
@@ -69,6 +77,42 @@ func TestAnEntryGoesWhenItsTimeIsOver(t *testing.T) {
 	h.Advance(75 * time.Second)
 	if got := h.Invoke("t/wait", "ann", "").String(); got != `[{"c":1},["c","d"],2,"c"]` {
 		t.Errorf("behind an entry that stays %s", got)
+	}
+}
+
+// visit sets five entries, or reads some of them in different ways.
+func visit(c *weir.Call, text string) error {
+	switch text {
+	case "set":
+		for _, name := range []string{"a", "b", "c", "d", "e"} {
+			guests.Set(c, name, 1)
+		}
+	case "read":
+		guests.Get(c, "a")
+		guests.Exists(c, "b")
+		for range guests.All(c) {
+			break
+		}
+		for range guests.Range(c, "c", "d") {
+		}
+	case "fail":
+		guests.Get(c, "e")
+		return errors.New("as told")
+	}
+	return nil
+}
+
+func TestAnEntryThatACallHasComeToStays(t *testing.T) {
+	h := weirtest.New(t)
+	h.Invoke("t/visit", "ann", "set")
+	h.Advance(59 * time.Second)
+	h.Invoke("t/visit", "ann", "read")
+	h.Invoke("t/visit", "ann", "fail")
+	for _, want := range []map[string]int64{{"a": 1, "b": 1, "c": 1}, {}} {
+		h.Advance(59 * time.Second)
+		if got := weirtest.Entries(h, guests, "t/visit", "ann"); !maps.Equal(got, want) {
+			t.Errorf("%v are left, want %v", got, want)
+		}
 	}
 }
 

@@ -391,6 +391,8 @@ func TestTheDescriptionIsOneOfThePlatform(t *testing.T) {
 			spec("t/wait", []string{},
 				functions.StateSpec{Name: "seats", Type: "map[string]int64", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 60_000}},
 				functions.StateSpec{Name: "queue", Type: "list[string]", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 60_000}}),
+			spec("t/visit", []string{},
+				functions.StateSpec{Name: "guests", Type: "map[string]int64", Expires: &functions.Expiry{After: functions.AfterUse, Millis: 60_000}}),
 			spec("t/pay", []string{}, functions.StateSpec{Name: "bill", Type: "int64"},
 				functions.StateSpec{Name: "bill:string", Type: "string"}, functions.StateSpec{Name: "euros", Type: "int64"}),
 			spec("t/exchange", []string{}, functions.StateSpec{Name: "blob", Type: "bytes"}),

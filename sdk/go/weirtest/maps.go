@@ -118,7 +118,7 @@ func (m *maps) alive(at place, list bool) map[string][]byte {
 	return entries
 }
 
-// expire has an entry that is set go by itself when the state says so.
+// expire has an entry that is set, or used, go by itself when the state says so.
 func (m *maps) expire(at *mapped, key string) {
 	if at.Expires.After == "" {
 		return
@@ -151,6 +151,8 @@ func (m *maps) MapGet(_, index int, key, out []byte) int {
 		if value, ok = entries[number(first+numberOf(string(key)))]; len(key) == 0 {
 			value, ok = binary.LittleEndian.AppendUint64(nil, uint64(length)), true
 		}
+	case ok && at.Expires.After == "use":
+		m.expire(&at, string(key))
 	}
 	if !ok {
 		return abi.MapAbsent
