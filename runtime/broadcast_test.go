@@ -105,6 +105,29 @@ func broadcasts(t *testing.T) {
 	c.Stop()
 }
 
+// This is Flink's union list. Each rescale begins while what was given last is on its way.
+func TestWhatEveryKeyHasGivenIsFoundByAllBehindARescale(t *testing.T) {
+	onEveryBackend(t, rules, func(t *testing.T, c *backed) {
+		c.Deploy(c.Job("job", "v1", 2, "t/rule"))
+		keys := slices.Sorted(slices.Values(keysOfAllGroups()))
+		for _, parallelism := range []int{5, 1} {
+			var union []string
+			for _, key := range keys {
+				own := fmt.Sprint(key, "=", parallelism)
+				c.Broker.Produce("in", key, []byte(own))
+				union = append(union, own)
+			}
+			scale(t, c.Cluster, parallelism)
+			time.Sleep(quiet)
+			for _, key := range keys {
+				if got, want := string(c.Call("t/reader", key, "").Body), strings.Join(union, " "); got != want {
+					t.Fatalf("with %d tasks %s finds %s, want %s", parallelism, key, got, want)
+				}
+			}
+		}
+	})
+}
+
 func TestABroadcastStateIsShownAndChangedAsWhatItIs(t *testing.T) {
 	synctest.Test(t, broadcastShown)
 }
