@@ -1,9 +1,11 @@
 package runtime_test
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -93,13 +95,37 @@ func (c *backed) equip(t *testing.T, config *taskmanager.Config, store *redis.St
 	}
 }
 
-// isOnItsBackend wants the tasks to have their state where the job says, and some of that on disk to be in a file.
-func (c *backed) isOnItsBackend(t *testing.T) {
+// isOnItsBackend wants the tasks to have their state where the job says. With state on disk the file is to have these parts of entries: it
+// gets only what leaves memory, so who finds them later has them from there.
+func (c *backed) isOnItsBackend(t *testing.T, parts ...[]byte) {
 	t.Helper()
 	if got := c.opened.Load(); got != c.Backend {
 		t.Fatalf("tasks have their state in %s, and the job names %s", got, c.Backend)
 	}
-	if files, err := os.ReadDir(c.dir); c.Backend == functions.DiskState && len(files) == 0 {
+	if c.Backend != functions.DiskState {
+		return
+	}
+	var stored []byte
+	for _, name := range c.files(t) {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored = append(stored, content...)
+	}
+	for _, part := range parts {
+		if !bytes.Contains(stored, part) {
+			t.Fatalf("%q has never left memory", part)
+		}
+	}
+}
+
+// files are those of the state on disk.
+func (c *backed) files(t *testing.T) []string {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(c.dir, "*"))
+	if err != nil || len(names) == 0 {
 		t.Fatalf("all of the state is in memory, error %v", err)
 	}
+	return names
 }

@@ -1,14 +1,19 @@
 package runtime_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
@@ -94,6 +99,12 @@ func TestStateLargerThanMemoryCountsOnceThroughCrashesAndOtherParallelisms(t *te
 		}
 		scale(t, c, 3-round%2)
 	}
+	countedOnce(t, c, keys, rounds)
+}
+
+// countedOnce wants padded to have counted so many messages of each key.
+func countedOnce(t *testing.T, c *runtimetest.Cluster, keys, rounds int) {
+	t.Helper()
 	counts := map[string]int{}
 	for _, r := range wait(t, c, "out", rounds*keys) {
 		counts[string(r.Key)]++
@@ -103,5 +114,45 @@ func TestStateLargerThanMemoryCountsOnceThroughCrashesAndOtherParallelisms(t *te
 	}
 	if len(counts) != keys {
 		t.Errorf("%d keys came out, want %d", len(counts), keys)
+	}
+}
+
+func TestAFileOfStateThatIsDamagedEndsTheAttemptAndTheJobGoesOnExactly(t *testing.T) {
+	for how, damage := range map[string]func(content []byte) []byte{
+		"cut off": func([]byte) []byte { return nil },
+		"overwritten": func(content []byte) []byte {
+			if at := bytes.LastIndex(content, []byte("key 7key 7")); at >= 0 { // in a value
+				content[at]++
+			}
+			return content
+		},
+	} {
+		t.Run(how, func(t *testing.T) {
+			withBackends(t, padded, func(t *testing.T, c *backed) {
+				const keys = 300
+				round := func() {
+					for i := range keys {
+						c.Broker.Produce("in", fmt.Sprint("key ", i), []byte("1"))
+					}
+					time.Sleep(quiet)
+				}
+				c.Backend = functions.DiskState
+				c.Deploy(c.Job("job", "v1", 2, "t/counter"))
+				round()
+				for _, name := range c.files(t) {
+					content, err := os.ReadFile(name)
+					if err = errors.Join(err, os.WriteFile(name, damage(content), 0o600)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				round()
+				countedOnce(t, c.Cluster, keys, 2)
+				if events := eventsOf(t, c.Jobs); !slices.ContainsFunc(events, func(e jobmanager.Event) bool {
+					return e.Kind == "failed" && strings.Contains(e.Detail, "state on disk cannot be used")
+				}) {
+					t.Errorf("no attempt has ended by it: %+v", events)
+				}
+			})
+		})
 	}
 }

@@ -16,7 +16,11 @@ func summed(states ...string) runtimetest.Module {
 }
 
 func TestARemovedStateIsDroppedByNameAndItsNameIsFree(t *testing.T) {
-	c := start(t, bank)
+	onEveryBackend(t, bank, dropsByName)
+}
+
+func dropsByName(t *testing.T, b *backed) {
+	c := b.Cluster
 	c.Modules["v2"], c.Modules["v3"] = summed("sum:int64"), summed("sum:int64", "name:int64")
 	c.Deploy(c.Job("job", "v1", 2))
 	for n := range 50 {

@@ -80,8 +80,8 @@ func TestAValueIsAbsentForEverybodyWhenItsTimeIsOver(t *testing.T) {
 }
 
 func TestAValueInUseStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := start(t, sessions(1000, 16000))
+	onEveryBackend(t, sessions(1000, 16000), func(t *testing.T, b *backed) {
+		c := b.Cluster
 		c.Deploy(c.Job("job", "v1", 1))
 		calls(t, c, 0, "set", "7 in")
 		for range 5 {

@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -42,19 +43,41 @@ func exports(t *testing.T, c *runtimetest.Cluster, want map[string]any, amid fun
 	}
 }
 
-// The checkpoint of the export is long gone from those that the job keeps when its last key group is read.
+// The checkpoint of the export is long gone from those that the job keeps when its last key group is read. Its files stay until then: in a bucket
+// it is not enough to have opened them.
 func TestAnExportShowsOneCheckpointWhileTheJobGetsOtherTasks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startInFiles(t, bank)
 		c.Deploy(c.Job("job", "v1", 2))
 		counts, scales := visitAll(c, nil), []int{5, 1, 3}
+		files := opened(c, func() { exports(t, c, counts, func() {}) })
+		left := func() (n int) {
+			names, err := c.Storage.List(t.Context(), "jobs/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return len(slices.DeleteFunc(names, func(name string) bool { return !files[name] }))
+		}
+		cleanUp := func() { // a fold and a sweep each come with 64 epochs
+			for range 4 {
+				counts = visitAll(c, counts)
+			}
+			time.Sleep(time.Minute)
+		}
 		exports(t, c, counts, func() {
 			if len(scales) > 0 {
 				scale(t, c, scales[0])
-				counts, scales = visitAll(c, counts), scales[1:]
-				time.Sleep(time.Minute) // for the clean-up
+				scales = scales[1:]
+				cleanUp()
+			}
+			if got := left(); got != len(files) {
+				t.Fatalf("%d of its %d files are left while the export reads them", got, len(files))
 			}
 		})
+		cleanUp()
+		if got := left(); got > 0 || len(files) == 0 {
+			t.Errorf("%d of its %d files are left behind the export", got, len(files))
+		}
 		exports(t, c, counts, func() {})
 		c.Stop()
 	})

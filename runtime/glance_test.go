@@ -149,7 +149,7 @@ func TestAReadIsNotAnsweredWhenAnotherJobManagerHasTheJob(t *testing.T) {
 func TestACommittedReadIsNeverOlderThanWhatSomebodyHasSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const users, each, disturbances = 6, 100, 9
-		b := bother(t, -1)
+		b := bother(t, startInFiles(t, typedCounter))
 		name := functions.TypeName{Namespace: "t", Name: "counter"}
 		var seen [3]atomic.Int64 // by key
 		var read atomic.Int64

@@ -82,7 +82,7 @@ var everyKind = runtimetest.Module{{
 	// Its values take the place of the others in memory, when state is on disk.
 	Type: "t/ballast", States: []string{"bytes"},
 	Run: func(c *runtimetest.Call) error {
-		c.Set(0, make([]byte, disk.MinMemory/2))
+		c.Set(0, make([]byte, 2*disk.MinMemory))
 		return nil
 	},
 }}
@@ -172,16 +172,23 @@ func beginRound(c *backed, round int) {
 
 var bubbleBegins = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// checkRound wants each key to have what it should in the middle of a round.
+// checkRound wants each key to have what it should in the middle of a round. With state on disk that comes from the file: the round's entries of maps and
+// lists, and its timer, which the next round finds.
 func checkRound(t *testing.T, c *backed, round int) {
 	t.Helper()
 	time.Sleep(time.Until(bubbleBegins.Add(time.Duration(round)*roundTime + roundTime/2)))
 	if c.Backend == functions.DiskState {
-		for _, key := range kindsKeys {
+		for _, key := range slices.Repeat(kindsKeys, 2) { // what was read has a second chance
 			c.Call("t/ballast", key, "")
 		}
 	}
-	c.isOnItsBackend(t)
+	for _, key := range kindsKeys {
+		number, place := strconv.Itoa(round), functions.MapNumber(int64(round))
+		c.isOnItsBackend(t,
+			append(functions.AppendMapEntry(nil, []byte(key), []byte(number)), key...),
+			append(functions.AppendMapEntry(nil, []byte(key), place[:]), number...),
+			[]byte(key+"timer"+number))
+	}
 	for _, key := range kindsKeys {
 		if got, want := string(c.Call("t/kinds", key, "?").Body), holdingsIn(round, key); got != want {
 			t.Fatalf("round %d, in %s: %s has\n%s, want\n%s", round, c.Backend, key, got, want)

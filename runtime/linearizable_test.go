@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -102,10 +101,12 @@ type bothered struct {
 	breaks atomic.Bool // the next publication fails, which ends the attempt
 }
 
-// bother has a job count. inline is that of its cluster.
-func bother(t *testing.T, inline int) *bothered {
-	b := &bothered{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), now: make(chan *life, 1)}
-	b.Modules["v1"], b.Inline = runtimetest.Module{{Type: "t/counter", States: []string{"n:int64"}, Run: counter[0].Run}}, inline
+// typedCounter is counter with a state that edits can set as a number.
+var typedCounter = runtimetest.Module{{Type: "t/counter", States: []string{"n:int64"}, Run: counter[0].Run}}
+
+// bother has a job of typedCounter count.
+func bother(t *testing.T, c *runtimetest.Cluster) *bothered {
+	b := &bothered{Cluster: c, now: make(chan *life, 1)}
 	b.Broker.Publish = func(string, uint64) error {
 		if b.breaks.Swap(false) {
 			return errors.New("the broker is gone")
@@ -119,8 +120,6 @@ func bother(t *testing.T, inline int) *bothered {
 }
 
 func (b *bothered) begin(t *testing.T) *life {
-	b.Start()
-	b.Ready()
 	ctx, end := context.WithCancel(t.Context())
 	b.end = end
 	return &life{ctx, b.Tasks.Dispatch, b.Jobs}
@@ -133,6 +132,8 @@ func (b *bothered) disturb(t *testing.T, n int) {
 	case 0:
 		b.Crash()
 		b.end()
+		b.Start()
+		b.Ready()
 		l = b.begin(t)
 	case 1:
 		before := attempt(t, b.Cluster)
@@ -159,9 +160,9 @@ func attempt(t *testing.T, c *runtimetest.Cluster) uint64 {
 }
 
 func TestCallsEditsAndReadsOfAKeyAreLinearizableThroughCrashes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	onEveryBackend(t, typedCounter, func(t *testing.T, c *backed) {
 		const users, each, disturbances = 6, 60, 9
-		b := bother(t, 0)
+		b := bother(t, c.Cluster)
 		var clock atomic.Int64 // only the order counts
 		done := make(chan *porcupine.Operation, users*each)
 		for user := range users {
