@@ -1,5 +1,5 @@
-// Package statestore is the contract of keyed state, crossed once per batch of invocations, and the block format in
-// which every backend hands its changes to a checkpoint.
+// Package statestore is the contract of keyed state, and the block format in which every backend hands its changes to a
+// checkpoint. Values cross it once per batch of invocations; entries of maps and lists, and sums, when a guest asks for them.
 //
 // A backend belongs to one task. It hides where values live; its invariant is that Read sees every earlier Write, and
 // that loading a base block and then all delta blocks of a key group, in order, gives the state as of the last Seal.
