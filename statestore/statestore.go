@@ -1,5 +1,5 @@
-// Package statestore is the contract of keyed state, crossed once per batch of invocations, and the block format in
-// which every backend hands its changes to a checkpoint.
+// Package statestore is the contract of keyed state, and the block format in which every backend hands its changes to a
+// checkpoint. Values cross it once per batch of invocations; entries of maps and lists, and sums, when a guest asks for them.
 //
 // A backend belongs to one task. It hides where values live; its invariant is that Read sees every earlier Write, and
 // that loading a base block and then all delta blocks of a key group, in order, gives the state as of the last Seal.
@@ -54,7 +54,8 @@ type Backend interface {
 	// the background, some of it in each epoch, and never stands in a delta. That is only what has expired at the last now: a
 	// clock may have been ahead before.
 	Read(now int64, entries []Entry) error
-	// Write applies every entry in order, and keeps nothing of their bytes. The last write of a key wins.
+	// Write applies every entry in order, and keeps nothing of their bytes. The last write of a key wins. Without entries it is a chance
+	// to give memory back, what has expired too, though no epoch follows.
 	Write(entries []Entry) error
 	// Seal ends the epoch: it returns what was written since the last Seal, without copying state, and starts a new
 	// delta. An epoch without writes has no blocks.

@@ -38,6 +38,7 @@ type program struct {
 	egresses          map[string]*egressTarget
 	clusters          []*cluster
 	deadLetterCluster int
+	expiring          []uint16 // states with a time to live; of a map or a list, the list of its keys, which goes last
 	renews            bool     // some state expires after use
 	maps              bool     // some function has called states
 	shared            []uint16 // states that keys share: broadcast ones, and operator lists
@@ -148,6 +149,9 @@ func (p *program) linkModule(i int, module *functions.Module, dictionary *functi
 			if !known {
 				return fmt.Errorf("state %q of %s is not in the job's dictionary", state.Name, spec.Type)
 			}
+			if state.Expires != nil {
+				p.expiring = append(p.expiring, stateID)
+			}
 			if state.Shared() {
 				p.shared = append(p.shared, stateID)
 				f.gathers = f.gathers || !state.Broadcast()
@@ -158,10 +162,7 @@ func (p *program) linkModule(i int, module *functions.Module, dictionary *functi
 				continue
 			}
 			if key, _, ok := state.Map(); ok {
-				m := mapped{state: stateID, list: key == functions.List}
-				if state.Expires != nil {
-					m.millis = state.Expires.Millis
-				}
+				m := mapped{state: stateID, list: key == functions.List, lifetime: lifetimeOf(state.Expires)}
 				f.called, f.maps, maps = append(f.called, m), append(f.maps, m), append(maps, state)
 				continue
 			}
