@@ -120,10 +120,10 @@ func (c *backed) isOnItsBackend(t *testing.T, parts ...[]byte) {
 	}
 }
 
-// files are those of the state on disk.
+// files are those with records of the state on disk, and not its images.
 func (c *backed) files(t *testing.T) []string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(c.dir, "*"))
+	names, err := filepath.Glob(filepath.Join(c.dir, "*[0-9]"))
 	if err != nil || len(names) == 0 {
 		t.Fatalf("all of the state is in memory, error %v", err)
 	}
