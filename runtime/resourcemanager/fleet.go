@@ -42,6 +42,7 @@ type fleet struct {
 	left     map[string]time.Time // when who had a name was last heard of
 	trouble  string               // why none could be started, until one comes
 	latest   functions.Resources  // of the one that came last
+	doubt    time.Duration        // for which the next ones are expected to have as little
 	came     time.Time            // when it did
 }
 
@@ -145,7 +146,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 		switch {
 		case h.stage == coming && m != nil:
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
-			f.Labels, f.latest, f.came = m.labels, m.resources, now // who starts them may give them others than it was said
+			f.welcome(now, m)
 		case h.stage == coming && age > f.patience() && !h.calling:
 			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience())
 			s.close(name, true) // it may register yet
@@ -219,11 +220,22 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 	return d
 }
 
-// recruit is a TaskManager as it is expected when it comes. One that came with less than that is taken for the rule only as long as a
-// failure to start one would pause: all may be so, and would be started in vain one after the other, or only that one.
+// welcome learns from a TaskManager that has come: who starts them may give them others than it was said. One with less than expected is taken for
+// the rule for a while, which doubles each time: all may be so, and would be started in vain one after the other, or only that one.
+func (f *fleet) welcome(now time.Time, m *taskManager) {
+	switch {
+	case m.resources == f.Resources:
+		f.doubt = 0
+	case !now.Before(f.came.Add(f.doubt)):
+		f.doubt = max(2*f.doubt, maxRetryPause)
+	}
+	f.Labels, f.latest, f.came = m.labels, m.resources, now
+}
+
+// recruit is a TaskManager as it is expected when it comes.
 func (f *fleet) recruit() *taskManager {
 	next := &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
-	if f.stepped.Before(f.came.Add(maxRetryPause)) {
+	if f.stepped.Before(f.came.Add(f.doubt)) {
 		next.resources = f.latest
 	}
 	return next

@@ -133,6 +133,10 @@ func TestTaskManagersAreStartedAsCoresAndMemoryCallFor(t *testing.T) {
 	r.obeyed("tm-1", nil)
 	r.obeyed("tm-2", nil)
 	expects(t, "the next ones may have it", r.goes("tm-1")+r.goes("tm-2")+r.until(60), "50: start tm-3, start tm-4")
+	expects(t, "they have not", r.comes("tm-3")+r.comes("tm-4")+r.until(60), "10: stop tm-4, stop tm-3")
+	r.obeyed("tm-3", nil)
+	r.obeyed("tm-4", nil)
+	expects(t, "and the pause is twice as long", r.goes("tm-3")+r.goes("tm-4")+r.until(120), "110: start tm-1, start tm-2")
 }
 
 func TestTheNextTaskManagersAreExpectedWithTheMostOfEachThatWasSaidOrSeen(t *testing.T) {
