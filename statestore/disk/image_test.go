@@ -91,6 +91,17 @@ func (h *history) change(n int) {
 	}
 }
 
+// setLarge writes an entry of a number with a value that has an extent of its own.
+func (h *history) setLarge(n uint64, e statestore.Entry) {
+	setKey(&e, n)
+	if e.Group, e.State = 0, 1; e.Present {
+		e.Value = make([]byte, 100<<10)
+	}
+	if err := h.b.Write([]statestore.Entry{e}); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
 func (h *history) seal() { h.carried = append(h.carried, h.b.Seal()) }
 
 func (h *history) commit() {
@@ -260,18 +271,30 @@ func TestAnImageDoesNotHoldOnToWhatWasDeleted(t *testing.T) {
 	h := newHistory(t, 1)
 	for _, present := range []bool{true, false} {
 		for n := range uint64(10) {
-			e := statestore.Entry{State: 1, Present: present}
-			if setKey(&e, n); present {
-				e.Value = make([]byte, 100<<10)
-			}
-			if e.Group = 0; h.b.Write([]statestore.Entry{e}) != nil {
-				t.Fatal("it is not written")
-			}
+			h.setLarge(n, statestore.Entry{Present: present})
 		}
 		h.commit()
 	}
 	if records := h.files("*[0-9]"); len(records) > 0 {
 		t.Errorf("%v is there for no value", records)
+	}
+	h.end()
+}
+
+func TestAnImageDoesNotHoldOnToWhatHasExpiredThoughNoSealComes(t *testing.T) {
+	const hour = 3_600_000
+	h := newHistory(t, 1)
+	for n := range uint64(10) {
+		h.setLarge(n, statestore.Entry{Present: true, Expires: hour})
+	}
+	h.commit()
+	for minute := range int64(20) {
+		if err := errors.Join(h.b.Read(2*hour+minute*60_000, nil), h.b.Write(nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if left := h.files("*"); len(left) > 0 {
+		t.Errorf("%v are there for no value", left)
 	}
 	h.end()
 }

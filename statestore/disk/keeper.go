@@ -76,7 +76,7 @@ func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point)
 		}
 		return m.Point.Checkpoint, nil
 	}
-	shelf.drop(func(other *shelved) bool { return other.image == m })
+	shelf.put(groupOf{m.Job, group}, nil)
 	return 0, t.free()
 }
 
@@ -141,12 +141,23 @@ func (b *Backend) due() []*table {
 			continue
 		}
 		p := b.space.shelf.point(groupOf{k.job, t.group})
-		if p.Origin != k.origin || p.Checkpoint <= k.folded.Load() || t.behind > max(t.imageBytes(), leastImageBytes) || t.freed > t.taken/2+minExtentBytes {
+		if p.Origin != k.origin || p.Checkpoint <= k.folded.Load() || t.behind > max(t.imageBytes(), leastImageBytes) || t.outgrown() {
 			tables, at[t] = append(tables, t), p.Checkpoint
 		}
 	}
 	slices.SortFunc(tables, func(x, y *table) int { return cmp.Compare(at[x], at[y]) })
 	return tables
+}
+
+// outgrown says that the image of a table holds much of the disk which that does not need any more.
+func (t *table) outgrown() bool { return t.imaged && t.freed > t.taken/2+minExtentBytes }
+
+// letGo gives an image up that holds what has expired: no seal may come that renews it.
+func (b *Backend) letGo(t *table) {
+	if t != nil && t.outgrown() {
+		b.space.shelf.put(groupOf{b.keeper.job, t.group}, nil)
+		t.freed = 0
+	}
 }
 
 // shelve writes images whose seal is in a checkpoint. They do not have all of that when their own epoch has failed, and has joined the next.
@@ -159,11 +170,12 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 		if err == nil {
 			err = m.write(b.space.file.dir, shelf.boot)
 		}
-		if err != nil {
+		of := groupOf{m.Job, m.Group}
+		if err != nil { // the one before goes too: it may hold the room that is missing
 			shelf.discard(m)
-			continue
+			m = nil
 		}
-		shelf.put(m)
+		shelf.put(of, m)
 	}
 	if err != nil {
 		k.paused.Store(time.Now().Add(imagePause).UnixMilli())

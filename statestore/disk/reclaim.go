@@ -59,6 +59,7 @@ func (b *Backend) reclaim() error {
 		}
 		r.owed -= seen
 		if done {
+			b.letGo(t)
 			r.next(len(b.tables))
 			if passed++; passed == len(b.tables) {
 				r.owed = 0

@@ -115,11 +115,13 @@ func (s *shelf) lend(of groupOf) (*image, *volume) {
 	return m.image, s.file.hold(m.places())
 }
 
-// put has an image that is written take the place of the one before.
-func (s *shelf) put(m *image) {
+// put has an image that is written, or none, take the place of the one that a key group has.
+func (s *shelf) put(of groupOf, m *image) {
 	s.mu.Lock()
-	before := s.images[groupOf{m.Job, m.Group}]
-	s.images[groupOf{m.Job, m.Group}] = &shelved{image: m}
+	before := s.images[of]
+	if delete(s.images, of); m != nil {
+		s.images[of] = &shelved{image: m}
+	}
 	s.mu.Unlock()
 	if before != nil {
 		s.discard(before.image)
