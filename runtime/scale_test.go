@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -67,8 +68,8 @@ func losesWhileScaled(t *testing.T, before, after int, manifests int64) {
 	if files.Load() <= manifests {
 		t.Fatalf("no TaskManager was lost: %v", broken)
 	}
-	for known := 3; known == 3; {
-		all, err := c.Jobs.TaskManagers(limited(t))
+	for known, ctx := 3, limited(t); known == 3; time.Sleep(time.Millisecond) {
+		all, err := c.Jobs.TaskManagers(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}

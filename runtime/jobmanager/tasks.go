@@ -41,7 +41,7 @@ type TaskChange struct {
 	Tasks       string    `json:"tasks" doc:"their numbers, such as 0-3,7"`
 	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
 	Time        time.Time `json:"time"`
-	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only the one that has failed is named"`
+	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only those that have failed are named"`
 }
 
 // tellTasks follows the attempt from phase to phase. What changes goes with the next event, and has its time when that is noted already.

@@ -38,7 +38,7 @@ type program struct {
 	egresses          map[string]*egressTarget
 	clusters          []*cluster
 	deadLetterCluster int
-	expiring          []uint16 // states with a time to live; of a map or a list, the list of its keys, which goes last
+	expiring          []uint16 // states with a time to live; of a map or a list also its entries
 	renews            bool     // some state expires after use
 	maps              bool     // some function has called states
 	shared            []uint16 // states that keys share: broadcast ones, and operator lists
@@ -150,7 +150,7 @@ func (p *program) linkModule(i int, module *functions.Module, dictionary *functi
 				return fmt.Errorf("state %q of %s is not in the job's dictionary", state.Name, spec.Type)
 			}
 			if state.Expires != nil {
-				p.expiring = append(p.expiring, stateID)
+				p.expiring = append(p.expiring, stateID, stateID|functions.MapEntries)
 			}
 			if state.Shared() {
 				p.shared = append(p.shared, stateID)
