@@ -17,8 +17,8 @@ import (
 
 const (
 	// tempPrefix begins the name of a file that is being written. Names with an element that starts with a dot are
-	// refused, so it is never anybody else's.
-	tempPrefix = ".tmp-"
+	// refused, so it is no other file's of the storage; and it names Weir, so it is no other program's.
+	tempPrefix = ".tmp-weir-"
 	// tempAge is after what an unfinished file counts as left over: another process may share the directory, and no
 	// write takes that long.
 	tempAge = 10 * time.Minute
@@ -36,9 +36,9 @@ type DirectoryStorage struct {
 }
 
 // Directory opens a directory, makes it if it is missing, tries that it can be written, and removes what earlier
-// processes left unfinished.
+// processes of Weir left unfinished.
 func Directory(path string) (*DirectoryStorage, error) {
-	d := &DirectoryStorage{root: filepath.Clean(path)}
+	d := DirectoryAsItIs(path)
 	if err := d.makeDir(d.root); err != nil {
 		return nil, fmt.Errorf("open checkpoint directory: %w", err)
 	}
@@ -50,6 +50,12 @@ func Directory(path string) (*DirectoryStorage, error) {
 		return nil, fmt.Errorf("open checkpoint directory: %w", err)
 	}
 	return d, nil
+}
+
+// DirectoryAsItIs is for who comes for a few files: nothing is made, tried or removed. A directory that is missing has no files, and is made by
+// the first Create.
+func DirectoryAsItIs(path string) *DirectoryStorage {
+	return &DirectoryStorage{root: filepath.Clean(path)}
 }
 
 // probe does once what Create needs, so that a mount that cannot do it is refused at the start. It returns what time it is for the mount: the clock of this host may
@@ -68,8 +74,13 @@ func (d *DirectoryStorage) probe() (now time.Time, err error) {
 	return now, errors.Join(err, temp.Close(), os.Remove(temp.Name()), ignoreMissing(os.Remove(linked)))
 }
 
+// sweepTemps passes by directories that are not the storage's: those with a dot, such as the snapshots of a mount, and
+// those that it may not read, such as lost+found.
 func (d *DirectoryStorage) sweepTemps(before time.Time) error {
 	return filepath.WalkDir(d.root, func(path string, entry fs.DirEntry, err error) error {
+		if path != d.root && entry.IsDir() && (entry.Name()[0] == '.' || errors.Is(err, fs.ErrPermission)) {
+			return fs.SkipDir
+		}
 		if err != nil || entry.IsDir() || !strings.HasPrefix(entry.Name(), tempPrefix) {
 			return err
 		}

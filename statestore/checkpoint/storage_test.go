@@ -45,8 +45,8 @@ func text(content string) func(io.Writer) error {
 
 func TestOpeningADirectoryRemovesOldUnfinishedFilesOnly(t *testing.T) {
 	path := t.TempDir()
-	old := filepath.Join(path, "jobs", ".tmp-1")
-	young := filepath.Join(path, "jobs", ".tmp-2")
+	old := filepath.Join(path, "jobs", ".tmp-weir-1")
+	young := filepath.Join(path, "jobs", ".tmp-weir-2")
 	if err := directory(t, path).Create(t.Context(), "jobs/a", text("a")); err != nil {
 		t.Fatal(err)
 	}
@@ -69,6 +69,25 @@ func TestOpeningADirectoryRemovesOldUnfinishedFilesOnly(t *testing.T) {
 	}
 	if names, err := d.List(t.Context(), ""); err != nil || strings.Join(names, " ") != "jobs/a" {
 		t.Errorf("listed %q, error %v", names, err)
+	}
+}
+
+func TestOpeningADirectoryLeavesWhatIsNotWeirs(t *testing.T) {
+	path, hour := t.TempDir(), time.Now().Add(-time.Hour)
+	files := []string{filepath.Join(path, ".tmp-1"), filepath.Join(path, "other", ".tmp-2"), filepath.Join(path, ".snapshot", ".tmp-weir-3")}
+	for _, file := range files {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600), os.Chtimes(file, hour, hour)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir(filepath.Join(path, "lost+found"), 0); err != nil { // only root reads it
+		t.Fatal(err)
+	}
+	directory(t, path)
+	for _, file := range files {
+		if _, err := os.Stat(file); err != nil {
+			t.Error(err)
+		}
 	}
 }
 
