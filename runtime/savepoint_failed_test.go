@@ -2,6 +2,7 @@ package runtime_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 func TestASavepointThatIsNotCompletedSaysSo(t *testing.T) {
@@ -141,4 +143,32 @@ func TestASweepLeavesTheFilesOfASavepointThatBeginsBehindIt(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestASavepointWhoseNameACopyTakesMeanwhileLeavesOnlyTheCopy(t *testing.T) {
+	c := start(t, counter)
+	c.Deploy(c.Job("job", "v1", 2))
+	source := &checkpoint.MemoryStorage{}
+	if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "s"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := checkpoint.CopySavepoint(t.Context(), c.Storage, source, "s"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Jobs.DeleteSavepoint(t.Context(), "s"); err != nil {
+		t.Fatal(err)
+	}
+	c.Fault(func(step, name string) error {
+		if step == "create" && name == "savepoints/s/savepoint" {
+			c.Fault(nil)
+			copySavepoints(t, c.Storage, source)
+		}
+		return nil
+	})
+	_, err := c.Jobs.CreateSavepoint(t.Context(), "job", "s")
+	refused(t, err, "savepoint-exists", "has got the name s meanwhile")
+	want, _ := source.List(t.Context(), "") // memory does not fail unless it is told to
+	if got, _ := c.Storage.List(t.Context(), "savepoints/"); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
 }

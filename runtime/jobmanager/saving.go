@@ -180,11 +180,18 @@ func (j *master) endSaving(ctx context.Context, err error) {
 	storage := j.manager.config.Storage
 	j.manager.background.Go(func() error {
 		unmarked := s.savepoint.Fail(ctx, storage, err.Error())
-		if errors.Is(unmarked, checkpoint.ErrExists) { // the answer to its completion was lost
-			if there, unread := checkpoint.ReadSavepoint(ctx, storage, s.savepoint.Name); unread == nil && there.State == checkpoint.SavepointComplete && there.Token == s.savepoint.Token {
+		if errors.Is(unmarked, checkpoint.ErrExists) {
+			there, unread := checkpoint.ReadSavepoint(ctx, storage, s.savepoint.Name)
+			switch {
+			case unread != nil || there.State != checkpoint.SavepointComplete:
+			case there.Token == s.savepoint.Token: // the answer to its completion was lost
 				s.answer(savingDone{savepoint: there})
 				j.inbox.Put(func(context.Context) error { made(there); return nil })
 				return nil
+			default:
+				unmarked = nil // what could not be removed goes when that one is deleted
+				failed.err = refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name", fmt.Sprintf(
+					"another savepoint, of job %s, has got the name %s meanwhile, as a copy does, and is complete; create one with another name", there.Job, there.Name))
 			}
 		}
 		if unmarked != nil && ctx.Err() == nil {

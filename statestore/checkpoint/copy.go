@@ -11,7 +11,8 @@ import (
 // name, in whatever state. The copy counts once its description is there, which is written last, when all else has been read back.
 // One that was cut short is damaged until it is made again, which keeps the files that have arrived.
 //
-// It does not take the name by a file "begun": a JobManager that begins to lead would call the copy failed.
+// It does not take the name by a file "begun": a JobManager that begins to lead would call the copy failed. So a savepoint that is written
+// meanwhile may have the name first: ErrExists again, and what was copied is removed.
 func CopySavepoint(ctx context.Context, from, to Storage, name string) (*Savepoint, error) {
 	described := savepointDirectory(name) + describedFile
 	description, err := readFile(ctx, from, described, maxSavepointBytes)
@@ -38,10 +39,25 @@ func CopySavepoint(ctx context.Context, from, to Storage, name string) (*Savepoi
 		_, err := w.Write(description)
 		return err
 	})
+	if errors.Is(err, ErrExists) {
+		err = errors.Join(err, s.giveWay(ctx, to))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("copy %s: %w", described, err)
 	}
 	return s, nil
+}
+
+// giveWay removes the files of a copy, but for those that the savepoint which has the name needs: it may be another copy of this one.
+func (s *Savepoint) giveWay(ctx context.Context, to Storage) error {
+	there, err := readDescription(ctx, to, s.Name, describedFile)
+	if errors.Is(err, ErrNotExist) { // it is being deleted, with all that is beside it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return s.remove(ctx, to, func(file string) bool { return s.SHA256[file] != "" && there.SHA256[file] == "" })
 }
 
 func (s *Savepoint) copyContent(ctx context.Context, from, to Storage) error {

@@ -70,3 +70,25 @@ func TestASavepointIsNotCopiedOverAnotherOrWhenItIsDamaged(t *testing.T) {
 		t.Errorf("a damaged copy counts: %v", err)
 	}
 }
+
+func TestACopyThatFindsItsNameTakenAtItsEndLeavesTheOtherAsItIs(t *testing.T) {
+	from, _ := saved(t)
+	other, _ := saved(t)
+	for what, first := range map[string]*checkpoint.MemoryStorage{"another savepoint": other, "another copy": from} {
+		to, overtaken := &checkpoint.MemoryStorage{}, false
+		to.Fail = func(step, name string) (err error) {
+			if step == "create" && name == "savepoints/s/savepoint" && !overtaken {
+				overtaken = true
+				_, err = checkpoint.CopySavepoint(t.Context(), first, to, "s")
+			}
+			return err
+		}
+		if _, err := checkpoint.CopySavepoint(t.Context(), from, to, "s"); !errors.Is(err, checkpoint.ErrExists) {
+			t.Errorf("%s: %v", what, err)
+		}
+		want, _ := first.List(t.Context(), "savepoints/")                          // memory does not fail unless it is told to
+		if got, _ := to.List(t.Context(), ""); !reflect.DeepEqual(got, want[1:]) { // a copy has no file "begun"
+			t.Errorf("%s: %q, want %q", what, got, want[1:])
+		}
+	}
+}
