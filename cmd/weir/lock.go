@@ -27,7 +27,7 @@ func lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
-	err = hold(file)
+	err = hold(file, syscall.LOCK_EX)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		err = held(dir, file)
 	} else if err == nil {
@@ -38,6 +38,22 @@ func lock(dir string) (*os.File, error) {
 		return nil, err
 	}
 	return file, nil
+}
+
+// keepOut keeps servers out of a data directory until the file is closed, and writes nothing.
+func keepOut(dir string) (*os.File, error) {
+	file, err := os.Open(filepath.Join(dir, lockName))
+	if err != nil {
+		return nil, err
+	}
+	if err = hold(file, syscall.LOCK_SH); err == nil {
+		return file, nil
+	}
+	defer file.Close() // it was only read
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, held(dir, file)
+	}
+	return nil, err
 }
 
 func unusable(err error) error {
@@ -52,9 +68,9 @@ const (
 )
 
 // hold locks the file, or returns EWOULDBLOCK when another process keeps it.
-func hold(file *os.File) error {
+func hold(file *os.File, how int) error {
 	for deadline := time.Now().Add(lockPatience); ; time.Sleep(lockRetry) {
-		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err := syscall.Flock(int(file.Fd()), how|syscall.LOCK_NB)
 		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(deadline) {
 			return err
 		}

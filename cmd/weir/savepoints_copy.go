@@ -60,7 +60,7 @@ func (s *shell) savepointsCopy() *cobra.Command {
 func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
 	var storages [2]checkpoint.Storage
 	for i, address := range []string{from, to} {
-		storage, closeStorage, unopened := s.openNamed(ctx, flags, address)
+		storage, closeStorage, unopened := s.openNamed(ctx, flags, address, i == 0)
 		if unopened != nil {
 			return nil, unopened
 		}
@@ -78,7 +78,7 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 }
 
 // openNamed opens a storage with the settings of flags, and of the environment where they say nothing.
-func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address string) (checkpoint.Storage, func() error, error) {
+func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address string, readOnly bool) (checkpoint.Storage, func() error, error) {
 	text := func(key string) string {
 		if key == keyCheckpoints {
 			return address
@@ -86,6 +86,7 @@ func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address str
 		return s.setting(flags, key)
 	}
 	c := checkpointStorageOf(text, func(key string) bool { return text(key) == "true" })
+	c.readOnly = readOnly
 	_, inTopic := c.topic()
 	if !inTopic {
 		c.weak = "" // it is meant for the other one
@@ -109,21 +110,17 @@ func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address str
 	return openStorage(ctx, w)
 }
 
-// openBeside opens a directory that servers may use meanwhile. Nobody may use the one in a server's data directory but that, which
-// writes over files that it has deleted: its lock is taken.
+// openBeside opens a directory that servers, and other programs, may use meanwhile. Nobody may use the one in a server's data directory but that,
+// which writes over files that it has deleted: its lock is taken.
 func openBeside(path string) (checkpoint.Storage, func() error, error) {
 	release := func() error { return nil }
 	data := filepath.Dir(filepath.Clean(path))
 	if _, err := os.Stat(filepath.Join(data, lockName)); err == nil && filepath.Base(path) == checkpointFolder {
-		held, err := lock(data)
+		held, err := keepOut(data)
 		if err != nil {
 			return nil, nil, failed(err.Error(), "stop that server, or go by another directory, and copy savepoints/NAME between the two by hand")
 		}
 		release = held.Close
 	}
-	directory, err := checkpoint.Directory(path)
-	if err != nil {
-		return nil, nil, errors.Join(err, release())
-	}
-	return directory, func() error { return errors.Join(directory.Close(), release()) }, nil
+	return checkpoint.DirectoryAsItIs(path), release, nil
 }

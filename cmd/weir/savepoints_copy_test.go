@@ -1,8 +1,13 @@
 package main
 
 import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
@@ -38,6 +43,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 		says     string
 	}{
 		{"between", "kafka://second", exitFailed, "between has no complete savepoint moved"},
+		{"kafka://frist", "between", exitFailed, "open topic frist: it does not exist"},
 		{"kafka://first", "between", exitDone, "copied  moved: "},
 		{"between", "kafka://second", exitDone, "in 2 files, to kafka://second"},
 		{"kafka://first", "kafka://second", exitFailed, "kafka://second has a savepoint moved already"},
@@ -52,5 +58,33 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 	succeeds(t, dir, "deploy", "--savepoint=moved", second)
 	if view := inState(t, dir, "spread", second, jobmanager.Running); !strings.Contains(view, `"moved"`) {
 		t.Errorf("it does not come from the savepoint: %s", view)
+	}
+}
+
+func TestACopyChangesNothingButTheSavepointThatItMakes(t *testing.T) {
+	dir, old := t.TempDir(), time.Now().Add(-time.Hour).Truncate(time.Second)
+	source := filepath.Join(dir, "data", checkpointFolder)
+	if err := os.CopyFS(filepath.Join(source, "savepoints", "s"), os.DirFS("../../runtime/testdata/savepoint-v1")); err != nil {
+		t.Fatal(err)
+	}
+	untouched := []string{filepath.Join(dir, "data", lockName), filepath.Join(source, ".tmp-weir-1"), filepath.Join(dir, ".tmp-1")}
+	for _, file := range untouched {
+		if err := errors.Join(os.WriteFile(file, nil, 0o400), os.Chtimes(file, old, old), os.Chtimes(source, old, old)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	succeeds(t, dir, "savepoints", "copy", "s", "--from", source, "--to", ".")
+	for _, path := range append(untouched, source) {
+		if stat, err := os.Stat(path); err != nil || !stat.ModTime().Equal(old) {
+			t.Errorf("%s has changed: %v", path, err)
+		}
+	}
+	if out, code := outcome(t, dir, "savepoints", "copy", "s", "--from", "mistyped", "--to", "unused"); code != exitFailed {
+		t.Errorf("exit %d, %s", code, out)
+	}
+	for _, name := range []string{"mistyped", "unused"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s was made: %v", name, err)
+		}
 	}
 }

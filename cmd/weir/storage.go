@@ -24,6 +24,7 @@ type checkpointStorage struct {
 	region    string
 	endpoint  string
 	pathStyle bool
+	readOnly  bool // no setting: of the source of a copy
 }
 
 // The settings of checkpointStorage.
@@ -153,6 +154,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 		}
 		objects, err := s3.Open(ctx, s3.Config{
 			Bucket: bucket, Prefix: prefix, Region: c.checkpoints.region, Endpoint: c.checkpoints.endpoint, PathStyle: c.checkpoints.pathStyle,
+			ReadOnly: c.checkpoints.readOnly,
 		})
 		if err != nil {
 			return nil, nil, err
@@ -173,6 +175,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 func openTopic(ctx context.Context, w *wiring, topic string) (checkpoint.Storage, func() error, error) {
 	journal, err := kafkaio.OpenJournal(ctx, kafkaio.JournalConfig{
 		Cluster: w.Broker, Topic: topic, Partitions: kafka.Partitions, Weak: w.Config.checkpoints.allowed(), Secrets: w.Secrets, Log: w.Log,
+		ReadOnly: w.Config.checkpoints.readOnly,
 	})
 	var weak *kafkaio.JournalError
 	if errors.As(err, &weak) {

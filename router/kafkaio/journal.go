@@ -74,6 +74,7 @@ func (d *demand) met(value string) bool {
 type JournalConfig struct {
 	Cluster    functions.Cluster
 	Topic      string   // made when it does not exist
+	ReadOnly   bool     // the caller only reads: a topic that does not exist is refused
 	Partitions int      // of a topic that is made
 	Weak       []string // settings, by name, that are put up with as they are
 	Secrets    Secrets
@@ -117,12 +118,14 @@ func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 			return j, nil
 		}
 		var weak *JournalError
-		if errors.As(err, &weak) || retry(ctx, n, err) != nil {
+		if errors.As(err, &weak) || errors.Is(err, errNoTopic) || retry(ctx, n, err) != nil {
 			j.cl.Close()
 			return nil, fmt.Errorf("open topic %s: %w", cfg.Topic, authError(err))
 		}
 	}
 }
+
+var errNoTopic = errors.New("it does not exist")
 
 // prepare finds or makes the topic, and looks at its settings.
 func (j *Journal) prepare(ctx context.Context) error {
@@ -134,6 +137,9 @@ func (j *Journal) prepare(ctx context.Context) error {
 	}
 	seen := topics[j.cfg.Topic]
 	if errors.Is(seen.err, kerr.UnknownTopicOrPartition) {
+		if j.cfg.ReadOnly {
+			return errNoTopic
+		}
 		if err := j.create(ctx); err != nil {
 			return err
 		}

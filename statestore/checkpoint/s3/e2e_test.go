@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -364,6 +365,33 @@ func TestAFailedUploadLeavesNoParts(t *testing.T) {
 	})
 	if !errors.Is(err, gaveUp) || aborts.Load() != 1 {
 		t.Errorf("%d uploads were removed, %v", aborts.Load(), err)
+	}
+}
+
+func TestASavepointIsCopiedThroughABucketThatIsOnlyReadOnTheWayBack(t *testing.T) {
+	here, there := t.TempDir(), checkpoint.DirectoryAsItIs(t.TempDir())
+	if err := os.CopyFS(filepath.Join(here, "savepoints", "s"), os.DirFS("../../../runtime/testdata/savepoint-v1")); err != nil {
+		t.Fatal(err)
+	}
+	c := config(server.URL())
+	if _, err := checkpoint.CopySavepoint(t.Context(), checkpoint.DirectoryAsItIs(here), open(t, c), "s"); err != nil {
+		t.Fatal(err)
+	}
+	proxy, err := s3server.NewProxy(server.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer proxy.Close()
+	proxy.Fault = func(r *http.Request) s3server.Fault {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			t.Errorf("%s %s", r.Method, r.URL.Path)
+		}
+		return s3server.None
+	}
+	c.Endpoint, c.ReadOnly = proxy.URL(), true
+	s, err := checkpoint.CopySavepoint(t.Context(), open(t, c), there, "s")
+	if err != nil || s.Verify(t.Context(), there) != nil {
+		t.Errorf("%+v, %v", s, err)
 	}
 }
 

@@ -37,6 +37,7 @@ type Config struct {
 	Endpoint  string        // URL of an S3 that is not Amazon's; empty: Amazon's of the region
 	PathStyle bool          // the bucket stands in the path, not in the host's name
 	Timeout   time.Duration // of one request; 0: attemptTimeout
+	ReadOnly  bool          // the caller only reads: Open writes nothing, and does not try the bucket
 }
 
 // Storage is a checkpoint.Storage; see there. A file that is open here outlives its deletion by this process, and not one
@@ -90,6 +91,9 @@ func Open(ctx context.Context, c Config) (*Storage, error) {
 	}
 	if err := s.connect(ctx, c); err != nil {
 		return nil, fmt.Errorf("open %s: %w", s, err)
+	}
+	if c.ReadOnly {
+		return s, nil
 	}
 	if err := s.probe(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", s, err), s.Close())
