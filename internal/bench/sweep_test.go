@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/bench/page"
 )
 
 // grown is a growth over powers of ten.
@@ -104,8 +106,8 @@ func TestEngineSweepTakesTheCheapestRound(t *testing.T) {
 func TestSweepIsWrittenForProgramsAndForPeople(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const above, below = "above\n", "below\n"
-	page := above + figuresBegin + "old\n" + figuresEnd + below
-	if err := errors.Join(os.MkdirAll(filepath.Dir(sweepDocumentFile), 0o755), os.WriteFile(sweepDocumentFile, []byte(page), 0o644)); err != nil {
+	document := above + page.FiguresBegin + "old\n" + page.FiguresEnd + below
+	if err := errors.Join(os.MkdirAll(filepath.Dir(sweepDocumentFile), 0o755), os.WriteFile(sweepDocumentFile, []byte(document), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	flat, steep := grown(0, 100, 100, 100), grown(0, 100, 1000, 10_000)
@@ -127,7 +129,7 @@ func TestSweepIsWrittenForProgramsAndForPeople(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := string(written)
-	if !strings.HasPrefix(got, above+figuresBegin+"- date: 2026-01-02\n") || !strings.HasSuffix(got, figuresEnd+below) || strings.Contains(got, "old") {
+	if !strings.HasPrefix(got, above+page.FiguresBegin+"- date: 2026-01-02\n") || !strings.HasSuffix(got, page.FiguresEnd+below) || strings.Contains(got, "old") {
 		t.Errorf("the page is %s", got)
 	}
 	for _, want := range []string{

@@ -20,9 +20,6 @@ const (
 	sweepResultsFile  = "bench/sweep.json"
 	sweepDocumentFile = "docs/benchmark-sweeps.md"
 	plotsDir          = "plots" // beside the document
-	// The part of the document between these lines is written by a run, the rest by people.
-	figuresBegin = "<!-- figures: begin -->\n"
-	figuresEnd   = "<!-- figures: end -->\n"
 )
 
 const (
@@ -151,19 +148,11 @@ func (b *bench) writeSweep() error {
 }
 
 func (r sweepReport) write() error {
-	document, err := os.ReadFile(sweepDocumentFile)
-	if err != nil {
-		return err
-	}
-	whole, err := replaceFigures(string(document), r.figures())
-	if err != nil {
-		return err
-	}
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
 	}
-	files := map[string]string{sweepResultsFile: string(text) + "\n", sweepDocumentFile: whole}
+	files := map[string]string{sweepResultsFile: string(text) + "\n"}
 	for _, g := range r.Growths {
 		if files[filepath.Join(filepath.Dir(sweepDocumentFile), g.plotFile())], err = g.plot(); err != nil {
 			return err
@@ -174,17 +163,7 @@ func (r sweepReport) write() error {
 			return err
 		}
 	}
-	return nil
-}
-
-// replaceFigures puts figures between the two lines that mark their place.
-func replaceFigures(document, figures string) (string, error) {
-	before, behind, begun := strings.Cut(document, figuresBegin)
-	_, after, ended := strings.Cut(behind, figuresEnd)
-	if !begun || !ended {
-		return "", fmt.Errorf("%s: the lines that mark the place of figures are not there", sweepDocumentFile)
-	}
-	return before + figuresBegin + figures + figuresEnd + after, nil
+	return page.Splice(sweepDocumentFile, r.figures())
 }
 
 // figures is the run as Markdown: what grows faster than its cause comes first.

@@ -1,6 +1,6 @@
-// Package page is what pages of figures say alike: a number, the machine, and the version of the source.
+// Package page is what pages of figures say alike: a number, the machine, the version of the source, and where figures stand.
 //
-// It hides how they are found and written. It writes no page.
+// It hides how they are found and written. What a page says beside its figures is written by people.
 package page
 
 import (
@@ -11,6 +11,29 @@ import (
 	"strconv"
 	"strings"
 )
+
+// The part of a page between these lines is written by a run.
+const (
+	FiguresBegin = "<!-- figures: begin -->\n"
+	FiguresEnd   = "<!-- figures: end -->\n"
+)
+
+// Splice puts figures into the page at a path, in the place of those that it has.
+func Splice(path, figures string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("write figures: %w", err)
+	}
+	before, behind, begun := strings.Cut(string(text), FiguresBegin)
+	_, after, ended := strings.Cut(behind, FiguresEnd)
+	if !begun || !ended {
+		return fmt.Errorf("write figures into %s: the lines that mark their place are not there", path)
+	}
+	if err := os.WriteFile(path, []byte(before+FiguresBegin+figures+FiguresEnd+after), 0o644); err != nil {
+		return fmt.Errorf("write figures: %w", err)
+	}
+	return nil
+}
 
 // Figure shows three significant digits, and whole numbers from a hundred on.
 func Figure(v float64) string {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-run/weir/internal/bench/page"
 )
 
 func TestChosenRunsAlwaysHaveWeirBesideThem(t *testing.T) {
@@ -139,7 +141,7 @@ func TestFiguresShowRatiosAgainstTheMeanOfWeirWithTheSameGuarantee(t *testing.T)
 
 func TestRunIsWrittenForProgramsAndForPeople(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{resultsFile: "", documentFile: "above\n" + figuresBegin + figuresEnd} {
+	for name, text := range map[string]string{resultsFile: "", documentFile: "above\n" + page.FiguresBegin + page.FiguresEnd} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
 			t.Fatal(err)
 		}
@@ -158,21 +160,9 @@ func TestRunIsWrittenForProgramsAndForPeople(t *testing.T) {
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got.Rows, c.rows) || got.Records != 100 {
 		t.Errorf("read back %+v, %v", got, err)
 	}
-	page, err := os.ReadFile(documentFile)
-	if err != nil || !strings.HasPrefix(string(page), "above\n"+figuresBegin) || !strings.Contains(string(page), "| weir v1 | exactly-once | auto | 500 | 1.00 |  |") {
-		t.Errorf("the page is %q, %v", page, err)
-	}
-}
-
-func TestFiguresReplaceOnlyTheirPlace(t *testing.T) {
-	page := "above\n" + figuresBegin + "old\n" + figuresEnd + "below\n"
-	if got, err := replace(page, "fresh\n"); err != nil || got != "above\n"+figuresBegin+"fresh\n"+figuresEnd+"below\n" {
-		t.Errorf("got %q, %v", got, err)
-	}
-	for _, page := range []string{"", figuresBegin, figuresEnd, figuresEnd + figuresBegin} {
-		if got, err := replace(page, "fresh\n"); err == nil {
-			t.Errorf("page %q became %q", page, got)
-		}
+	written, err := os.ReadFile(documentFile)
+	if err != nil || !strings.HasPrefix(string(written), "above\n"+page.FiguresBegin) || !strings.Contains(string(written), "| weir v1 | exactly-once | auto | 500 | 1.00 |  |") {
+		t.Errorf("the page is %q, %v", written, err)
 	}
 }
 

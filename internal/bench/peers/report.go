@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -17,9 +16,6 @@ import (
 const (
 	resultsFile  = "bench/peers.json"
 	documentFile = "docs/peers.md"
-	// The part of the document between these lines is written by a run, the rest by people.
-	figuresBegin = "<!-- figures: begin -->\n"
-	figuresEnd   = "<!-- figures: end -->\n"
 )
 
 // report is one run with all that it takes to read its figures.
@@ -55,28 +51,7 @@ func (c *contest) write() error {
 	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write results: %w", err)
 	}
-	page, err := os.ReadFile(documentFile)
-	if err != nil {
-		return fmt.Errorf("write figures: %w", err)
-	}
-	whole, err := replace(string(page), r.figures())
-	if err != nil {
-		return fmt.Errorf("write figures into %s: %w", documentFile, err)
-	}
-	if err := os.WriteFile(documentFile, []byte(whole), 0o644); err != nil {
-		return fmt.Errorf("write figures: %w", err)
-	}
-	return nil
-}
-
-// replace puts figures between the two lines that mark their place.
-func replace(page, figures string) (string, error) {
-	before, behind, begun := strings.Cut(page, figuresBegin)
-	_, after, ended := strings.Cut(behind, figuresEnd)
-	if !begun || !ended {
-		return "", errors.New("the lines that mark their place are not there")
-	}
-	return before + figuresBegin + figures + figuresEnd + after, nil
+	return page.Splice(documentFile, r.figures())
 }
 
 // figures is the run as Markdown.
