@@ -69,7 +69,7 @@ soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; 
 
 .PHONY: chaos
 chaos: DURATION = 2m30s
-chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes bench/chaos.md
+chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes its report into docs/reliability.md
 	go run ./internal/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
 
 .PHONY: docs

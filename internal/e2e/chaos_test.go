@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -168,11 +169,30 @@ func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	text := w.chaosText(s, errors.New("it rained"))
 	for _, want := range []string{
 		"DURATION=1m0s", "seed 7", "an election by etcd", "It **failed**: it rained.",
-		"chaos: kills 5, stops 1, partitions 3, wrong clocks 2, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
+		"    wrong clocks 2", "    chaos: kills 5, stops 1, partitions 3, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
 		"| kill the JobManager that leads | 3 | 2.0 s | 4.0 s |",
 	} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestTheReportOfChaosHasAPlaceInItsPage(t *testing.T) {
+	text, err := os.ReadFile("../../" + chaosPage)
+	t.Chdir(t.TempDir())
+	if err := errors.Join(err, os.Mkdir(filepath.Dir(chaosPage), 0o700), os.WriteFile(chaosPage, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		options
+		written bool
+	}{{options{report: os.DevNull}, false}, {options{}, true}} {
+		if err := (&world{options: &c.options}).writeChaos([]byte("It rained.\n")); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(chaosPage); err != nil || bytes.Contains(got, []byte("It rained.")) != c.written {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

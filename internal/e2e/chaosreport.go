@@ -10,23 +10,41 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/internal/bench/page"
 )
+
+// chaosPage has the report of the last run that was given no other place for it.
+const chaosPage = "docs/reliability.md"
 
 // chaosAndReport runs storms and writes a report, also of a run that failed after it had begun.
 func (w *world) chaosAndReport(ctx context.Context) error {
 	s, err := w.weather(ctx)
 	tell(&s.verdict)
-	if writing := os.WriteFile(w.report, w.chaosText(s, err), 0o600); writing != nil {
+	if writing := w.writeChaos(w.chaosText(s, err)); writing != nil {
 		err = errors.Join(err, fmt.Errorf("write the report: %w", writing))
 	}
 	fmt.Print(w.shortfall(s))
+	fmt.Println(s.lineBefore())
 	fmt.Println(s.lastLine())
 	return err
 }
 
+func (w *world) writeChaos(text []byte) error {
+	if w.report != "" {
+		return os.WriteFile(w.report, text, 0o600)
+	}
+	return page.Splice(chaosPage, string(text))
+}
+
+// lineBefore has what the last line, which programs read, has no place for.
+func (s *weathered) lineBefore() string {
+	return fmt.Sprintf("wrong clocks %d", s.skews)
+}
+
 func (s *weathered) lastLine() string {
-	return fmt.Sprintf("chaos: kills %d, stops %d, partitions %d, wrong clocks %d, records %d, lost %d, doubled %d, out of order %d, failover p99 %.1f s",
-		s.kills, s.stops, s.cuts, s.skews, s.verdict.Records, s.verdict.Lost, s.verdict.Doubled, s.verdict.OutOfOrder, percentile(s.failovers, 0.99).Seconds())
+	return fmt.Sprintf("chaos: kills %d, stops %d, partitions %d, records %d, lost %d, doubled %d, out of order %d, failover p99 %.1f s",
+		s.kills, s.stops, s.cuts, s.verdict.Records, s.verdict.Lost, s.verdict.Doubled, s.verdict.OutOfOrder, percentile(s.failovers, 0.99).Seconds())
 }
 
 // percentile is the least of some times that a share of them is not above; 0 of none.
@@ -45,11 +63,9 @@ func (w *world) chaosText(s *weathered, failure error) []byte {
 	if failure != nil {
 		outcome = "It **failed**: " + failure.Error() + "."
 	}
-	fmt.Fprintf(&b, `# Chaos
+	fmt.Fprintf(&b, `Written by `+"`make chaos DURATION=%v`"+`, with seed %d, %d inputs a second, Apache Kafka %s and an election by %s. %s
 
-Written by `+"`make chaos DURATION=%v`"+`, with seed %d, %d inputs a second, Apache Kafka %s and an election by %s.
-[Reliability](../docs/reliability.md#chaos) says what is done to the cluster. %s
-
+    %s
     %s
 
 %d storms. A failover is the time from the last kill of a storm that only kills until an input that was given after it has an effect that
@@ -57,7 +73,7 @@ is committed. Silence is the longest time in which no effect came at all, from t
 
 | storm | times | silence, median | longest |
 |---|---|---|---|
-`, w.chaos, w.seed, w.rate, w.kafka, w.election, outcome, s.lastLine(), s.storms)
+`, w.chaos, w.seed, w.rate, w.kafka, w.election, outcome, s.lineBefore(), s.lastLine(), s.storms)
 	for _, kind := range slices.Concat(killings, stops, cuts, skews, others) {
 		if all := s.silences[kind]; len(all) > 0 {
 			fmt.Fprintf(&b, "| %s | %d | %.1f s | %.1f s |\n", kind, len(all), percentile(all, 0.5).Seconds(), percentile(all, 1).Seconds())

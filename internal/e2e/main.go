@@ -74,7 +74,7 @@ func parse() (*options, error) {
 	flag.DurationVar(&o.chaos, "chaos", 0, "run a cluster of 3 JobManagers and 4 TaskManagers, each on a host of its own, for so long: kills, stops, and a network that is cut")
 	flag.BoolVar(&o.try, "try-chaos", false, "only say whether this machine gives this user the namespaces of chaos")
 	flag.BoolVar(&o.loopback, "loopback", false, "of chaos: run on loopback behind a proxy, without full disks, as is done for a user who gets no namespaces")
-	flag.StringVar(&o.report, "report", "", "where a soak or chaos writes its report; empty is bench/soak.md, or bench/chaos.md")
+	flag.StringVar(&o.report, "report", "", "where a soak or chaos writes its report; empty is "+soakReport+", or its place in "+chaosPage)
 	flag.IntVar(&o.taskManagers, "taskmanagers", 0, "run a cluster of a JobManager and so many TaskManagers, 3 or more, in place of one server")
 	flag.IntVar(&o.jobManagers, "jobmanagers", 1, "of a cluster: so many JobManagers, of which one leads")
 	flag.StringVar(&o.election, "election", "", "how that one is chosen: "+strings.Join(elections, ", ")+"; empty is "+byFile+", and in chaos "+byEtcd)
@@ -87,12 +87,6 @@ func parse() (*options, error) {
 		o.jobManagers, o.taskManagers, o.election = chaosJobManagers, chaosTaskManagers, cmp.Or(o.election, byEtcd)
 	}
 	o.election = cmp.Or(o.election, byFile)
-	if o.report == "" {
-		o.report = "bench/soak.md"
-		if o.chaos != 0 {
-			o.report = "bench/chaos.md"
-		}
-	}
 	if o.jobManagers < 1 || o.jobManagers > 1 && o.taskManagers == 0 || !slices.Contains(elections, o.election) {
 		return nil, errors.New("e2e: wrong usage: several JobManagers want a cluster, and an election by " + strings.Join(elections, ", "))
 	}

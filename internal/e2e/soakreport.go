@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,9 @@ import (
 
 	"github.com/weir-run/weir/internal/e2e/growth"
 )
+
+// soakReport is where a soak writes that was given no other place.
+const soakReport = "bench/soak.md"
 
 var errGrew = errors.New("the server takes more and more for the same work: see the report")
 
@@ -29,7 +33,7 @@ func (w *world) soakAndReport(ctx context.Context) error {
 	}
 	text, writing := w.soakText(s, findings, err)
 	if writing == nil {
-		writing = os.WriteFile(w.report, text, 0o600)
+		writing = os.WriteFile(cmp.Or(w.report, soakReport), text, 0o600)
 	}
 	if writing != nil {
 		return errors.Join(err, fmt.Errorf("write the report: %w", writing))

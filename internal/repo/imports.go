@@ -73,7 +73,8 @@ var table = []row{
 	{"internal/guest", nil},
 	{"internal/guest/guesttest", []string{"internal/guest", "functions/wasm"}},
 	// These stand outside and look in; the rule on private packages below keeps everything else from leaning on them.
-	{"internal", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}},
+	{"internal", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/...",
+		"internal/bench/page"}}, // the report of chaos is put into its page as figures are
 }
 
 // roles talk in wire messages also inside one process, so not even a test may join two of them; runtime/internal/sim and
