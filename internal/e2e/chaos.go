@@ -54,12 +54,18 @@ func (w *world) weather(ctx context.Context) (*weathered, error) {
 	settled := make(chan struct{})
 	group, running := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.follow(running, settled) })
-	group.Go(func() error {
-		defer close(settled)
-		if err := w.burden(running, a, &s.fed, func(ctx context.Context) error { return w.storms(ctx, a, s) }); err != nil {
+	work := func(deal func(context.Context) error) error {
+		if err := w.burden(running, a, &s.fed, deal); err != nil {
 			return err
 		}
 		return w.calm(running, a)
+	}
+	group.Go(func() error {
+		defer close(settled)
+		if !w.faultless {
+			return work(func(ctx context.Context) error { return w.storms(ctx, a, s) })
+		}
+		return w.unchanged(running, func() error { return work(func(ctx context.Context) error { return w.tend(ctx, w.chaos) }) })
 	})
 	err = group.Wait()
 	s.verdict = a.verdict()
@@ -174,7 +180,7 @@ func (w *world) awaitWork(ctx context.Context, a *audit) error {
 // process may refuse to start while a disk is full.
 func (w *world) tend(ctx context.Context, d time.Duration) error {
 	for until := time.Now().Add(d); ; {
-		for _, p := range slices.Concat(w.jobs, w.tasks, []*binary.Server{w.resources}) {
+		for _, p := range w.processes() {
 			if !p.Ended() {
 				continue
 			}
@@ -189,6 +195,11 @@ func (w *world) tend(ctx context.Context, d time.Duration) error {
 			return err
 		}
 	}
+}
+
+// processes are all of weir's.
+func (w *world) processes() []*binary.Server {
+	return slices.Concat(w.jobs, w.tasks, []*binary.Server{w.resources})
 }
 
 // panicked returns an error when a process that has ended did so with a panic.

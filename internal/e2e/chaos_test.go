@@ -187,7 +187,7 @@ func TestTheReportOfChaosHasAPlaceInItsPage(t *testing.T) {
 	for _, c := range []struct {
 		options
 		written bool
-	}{{options{report: os.DevNull}, false}, {options{}, true}} {
+	}{{options{report: os.DevNull}, false}, {options{faultless: true}, false}, {options{}, true}} {
 		if err := (&world{options: &c.options}).writeChaos([]byte("It rained.\n")); err != nil {
 			t.Fatal(err)
 		}
@@ -206,6 +206,22 @@ func TestTheReportOfARunOnLoopbackSaysSoAndWhatWasLeftOut(t *testing.T) {
 	for _, want := range []string{"on loopback behind a proxy", "(2 drawn)", "- " + fillTask + ", " + fillShared + ": without namespaces"} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestACalmRunFailsByAnyChangeOfTheCluster(t *testing.T) {
+	before := standing{[]string{"jm1"}, []int{7, 8}, 1}
+	if err := before.changed(before); err != nil {
+		t.Error(err)
+	}
+	for want, after := range map[string]standing{
+		"from [jm1] to [jm1 jm2]": {[]string{"jm1", "jm2"}, []int{7, 8}, 1},
+		"a process has ended":     {[]string{"jm1"}, []int{7, 9}, 1},
+		"attempt 1 has become 2":  {[]string{"jm1"}, []int{7, 8}, 2},
+	} {
+		if err := before.changed(after); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/bench/page"
 )
 
-// chaosPage has the report of the last run that was given no other place for it.
+// chaosPage has the report of the last run with storms that was given no other place for it.
 const chaosPage = "docs/reliability.md"
 
 // chaosAndReport runs storms and writes a report, also of a run that failed after it had begun.
@@ -31,8 +31,11 @@ func (w *world) chaosAndReport(ctx context.Context) error {
 }
 
 func (w *world) writeChaos(text []byte) error {
-	if w.report != "" {
+	switch {
+	case w.report != "":
 		return os.WriteFile(w.report, text, 0o600)
+	case w.faultless: // the page is to tell of storms
+		return nil
 	}
 	return page.Splice(chaosPage, string(text))
 }

@@ -155,7 +155,7 @@ func (w *world) findLeader(ctx context.Context) error {
 			return err
 		}
 		for _, jm := range w.jobs {
-			if jm.Get(ctx, "/readyz", nil) == nil {
+			if leads(ctx, jm) {
 				w.server = jm
 				return nil
 			}
@@ -165,6 +165,9 @@ func (w *world) findLeader(ctx context.Context) error {
 		}
 	}
 }
+
+// leads says whether a JobManager takes itself for the leader, and has its jobs.
+func leads(ctx context.Context, jm *binary.Server) bool { return jm.Get(ctx, "/readyz", nil) == nil }
 
 const (
 	// exitNotLeading is how a JobManager ends that is not the leader any more.

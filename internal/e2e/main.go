@@ -54,6 +54,7 @@ type options struct {
 	report      string
 	try         bool
 	loopback    bool // of chaos: a proxy in place of namespaces
+	faultless   bool // of chaos: no storms
 }
 
 func parse() (*options, error) {
@@ -74,6 +75,7 @@ func parse() (*options, error) {
 	flag.DurationVar(&o.chaos, "chaos", 0, "run a cluster of 3 JobManagers and 4 TaskManagers, each on a host of its own, for so long: kills, stops, and a network that is cut")
 	flag.BoolVar(&o.try, "try-chaos", false, "only say whether this machine gives this user the namespaces of chaos")
 	flag.BoolVar(&o.loopback, "loopback", false, "of chaos: run on loopback behind a proxy, without full disks, as is done for a user who gets no namespaces")
+	flag.BoolVar(&o.faultless, "calm", false, "of chaos: make no fault, and fail also when a task starts again, a process ends or another JobManager leads; writes no report but to -report")
 	flag.StringVar(&o.report, "report", "", "where a soak or chaos writes its report; empty is "+soakReport+", or its place in "+chaosPage)
 	flag.IntVar(&o.taskManagers, "taskmanagers", 0, "run a cluster of a JobManager and so many TaskManagers, 3 or more, in place of one server")
 	flag.IntVar(&o.jobManagers, "jobmanagers", 1, "of a cluster: so many JobManagers, of which one leads")
@@ -96,11 +98,11 @@ func parse() (*options, error) {
 	if o.embedded {
 		o.brokerKills = 0
 	}
-	if o.chaos != 0 && (o.chaos < shortestChaos || o.soak != 0 || o.embedded || o.s3 || o.topic || o.election == byFile) {
+	if o.chaos != 0 && (o.chaos < 0 || o.chaos < shortestChaos && !o.faultless || o.soak != 0 || o.embedded || o.s3 || o.topic || o.election == byFile) {
 		return nil, fmt.Errorf("e2e: wrong usage: chaos takes at least %v, and Apache Kafka, and no soak, no other storage and no election by a file", shortestChaos)
 	}
-	if o.loopback && o.chaos == 0 {
-		return nil, errors.New("e2e: wrong usage: only chaos has a proxy on loopback")
+	if (o.loopback || o.faultless) && o.chaos == 0 {
+		return nil, errors.New("e2e: wrong usage: only chaos has a proxy on loopback, and a calm run")
 	}
 	if o.soak != 0 && (o.soak < shortestSoak || o.embedded) {
 		return nil, fmt.Errorf("e2e: wrong usage: a soak takes at least %v, and Apache Kafka", shortestSoak)
