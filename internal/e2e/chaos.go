@@ -35,6 +35,7 @@ var errPanic = errors.New("a process has ended with a panic: its log tells which
 // weathered is what a run of storms brought.
 type weathered struct {
 	storms, kills, stops, cuts int
+	felt                       int                        // cuts that have held something back
 	skews                      int                        // wrong clocks
 	omitted                    int                        // storms, and parts of storms, that were drawn and cannot be made here
 	silences                   map[string][]time.Duration // by kind of storm: how long nothing came
@@ -126,9 +127,10 @@ func (w *world) pass(ctx context.Context, next *storm, a *audit, s *weathered) e
 	leader, begun := w.server, time.Now()
 	a.disturbed(true)
 	for i := range next.lasts {
-		l := &next.lasts[i]
-		l.turn = w.switchOf(ctx, l, leader, s)
-		if err := l.turn(true); err != nil {
+		next.lasts[i].turn = w.switchOf(ctx, &next.lasts[i], leader, s)
+	}
+	for i := range next.lasts { // only now: of two cuts the first may hold back all that the second would
+		if err := next.lasts[i].turn(true); err != nil {
 			return err
 		}
 	}
@@ -150,10 +152,8 @@ func (w *world) pass(ctx context.Context, next *storm, a *audit, s *weathered) e
 			return err
 		}
 	}
-	for i := range next.lasts {
-		if err := next.lasts[i].turn(false); err != nil {
-			return err
-		}
+	if err := w.mend(ctx, next.lasts, leader, s); err != nil {
+		return err
 	}
 	if len(next.lasts) > 0 {
 		a.disturbed(false)
@@ -163,17 +163,10 @@ func (w *world) pass(ctx context.Context, next *storm, a *audit, s *weathered) e
 
 // awaitWork waits until an input that was given after the storm has an effect.
 func (w *world) awaitWork(ctx context.Context, a *audit) error {
-	for over := time.Now(); ; {
-		if took, _ := a.resumed(); took > 0 {
-			return nil
-		}
-		if time.Since(over) > stall {
-			return fmt.Errorf("no input that was given after it has an effect, %v after its end", stall)
-		}
-		if err := w.tend(ctx, lookAgain); err != nil {
-			return err
-		}
+	if err := w.tendUntil(ctx, func() bool { took, _ := a.resumed(); return took > 0 }); err != nil {
+		return fmt.Errorf("no input that was given after it has an effect: %w", err)
 	}
+	return nil
 }
 
 // tend waits, and starts processes that have ended, killed or by themselves, as a supervisor does: again and again, since a

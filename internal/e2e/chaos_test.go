@@ -162,14 +162,14 @@ func TestWorkGoesOnWhenAnInputThatCameAfterTheDisturbanceHasAnEffect(t *testing.
 func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1", election: byEtcd}, machines: &machines{}}
 	s := &weathered{
-		storms: 2, kills: 5, stops: 1, cuts: 3, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
+		storms: 2, kills: 5, stops: 1, cuts: 3, felt: 1, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
 		silences: map[string][]time.Duration{killLeader: {4 * time.Second, time.Second, 2 * time.Second}},
 	}
 	s.verdict.Doubled = 2
 	text := w.chaosText(s, errors.New("it rained"))
 	for _, want := range []string{
 		"DURATION=1m0s", "seed 7", "an election by etcd", "It **failed**: it rained.",
-		"    wrong clocks 2", "    chaos: kills 5, stops 1, partitions 3, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
+		"    wrong clocks 2, partitions that held something back 1", "    chaos: kills 5, stops 1, partitions 3, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
 		"| kill the JobManager that leads | 3 | 2.0 s | 4.0 s |",
 	} {
 		if !bytes.Contains(text, []byte(want)) {

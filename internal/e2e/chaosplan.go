@@ -106,6 +106,7 @@ type lasting struct {
 	members []int         // of etcd, that are dead meanwhile
 
 	turn  func(on bool) error // begins and ends it
+	felt  func() bool         // of cuts: whether it has held something back
 	flaps int                 // how often it has come or gone
 }
 

@@ -42,7 +42,7 @@ func (w *world) writeChaos(text []byte) error {
 
 // lineBefore has what the last line, which programs read, has no place for.
 func (s *weathered) lineBefore() string {
-	return fmt.Sprintf("wrong clocks %d", s.skews)
+	return fmt.Sprintf("wrong clocks %d, partitions that held something back %d", s.skews, s.felt)
 }
 
 func (s *weathered) lastLine() string {

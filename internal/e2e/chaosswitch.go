@@ -60,6 +60,7 @@ func (w *world) switchOf(ctx context.Context, l *lasting, leader *binary.Server,
 	case cutLeader, cutResources:
 		to = slices.DeleteFunc(w.machines.all(), func(h *network.Host) bool { return h == host })
 	}
+	l.felt = w.machines.stopping(directions([]*network.Host{host}, to, l.way))
 	return w.machines.spoil([]*network.Host{host}, to, l.way, network.Fault{Cut: true})
 }
 
@@ -101,18 +102,25 @@ func (w *world) hostOf(p *binary.Server) *network.Host {
 // spoil gives the ways between hosts a fault, and takes it back.
 func (m *machines) spoil(some, others []*network.Host, way way, f network.Fault) func(on bool) error {
 	return func(on bool) error {
-		for _, a := range some {
-			for _, b := range others {
-				if way != toVictim {
-					m.turn(network.Direction{From: a.Address, To: b.Address}, &f, on)
-				}
-				if way != fromVictim {
-					m.turn(network.Direction{From: b.Address, To: a.Address}, &f, on)
-				}
-			}
+		for _, d := range directions(some, others, way) {
+			m.turn(d, &f, on)
 		}
 		return nil
 	}
+}
+
+func directions(some, others []*network.Host, way way) (all []network.Direction) {
+	for _, a := range some {
+		for _, b := range others {
+			if way != toVictim {
+				all = append(all, network.Direction{From: a.Address, To: b.Address})
+			}
+			if way != fromVictim {
+				all = append(all, network.Direction{From: b.Address, To: a.Address})
+			}
+		}
+	}
+	return all
 }
 
 // turn begins or ends one fault of a direction, and leaves it the others.

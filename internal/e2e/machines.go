@@ -31,6 +31,7 @@ const (
 type wires interface {
 	Host(netip.Addr) (*network.Host, error)
 	Set(network.Direction, network.Fault)
+	Stopped(network.Direction) int
 	Run(context.Context) error
 }
 

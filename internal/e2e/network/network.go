@@ -101,7 +101,7 @@ func (n *Network) carry(from *port) error {
 		if !ok || to == nil {
 			continue // the system's own words, for no host
 		}
-		switch fault, _ := n.of(d); {
+		switch fault, _ := n.meet(d); {
 		case fault.Cut:
 		case fault.Delay > 0:
 			select {

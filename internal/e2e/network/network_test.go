@@ -95,6 +95,9 @@ func TestACutLosesWhatGoesItsWayUntilItIsMended(t *testing.T) {
 		if !slices.Equal(a.got, []string{"back"}) || !slices.Equal(b.got, []string{"whole"}) || !slices.Equal(c.got, []string{"elsewhere"}) {
 			t.Errorf("%q, %q and %q came", a.got, b.got, c.got)
 		}
+		if there, back := n.Stopped(toBob), n.Stopped(toAlice); there != 1 || back != 0 {
+			t.Errorf("%d and %d packets are counted as lost", there, back)
+		}
 	})
 }
 

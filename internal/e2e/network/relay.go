@@ -108,7 +108,7 @@ func (f *Faults) handOn(ctx context.Context, d Direction, pieces <-chan piece, t
 // awaitWhole waits while a direction is cut; false when ctx ends first.
 func (f *Faults) awaitWhole(ctx context.Context, d Direction) bool {
 	for {
-		fault, changed := f.of(d)
+		fault, changed := f.meet(d)
 		if !fault.Cut {
 			return true
 		}

@@ -105,6 +105,9 @@ func TestACutHoldsBackWhatGoesItsWayAndLosesNoneOfIt(t *testing.T) {
 		c.alice.hears(t, "back")
 		faults.Set(toBob, whole)
 		c.bob.hears(t, "one two")
+		if there, back := faults.Stopped(toBob), faults.Stopped(toAlice); there == 0 || back != 0 {
+			t.Errorf("%d and %d pieces are counted as held back", there, back)
+		}
 	})
 }
 
