@@ -99,7 +99,7 @@ func plan(o *options, random *rand.Rand) []fault {
 // tally counts what the faults did.
 type tally struct {
 	workerKills, brokerKills, rescales, moves int
-	redisFaults, redisFills                   int
+	redisFaults, redisFills, redisFailovers   int
 	hits                                      map[string]int
 	throughPercent                            int
 }

@@ -217,7 +217,7 @@ func (w *world) proveOnce(ctx context.Context) error {
 		say("%d requests to S3, one in %d with a fault", w.network.Requests(), s3FaultEvery)
 	}
 	if w.state == functions.RedisState {
-		say("Redis was killed, flushed or paused %d times, and full %d times", r.redisFaults, r.redisFills)
+		say("Redis was killed, flushed or paused %d times, and full %d times; a replica took over %d times", r.redisFaults, r.redisFills, r.redisFailovers)
 	}
 	verdict := history.Check(&r.history)
 	tell(&verdict)

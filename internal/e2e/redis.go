@@ -70,7 +70,11 @@ func (w *world) strikeRedis(ctx context.Context, t *tally) (err error) {
 		if master, err = w.replicated.Master(); err != nil {
 			return err
 		}
-		lasts, settle = func() error { return w.replicated.Replaced(ctx, master) }, func() error { return w.replicated.Settle(ctx) }
+		lasts = func() error {
+			t.redisFailovers++ // or the run fails
+			return w.replicated.Replaced(ctx, master)
+		}
+		settle = func() error { return w.replicated.Settle(ctx) }
 	case w.store == nil:
 		return nil
 	}

@@ -39,6 +39,7 @@ func StartWatched(ctx context.Context, dir string) (w *Watched, err error) {
 		return w, err
 	}
 	for i, args := range [][]string{nil, {"--replicaof", host, port}} {
+		args = append(args, "--repl-diskless-sync-delay", "0") // no second replica is waited for, which takes five seconds
 		s, err := startAt(ctx, free[i], filepath.Join(dir, fmt.Sprint("server-", i)), args...)
 		if err != nil {
 			return w, err
