@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -161,18 +162,37 @@ func TestWorkGoesOnWhenAnInputThatCameAfterTheDisturbanceHasAnEffect(t *testing.
 func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	w := &world{options: &options{chaos: time.Minute, seed: 7, rate: 300, kafka: "4.1.1", election: byEtcd}, machines: &machines{}}
 	s := &weathered{
-		storms: 2, kills: 5, stops: 1, cuts: 3, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
+		storms: 2, kills: 5, stops: 1, cuts: 3, felt: 1, skews: 2, failovers: []time.Duration{4 * time.Second, time.Second},
 		silences: map[string][]time.Duration{killLeader: {4 * time.Second, time.Second, 2 * time.Second}},
 	}
 	s.verdict.Doubled = 2
 	text := w.chaosText(s, errors.New("it rained"))
 	for _, want := range []string{
 		"DURATION=1m0s", "seed 7", "an election by etcd", "It **failed**: it rained.",
-		"chaos: kills 5, stops 1, partitions 3, wrong clocks 2, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
+		"    wrong clocks 2, partitions that held something back 1", "    chaos: kills 5, stops 1, partitions 3, records 0, lost 0, doubled 2, out of order 0, failover p99 4.0 s",
 		"| kill the JobManager that leads | 3 | 2.0 s | 4.0 s |",
 	} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestTheReportOfChaosHasAPlaceInItsPage(t *testing.T) {
+	text, err := os.ReadFile("../../" + chaosPage)
+	t.Chdir(t.TempDir())
+	if err := errors.Join(err, os.Mkdir(filepath.Dir(chaosPage), 0o700), os.WriteFile(chaosPage, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		options
+		written bool
+	}{{options{report: os.DevNull}, false}, {options{faultless: true}, false}, {options{}, true}} {
+		if err := (&world{options: &c.options}).writeChaos([]byte("It rained.\n")); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(chaosPage); err != nil || bytes.Contains(got, []byte("It rained.")) != c.written {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }
@@ -186,6 +206,22 @@ func TestTheReportOfARunOnLoopbackSaysSoAndWhatWasLeftOut(t *testing.T) {
 	for _, want := range []string{"on loopback behind a proxy", "(2 drawn)", "- " + fillTask + ", " + fillShared + ": without namespaces"} {
 		if !bytes.Contains(text, []byte(want)) {
 			t.Errorf("%q is not in the report:\n%s", want, text)
+		}
+	}
+}
+
+func TestACalmRunFailsByAnyChangeOfTheCluster(t *testing.T) {
+	before := standing{[]string{"jm1"}, []int{7, 8}, 1}
+	if err := before.changed(before); err != nil {
+		t.Error(err)
+	}
+	for want, after := range map[string]standing{
+		"from [jm1] to [jm1 jm2]": {[]string{"jm1", "jm2"}, []int{7, 8}, 1},
+		"a process has ended":     {[]string{"jm1"}, []int{7, 9}, 1},
+		"attempt 1 has become 2":  {[]string{"jm1"}, []int{7, 8}, 2},
+	} {
+		if err := before.changed(after); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }
