@@ -23,7 +23,7 @@ const (
 )
 
 // keeper renews the images of a backend's key groups. An image is renewed when the changes since outweigh it, so that as much is written as
-// has changed, and a recovery replays no more than it reads of images: neither grows with what is on disk. So is one that alone holds much of the disk.
+// has changed, and a recovery replays about as much as it reads of images. So is one that alone holds much of the disk.
 // A key group with nothing there has none.
 type keeper struct {
 	job      string // empty: no images are kept
