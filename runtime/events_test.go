@@ -272,13 +272,7 @@ func TestEventsTellWhichTasksWereLostWithATaskManager(t *testing.T) {
 
 func TestTasksOfEveryTaskManagerThatIsLostHaveFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := succeed(t)
-		s.report(0, nil)
-		s.report(1, nil)
-		for _, e := range s.tasks {
-			expect[*wire.Adopt](t, e)
-			e.Send("jobmanager/1", &wire.Adopted{Attempt: s.attempt})
-		}
+		s := takeOver(t)
 		s.tasks[0].Send("jobmanager/1", &wire.Failed{Attempt: s.attempt, Error: "the connection broke"})
 		s.resources.Send("jobmanager/1", &wire.Lost{TaskManager: "taskmanager-2"})
 		s.resources.Send("jobmanager/1", &wire.Lost{TaskManager: "taskmanager-1"})

@@ -191,15 +191,21 @@ func TestWhatIsWantedDuringATakeoverFollowsIt(t *testing.T) {
 	}
 }
 
+// takeOver has the JobManager that succeeds adopt both tasks.
+func takeOver(t *testing.T) *succession {
+	s := succeed(t)
+	s.report(0, nil)
+	s.report(1, nil)
+	for _, e := range s.tasks {
+		expect[*wire.Adopt](t, e)
+		e.Send("jobmanager/1", &wire.Adopted{Attempt: s.attempt})
+	}
+	return s
+}
+
 func TestAJobThatRunsWaitsForNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := succeed(t)
-		s.report(0, nil)
-		s.report(1, nil)
-		for _, e := range s.tasks {
-			expect[*wire.Adopt](t, e)
-			e.Send("jobmanager/1", &wire.Adopted{Attempt: s.attempt})
-		}
+		s := takeOver(t)
 		s.tasks[0].Send("jobmanager/1", &wire.Waiting{Attempt: s.attempt, For: "kafka"}) // from a timer that was held up
 		synctest.Wait()
 		if view, err := s.jobs.Job(t.Context(), "job"); err != nil || view.State != jobmanager.Running || view.Waiting != "" {
