@@ -148,13 +148,11 @@ func openSized(path string) (f *os.File, size int64, err error) {
 	if f, err = os.Open(path); err != nil {
 		return nil, 0, err
 	}
-	if size, err = f.Seek(0, io.SeekEnd); err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
+	stat, err := f.Stat()
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
 	}
-	return f, size, nil
+	return f, stat.Size(), nil
 }
 
 // restore makes an empty table what an image says, whose extents are held for it. After an error it is to be freed.

@@ -160,7 +160,9 @@ func (s *shelf) discard(m *image) {
 func (s *shelf) use(b *Backend, open bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.users[b] = true; !open {
+	if open {
+		s.users[b] = true
+	} else {
 		delete(s.users, b)
 	}
 }
