@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 )
@@ -49,13 +47,13 @@ func (f *fleet) follow(ctx context.Context, o order) error {
 	return f.Driver.Start(ctx, o.name)
 }
 
-// Dismiss stops all TaskManagers of the fleet. It is called after Run, when no other ResourceManager is to follow: the next one
-// would find them.
+// Dismiss stops all TaskManagers of the fleet, also those whose connection has ended before. It is called after Run, when no other
+// ResourceManager is to follow: the next one would find them.
 func (m *Manager) Dismiss(ctx context.Context) error {
 	if m.fleet == nil {
 		return nil
 	}
-	names := slices.Collect(maps.Keys(m.fleet.hired))
+	names := m.fleet.living()
 	errs := make([]error, len(names))
 	var calls sync.WaitGroup
 	for i, name := range names {

@@ -40,6 +40,7 @@ type fleet struct {
 	resume   time.Time            // nothing is started before
 	spoilt   string               // name that failed last: another one is tried before it
 	left     map[string]time.Time // when who had a name was last heard of
+	astray   map[string]bool      // names of those that went, or never came, without being told to end: they may live
 	trouble  string               // why none could be started, until one comes
 	latest   functions.Resources  // of the one that came last
 	doubt    time.Duration        // for which the next ones are expected to have as little
@@ -70,7 +71,7 @@ type order struct {
 }
 
 func newFleet(config Fleet) *fleet {
-	return &fleet{Fleet: config, hired: map[string]*hired{}, left: map[string]time.Time{}}
+	return &fleet{Fleet: config, hired: map[string]*hired{}, left: map[string]time.Time{}, astray: map[string]bool{}}
 }
 
 // begin has a JobManager that has just come tell what there is before anything is started or stopped: TaskManagers have to meet it, and jobs to ask for their slots.
@@ -154,6 +155,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			f.fail(now, name)
 		case h.stage == there && m == nil && !h.calling:
 			f.part(now, name)
+			f.astray[name] = true
 			if age < steadyAfter {
 				f.fail(now, name)
 			}
@@ -161,6 +163,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			f.failures = 0
 		case h.stage == leaving && m == nil && !h.calling:
 			f.part(now, name)
+			delete(f.astray, name)
 			s.close(name, false)
 		case h.stage == leaving && age > leaveLimit && !h.calling:
 			f.keep(now, name, s)
@@ -281,6 +284,13 @@ func (f *fleet) part(now time.Time, name string) {
 	f.left[name] = now
 }
 
+// living are the names of all that may run, also of those that are only cut off.
+func (f *fleet) living() []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(f.hired)), maps.Keys(f.astray))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // vacant is the lowest name that nobody has. Where there are others, it is none whose TaskManager was heard of a moment ago: that one may
 // still be ending, or only be cut off, and a driver starts nothing beside it. One that has just failed comes last: its disk may be
 // what is wrong.
@@ -336,7 +346,7 @@ func (f *fleet) done(now time.Time, o order, err error, s *slots) {
 		f.keep(now, o.name, s)
 	case h.stage == coming:
 		delete(f.hired, o.name)
-		f.trouble = err.Error()
+		f.astray[o.name], f.trouble = true, err.Error()
 		f.fail(now, o.name)
 	}
 }

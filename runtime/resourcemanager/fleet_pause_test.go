@@ -1,6 +1,7 @@
 package resourcemanager
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -40,4 +41,20 @@ func TestOneThatRegistersWhenItIsToldToEndGetsNoTask(t *testing.T) {
 	if strings.Contains(r.table, "grant") {
 		t.Errorf("the job is given to one that ends: %s", strings.Join(strings.Fields(r.table), " "))
 	}
+}
+
+func TestThoseThatAreNotHeardOfAreDismissedAsWell(t *testing.T) {
+	r := newTroop(0, 3)
+	r.until(5)
+	r.tell("jm", ask("a", 1, 6))
+	expects(t, "a job waits", r.until(5), "1: start tm-1, start tm-2, start tm-3")
+	r.comes("tm-1")
+	r.comes("tm-2")
+	r.tell("jm", released("a"))
+	r.obeyed("tm-3", errors.New("no answer"))
+	r.goes("tm-1")
+	expects(t, "one is empty", r.until(60), "10: stop tm-2")
+	r.obeyed("tm-2", nil)
+	r.goes("tm-2")
+	expects(t, "the one that is cut off, and the one that may have started", strings.Join(r.living(), " "), "tm-1 tm-3")
 }
