@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"reflect"
 	"strings"
@@ -131,7 +132,7 @@ func TestFoldKeepsTheNewestThatIsAlive(t *testing.T) {
 	if entries, err := decode(got); err != nil || !reflect.DeepEqual(entries, want) {
 		t.Errorf("folded to %+v, error %v", entries, err)
 	}
-	got, err = statestore.Pick(100, func(e *statestore.Entry) bool { return string(e.Key) != "ann" }, base, first, nil, second)
+	got, err = new(statestore.Folder).Pick(100, func(e *statestore.Entry) bool { return string(e.Key) != "ann" }, base, first, nil, second)
 	if entries, wrong := decode(got); err != nil || wrong != nil || !reflect.DeepEqual(entries, want[2:]) {
 		t.Errorf("all but ann are %+v, errors %v and %v", entries, err, wrong)
 	}
@@ -164,8 +165,9 @@ func TestFoldRefusesDamagedAndForeignBlocks(t *testing.T) {
 	}
 }
 
-// Folding in any portions gives what a map gives.
+// Folding in any portions gives what a map gives, whatever was folded before.
 func TestFoldAgreesWithAMap(t *testing.T) {
+	var folder statestore.Folder
 	rapid.Check(t, func(r *rapid.T) {
 		want := map[string]string{}
 		var blocks [][]byte
@@ -193,7 +195,7 @@ func TestFoldAgreesWithAMap(t *testing.T) {
 			}
 			blocks = [][]byte{blocks[0], merged}
 		}
-		folded, err := statestore.Fold(2, nil, blocks...)
+		folded, err := folder.Pick(2, nil, blocks...)
 		if err != nil {
 			r.Fatal(err)
 		}
@@ -205,7 +207,7 @@ func TestFoldAgreesWithAMap(t *testing.T) {
 		for _, e := range entries {
 			got[fmt.Sprint(e.State, " ", string(e.Key))] = string(e.Value)
 		}
-		if !reflect.DeepEqual(got, want) {
+		if len(entries) != len(want) || !reflect.DeepEqual(got, want) {
 			r.Fatalf("folded to %q, want %q", got, want)
 		}
 	})
@@ -260,4 +262,27 @@ func BenchmarkFold100k(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/100_000, "ns/entry")
+}
+
+// BenchmarkFoldDeltas is a key group of a busy job: a base, and deltas of which each has a tenth of its keys.
+func BenchmarkFoldDeltas(b *testing.B) {
+	const keys, deltas = 8000, 20
+	random := rand.New(rand.NewPCG(1, 2))
+	var blocks [][]byte
+	for count := keys; len(blocks) <= deltas; count = keys / 10 {
+		w := statestore.NewBlockWriter(5, nil)
+		for _, key := range random.Perm(keys)[:count] {
+			e := entry(1, fmt.Sprintf("%09d", key), "8 bytes.", 0)
+			w.Add(&e)
+		}
+		blocks = append(blocks, w.Bytes())
+	}
+	var folder statestore.Folder
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := folder.Pick(0, nil, blocks...); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(keys+deltas*keys/10), "ns/entry")
 }

@@ -1,117 +1,97 @@
 package statestore
 
 import (
-	"bytes"
+	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"math/bits"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 )
 
+// offsetBits of a slot of a Folder are where its entry stands: 1 TiB, more than a key group has. The others are of its hash.
+const offsetBits = 40
+
 // Fold merges the blocks of one key group, oldest first, into one base block: the newest entry of a state and key wins;
 // deleted entries and those expired at now (unix ms) are left out. An empty base or delta is skipped; without any block
-// the result is nil. It needs memory for the result and 24 to 40 bytes per entry of its arguments.
+// the result is nil. It needs memory for the newest entries, for those that one of another size has replaced, and 16 to 32 bytes
+// for each state and key.
 func Fold(now int64, base []byte, deltas ...[]byte) ([]byte, error) {
-	return Pick(now, nil, append([][]byte{base}, deltas...)...)
-}
-
-// Pick is Fold of those entries alone that wanted picks by state and key, which takes a fraction of the time; nil picks all.
-func Pick(now int64, wanted func(*Entry) bool, blocks ...[]byte) ([]byte, error) {
-	f := folder{blocks: blocks}
-	if wanted != nil {
-		f.blocks = make([][]byte, len(blocks))
-		for i, block := range blocks {
-			var err error
-			if f.blocks[i], err = pick(block, wanted); err != nil {
-				return nil, fmt.Errorf("fold block %d: %w", i, err)
-			}
-		}
-	}
-	return f.fold(func(e *Entry) bool { return e.Present && (e.Expires == 0 || e.Expires > now) })
-}
-
-// pick is a block of those entries of another that wanted picks.
-func pick(block []byte, wanted func(*Entry) bool) ([]byte, error) {
-	if len(block) == 0 {
-		return nil, nil
-	}
-	group, _, err := ReadBlockHeader(block)
-	if err != nil {
-		return nil, err
-	}
-	picked := NewBlockWriter(group, nil)
-	for e, err := range EntriesThat(block, wanted) {
-		if err != nil {
-			return nil, err
-		}
-		picked.Add(&e)
-	}
-	return picked.Bytes(), nil
+	return new(Folder).Pick(now, nil, append([][]byte{base}, deltas...)...)
 }
 
 // Merge joins delta blocks of one key group, oldest first, into one delta block: the newest entry of a state and key
-// wins, and deletes stay, as there is a base below. Otherwise as Fold.
-func Merge(deltas ...[]byte) ([]byte, error) {
-	f := folder{blocks: deltas}
-	return f.fold(func(*Entry) bool { return true })
+// wins, also within a block, and deletes stay, as there is a base below. Otherwise as Fold.
+func Merge(deltas ...[]byte) ([]byte, error) { return new(Folder).Merge(deltas...) }
+
+// Folder folds one key group after the other in the same memory: a result is valid until the next call. The zero value is ready.
+//
+// An entry is copied to the result when it is met, over the one that it replaces where that is as large. So what is looked up stays
+// small enough for the processor's cache, however many deltas there are: BenchmarkFoldDeltas pays for it.
+type Folder struct {
+	result []byte
+	index  []uint64 // open addressing, a power of two long and at most half full; a Go map of strings would copy every key
+	count  int      // of states and keys
+	plain  bool     // no entry of result is void, deleted, or expires
+	seed   maphash.Seed
 }
 
-// folder finds the newest entry of every state and key: an open-addressed index over a flat list of places, as a Go map
-// of strings would copy every key.
-type folder struct {
-	group  functions.KeyGroup
-	blocks [][]byte
-	newest []place
-	size   int      // of the newest entries, encoded
-	index  []uint64 // tag<<32 | position in newest plus one, by hash; a power of two long, at most half full
+// Pick is Fold of those entries alone that wanted picks by state and key, which takes a fraction of the time; nil picks all.
+func (f *Folder) Pick(now int64, wanted func(*Entry) bool, blocks ...[]byte) ([]byte, error) {
+	return f.fold(blocks, wanted, func(e *Entry) bool { return e.Present && (e.Expires == 0 || e.Expires > now) })
 }
 
-// place is an entry of one of the blocks: the block's index in the upper bits, the offset in the lower ones.
-type place uint64
+// Merge is as the function of that name.
+func (f *Folder) Merge(deltas ...[]byte) ([]byte, error) {
+	return f.fold(deltas, nil, func(*Entry) bool { return true })
+}
 
-const placeBits = 44 // of the offset: 16 TiB, more than any memory
-
-func (p place) bytes(blocks [][]byte) []byte { return blocks[p>>placeBits][p&(1<<placeBits-1):] }
-
-// fold finds the newest entries and writes those that keep wants.
-func (f *folder) fold(keep func(*Entry) bool) ([]byte, error) {
-	if any, err := f.reserve(); err != nil || !any {
+// fold finds the newest of the wanted entries, and leaves those of them that keep wants: all that are there for ever.
+func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, error) {
+	group, entries, size, err := largest(blocks)
+	if err != nil || size == 0 {
 		return nil, err
 	}
-	for i, block := range f.blocks {
+	if wanted != nil {
+		entries, size = 0, BlockHeaderBytes
+	}
+	f.result, f.count, f.plain, f.seed = slices.Grow(f.result[:0], size)[:BlockHeaderBytes], 0, true, maphash.MakeSeed()
+	f.reindex(entries)
+	for i, block := range blocks {
 		if len(block) == 0 {
 			continue
 		}
-		if err := f.add(i, block); err != nil {
+		if err := f.add(block, wanted); err != nil {
 			return nil, fmt.Errorf("fold block %d: %w", i, err)
 		}
 	}
-	return f.write(keep), nil
+	if !f.plain {
+		f.sift(keep)
+	}
+	PutBlockHeader(f.result, group, f.count)
+	return f.result, nil
 }
 
-// reserve reads all headers, and makes an index for as many entries as they announce.
-func (f *folder) reserve() (any bool, err error) {
-	total := 0
-	for i, block := range f.blocks {
+// largest reads all headers, and tells the most entries and bytes that a block has.
+func largest(blocks [][]byte) (group functions.KeyGroup, entries, size int, err error) {
+	for i, block := range blocks {
 		if len(block) == 0 {
 			continue
 		}
-		group, count, err := ReadBlockHeader(block)
+		of, count, err := ReadBlockHeader(block)
 		if err != nil {
-			return false, fmt.Errorf("fold block %d: %w", i, err)
+			return 0, 0, 0, fmt.Errorf("fold block %d: %w", i, err)
 		}
-		if any && group != f.group {
-			return false, fmt.Errorf("fold block %d: %w: key group %d among blocks of %d", i, ErrBlock, group, f.group)
+		if size > 0 && of != group {
+			return 0, 0, 0, fmt.Errorf("fold block %d: %w: key group %d among blocks of %d", i, ErrBlock, of, group)
 		}
-		f.group, any = group, true
-		total += count
+		group, entries, size = of, max(entries, count), max(size, len(block))
 	}
-	f.index = make([]uint64, 1<<bits.Len(uint(2*total)))
-	f.newest = make([]place, 0, total)
-	return any, nil
+	return group, entries, size, nil
 }
 
-func (f *folder) add(i int, block []byte) error {
+func (f *Folder) add(block []byte, wanted func(*Entry) bool) error {
 	walk, err := openBlock(block)
 	if err != nil {
 		return err
@@ -121,50 +101,91 @@ func (f *folder) add(i int, block []byte) error {
 		if !more {
 			return err
 		}
-		found := place(i)<<placeBits | place(walk.at)
-		f.size += walk.end - walk.at
-		tag := uint32(functions.Hash(walk.entry.Key)>>32) + uint32(walk.entry.State)*0x9E3779B1
-		slot, older := f.slot(tag, &walk.entry)
-		if older > 0 {
-			f.size -= older
-			f.newest[uint32(*slot)-1] = found
-			continue
-		}
-		f.newest = append(f.newest, found)
-		*slot = uint64(tag)<<32 | uint64(len(f.newest))
-	}
-}
-
-// slot is where the place of e's state and key is, with the size of the entry there, or where it belongs, with 0. An entry
-// is read, which is a cache miss, only when its tag is e's.
-func (f *folder) slot(tag uint32, e *Entry) (slot *uint64, size int) {
-	mask := uint32(len(f.index) - 1)
-	var have Entry
-	for at := tag & mask; ; at = (at + 1) & mask {
-		slot := &f.index[at]
-		if *slot == 0 {
-			return slot, 0
-		}
-		if uint32(*slot>>32) != tag {
-			continue
-		}
-		// The entry was read when it was added, so it reads again.
-		n, _, _ := readEntry(f.newest[uint32(*slot)-1].bytes(f.blocks), &have)
-		if have.State == e.State && bytes.Equal(have.Key, e.Key) {
-			return slot, n
+		if wanted == nil || wanted(&walk.entry) {
+			f.put(&walk.entry, block[walk.at:walk.end])
 		}
 	}
 }
 
-func (f *folder) write(keep func(*Entry) bool) []byte {
+// put makes an entry the newest of its state and key.
+func (f *Folder) put(e *Entry, encoded []byte) {
+	f.plain = f.plain && e.Present && e.Expires == 0
+	slot, tag := f.find(e)
+	if *slot == 0 {
+		f.count++
+	} else if older := f.at(*slot); EntryLen(older) == len(encoded) {
+		copy(older, encoded)
+		return
+	} else {
+		VoidEntry(older)
+		f.plain = false
+	}
+	*slot = tag | uint64(len(f.result))
+	if len(encoded) > cap(f.result)-len(f.result) {
+		f.result = slices.Grow(f.result, max(len(encoded), len(f.result)/2)) // append would copy a large one more often
+	}
+	f.result = append(f.result, encoded...)
+	if 2*f.count > len(f.index) {
+		f.reindex(f.count)
+	}
+}
+
+func (f *Folder) at(slot uint64) []byte { return f.result[slot&(1<<offsetBits-1):] }
+
+// find returns the slot of e's state and key, which is 0 when it has none yet, and what of its hash belongs there.
+func (f *Folder) find(e *Entry) (slot *uint64, tag uint64) {
+	hash := maphash.Bytes(f.seed, e.Key) + uint64(e.State)*0x9E3779B97F4A7C15
+	tag, mask := hash>>offsetBits<<offsetBits, uint64(len(f.index)-1)
+	for at := hash; ; at++ {
+		slot = &f.index[at&mask]
+		if *slot == 0 || (*slot^tag)>>offsetBits == 0 && encodes(f.at(*slot), e) {
+			return slot, tag
+		}
+	}
+}
+
+// encodes tells that the entry at the start of b, which has been read before, is of e's state and key.
+func encodes(b []byte, e *Entry) bool {
+	head := binary.LittleEndian.Uint64(b)
+	key := b[entryHeaderBytes:]
+	if head>>32&markExpires != 0 {
+		key = key[expiresBytes:]
+	}
+	return uint32(head) == uint32(e.State)|uint32(len(e.Key))<<16 && string(key[:len(e.Key)]) == string(e.Key)
+}
+
+// reindex makes an index of the result with room for so many states and keys.
+func (f *Folder) reindex(entries int) {
+	slots := 2 << bits.Len(uint(entries))
+	f.index = slices.Grow(f.index[:0], slots)[:slots]
+	clear(f.index)
+	f.each(func(e *Entry, at, _ int) {
+		slot, tag := f.find(e)
+		*slot = tag | uint64(at)
+	})
+}
+
+// sift closes the result up over what is void, or not to be kept.
+func (f *Folder) sift(keep func(*Entry) bool) {
+	end := BlockHeaderBytes
+	f.each(func(e *Entry, at, size int) {
+		if !keep(e) {
+			f.count--
+			return
+		}
+		end += copy(f.result[end:], f.result[at:at+size])
+	})
+	f.result = f.result[:end]
+}
+
+// each visits the entries of the result that are not void.
+func (f *Folder) each(visit func(e *Entry, at, size int)) {
 	var e Entry
-	count, block := 0, make([]byte, BlockHeaderBytes, BlockHeaderBytes+f.size)
-	for _, p := range f.newest {
-		b := p.bytes(f.blocks)
-		if n, _, _ := readEntry(b, &e); keep(&e) {
-			count, block = count+1, append(block, b[:n]...)
+	for at := BlockHeaderBytes; at < len(f.result); {
+		size, void, _ := readEntry(f.result[at:], &e) // it was read when it was added
+		if !void {
+			visit(&e, at, size)
 		}
+		at += size
 	}
-	PutBlockHeader(block, f.group, count)
-	return block
 }

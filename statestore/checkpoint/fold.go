@@ -111,23 +111,24 @@ func FoldFiles(ctx context.Context, storage Storage, name string, bases, deltas 
 	return joinFiles(ctx, storage, name, KindBase, bases, deltas, from, to, restFor(KindBase, bases, deltas), foldAt(now, nil))
 }
 
+// joiner makes one block of those of a key group, oldest first.
+type joiner func(folder *statestore.Folder, blocks ...[]byte) ([]byte, error)
+
 // foldAt joins blocks into one of a base, of the entries that wanted picks; nil picks all.
-func foldAt(now int64, wanted func(*statestore.Entry) bool) func(base, deltas [][]byte) ([]byte, error) {
-	return func(base, deltas [][]byte) ([]byte, error) {
-		return statestore.Pick(now, wanted, append(base, deltas...)...)
+func foldAt(now int64, wanted func(*statestore.Entry) bool) joiner {
+	return func(folder *statestore.Folder, blocks ...[]byte) ([]byte, error) {
+		return folder.Pick(now, wanted, blocks...)
 	}
 }
 
 // MergeFiles joins deltas, in their order, into the delta file name, for the key groups [from, to). Deletes stay.
 func MergeFiles(ctx context.Context, storage Storage, name string, deltas []FileRef, from, to functions.KeyGroup) (FileRef, error) {
-	return joinFiles(ctx, storage, name, KindDelta, nil, deltas, from, to, restFor(KindDelta, nil, deltas), func(_, deltas [][]byte) ([]byte, error) {
-		return statestore.Merge(deltas...)
-	})
+	return joinFiles(ctx, storage, name, KindDelta, nil, deltas, from, to, restFor(KindDelta, nil, deltas), (*statestore.Folder).Merge)
 }
 
 // joinFiles rests for share times as long as it works.
 func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKind, bases, deltas []FileRef,
-	from, to functions.KeyGroup, share time.Duration, join func(bases, deltas [][]byte) ([]byte, error)) (FileRef, error) {
+	from, to functions.KeyGroup, share time.Duration, join joiner) (FileRef, error) {
 	ref := FileRef{Name: name, Number: max(Latest(bases), Latest(deltas))}
 	source, err := openBlocks(ctx, storage, bases, deltas)
 	if err != nil {
@@ -177,7 +178,8 @@ func rest(ctx context.Context, d time.Duration) error {
 // blockFiles are open files and where the blocks of each key group are in them, in the order to be applied.
 type blockFiles struct {
 	open   []io.Closer
-	memory [][]byte   // of the blocks that join read, used again for the next key group: BenchmarkFold pays for it
+	memory [][]byte // of the blocks that join read, used again for the next key group: BenchmarkFold pays for it
+	folder statestore.Folder
 	spare  *sync.Pool // takes memory in the end, as *[][]byte; nil: it is garbage
 	bases  map[functions.KeyGroup][]blockPlace
 	deltas map[functions.KeyGroup][]blockPlace
@@ -238,7 +240,7 @@ func (f *blockFiles) close() error {
 
 // join reads a key group's blocks and joins them; nil when it has none, or nothing is left. The result is valid until the
 // next call.
-func (f *blockFiles) join(ctx context.Context, group functions.KeyGroup, join func(bases, deltas [][]byte) ([]byte, error)) ([]byte, error) {
+func (f *blockFiles) join(ctx context.Context, group functions.KeyGroup, join joiner) ([]byte, error) {
 	places := slices.Concat(f.bases[group], f.deltas[group])
 	for i, p := range places {
 		if i == len(f.memory) {
@@ -252,8 +254,7 @@ func (f *blockFiles) join(ctx context.Context, group functions.KeyGroup, join fu
 			return nil, err
 		}
 	}
-	bases := len(f.bases[group])
-	block, err := join(f.memory[:bases:bases], f.memory[bases:len(places)])
+	block, err := join(&f.folder, f.memory[:len(places)]...)
 	if err != nil {
 		return nil, fmt.Errorf("key group %d: %w", group, err)
 	}

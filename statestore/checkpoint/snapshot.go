@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 )
@@ -25,6 +26,9 @@ const (
 	maxNameBytes = 1 << 10
 	// maxSections bounds the footer's memory: the key groups of the largest job, many times over.
 	maxSections = 1 << 20
+	// pieceBytes is how much is written before it is summed: a copy brings bytes into the processor's cache faster than a checksum
+	// does, and so many are still there.
+	pieceBytes = 64 << 10
 )
 
 // castagnoli is CRC32C, which processors compute.
@@ -129,9 +133,11 @@ func (w *Writer) Section(kind SectionKind, task int, group functions.KeyGroup, n
 	entry = binary.LittleEndian.AppendUint64(entry, uint64(w.at))
 	from, crc := w.at, uint32(0)
 	for _, chunk := range chunks {
-		crc = crc32.Update(crc, castagnoli, chunk)
-		if err := w.write(chunk); err != nil {
-			return err
+		for piece := range slices.Chunk(chunk, pieceBytes) {
+			if err := w.write(piece); err != nil {
+				return err
+			}
+			crc = crc32.Update(crc, castagnoli, piece)
 		}
 	}
 	if kind != KindBase && kind != KindDelta {
