@@ -80,7 +80,7 @@ func TestVerdictComparesWithTheTarget(t *testing.T) {
 	for _, c := range []struct {
 		value          float64
 		target, expect string
-	}{{59, "<= 60", "met"}, {61, "<= 60", "missed"}, {5e6, ">= 5000000", "met"}, {4e6, ">= 5000000", "missed"}, {1, "", ""}} {
+	}{{59, "<= 60", "met"}, {90, "<= 60", "missed by 1.50x"}, {5e6, ">= 5000000", "met"}, {4e6, ">= 5000000", "missed by 1.25x"}, {1, "", ""}} {
 		if got := (result{Value: c.value, Target: c.target}).verdict(); got != c.expect {
 			t.Errorf("%v against %q: %q, want %q", c.value, c.target, got, c.expect)
 		}

@@ -61,9 +61,13 @@ func (b *bench) invokeAt(ctx context.Context, s *binary.Server, j job, connectio
 	}
 	t := timing{millis: millis}
 	name := fmt.Sprintf("http invoke, %d connections, ", connections)
-	b.add(name+"requests", float64(len(millis))/(invokeTime-invokeWarm).Seconds(), "1/s", "")
+	rate, median, tail := ">= 10000", "", ""
+	if connections == 1 {
+		rate, median, tail = "", "<= 2", "<= 6"
+	}
+	b.add(name+"requests", float64(len(millis))/(invokeTime-invokeWarm).Seconds(), "1/s", rate)
 	b.add(name+"requests per CPU-second of weir", float64(load.Calls())/(after.CPU-before.CPU), "1/s", "")
-	b.add(name+"p50", t.quantile(0.5), "ms", "")
-	b.add(name+"p99", t.quantile(0.99), "ms", "")
+	b.add(name+"p50", t.quantile(0.5), "ms", median)
+	b.add(name+"p99", t.quantile(0.99), "ms", tail)
 	return nil
 }

@@ -64,4 +64,11 @@ func held(n int64) func() []byte {
 	}
 }
 
-func name(k uint64) []byte { return fmt.Appendf(nil, "k%08d", k) }
+// name is "k%08d", without package fmt: that would take a tenth of a core at the rates of some loads.
+func name(k uint64) []byte {
+	key := []byte("k00000000")
+	for at := keyDigits; at > 0; at, k = at-1, k/10 {
+		key[at] += byte(k % 10)
+	}
+	return key
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -81,8 +82,14 @@ func (l *load) run(ctx context.Context, meanwhile func(context.Context, *load) e
 	return found, nil
 }
 
+// bulkRate is from how many records a second on a load is sent as whole batches.
+const bulkRate = 50_000
+
 // send keeps to the schedule: a record that is late carries the time it should have had, so that a stall counts in full.
 func (l *load) send(ctx context.Context) error {
+	if l.rate >= bulkRate {
+		return l.sendBulk(ctx)
+	}
 	sent := feed.NewSent()
 	for i := int64(0); i < l.schedule.total && ctx.Err() == nil; {
 		for now := time.Now().UnixNano(); i < l.schedule.total && l.schedule.of(i) <= now; i++ {
@@ -91,6 +98,19 @@ func (l *load) send(ctx context.Context) error {
 		pause(ctx, tick)
 	}
 	return sent.Wait(ctx, l.topics.Client)
+}
+
+// sendBulk is send by one request at a time, of what has become due meanwhile.
+func (l *load) sendBulk(ctx context.Context) error {
+	bulk, err := l.topics.Bulk(ctx, l.in)
+	for i := int64(0); i < l.schedule.total && err == nil; {
+		pause(ctx, time.Until(time.Unix(0, l.schedule.of(i)).Add(l.gathers())))
+		for now, room := time.Now().UnixNano(), true; room && i < l.schedule.total && l.schedule.of(i) <= now; i++ {
+			room = bulk.Add(l.next(), l.schedule.of(i))
+		}
+		err = cmp.Or(ctx.Err(), bulk.Send(ctx))
+	}
+	return err
 }
 
 // pause waits, because load has a schedule.

@@ -116,7 +116,7 @@ func run() error {
 	flag.Int64Var(&b.records, "records", 6_000_000, "records of a full topic")
 	flag.Int64Var(&b.keys, "keys", 1_000_000, "distinct keys")
 	flag.IntVar(&b.seconds, "seconds", 30, "of load in the latency scenarios")
-	flag.Int64Var(&b.rate, "rate", 10_000, "records per second of load in the scenarios state, rescale and hotkey")
+	flag.Int64Var(&b.rate, "rate", 10_000, "records per second of load in the scenarios state, resume and rescale")
 	flag.Int64Var(&b.held, "state-keys", 1_000_000, "keys of 100 bytes, key included, in the scenarios state, resume, rescale and stores; in state a tenth as many for comparison")
 	flag.IntVar(&b.jobs, "jobs", 50, "that do nothing, in the scenarios idle and idle-kafka")
 	flag.StringVar(&b.elector, "election", "file", "how JobManagers choose the one that leads, in the scenario failover: file or kafka")
@@ -134,7 +134,7 @@ func run() error {
 		only = cmp.Or(only, "sweep")
 	}
 	if b.large {
-		b.held, only = stateGoalKeys, cmp.Or(only, "state,resume,memory")
+		b.held, only = stateGoalKeys, cmp.Or(only, "pace,stores,state,resume,memory")
 	}
 	chosen, err := choose(only)
 	if err != nil {

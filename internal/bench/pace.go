@@ -22,9 +22,17 @@ const (
 )
 
 // pace drains one topic again and again with epochs of several lengths: with output, which waits for the commit point, and
-// without, where nothing but the epochs themselves is left to cost something.
+// without, where nothing but the epochs themselves is left to cost something. With large state it does the second alone.
 func (b *bench) pace(ctx context.Context) error {
-	k, err := b.filled(ctx, paceTopic, uniform(paceKeys))
+	if b.large {
+		k, err := b.holding(b.held).filled(ctx, paceTopic, held(b.held))
+		if err != nil {
+			return err
+		}
+		defer k.Close()
+		return b.paceWithoutOutput(ctx, k, b.held)
+	}
+	k, err := b.filled(ctx, paceTopic, held(paceKeys))
 	if err != nil {
 		return err
 	}
@@ -38,25 +46,25 @@ func (b *bench) pace(ctx context.Context) error {
 		b.add("pace: kafka to kafka, records per CPU-second of weir, exactly-once, epochs "+interval, found.perCPU, "1/s", "")
 		b.add("pace: kafka to kafka, epochs complete, epochs "+interval, found.epochs, "1/s", "")
 	}
-	return b.paceWithoutOutput(ctx, k)
+	return b.paceWithoutOutput(ctx, k, paceKeys)
 }
 
 // paceWithoutOutput asks for the counts only when they are complete. It goes last, because its questions are in the topic then.
-func (b *bench) paceWithoutOutput(ctx context.Context, k *topics) error {
+func (b *bench) paceWithoutOutput(ctx context.Context, k *topics, keys int64) error {
 	var long drained
 	for i, run := range []struct{ interval, share, epochs string }{
 		{longEpochs, "", ""},
 		{"100ms", ">= 0.97", ""},
 		{"10ms", ">= 0.88", ">= 95"},
 	} {
-		found, err := b.tallied(ctx, k, run.interval, int64(i))
+		found, err := b.holding(keys).tallied(ctx, k, run.interval, keys, int64(i))
 		if err != nil {
 			return fmt.Errorf("without output, epochs %s: %w", run.interval, err)
 		}
 		if i == 0 {
 			long = found
 		}
-		name := fmt.Sprintf("pace: from kafka, no output, %d keys, ", paceKeys)
+		name := fmt.Sprintf("pace: from kafka, no output, %d keys, ", keys)
 		b.add(name+"records per CPU-second of weir, epochs "+run.interval, found.perCPU, "1/s", "")
 		if i > 0 {
 			b.add(name+"throughput with epochs of "+run.interval+" against "+longEpochs, found.perCPU/long.perCPU, "", run.share)
@@ -68,7 +76,7 @@ func (b *bench) paceWithoutOutput(ctx context.Context, k *topics) error {
 
 // tallied runs one job that keeps its counts to itself, and then asks for them. Rounds before it have left their questions in
 // the topic: each key has one answer per round.
-func (b *bench) tallied(ctx context.Context, k *topics, interval string, rounds int64) (drained, error) {
+func (b *bench) tallied(ctx context.Context, k *topics, interval string, keys, rounds int64) (drained, error) {
 	j := job{name: "tally-" + interval, parallelism: 1, interval: interval, delivery: "exactly-once", kafka: true, function: "tally", source: paceTopic}
 	if err := k.recreate(ctx, j.out()); err != nil {
 		return drained{}, err
@@ -92,10 +100,10 @@ func (b *bench) tallied(ctx context.Context, k *topics, interval string, rounds 
 	if err := k.ask(ctx, paceTopic); err != nil {
 		return drained{}, err
 	}
-	return found, k.verifyTally(ctx, j.out(), b.records, (rounds+1)*paceKeys)
+	return found, k.verifyTally(ctx, j.out(), held(keys), b.records, (rounds+1)*paceKeys)
 }
 
-// ask sends one record with time 0 to each key.
+// ask sends one record with time 0 to each of the first paceKeys keys.
 func (t *topics) ask(ctx context.Context, topic string) error {
 	sent := feed.NewSent()
 	next := sequence(keyDigits)
@@ -106,7 +114,7 @@ func (t *topics) ask(ctx context.Context, topic string) error {
 }
 
 // verifyTally reads so many answers, and says whether the last of every key has the count of the load that was sent.
-func (t *topics) verifyTally(ctx context.Context, topic string, records, answers int64) error {
+func (t *topics) verifyTally(ctx context.Context, topic string, next func() []byte, records, answers int64) error {
 	consumer, err := t.consumer(topic, nil)
 	if err != nil {
 		return err
@@ -125,10 +133,10 @@ func (t *topics) verifyTally(ctx context.Context, topic string, records, answers
 			}
 		})
 	}
-	return sameCounts(uniform(paceKeys), records, got)
+	return sameCounts(next, records, got)
 }
 
-// sameCounts draws so many keys and says whether got, by key number, counts each as often as it was drawn.
+// sameCounts draws so many keys and says whether got, by key number, counts each of the first as often as it was drawn.
 func sameCounts(next func() []byte, draws int64, got []uint64) error {
 	want := make([]uint64, len(got))
 	for range draws {
@@ -136,7 +144,9 @@ func sameCounts(next func() []byte, draws int64, got []uint64) error {
 		if err != nil {
 			return fmt.Errorf("count keys: %w", err)
 		}
-		want[k]++
+		if k < uint64(len(want)) {
+			want[k]++
+		}
 	}
 	for k := range want {
 		if got[k] != want[k] {

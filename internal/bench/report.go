@@ -31,7 +31,7 @@ func (b *bench) add(metric string, value float64, unit, target string) {
 	fmt.Printf("%-90s %14s %-12s %-12s %s\n", r.Metric, page.Figure(r.Value), r.Unit, r.Target, r.verdict())
 }
 
-// verdict compares the figure with its target.
+// verdict compares the figure with its target, and says by which factor it is missed.
 func (r result) verdict() string {
 	comparison, text, ok := strings.Cut(r.Target, " ")
 	target, err := strconv.ParseFloat(text, 64)
@@ -41,7 +41,7 @@ func (r result) verdict() string {
 	if comparison == "<=" && r.Value <= target || comparison == ">=" && r.Value >= target {
 		return "met"
 	}
-	return "missed"
+	return fmt.Sprintf("missed by %.2fx", max(r.Value/target, target/r.Value))
 }
 
 // Of a run with large state there are documents beside those of the usual run, whose figures are not to be mixed.
@@ -143,5 +143,6 @@ func document(chapters []chapter) string {
 		}
 	}
 	d.WriteString("\nExactly-once latency is the time from the scheduled sending of a record to its arrival at a `read_committed` consumer, in an open\nloop: a stall counts for every record that should have been sent in it.\n")
+	d.WriteString("\nWhere the time goes, and what is to be done next about each figure that is missed: [profiles](benchmark-profiles.md).\n")
 	return d.String()
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weir-run/weir/internal/bench/machine"
 	"github.com/weir-run/weir/internal/binary"
 )
@@ -21,37 +23,66 @@ const (
 	calm = 10 * time.Second
 	// stateWarm is load ahead of the kill of which nothing is asked; the fill has warmed the broker.
 	stateWarm = time.Second
+	// busyRate is the updates a second that the goals of pauses and epochs are stated for, and busyTime how long they go on behind busyWarm:
+	// long enough for folds.
+	busyRate           = 300_000
+	busyWarm, busyTime = 5 * time.Second, 20 * time.Second
 )
 
 // state fills a job with keys of userBytes, updates them at random on a schedule, and kills the server at half of it; with a
 // tenth of the keys first, for the ratio. The counts of the fill and of the updates must join without a gap.
 func (b *bench) state(ctx context.Context) error {
-	few, err := b.hold(ctx, keeper("state-few"), b.held/10)
+	few, err := b.hold(ctx, keeper("state-few"), b.held/10, b.large)
 	if err != nil {
 		return fmt.Errorf("%d keys: %w", b.held/10, err)
 	}
-	many, err := b.hold(ctx, keeper("state-many"), b.held)
+	many, err := b.hold(ctx, keeper("state-many"), b.held, b.large)
 	if err != nil {
 		return fmt.Errorf("%d keys: %w", b.held, err)
 	}
 	many.show(b)
 	few.show(b)
-	b.add(fmt.Sprintf("state: epoch complete, p99, %d keys against %d", many.keys, few.keys), many.epoch/few.epoch, "", many.target("<= 1.2"))
+	for i, p := range many.paces {
+		b.add(fmt.Sprintf("state: epoch complete at %d updates/s, p99, %d keys against %d", p.rate, many.keys, few.keys), p.epoch/few.paces[i].epoch, "", many.busyTarget(p, "<= 1.2"))
+	}
 	return nil
 }
 
 // holding is what one run of state found. Times are in ms.
 type holding struct {
-	keys, rate  int64
+	keys        int64
+	paces       []paced // the first is that of the kill
 	beside      float64 // bytes of the process per key, without the user's and what it takes without a key
 	tables      float64 // bytes of the state's tables per key, without the user's
-	pause       float64 // of a task at a seal, 99th percentile
-	epoch       float64 // trigger to commit, 99th percentile
-	epochs      float64 // committed per second
 	start       float64 // of the process to its first output
 	ready       float64
 	touch       float64 // to use as much fresh memory as the keys take, and nothing else
 	disk, named float64 // bytes of all files, and of those that the latest manifest names
+}
+
+// paced is what epochs took at one rate. Times are in ms.
+type paced struct {
+	rate    int64
+	pause   float64 // of a task at a seal, 99th percentile
+	epoch   float64 // trigger to commit, 99th percentile
+	epochs  float64 // committed per second
+	latency float64 // of records, median: it tells whether the job has kept up; 0 where a kill is in it
+}
+
+// between tells what epochs took from one look at a server to the next.
+func between(before, after series, rate int64, took time.Duration) paced {
+	return paced{
+		rate: rate, epochs: (after.sum(completed) - before.sum(completed)) / took.Seconds(),
+		pause: 1e3 * quantile(0.99, before, after, epochPhases, `phase="seal"`), epoch: 1e3 * quantile(0.99, before, after, epochPhases, `phase="total"`),
+	}
+}
+
+// busyTarget is a goal that is stated for busyRate as well.
+func (h *holding) busyTarget(p paced, goal string) string {
+	if p.rate < busyRate {
+		return ""
+	}
+	return h.target(goal)
 }
 
 // target is a goal that is stated for stateGoalKeys.
@@ -64,12 +95,17 @@ func (h *holding) target(goal string) string {
 
 func (h *holding) show(b *bench) {
 	name := fmt.Sprintf("state: %d keys of %d bytes: ", h.keys, userBytes)
-	load := fmt.Sprintf(" at %d updates/s", h.rate)
 	b.add(name+"memory of the process per key, beside the user's bytes", h.beside, "B", "")
 	b.add(name+"memory of the tables per key, beside the user's bytes", h.tables, "B", "")
-	b.add(name+"pause of a task"+load+", p99", h.pause, "ms", h.target("<= 1"))
-	b.add(name+"epoch complete"+load+", p99", h.epoch, "ms", h.target("<= 25"))
-	b.add(name+"epochs complete"+load, h.epochs, "1/s", "")
+	for _, p := range h.paces {
+		load := fmt.Sprintf(" at %d updates/s", p.rate)
+		b.add(name+"pause of a task"+load+", p99", p.pause, "ms", h.busyTarget(p, "<= 1"))
+		b.add(name+"epoch complete"+load+", p99", p.epoch, "ms", h.busyTarget(p, "<= 25"))
+		b.add(name+"epochs complete"+load, p.epochs, "1/s", "")
+		if p.latency > 0 {
+			b.add(name+"latency"+load+", p50", p.latency, "ms", "")
+		}
+	}
 	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
 	b.add(name+"process start after kill -9 to ready", h.ready, "ms", "")
 	b.add(name+"this machine alone, to give as much fresh memory", h.touch, "ms", "")
@@ -82,8 +118,8 @@ func keeper(name string) job {
 	return job{name: name, parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true, function: "keep"}
 }
 
-// hold runs one size.
-func (b *bench) hold(ctx context.Context, j job, keys int64) (*holding, error) {
+// hold runs one size; busy puts load at busyRate behind that of the kill.
+func (b *bench) hold(ctx context.Context, j job, keys int64, busy bool) (*holding, error) {
 	k, err := dial(b.kafka)
 	if err != nil {
 		return nil, err
@@ -102,7 +138,7 @@ func (b *bench) hold(ctx context.Context, j job, keys int64) (*holding, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &holding{keys: keys, rate: b.rate}
+	h := &holding{keys: keys}
 	h.beside = grown/float64(keys) - userBytes
 	h.tables = before.sum("weir_task_state_size_bytes")/float64(keys) - userBytes
 	var c crash
@@ -112,9 +148,7 @@ func (b *bench) hold(ctx context.Context, j job, keys int64) (*holding, error) {
 		if err != nil {
 			return err
 		}
-		h.epochs = (after.sum(completed) - before.sum(completed)) / time.Since(time.Unix(0, l.schedule.start)).Seconds()
-		h.pause = 1e3 * quantile(0.99, before, after, epochPhases, `phase="seal"`)
-		h.epoch = 1e3 * quantile(0.99, before, after, epochPhases, `phase="total"`)
+		h.paces = append(h.paces, between(before, after, b.rate, time.Since(time.Unix(0, l.schedule.start))))
 		h.named = after.sum("weir_checkpoint_lastCheckpointFullSize_bytes")
 		if h.disk, err = filesBytes(filepath.Join(b.data(j.name), "checkpoints")); err != nil {
 			return err
@@ -134,7 +168,40 @@ func (b *bench) hold(ctx context.Context, j job, keys int64) (*holding, error) {
 		return nil, err
 	}
 	h.touch = touched.Seconds() * 1e3
-	return h, exact(append(pairs, found.pairs...), true)
+	pairs = append(pairs, found.pairs...)
+	if busy {
+		more, err := h.press(ctx, newLoad(demand{rate: busyRate, warm: busyWarm, measured: busyTime, next: uniform(keys)}, s, k, j.in(), j.out()))
+		if err != nil {
+			return nil, fmt.Errorf("%d updates/s: %w", busyRate, err)
+		}
+		pairs = append(pairs, more...)
+	}
+	return h, exact(pairs, true)
+}
+
+// press runs a load, notes what epochs take behind its warm-up, and returns what the job answered.
+func (h *holding) press(ctx context.Context, l *load) ([]uint64, error) {
+	var before series
+	var from time.Time
+	var looks errgroup.Group
+	looks.Go(func() (err error) {
+		pause(ctx, time.Until(time.Unix(0, l.schedule.start).Add(l.warm)))
+		before, err = scrape(ctx, l.server)
+		from = time.Now()
+		return err
+	})
+	found, err := l.run(ctx, nil)
+	if err := errors.Join(err, looks.Wait()); err != nil {
+		return nil, err
+	}
+	after, err := scrape(ctx, l.server)
+	if err != nil {
+		return nil, err
+	}
+	p := between(before, after, l.rate, time.Since(from))
+	p.latency = found.quantile(0.5)
+	h.paces = append(h.paces, p)
+	return found.pairs, nil
 }
 
 const (

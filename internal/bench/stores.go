@@ -17,7 +17,7 @@ const (
 	heldShare = 10
 )
 
-// stores drains topics with state in memory, in Redis and on disk.
+// stores drains topics with state in memory, in Redis and on disk; with large state on disk alone.
 func (b *bench) stores(ctx context.Context) error {
 	redis, err := redisserver.Start(ctx, filepath.Join(b.dir, "redis"))
 	if err != nil {
@@ -42,11 +42,14 @@ func (b *bench) stores(ctx context.Context) error {
 		{functions.DiskState, "count", b.keys, nil, "on disk, all in memory", ">= 270000"},
 		{functions.DiskState, "keep", b.held, b.littleMemory(), "of 91 bytes on disk, memory for a tenth", ">= 180000"},
 	} {
+		if b.large && run.keys != b.held {
+			continue
+		}
 		j := job{
 			name: fmt.Sprintf("stores-%s-%s-%d", run.backend, run.function, run.keys), parallelism: 1, interval: "1s", delivery: "exactly-once", kafka: true,
 			function: run.function, backend: run.backend, env: run.env,
 		}
-		found, err := b.fillAndDrain(ctx, j, held(run.keys))
+		found, err := b.holding(run.keys).fillAndDrain(ctx, j, held(run.keys))
 		if err != nil {
 			return fmt.Errorf("state %s: %w", run.text, err)
 		}
@@ -55,8 +58,17 @@ func (b *bench) stores(ctx context.Context) error {
 			perCPU[run.backend] = found.perCPU
 		}
 	}
-	b.add("stores: throughput with state in Redis, all cached, against memory", perCPU[functions.RedisState]/perCPU[functions.MemoryState], "", ">= 0.7")
+	if !b.large {
+		b.add("stores: throughput with state in Redis, all cached, against memory", perCPU[functions.RedisState]/perCPU[functions.MemoryState], "", ">= 0.7")
+	}
 	return nil
+}
+
+// holding is b with records enough for a topic that held fills: all keys are there when the part begins that is measured.
+func (b *bench) holding(keys int64) *bench {
+	one := *b
+	one.records = max(b.records, int64(float64(keys)/steadyFrom))
+	return &one
 }
 
 // littleMemory has a server keep a tenth of the large state in memory.
@@ -68,12 +80,12 @@ func (b *bench) littleMemory() []string {
 func (b *bench) resume(ctx context.Context) error {
 	j := keeper("resume")
 	j.backend, j.env = functions.DiskState, b.littleMemory()
-	h, err := b.hold(ctx, j, b.held)
+	h, err := b.hold(ctx, j, b.held, false)
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("resume: %d keys of %d bytes on disk, memory for a tenth, %d updates/s: ", h.keys, userBytes, h.rate)
-	b.add(name+"pause of a task, p99", h.pause, "ms", "")
+	name := fmt.Sprintf("resume: %d keys of %d bytes on disk, memory for a tenth, %d updates/s: ", h.keys, userBytes, b.rate)
+	b.add(name+"pause of a task, p99", h.paces[0].pause, "ms", "")
 	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
 	return nil
 }

@@ -107,11 +107,14 @@ func Record(topic string, key []byte, scheduled int64) *kgo.Record {
 
 // Fill writes n records with the keys that next gives, and waits until the broker has them.
 func (k *Kafka) Fill(ctx context.Context, topic string, n int64, next func() []byte) error {
-	sent := NewSent()
-	for range n {
-		k.Client.Produce(ctx, Record(topic, next(), time.Now().UnixNano()), sent.Done)
+	bulk, err := k.Bulk(ctx, topic)
+	for n > 0 && err == nil {
+		for room := true; room && n > 0; n-- {
+			room = bulk.Add(next(), time.Now().UnixNano()) // a time for each: some guests draw from it
+		}
+		err = bulk.Send(ctx)
 	}
-	return sent.Wait(ctx, k.Client)
+	return err
 }
 
 // Sent keeps the first error of many records under way.

@@ -30,12 +30,20 @@ func TestATopicIsMadeOnceAndFilled(t *testing.T) {
 	if err := k.Create(t.Context(), "load"); !errors.Is(err, kerr.TopicAlreadyExists) {
 		t.Errorf("made twice: %v", err)
 	}
-	const records = 10
+	const records = 9000 // more than a batch takes
 	if err := k.Fill(t.Context(), "load", records, func() []byte { return []byte("key") }); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := k.Committed(t.Context(), "load"); n != records || err != nil {
 		t.Errorf("%d committed, %v", n, err)
+	}
+	own := feed.Record("load", []byte("key"), 1)
+	if err := k.Client.ProduceSync(t.Context(), own).FirstErr(); err != nil || own.Offset != records {
+		t.Errorf("the library's producer puts the key at offset %d of its partition: %v", own.Offset, err)
+	}
+	k.Client.AddConsumeTopics("load")
+	if got := k.Client.PollRecords(t.Context(), 1).Records(); len(got) != 1 || string(got[0].Key) != "key" || len(got[0].Value) != feed.ValueBytes {
+		t.Errorf("read %v", got)
 	}
 }
 
