@@ -12,7 +12,7 @@ import (
 const (
 	// cachedKeys fit into what a task keeps of its state in Redis, and sparseKeys are ten times what does.
 	cachedKeys = 100_000
-	sparseKeys = 3_000_000
+	sparseKeys = 7_000_000
 	// heldShare is which part of its state a task with state on disk has memory for.
 	heldShare = 10
 )

@@ -1,13 +1,11 @@
 package redis
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -27,6 +25,7 @@ type Backend struct {
 	delta   int64 // bytes of these
 	missing []statestore.Entry
 	found   []*item // by the last look
+	tags    []uint32
 	backlog *backlog
 	sweep   sweep
 
@@ -37,10 +36,9 @@ type Backend struct {
 func newBackend(s *Store, t Task) *Backend {
 	b := &Backend{
 		store: s, from: t.From, groups: make([]group, t.To-t.From), seal: 1, backlog: newBacklog(), kept: map[uint16]statestore.Kept{},
-		cache: cache{items: map[name]*item{}, limit: s.config.CacheBytes, whole: make([]bool, t.To-t.From), from: t.From},
+		cache: newCache(s.config.CacheBytes, t.From, t.To),
 	}
 	for i := range b.groups {
-		b.cache.whole[i] = true
 		b.groups[i].key, b.groups[i].attempt = keyOf(t.Job, int(t.From)+i), t.Attempt
 	}
 	return b
@@ -153,7 +151,7 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 		e := &entries[i]
 		e.Present, e.Value, e.Expires = false, nil, 0
 		if it.present && (it.expires == 0 || it.expires > now) {
-			e.Present, e.Value, e.Expires = true, it.value[:len(it.value):len(it.value)], it.expires
+			e.Present, e.Value, e.Expires = true, b.cache.view(it), it.expires
 		}
 	}
 	clear(found)
@@ -164,10 +162,14 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 // look has all entries in the cache, until it is trimmed, and returns them in their order, until the next look. The caller clears what
 // it gets: the cache alone keeps items.
 func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
-	b.missing, b.found = b.missing[:0], b.found[:0]
+	b.missing, b.found, b.tags = b.missing[:0], b.found[:0], b.tags[:0]
+	for i := range entries {
+		b.tags = append(b.tags, b.cache.tag(&entries[i]))
+	}
+	b.cache.warm(b.tags)
 	for i := range entries {
 		e := &entries[i]
-		it := b.cache.find(e)
+		it := b.cache.findTagged(e, b.tags[i])
 		if it != nil {
 			it.used = true
 		} else {
@@ -197,49 +199,10 @@ func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
 	clear(b.missing)
 	for i, it := range b.found {
 		if it == nil {
-			b.found[i] = b.cache.find(&entries[i])
+			b.found[i] = b.cache.findTagged(&entries[i], b.tags[i])
 		}
 	}
 	return b.found, nil
-}
-
-// fetch reads entries in one round trip, each key group together with its mark. It sorts them by key group.
-func (b *Backend) fetch(entries []statestore.Entry) error {
-	slices.SortStableFunc(entries, func(x, y statestore.Entry) int { return int(x.Group) - int(y.Group) })
-	type request struct {
-		group   *group
-		written uint64
-		entries []statestore.Entry
-		cmd     *redis.SliceCmd
-	}
-	ctx, pipe := context.Background(), b.store.client.Pipeline()
-	var requests []request
-	for rest := entries; len(rest) > 0; {
-		g, err := b.group(rest[0].Group)
-		if err != nil {
-			return err
-		}
-		n := 0
-		fields := []string{markField}
-		for ; n < len(rest) && rest[n].Group == rest[0].Group; n++ {
-			fields = append(fields, fieldOf(&rest[n]))
-		}
-		requests = append(requests, request{g, g.written.Load(), rest[:n], pipe.HMGet(ctx, g.key, fields...)})
-		rest = rest[n:]
-	}
-	if _, err := pipe.Exec(ctx); err != nil {
-		return b.store.failure("read state", err)
-	}
-	for _, r := range requests {
-		values := r.cmd.Val()
-		if err := r.group.check(values[0], r.written); err != nil {
-			return fmt.Errorf("redis %s: %w", b.store.name, err)
-		}
-		for i := range r.entries {
-			parseValue(values[i+1], &r.entries[i])
-		}
-	}
-	return nil
 }
 
 // Write applies changes; see statestore.Backend. It waits while too much of what is committed is not in Redis yet.
@@ -274,9 +237,11 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 		if e.Expires != 0 {
 			b.groups[e.Group-b.from].expires = true
 		}
-		before := statestore.Entry{State: it.state, Key: e.Key, Value: it.value, Present: it.present}
-		count(b.kept, &before, -1)
-		count(b.kept, e, 1)
+		if it.present != e.Present || len(it.value()) != len(e.Value) {
+			before := it.entry()
+			count(b.kept, &before, -1)
+			count(b.kept, e, 1)
+		}
 		b.cache.set(it, e, b.seal)
 		b.delta += int64(statestore.EntryBytes(e))
 	}
@@ -291,8 +256,8 @@ func (b *Backend) Seal() statestore.Sealed {
 	if len(b.dirty) == 0 {
 		return sealed
 	}
-	expired := b.sweep.take()
-	sealed.Blocks = blocksOf(b.dirty)
+	expired := b.takeGone()
+	sealed.Blocks = b.blocksOf(b.dirty)
 	for _, it := range b.dirty {
 		it.dirty = false
 	}
@@ -301,6 +266,7 @@ func (b *Backend) Seal() statestore.Sealed {
 	sealed.Committed = func(checkpoint uint64) { b.backlog.commit(number, checkpoint) }
 	clear(b.dirty)
 	b.seal, b.dirty, b.delta = b.seal+1, b.dirty[:0], 0
+	b.cache.pack() // nothing else has an item
 	return sealed
 }
 
@@ -313,18 +279,22 @@ func (b *Backend) Changed(e *statestore.Entry) bool {
 // ReadSealed does not tell: it would read from Redis, while the task waits.
 func (b *Backend) ReadSealed(int64, []statestore.Entry) (known bool, err error) { return false, nil }
 
-// blocksOf encodes items as they are, one block per key group. It sorts them by that.
-func blocksOf(items []*item) (blocks []statestore.Block) {
-	slices.SortStableFunc(items, func(x, y *item) int { return int(x.group) - int(y.group) })
-	var block *statestore.BlockWriter
-	for i, it := range items {
-		if block == nil {
-			block = statestore.NewBlockWriter(it.group, nil)
+// blocksOf encodes items as they are, one block per key group, in the order of these.
+func (b *Backend) blocksOf(items []*item) (blocks []statestore.Block) {
+	if len(items) == 0 {
+		return nil
+	}
+	writers := make([]*statestore.BlockWriter, len(b.groups))
+	for _, it := range items {
+		e, to := it.entry(), &writers[it.group-b.from]
+		if *to == nil {
+			*to = statestore.NewBlockWriter(it.group, nil)
 		}
-		block.Add(&statestore.Entry{Group: it.group, State: it.state, Key: []byte(it.key), Value: it.value, Present: it.present, Expires: it.expires})
-		if i+1 == len(items) || items[i+1].group != it.group {
-			blocks = append(blocks, statestore.Block{Group: it.group, Bytes: block.Bytes()})
-			block = nil
+		(*to).Add(&e)
+	}
+	for i, w := range writers {
+		if w != nil {
+			blocks = append(blocks, statestore.Block{Group: b.from + functions.KeyGroup(i), Bytes: w.Bytes()})
 		}
 	}
 	return blocks
@@ -346,10 +316,10 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 		seen[field] = true
 		return !e.Present || e.Expires != 0 && e.Expires <= now || yield(e)
 	}
-	for it := range maps.Values(b.cache.items) {
+	for it := range b.cache.all {
 		if it.group == group && it.seal > there {
-			e := statestore.Entry{Group: group, State: it.state, Key: []byte(it.key), Value: it.value, Expires: it.expires, Present: it.present}
-			e.Hash = functions.Hash(e.Key)
+			e := it.entry()
+			e.Key, e.Value, e.Hash = bytes.Clone(e.Key), b.cache.view(it), functions.Hash(e.Key)
 			if !show(e) {
 				return nil
 			}
@@ -402,6 +372,6 @@ func (b *Backend) State(state uint16) statestore.Kept { return b.kept[state] }
 
 // Close frees the cache. Redis keeps what is there, for whoever reads it, until another attempt begins.
 func (b *Backend) Close() error {
-	b.cache, b.dirty, b.missing, b.found = cache{}, nil, nil, nil
+	b.cache, b.dirty, b.missing, b.found = newCache(0, 0, 0), nil, nil, nil
 	return nil
 }

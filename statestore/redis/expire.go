@@ -116,14 +116,15 @@ func (b *Backend) sendGone() {
 	if len(b.sweep.gone) == 0 || !b.backlog.empty() {
 		return
 	}
-	b.backlog.add(b.seal, b.sweep.take())
+	b.backlog.add(b.seal, b.takeGone())
 	b.backlog.commit(b.seal, 0)
 	b.seal++
 }
 
-// take is what was found, as blocks that delete it, without what was written again in the same epoch.
-func (s *sweep) take() []statestore.Block {
-	blocks := blocksOf(slices.DeleteFunc(s.gone, func(it *item) bool { return it.dirty }))
+// takeGone is what was found, as blocks that delete it, without what was written again in the same epoch.
+func (b *Backend) takeGone() []statestore.Block {
+	s := &b.sweep
+	blocks := b.blocksOf(slices.DeleteFunc(s.gone, func(it *item) bool { return it.dirty }))
 	clear(s.gone)
 	s.gone = s.gone[:0]
 	return blocks
