@@ -40,7 +40,7 @@ type fleet struct {
 	resume   time.Time            // nothing is started before
 	spoilt   string               // name that failed last: another one is tried before it
 	left     map[string]time.Time // when who had a name was last heard of
-	astray   map[string]bool      // names of those that went, or never came, without being told to end: they may live
+	astray   map[string]bool      // names of those that went without being told to, or at which the driver has failed: they may live
 	trouble  string               // why none could be started, until one comes
 	latest   functions.Resources  // of the one that came last
 	doubt    time.Duration        // for which the next ones are expected to have as little
@@ -163,7 +163,6 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			f.failures = 0
 		case h.stage == leaving && m == nil && !h.calling:
 			f.part(now, name)
-			delete(f.astray, name)
 			s.close(name, false)
 		case h.stage == leaving && age > leaveLimit && !h.calling:
 			f.keep(now, name, s)
@@ -340,13 +339,16 @@ func (f *fleet) tell(now time.Time, name, why string) order {
 func (f *fleet) done(now time.Time, o order, err error, s *slots) {
 	h := f.hired[o.name]
 	h.calling = false
+	if delete(f.astray, o.name); err != nil {
+		f.astray[o.name] = true
+	}
 	switch {
 	case err == nil:
 	case o.stop && s.managers[o.name] != nil:
 		f.keep(now, o.name, s)
 	case h.stage == coming:
 		delete(f.hired, o.name)
-		f.astray[o.name], f.trouble = true, err.Error()
+		f.trouble = err.Error()
 		f.fail(now, o.name)
 	}
 }

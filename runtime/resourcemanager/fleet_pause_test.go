@@ -57,4 +57,14 @@ func TestThoseThatAreNotHeardOfAreDismissedAsWell(t *testing.T) {
 	r.obeyed("tm-2", nil)
 	r.goes("tm-2")
 	expects(t, "the one that is cut off, and the one that may have started", strings.Join(r.living(), " "), "tm-1 tm-3")
+
+	r = newTroop(0, 1)
+	r.tell("jm", ask("a", 1, 2))
+	r.until(5)
+	r.obeyed("tm-1", nil)
+	r.tell("jm", released("a"))
+	expects(t, "it does not come", r.until(60), "31: stop tm-1")
+	r.obeyed("tm-1", errors.New("no answer"))
+	r.until(5)
+	expects(t, "the one that may not have stopped", strings.Join(r.living(), " "), "tm-1")
 }
