@@ -152,6 +152,19 @@ func TestFoldKeepsTheNewestThatIsAlive(t *testing.T) {
 	}
 }
 
+func TestAFoldKeepsFewOfTheValuesThatWereReplaced(t *testing.T) {
+	const size = 50_000
+	blocks := [][]byte{encode([]statestore.Entry{deleted(1, "bob")})}
+	for n := range 64 {
+		blocks = append(blocks, encode([]statestore.Entry{entry(1, "ann", strings.Repeat("v", size+n), 0)}))
+	}
+	got, err := statestore.Merge(blocks...)
+	want := []statestore.Entry{deleted(1, "bob"), entry(1, "ann", strings.Repeat("v", size+63), 0)}
+	if entries, wrong := decode(got); err != nil || wrong != nil || !reflect.DeepEqual(entries, want) || cap(got) > 8*size {
+		t.Errorf("%d entries in memory of %d bytes, errors %v and %v", len(entries), cap(got), err, wrong)
+	}
+}
+
 func TestFoldRefusesDamagedAndForeignBlocks(t *testing.T) {
 	good := encode(sample)
 	other := bytes.Clone(good)

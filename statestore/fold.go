@@ -10,12 +10,16 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// offsetBits of a slot of a Folder are where its entry stands: 1 TiB, more than a key group has. The others are of its hash.
-const offsetBits = 40
+const (
+	// offsetBits of a slot of a Folder are where its entry stands: 1 TiB, more than a key group has. The others are of its hash.
+	offsetBits = 40
+	// minVoidBytes keeps a small result from being closed up ahead of its end, which would save little.
+	minVoidBytes = 64 << 10
+)
 
 // Fold merges the blocks of one key group, oldest first, into one base block: the newest entry of a state and key wins;
 // deleted entries and those expired at now (unix ms) are left out. An empty base or delta is skipped; without any block
-// the result is nil. It needs memory for the newest entries, for those that one of another size has replaced, and 16 to 32 bytes
+// the result is nil. It needs memory for the newest entries, up to as much again for those that they have replaced, and 16 to 32 bytes
 // for each state and key.
 func Fold(now int64, base []byte, deltas ...[]byte) ([]byte, error) {
 	return new(Folder).Pick(now, nil, append([][]byte{base}, deltas...)...)
@@ -33,6 +37,7 @@ type Folder struct {
 	result []byte
 	index  []uint64 // open addressing, a power of two long and at most half full; a Go map of strings would copy every key
 	count  int      // of states and keys
+	void   int      // bytes of result
 	plain  bool     // no entry of result is void, deleted, or expires
 	seed   maphash.Seed
 }
@@ -44,8 +49,10 @@ func (f *Folder) Pick(now int64, wanted func(*Entry) bool, blocks ...[]byte) ([]
 
 // Merge is as the function of that name.
 func (f *Folder) Merge(deltas ...[]byte) ([]byte, error) {
-	return f.fold(deltas, nil, func(*Entry) bool { return true })
+	return f.fold(deltas, nil, all)
 }
+
+func all(*Entry) bool { return true }
 
 // fold finds the newest of the wanted entries, and leaves those of them that keep wants: all that are there for ever.
 func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, error) {
@@ -56,7 +63,7 @@ func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, 
 	if wanted != nil {
 		entries, size = 0, BlockHeaderBytes
 	}
-	f.result, f.count, f.plain, f.seed = slices.Grow(f.result[:0], size)[:BlockHeaderBytes], 0, true, maphash.MakeSeed()
+	f.result, f.count, f.void, f.plain, f.seed = slices.Grow(f.result[:0], size)[:BlockHeaderBytes], 0, 0, true, maphash.MakeSeed()
 	f.reindex(entries)
 	for i, block := range blocks {
 		if len(block) == 0 {
@@ -118,14 +125,17 @@ func (f *Folder) put(e *Entry, encoded []byte) {
 		return
 	} else {
 		VoidEntry(older)
-		f.plain = false
+		f.void, f.plain = f.void+EntryLen(older), false
 	}
 	*slot = tag | uint64(len(f.result))
 	if len(encoded) > cap(f.result)-len(f.result) {
 		f.result = slices.Grow(f.result, max(len(encoded), len(f.result)/2)) // append would copy a large one more often
 	}
 	f.result = append(f.result, encoded...)
-	if 2*f.count > len(f.index) {
+	if f.void > minVoidBytes && 2*f.void > len(f.result) {
+		f.sift(all)
+		f.reindex(f.count)
+	} else if 2*f.count > len(f.index) {
 		f.reindex(f.count)
 	}
 }
@@ -175,7 +185,7 @@ func (f *Folder) sift(keep func(*Entry) bool) {
 		}
 		end += copy(f.result[end:], f.result[at:at+size])
 	})
-	f.result = f.result[:end]
+	f.result, f.void = f.result[:end], 0
 }
 
 // each visits the entries of the result that are not void.

@@ -253,6 +253,11 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 // Seal ends the epoch; see statestore.Backend. What it returns goes to Redis when it is committed.
 func (b *Backend) Seal() statestore.Sealed {
 	sealed := statestore.Sealed{Release: func() {}} // the blocks are on the heap
+	defer func() {
+		if len(b.sweep.gone) == 0 { // nothing else has an item
+			b.cache.pack()
+		}
+	}()
 	if len(b.dirty) == 0 {
 		return sealed
 	}
@@ -266,7 +271,6 @@ func (b *Backend) Seal() statestore.Sealed {
 	sealed.Committed = func(checkpoint uint64) { b.backlog.commit(number, checkpoint) }
 	clear(b.dirty)
 	b.seal, b.dirty, b.delta = b.seal+1, b.dirty[:0], 0
-	b.cache.pack() // nothing else has an item
 	return sealed
 }
 

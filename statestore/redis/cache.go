@@ -241,7 +241,7 @@ func (c *cache) trim(there uint64, added int) {
 
 // pack gives back the memory of gaps when they are most of it: one large epoch has left them. No item stays where it was.
 func (c *cache) pack() {
-	if len(c.gaps) <= 3*c.count+chunkItems {
+	if len(c.gaps) <= c.count+chunkItems {
 		return
 	}
 	before := *c
