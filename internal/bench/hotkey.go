@@ -49,7 +49,7 @@ func (b *bench) hotkey(ctx context.Context) error {
 		}
 		beside = min(beside, p99)
 	}
-	rate := fmt.Sprintf(" at %d records/s, exactly-once, ", half)
+	rate := fmt.Sprintf(" at %d records/s, exactly-once, best of %d runs, ", half, skewRounds)
 	b.add("skew: latency"+rate+"even load, p99", even, "ms", "")
 	b.add(fmt.Sprintf("skew: latency%sother keys beside one with %d %% of the load, p99", rate, 10*hotPart), beside, "ms", "")
 	b.add("skew: p99 of other keys beside a hot one against that of even load", beside/even, "", "<= 2")

@@ -186,15 +186,14 @@ func (b *bench) timed(ctx context.Context, j job, d demand, meanwhile func(conte
 	if err != nil {
 		return nil, err
 	}
-	defer b.end(s)
-	if err := b.deploy(ctx, s, j); err != nil {
+	var found *timing
+	if err = b.deploy(ctx, s, j); err == nil {
+		found, err = newLoad(d, s, k, j.in(), j.out()).run(ctx, meanwhile)
+	}
+	if b.end(s); err != nil {
 		return nil, err
 	}
-	found, err := newLoad(d, s, k, j.in(), j.out()).run(ctx, meanwhile)
-	if err != nil {
-		return nil, err
-	}
-	return found, exact(found.pairs, true)
+	return found, errors.Join(exact(found.pairs, true), k.drop(ctx, j.in(), j.out()))
 }
 
 // alone runs a load without weir, from its generator through the broker to its consumer: what else the figures hold.

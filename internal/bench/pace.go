@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -30,7 +31,7 @@ func (b *bench) pace(ctx context.Context) error {
 			return err
 		}
 		defer k.Close()
-		return b.paceWithoutOutput(ctx, k, b.held)
+		return errors.Join(b.paceWithoutOutput(ctx, k, b.held), k.drop(ctx, paceTopic))
 	}
 	k, err := b.filled(ctx, paceTopic, held(paceKeys))
 	if err != nil {

@@ -27,6 +27,8 @@ const (
 	// long enough for folds.
 	busyRate           = 300_000
 	busyWarm, busyTime = 5 * time.Second, 20 * time.Second
+	// keptUpMillis is the median latency of a job that is some percent too slow for that long.
+	keptUpMillis = 500
 )
 
 // state fills a job with keys of userBytes, updates them at random on a schedule, and kills the server at half of it; with a
@@ -77,9 +79,9 @@ func between(before, after series, rate int64, took time.Duration) paced {
 	}
 }
 
-// busyTarget is a goal that is stated for busyRate as well.
+// busyTarget is a goal that is stated for busyRate as well: it says nothing of a job that has not kept up.
 func (h *holding) busyTarget(p paced, goal string) string {
-	if p.rate < busyRate {
+	if p.rate < busyRate || p.latency > keptUpMillis {
 		return ""
 	}
 	return h.target(goal)
@@ -103,7 +105,7 @@ func (h *holding) show(b *bench) {
 		b.add(name+"epoch complete"+load+", p99", p.epoch, "ms", h.busyTarget(p, "<= 25"))
 		b.add(name+"epochs complete"+load, p.epochs, "1/s", "")
 		if p.latency > 0 {
-			b.add(name+"latency"+load+", p50", p.latency, "ms", "")
+			b.add(name+"latency"+load+", p50", p.latency, "ms", fmt.Sprint("<= ", keptUpMillis))
 		}
 	}
 	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
@@ -181,24 +183,20 @@ func (b *bench) hold(ctx context.Context, j job, keys int64, busy bool) (*holdin
 
 // press runs a load, notes what epochs take behind its warm-up, and returns what the job answered.
 func (h *holding) press(ctx context.Context, l *load) ([]uint64, error) {
-	var before series
-	var from time.Time
-	var looks errgroup.Group
-	looks.Go(func() (err error) {
-		pause(ctx, time.Until(time.Unix(0, l.schedule.start).Add(l.warm)))
-		before, err = scrape(ctx, l.server)
-		from = time.Now()
-		return err
-	})
+	var looks [2]series
+	var looking errgroup.Group
+	for i, at := range []time.Duration{l.warm, l.warm + l.measured} {
+		looking.Go(func() (err error) {
+			pause(ctx, time.Until(time.Unix(0, l.schedule.start).Add(at)))
+			looks[i], err = scrape(ctx, l.server)
+			return err
+		})
+	}
 	found, err := l.run(ctx, nil)
-	if err := errors.Join(err, looks.Wait()); err != nil {
+	if err := errors.Join(err, looking.Wait()); err != nil {
 		return nil, err
 	}
-	after, err := scrape(ctx, l.server)
-	if err != nil {
-		return nil, err
-	}
-	p := between(before, after, l.rate, time.Since(from))
+	p := between(looks[0], looks[1], l.rate, l.measured)
 	p.latency = found.quantile(0.5)
 	h.paces = append(h.paces, p)
 	return found.pairs, nil

@@ -19,6 +19,9 @@ const (
 
 // stores drains topics with state in memory, in Redis and on disk; with large state on disk alone.
 func (b *bench) stores(ctx context.Context) error {
+	if b.large {
+		return b.storesOf(ctx, nil)
+	}
 	redis, err := redisserver.Start(ctx, filepath.Join(b.dir, "redis"))
 	if err != nil {
 		return err
@@ -28,7 +31,11 @@ func (b *bench) stores(ctx context.Context) error {
 			b.log.Warn("redis did not stop", "err", err)
 		}
 	}()
-	inRedis := []string{"WEIR_REDIS=" + redis.Address}
+	return b.storesOf(ctx, []string{"WEIR_REDIS=" + redis.Address})
+}
+
+// storesOf is stores with the settings of a server whose state is in Redis.
+func (b *bench) storesOf(ctx context.Context, inRedis []string) error {
 	perCPU := map[string]float64{} // by backend, with cachedKeys
 	for _, run := range []struct {
 		backend, function string
@@ -42,7 +49,7 @@ func (b *bench) stores(ctx context.Context) error {
 		{functions.DiskState, "count", b.keys, nil, "on disk, all in memory", ">= 270000"},
 		{functions.DiskState, "keep", b.held, b.littleMemory(), "of 91 bytes on disk, memory for a tenth", ">= 180000"},
 	} {
-		if b.large && run.keys != b.held {
+		if b.large && run.function != "keep" {
 			continue
 		}
 		j := job{
