@@ -48,10 +48,15 @@ var (
 	modelKeys   = []string{"", "a", "b", "12345678", "123456789", strings.Repeat("k", 16), strings.Repeat("k", 300), "c", "d", "e"}
 	modelStates = []uint16{0, 1, 2, 33, 65535}
 	modelSizes  = []int{0, 1, 8, 8, 8, 9, 30, 300, 5000, 33_000, 100_000}
+	// modelDelayed are keys of delayed messages, which a backend may keep in a way of their own: with a token, without one, and neither.
+	modelDelayed = []string{"\x01\x00\x01\x80at", "\x01\x00\x02\x80at", "\x01\x00\x01\x80bt", "\x01\x00\x01\x00a\x07", "\x01\x00\x09\x80a"}
 )
 
 func (m *model) entry() statestore.Entry {
 	e := deleted(rapid.SampledFrom(modelStates).Draw(m.r, "state"), rapid.SampledFrom(modelKeys).Draw(m.r, "key"))
+	if rapid.IntRange(0, 5).Draw(m.r, "delayed") == 5 {
+		e = deleted(functions.DelayedState, rapid.SampledFrom(modelDelayed).Draw(m.r, "key"))
+	}
 	e.Group = functions.KeyGroup(rapid.IntRange(0, 1).Draw(m.r, "group")) // two groups, so that keys meet
 	return e
 }
@@ -63,7 +68,7 @@ func (m *model) write(*rapid.T) {
 		if e.Present = rapid.IntRange(0, 3).Draw(m.r, "put") > 0; e.Present {
 			n := rapid.SampledFrom(modelSizes).Draw(m.r, "size")
 			e.Value = bytes.Repeat([]byte{byte('a' + i%26)}, n)
-			if rapid.IntRange(0, 3).Draw(m.r, "expires") == 0 {
+			if rapid.IntRange(0, 3).Draw(m.r, "expires") == 0 && e.State != functions.DelayedState {
 				e.Expires = m.now + rapid.Int64Range(0, 20).Draw(m.r, "ttl")
 			}
 		}
@@ -170,6 +175,11 @@ func everything() (entries []statestore.Entry) {
 				entries = append(entries, e)
 			}
 		}
+		for _, key := range modelDelayed {
+			e := deleted(functions.DelayedState, key)
+			e.Group = group
+			entries = append(entries, e)
+		}
 	}
 	return entries
 }
@@ -258,7 +268,7 @@ func (m *model) compareKept() {
 			m.r.Fatal(err)
 		}
 	}
-	for _, state := range modelStates {
+	for _, state := range append(slices.Clip(modelStates), functions.DelayedState) {
 		if got := m.backend.State(state); got != want[state] {
 			m.r.Fatalf("state %d keeps %+v; its entries are %+v", state, got, want[state])
 		}
