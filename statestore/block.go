@@ -80,6 +80,11 @@ func PutEntry(dst []byte, e *Entry) {
 	copy(dst[at:], e.Value)
 }
 
+// DeletedKey is the key of the encoded delete at the start of b.
+func DeletedKey(b []byte) []byte {
+	return b[entryHeaderBytes:][:binary.LittleEndian.Uint16(b[2:])]
+}
+
 // VoidEntry marks the encoded entry at the start of b as replaced by a later one.
 func VoidEntry(b []byte) {
 	binary.LittleEndian.PutUint32(b[4:], binary.LittleEndian.Uint32(b[4:])|markVoid)

@@ -20,7 +20,16 @@ type Entry struct {
 	Key     []byte
 	Value   []byte // Read: a view, valid until the next Write, Seal or Close
 	Present bool   // Read: found; Write: false deletes
-	Expires int64  // unix ms after which the value is gone; 0 is never
+	Expires int64  // unix ms after which the value is gone; 0 is never, as it is for every delayed message
+}
+
+// Tag stands for the entries of delayed messages in a key group that are due at one time, and whose keys a backend has given one
+// number: seldom more than one.
+type Tag struct {
+	Group functions.KeyGroup
+	Tag   uint32
+	Due   int64 // the first eight bytes of the value, little endian
+	Found int   // how many a read has found
 }
 
 const (

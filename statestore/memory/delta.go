@@ -84,13 +84,13 @@ func (t *table) begin() error {
 	if err := t.compact(); err != nil {
 		return err
 	}
-	if t.base > maxBase {
-		for _, slot := range t.slots {
-			if slot != 0 {
-				setMark(t.at(uint32(slot)), 0)
-			}
+	if t.timers != nil {
+		if err := t.timers.compact(t.arena); err != nil {
+			return err
 		}
-		t.base = 1
+	}
+	if t.base > maxBase {
+		t.restartMarks()
 	}
 	block, err := t.arena.take(max(t.last, statestore.BlockHeaderBytes))
 	if err != nil {
@@ -98,6 +98,20 @@ func (t *table) begin() error {
 	}
 	t.block, t.written, t.count, t.void = block, statestore.BlockHeaderBytes, 0, 0
 	return nil
+}
+
+func (t *table) restartMarks() {
+	for _, slot := range t.slots {
+		if slot != 0 {
+			setMark(t.at(uint32(slot)), 0)
+		}
+	}
+	if t.timers != nil {
+		for _, ref := range t.timers.all {
+			setMark(t.timers.at(ref), 0)
+		}
+	}
+	t.base = 1
 }
 
 // extend makes room for size more bytes: it leaves void records out if they are many, else it doubles the block.
@@ -128,12 +142,20 @@ func (t *table) extend(size int) error {
 func (t *table) rewrite(block []byte) {
 	statestore.PutBlockHeader(t.block[:t.written], t.group, t.count)
 	at := statestore.BlockHeaderBytes
+	t.forgetDeletions()
 	for e, err := range statestore.Entries(t.block[:t.written]) {
 		if err != nil {
 			panic(fmt.Sprintf("memory: delta of key group %d: %v", t.group, err))
 		}
-		_, ref := t.find(&e, t.tag(e.State, e.Key, functions.Hash(e.Key)))
-		setMark(t.at(ref), t.base+uint32(at))
+		switch mark := t.base + uint32(at); {
+		case !isTimer(&e):
+			_, ref := t.find(&e, t.tag(e.State, e.Key, functions.Hash(e.Key)))
+			setMark(t.at(ref), mark)
+		case e.Present:
+			setMark(t.timer(e.Key), mark)
+		default:
+			t.timers.deleted.add(deletion{timerTag(e.Key), mark})
+		}
 		statestore.PutEntry(block[at:], &e)
 		at += statestore.EntryBytes(&e)
 	}
@@ -152,6 +174,7 @@ func (t *table) seal() statestore.Block {
 	sealed := t.encoded()
 	t.base += uint32(t.written)
 	t.last = t.written
+	t.forgetDeletions()
 	t.block = nil
 	return statestore.Block{Group: t.group, Bytes: sealed}
 }

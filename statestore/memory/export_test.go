@@ -27,3 +27,15 @@ func (b *Backend) Mapped() int64 {
 	defer b.arena.mu.Unlock()
 	return b.arena.mapped
 }
+
+// Taken is the memory that the tables have, without what is mapped ahead.
+func (b *Backend) Taken() (bytes int) {
+	for _, t := range b.tables {
+		if t != nil {
+			for block := range t.blocks {
+				bytes += cap(block)
+			}
+		}
+	}
+	return bytes
+}

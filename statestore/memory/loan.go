@@ -51,7 +51,11 @@ func (b *Backend) Adopt(group functions.KeyGroup, from statestore.Backend) bool 
 
 // blocks yields all memory of a table.
 func (t *table) blocks(yield func([]byte) bool) {
-	for _, blocks := range [][][]byte{{t.memory, t.block}, t.chunks, t.large} {
+	all := [][][]byte{{t.memory, t.block}, t.chunks, t.large}
+	if x := t.timers; x != nil {
+		all = append(all, [][]byte{x.memory}, x.chunks)
+	}
+	for _, blocks := range all {
 		for _, block := range blocks {
 			if block != nil && !yield(block) {
 				return

@@ -4,9 +4,10 @@
 // It hides the layout: one table per key group, made when the group has its first entry; an index of 8-byte slots, a
 // slab of packed entries, the epoch's block, and what its entries were before (index.go, slab.go, delta.go, undo.go), all in
 // blocks of one arena that is mapped from the operating system (arena.go; on the Go heap under the race detector). A small
-// key of 16 bytes with a value of 8 takes 50 to 60 bytes, all in. Its invariant is that every change since the last Seal has
-// exactly one live record in its group's block, so that sealing hands blocks over and touches no entry. The backend owns all
-// memory; sealed blocks are the holder's until released. It is not durable, and no cache: what does not fit is ErrFull.
+// key of 16 bytes with a value of 8 takes 50 to 60 bytes, all in; timers stand apart, and take less (timers.go).
+// Its invariant is that every change since the last Seal has exactly one live record in its group's block, so that sealing
+// hands blocks over and touches no entry. The backend owns all memory; sealed blocks are the holder's until released. It is
+// not durable, and no cache: what does not fit is ErrFull.
 //
 // Hashes come from the caller and can be predicted, so keys can be chosen to collide: a table that meets a run of more
 // than 1024 slots hashes with a random seed of its own from then on.
@@ -47,6 +48,7 @@ type Backend struct {
 	now    int64       // that the last Read has told
 	sink   uint64      // keeps the loads that warm the cache
 	seen   []candidate // of the last Read, in its order, for the Write that follows it
+	views  []byte      // keys and values of timers that were put together since the last Write
 	undo   undo
 
 	reclaimed int64 // when reclaim last looked for what has expired
@@ -80,7 +82,8 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	if err != nil {
 		return err
 	}
-	if t.used == 0 {
+	fresh := t.used == 0
+	if fresh {
 		if err := t.index.resize(b.arena, count); err != nil {
 			return fmt.Errorf("load key group %d: %w", group, err)
 		}
@@ -94,10 +97,18 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 			return fmt.Errorf("load key group %d: %w", group, err)
 		}
 	}
+	if fresh && t.timers != nil && slotsFor(t.used) < len(t.slots) { // timers were counted, and have no slots
+		if err := t.index.resize(b.arena, t.used); err != nil {
+			return fmt.Errorf("load key group %d: %w", group, err)
+		}
+	}
 	return nil
 }
 
 func (t *table) load(e *statestore.Entry) error {
+	if isTimer(e) {
+		return t.loadTimer(e)
+	}
 	if e.Present {
 		_, err := t.put(e)
 		return err
@@ -143,6 +154,9 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 				if _, err := b.place(e.Group); err != nil {
 					return err
 				}
+				if isTimer(e) {
+					b.readTimer(e)
+				}
 				continue
 			}
 			if c.entry == nil || !t.holds(c.entry, e) {
@@ -162,7 +176,7 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 // candidate is the entry that a state and key seem to have, before the key's bytes were compared.
 type candidate struct {
 	hash  uint64
-	table *table // nil when the group is empty, or another task's
+	table *table // nil when the group is empty, or another task's, and for a timer
 	entry []byte // nil when there is none
 	frees uint32 // the table's, when it was found: while they are the same it is an entry
 	group functions.KeyGroup
@@ -185,12 +199,16 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 	b.seen = slices.Grow(b.seen, len(entries))[:from+len(entries)]
 	found := b.seen[from:]
 	var cold [2 * window]*byte
-	n := 0
+	n, timers := 0, false
 	for i := range entries {
 		e, c := &entries[i], &found[i]
 		c.hash, c.group, c.state, c.table, c.entry, c.frees = e.Hash, e.Group, e.State, nil, nil, 0
 		at := int(e.Group) - int(b.from)
 		if at < 0 || at >= len(b.tables) || b.tables[at] == nil {
+			continue
+		}
+		if isTimer(e) {
+			timers = true
 			continue
 		}
 		t := b.tables[at]
@@ -225,6 +243,9 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 		n += 2
 	}
 	b.sink += sum + load(cold[:n])
+	if timers {
+		b.warmTimers(entries)
+	}
 	return found
 }
 
@@ -259,7 +280,7 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 		}
 		entries, seen = entries[1:], seen[1:]
 	}
-	b.seen = b.seen[:0]
+	b.seen, b.views = b.seen[:0], b.views[:0]
 	return nil
 }
 
@@ -280,6 +301,9 @@ func (b *Backend) write(e *statestore.Entry, found *candidate) error {
 			return err
 		}
 		b.dirty = append(b.dirty, t)
+	}
+	if isTimer(e) {
+		return t.writeTimer(e)
 	}
 	if !e.Present {
 		return t.delete(e)
@@ -379,6 +403,9 @@ func (b *Backend) Changed(e *statestore.Entry) bool {
 	if t == nil || t.block == nil {
 		return false
 	}
+	if isTimer(e) {
+		return t.timerChanged(e.Key)
+	}
 	_, ref := t.find(e, t.tag(e.State, e.Key, e.Hash))
 	return ref != 0 && markOf(t.at(ref)) >= t.base
 }
@@ -434,6 +461,6 @@ func (b *Backend) Close() error {
 		}
 	}
 	b.undo.free(b.arena)
-	b.tables, b.dirty, b.seen = nil, nil, nil
+	b.tables, b.dirty, b.seen, b.views = nil, nil, nil, nil
 	return b.arena.release()
 }

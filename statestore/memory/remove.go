@@ -179,4 +179,7 @@ func (t *table) each(now int64, yield func(statestore.Entry) bool) {
 			return
 		}
 	}
+	if t.timers != nil {
+		t.eachTimer(yield)
+	}
 }

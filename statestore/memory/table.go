@@ -12,12 +12,13 @@ import (
 // minCompactBytes keeps small tables from compacting, which would save little.
 const minCompactBytes = 64 << 10
 
-// table holds the entries of one key group. Every entry has one slot; entries of several states with one key share its
+// table holds the entries of one key group. Every entry but a timer has one slot; entries of several states with one key share its
 // bytes. Only the task's goroutine uses it, or one that loads.
 type table struct {
 	index
 	slab
 	delta
+	timers   *timers // nil until there is one
 	arena    *arena
 	undo     *undo // of its backend
 	group    functions.KeyGroup
@@ -229,21 +230,30 @@ func (t *table) setValue(p []byte, e *statestore.Entry) error {
 		copy(p[at:], e.Value)
 		return nil
 	}
-	block, err := t.arena.take(len(e.Value))
+	id, err := t.keepLarge(e.Value)
 	if err != nil {
 		return err
 	}
-	block = block[:copy(block, e.Value)]
-	id := uint32(len(t.large))
+	setValueLen(p, largeIDBytes)
+	binary.LittleEndian.PutUint32(p[at:], id)
+	return nil
+}
+
+// keepLarge copies a value into a block of its own, and returns its number.
+func (t *table) keepLarge(value []byte) (id uint32, err error) {
+	block, err := t.arena.take(len(value))
+	if err != nil {
+		return 0, err
+	}
+	block = block[:copy(block, value)]
+	id = uint32(len(t.large))
 	if n := len(t.spare); n > 0 {
 		id, t.spare = t.spare[n-1], t.spare[:n-1]
 		t.large[id] = block
 	} else {
 		t.large = append(t.large, block)
 	}
-	setValueLen(p, largeIDBytes)
-	binary.LittleEndian.PutUint32(p[at:], id)
-	return nil
+	return id, nil
 }
 
 // dropLarge frees an entry's large value; what stands in the entry for it means nothing from then on.
@@ -251,11 +261,14 @@ func (t *table) dropLarge(p []byte) {
 	if flagsOf(p)&flagLarge == 0 {
 		return
 	}
-	id := binary.LittleEndian.Uint32(inline(p))
+	t.freeLarge(binary.LittleEndian.Uint32(inline(p)))
+	setFlags(p, flagsOf(p)&^flagLarge)
+}
+
+func (t *table) freeLarge(id uint32) {
 	t.arena.put(t.large[id])
 	t.large[id] = nil
 	t.spare = append(t.spare, id)
-	setFlags(p, flagsOf(p)&^flagLarge)
 }
 
 // insert adds an entry that is not in the table.

@@ -59,10 +59,15 @@ func (t *table) note(e *statestore.Entry, p []byte) {
 		}
 		return
 	}
-	flags, expires, value := uint16(flagAbsent), int64(0), []byte(nil)
-	if p != nil {
-		flags, expires, value = flagsOf(p)&flagExpires, expiresOf(p), t.value(p)
+	if p == nil {
+		t.noteValue(e, flagAbsent, 0, nil)
+		return
 	}
+	t.noteValue(e, flagsOf(p)&flagExpires, expiresOf(p), t.value(p))
+}
+
+// noteValue makes the record of what e's state and key had.
+func (t *table) noteValue(e *statestore.Entry, flags uint16, expires int64, value []byte) {
 	size := entryBytes + len(e.Key) + len(value)
 	if expires != 0 {
 		size += expiresBytes

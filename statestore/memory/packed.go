@@ -1,0 +1,234 @@
+package memory
+
+import (
+	"encoding/binary"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+// A timer, which here is any delayed message with a token, has a key and a value that are much like those of others:
+//
+//	key    u16 function   u16 length A of its address's key, with bit 15   A bytes   token
+//	value  i64 due, of which the upper half changes every 50 days   the rest
+//
+// Function, token and that half are its mold, which a table keeps once. What is left stands in a slab, little endian:
+//
+//	0  4  mark, as every entry has it
+//	4  4  the next timer of its bucket, in the order of the machine
+//	8  2  bits 10 to 14 mold, bits 4 to 9 length K, bits 0 to 3 length V
+//	   4  only where K is 63: the real K and V. V is 65535 for a large value, and 4 bytes stand for it, its number
+//	   K  key of the address, and without a mold all of the entry's key
+//	   V  value without its bytes 4 to 7, and without a mold all of it
+//
+// So any bytes come back as they were written, and blocks have them as they are: a timer that fits no mold only takes more room.
+const (
+	timerBytes   = 10
+	lengthsBytes = 4
+
+	moldShift  = 10
+	maxMolds   = 1<<5 - 1 // 0 is none; all are looked through for a timer that has a token of its own
+	keyShift   = 4
+	longKey    = 1<<6 - 1
+	shortValue = 1<<4 - 1
+	largeValue = 1<<16 - 1
+
+	addressAt = 4       // in a key
+	withToken = 1 << 15 // of the length of an address's key
+	eraAt     = 4       // in a value
+	restAt    = 8
+	// maxMoldToken keeps molds small, which are on the Go heap and not counted.
+	maxMoldToken = 64
+)
+
+// mold is what timers have in common.
+type mold struct {
+	function uint16
+	era      uint32
+	hash     uint32 // of the token, so that looking for a mold reads no other tokens
+	token    string
+	timers   int // 0: its place is free
+}
+
+func isTimer(e *statestore.Entry) bool {
+	return e.State == functions.DelayedState && hasToken(e.Key)
+}
+
+func hasToken(key []byte) bool {
+	return len(key) >= addressAt && binary.LittleEndian.Uint16(key[2:])&withToken != 0
+}
+
+func formOf(p []byte) uint16     { return binary.LittleEndian.Uint16(p[8:]) }
+func setForm(p []byte, f uint16) { binary.LittleEndian.PutUint16(p[8:], f) }
+func moldOf(p []byte) int        { return int(formOf(p) >> moldShift) }
+
+// places tells where key and value of a timer begin, and where it ends.
+func places(p []byte) (key, value, end int) {
+	form := int(formOf(p))
+	if k := form >> keyShift & longKey; k != longKey {
+		return timerBytes, timerBytes + k, timerBytes + k + form&shortValue
+	}
+	key = timerBytes + lengthsBytes
+	value = key + int(binary.LittleEndian.Uint16(p[timerBytes:]))
+	if isLarge(p) {
+		return key, value, value + largeIDBytes
+	}
+	return key, value, value + int(binary.LittleEndian.Uint16(p[timerBytes+2:]))
+}
+
+func isLarge(p []byte) bool {
+	return formOf(p)>>keyShift&longKey == longKey && binary.LittleEndian.Uint16(p[timerBytes+2:]) == largeValue
+}
+
+// packing is how an entry is going to stand in the slab.
+type packing struct {
+	mold  int
+	key   []byte
+	value int // bytes
+	large bool
+}
+
+// packingOf chooses that, and counts the entry among those of its mold.
+func (x *timers) packingOf(e *statestore.Entry) packing {
+	if len(e.Value) > maxInlineBytes {
+		return packing{key: e.Key, value: largeIDBytes, large: true}
+	}
+	end := addressAt + int(binary.LittleEndian.Uint16(e.Key[2:])&^withToken)
+	if end <= len(e.Key) && len(e.Key)-end <= maxMoldToken && len(e.Value) >= restAt {
+		if m := x.moldFor(binary.LittleEndian.Uint16(e.Key), binary.LittleEndian.Uint32(e.Value[eraAt:]), e.Key[end:]); m != 0 {
+			x.molds[m-1].timers++
+			return packing{mold: m, key: e.Key[addressAt:end], value: len(e.Value) - (restAt - eraAt)}
+		}
+	}
+	return packing{key: e.Key, value: len(e.Value)}
+}
+
+// moldFor finds or makes a mold; 0 when there are too many.
+func (x *timers) moldFor(function uint16, era uint32, token []byte) int {
+	free, hash := len(x.molds), timerTag(token)
+	for i := range x.molds {
+		m := &x.molds[i]
+		if m.hash == hash && m.function == function && m.era == era && m.token == string(token) {
+			return i + 1
+		}
+		if m.timers == 0 {
+			free = i
+		}
+	}
+	if free == maxMolds {
+		return 0
+	}
+	if free == len(x.molds) {
+		x.molds = append(x.molds, mold{})
+	}
+	x.molds[free] = mold{function: function, era: era, hash: hash, token: string(token)}
+	return free + 1
+}
+
+func (k *packing) long() bool { return k.large || len(k.key) >= longKey || k.value > shortValue }
+
+func (k *packing) size() int {
+	if k.long() {
+		return timerBytes + lengthsBytes + len(k.key) + k.value
+	}
+	return timerBytes + len(k.key) + k.value
+}
+
+// pack writes all of a timer but its mark and the next one.
+func (t *table) pack(p []byte, k *packing, e *statestore.Entry) error {
+	at := timerBytes
+	if k.long() {
+		setForm(p, uint16(k.mold<<moldShift|longKey<<keyShift))
+		binary.LittleEndian.PutUint16(p[at:], uint16(len(k.key)))
+		binary.LittleEndian.PutUint16(p[at+2:], uint16(k.value))
+		at += lengthsBytes
+	} else {
+		setForm(p, uint16(k.mold<<moldShift|len(k.key)<<keyShift|k.value))
+	}
+	at += copy(p[at:], k.key)
+	switch {
+	case k.large:
+		id, err := t.keepLarge(e.Value)
+		if err != nil {
+			return err
+		}
+		binary.LittleEndian.PutUint16(p[timerBytes+2:], largeValue)
+		binary.LittleEndian.PutUint32(p[at:], id)
+	case k.mold == 0:
+		copy(p[at:], e.Value)
+	default:
+		putMolded(p[at:], e.Value)
+	}
+	return nil
+}
+
+// holds tells that p is the timer of an entry's key.
+func (x *timers) holds(p, key []byte) bool {
+	from, to, _ := places(p)
+	if moldOf(p) == 0 {
+		return string(p[from:to]) == string(key)
+	}
+	m, end := &x.molds[moldOf(p)-1], addressAt+to-from
+	return len(key) == end+len(m.token) && string(key[addressAt:end]) == string(p[from:to]) &&
+		binary.LittleEndian.Uint32(key) == m.keyHead(to-from) && string(key[end:]) == m.token
+}
+
+// keyHead is what stands before the address in a key.
+func (m *mold) keyHead(addressBytes int) uint32 {
+	return uint32(m.function) | uint32(addressBytes|withToken)<<16
+}
+
+// appendKey appends the key of a timer's entry.
+func (x *timers) appendKey(b, p []byte) []byte {
+	from, to, _ := places(p)
+	if moldOf(p) == 0 {
+		return append(b, p[from:to]...)
+	}
+	m := &x.molds[moldOf(p)-1]
+	b = binary.LittleEndian.AppendUint32(b, m.keyHead(to-from))
+	return append(append(b, p[from:to]...), m.token...)
+}
+
+// timerValue is the value of a timer. One that has to be put together is appended to b.
+func (t *table) timerValue(b, p []byte) (value, grown []byte) {
+	_, from, to := places(p)
+	switch {
+	case isLarge(p):
+		return t.large[binary.LittleEndian.Uint32(p[from:])], b
+	case moldOf(p) == 0:
+		return p[from:to:to], b
+	}
+	at := len(b)
+	b = binary.LittleEndian.AppendUint32(b, binary.LittleEndian.Uint32(p[from:]))
+	b = binary.LittleEndian.AppendUint32(b, t.timers.molds[moldOf(p)-1].era)
+	b = append(b, p[from+eraAt:to]...)
+	return b[at:len(b):len(b)], b
+}
+
+// isDue tells that the value of a timer begins with a time.
+func (t *table) isDue(p []byte, due int64) bool {
+	if m := moldOf(p); m != 0 {
+		_, at, _ := places(p)
+		return binary.LittleEndian.Uint32(p[at:]) == uint32(due) && t.timers.molds[m-1].era == uint32(due>>32)
+	}
+	value, _ := t.timerValue(nil, p)
+	return len(value) >= restAt && int64(binary.LittleEndian.Uint64(value)) == due
+}
+
+// overwriteTimer gives a timer another value, if that has the same size and mold.
+func (t *table) overwriteTimer(p []byte, e *statestore.Entry) bool {
+	_, from, to := places(p)
+	m := moldOf(p)
+	if m == 0 || len(e.Value) != to-from+restAt-eraAt || binary.LittleEndian.Uint32(e.Value[eraAt:]) != t.timers.molds[m-1].era {
+		return false
+	}
+	t.rememberTimer(e, p)
+	putMolded(p[from:], e.Value)
+	return true
+}
+
+// putMolded writes a value without what its mold has.
+func putMolded(to, value []byte) {
+	*(*[eraAt]byte)(to) = [eraAt]byte(value)
+	copy(to[eraAt:], value[restAt:])
+}
