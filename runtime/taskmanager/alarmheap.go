@@ -45,12 +45,14 @@ type alarm struct {
 
 // alarmRun has the name of its first alarm. The others are told by how they differ from the one before, as names begin and end alike:
 //
-//	uvarint ms later   uvarint bytes alike at the beginning   uvarint at the end   uvarint bytes between   these
+//	uvarint ms later, doubled   uvarint bytes alike at the beginning   uvarint at the end   uvarint bytes between   these
+//	uvarint ms later, doubled, and 1   a tag, which is like no other
 type alarmRun struct {
 	name   []byte
 	others []byte
-	read   int // of others
-	level  int
+	read   int32 // of others
+	level  int32
+	short  [8]byte // room for a name that is a tag, in the same cache line
 }
 
 // lastAlarm is the end of a run that is being written.
@@ -100,9 +102,10 @@ func (g *groupAlarms) push(due int64, name []byte) *alarmRun {
 	a := extend((*[]alarm)(&g.heap))
 	if a.alarmRun == nil {
 		a.alarmRun = &alarmRun{}
+		a.name = a.short[:0]
 	}
 	r := a.alarmRun
-	a.due, *r = due, alarmRun{name: append(r.name[:0], name...), others: r.others[:0]}
+	a.due, r.name, r.others, r.read, r.level = due, append(r.name[:0], name...), r.others[:0], 0, 0
 	g.levels[0]++
 	g.bytes += len(name)
 	g.heap.rise(len(g.heap) - 1)
@@ -113,7 +116,7 @@ func (g *groupAlarms) push(due int64, name []byte) *alarmRun {
 func (g *groupAlarms) lengthen(r *alarmRun, others []byte) {
 	g.bytes += len(others) - len(r.others)
 	r.others = others
-	for ; r.level < len(levelBytes) && len(others) > levelBytes[r.level]; r.level++ {
+	for ; int(r.level) < len(levelBytes) && len(others) > levelBytes[r.level]; r.level++ {
 		g.levels[r.level]--
 		g.levels[r.level+1]++
 	}
@@ -140,7 +143,7 @@ func (g *groupAlarms) drop(heap *alarmHeap) {
 func (g *groupAlarms) merge(level int) {
 	stay := 0
 	for i, a := range g.heap {
-		if a.level != level {
+		if int(a.level) != level {
 			g.heap[i], g.heap[stay] = g.heap[stay], a
 			stay++
 		}
@@ -161,7 +164,11 @@ func (l *lastAlarm) set(due int64, name []byte) { l.due, l.name = due, append(l.
 
 // append appends the next alarm of a run.
 func (l *lastAlarm) append(others []byte, due int64, name []byte) []byte {
-	others = appendDifference(binary.AppendUvarint(others, uint64(due-l.due)), l.name, name)
+	if later := uint64(due-l.due) << 1; len(name) == tagBytes {
+		others = append(binary.AppendUvarint(others, later|1), name...)
+	} else {
+		others = appendDifference(binary.AppendUvarint(others, later), l.name, name)
+	}
 	l.set(due, name)
 	return others
 }
@@ -184,11 +191,15 @@ func appendDifference(b, from, to []byte) []byte {
 // advance makes an alarm the next one of its run.
 func (a *alarm) advance() {
 	r := parts{b: a.others[a.read:]}
-	a.due += int64(r.uvarint())
-	begin, end := int(r.uvarint()), int(r.uvarint())
-	a.name = slices.Replace(a.name, begin, len(a.name)-end, r.take(r.uvarint())...)
-	switch a.read = len(a.others) - len(r.b); {
-	case a.read <= len(r.b):
+	later := r.uvarint()
+	if a.due += int64(later >> 1); later&1 != 0 {
+		a.name = append(a.name[:0], r.take(tagBytes)...)
+	} else {
+		begin, end := int(r.uvarint()), int(r.uvarint())
+		a.name = slices.Replace(a.name, begin, len(a.name)-end, r.take(r.uvarint())...)
+	}
+	switch a.read = int32(len(a.others) - len(r.b)); {
+	case int(a.read) <= len(r.b):
 	case cap(a.others) <= levelBytes[0]: // stays for the next run in this place
 		a.others, a.read = append(a.others[:0], r.b...), 0
 	default: // a few that are due much later would keep all of it

@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"time"
@@ -15,23 +16,41 @@ const (
 	clockLook = time.Minute
 	// minAlarms are always kept, whatever has become of their messages: looking at them would save little.
 	minAlarms = 1 << 12
+	// tagBytes is the length of a name that is a tag. The key of an entry is longer.
+	tagBytes = 4
 )
+
+// tagger is a backend that finds entries of delayed messages by less than their keys; see memory.Backend. All that adopt from one another give
+// a key the same tag.
+type tagger interface {
+	Tag(key []byte) (tag uint32, ok bool)
+	ReadTagged(tags []statestore.Tag, found []statestore.Entry) []statestore.Entry
+}
+
+// rung is an alarm that was taken off.
+type rung struct {
+	group functions.KeyGroup
+	due   int64
+	name  []byte
+}
 
 // alarms is when a task has to look at which of its delayed messages. The messages are entries of its state, and an alarm is a
 // hint: whatever replaces or deletes an entry leaves the alarm, which then finds another due time or nothing. So the alarms of
 // a key group are made from its blocks, whatever the backend, and the one invariant is that each entry has an alarm at the
-// very time at which it is due.
+// very time at which it is due. The name of an alarm is the key of its entry, or the tag of that, and then it is the alarm of all that have the tag.
 //
 // It is apart for each key group, because these change their task.
 type alarms struct {
 	from   functions.KeyGroup
+	tags   tagger         // nil: the backend has none
 	groups []*groupAlarms // nil: the group never had any
 	first  tournament     // of the first alarm of each group
 	count  int
 	bytes  int
 	limit  int    // of count, from which on those whose messages are gone are looked for
 	hand   int    // of groups, where that goes on; 0: it is done
-	names  []byte // of the last entries of next
+	names  []byte // of the last alarms of next
+	sink   int    // keeps the loads of warm
 }
 
 // tournament knows the earliest of the times that its players have: the last half holds them, and each time before is the
@@ -58,8 +77,9 @@ func (t tournament) winner() (player int) {
 	return i - len(t)/2
 }
 
-func newAlarms(from, to int) alarms {
-	return alarms{from: functions.KeyGroup(from), groups: make([]*groupAlarms, to-from), limit: minAlarms}
+func newAlarms(from, to int, state statestore.Backend) alarms {
+	tags, _ := state.(tagger)
+	return alarms{from: functions.KeyGroup(from), tags: tags, groups: make([]*groupAlarms, to-from), limit: minAlarms}
 }
 
 func (a *alarms) group(group functions.KeyGroup) *groupAlarms {
@@ -70,7 +90,17 @@ func (a *alarms) group(group functions.KeyGroup) *groupAlarms {
 	return *g
 }
 
-// add sets an alarm for the entry of that name.
+// nameOf is the name of an alarm for the entry of a key.
+func (a *alarms) nameOf(key []byte, room *[tagBytes]byte) []byte {
+	if a.tags != nil {
+		if tag, ok := a.tags.Tag(key); ok {
+			return binary.LittleEndian.AppendUint32(room[:0], tag)
+		}
+	}
+	return key
+}
+
+// add sets an alarm.
 func (a *alarms) add(group functions.KeyGroup, due int64, name []byte) {
 	g := a.group(group)
 	a.change(int(group-a.from), g, func() { g.add(due, name) })
@@ -101,18 +131,39 @@ func (a *alarms) due() int64 {
 	return a.first[1]
 }
 
-// next takes alarms off as far as they are due and there is room, as the entries to look at, whose Expires is the time of the alarm. Their keys are
-// valid until the next call.
-func (a *alarms) next(now int64, room []statestore.Entry) (entries []statestore.Entry) {
-	entries, a.names = room[:0], a.names[:0]
-	for due := a.due(); due <= now && len(entries) < len(room); due = a.due() {
+// next takes alarms off as far as they are due and there is room. Their names are valid until the next call.
+func (a *alarms) next(now int64, room []rung) (taken []rung) {
+	taken, a.names = room[:0], a.names[:0]
+	for due := a.due(); due <= now && len(taken) < len(room); due = a.due() {
 		at, name := a.first.winner(), len(a.names)
 		g := a.groups[at]
 		a.change(at, g, func() { a.names = g.next(a.names) })
-		entries = append(entries, delayedAt(a.from+functions.KeyGroup(at), a.names[name:]))
-		entries[len(entries)-1].Expires = due
+		taken = append(taken, rung{a.from + functions.KeyGroup(at), due, a.names[name:]})
 	}
-	return entries
+	a.warm(taken)
+	return taken
+}
+
+// warm loads the next alarms of the groups that some were taken from, all at once: one by one, each waits for memory, which was a fifth
+// of the time that a timer takes to come (BenchmarkDelayed).
+func (a *alarms) warm(taken []rung) {
+	var room [dueMessages]*alarmRun
+	runs := room[:0]
+	for i := range taken {
+		if g := a.groups[taken[i].group-a.from]; g.count > 0 {
+			runs = append(runs, g.heap[0].alarmRun)
+		}
+	}
+	sum := 0
+	for _, r := range runs {
+		sum += int(r.read)
+	}
+	for _, r := range runs {
+		if int(r.read) < len(r.others) {
+			sum += int(r.name[0]) + int(r.others[r.read])
+		}
+	}
+	a.sink += sum
 }
 
 // wait is how long a task with nothing else to do may sleep.
@@ -154,7 +205,8 @@ func (a *alarms) loadEntry(group functions.KeyGroup, e *statestore.Entry) error 
 	}
 	g := a.group(group)
 	g.number = max(g.number, d.number)
-	g.add(d.due, e.Key)
+	var tag [tagBytes]byte
+	g.add(d.due, a.nameOf(e.Key, &tag))
 	return nil
 }
 

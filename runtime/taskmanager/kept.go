@@ -227,7 +227,7 @@ func (w *worker) adoptState(m *checkpoint.Manifest) [][]groupRange {
 // give has a task adopt a key group, if it is here.
 func (k *kept) give(group functions.KeyGroup, to *task) bool {
 	from, here := k.states[functions.Owner(group, k.groups, k.width)]
-	if !here || !to.state.Adopt(group, from.Backend) {
+	if !here || from.alarms.tags != nil && to.alarms.tags == nil || !to.state.Adopt(group, from.Backend) {
 		return false
 	}
 	to.alarms.adopt(group, from.alarms)

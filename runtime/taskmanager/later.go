@@ -52,7 +52,8 @@ func (t *task) delay(m *functions.Message, op *abi.Op) {
 	t.written = d.appendValue(t.written)
 	entry.Value, entry.Present = t.written[value:], true
 	t.writes = append(t.writes, entry)
-	t.alarms.add(group, d.due, entry.Key)
+	var tag [tagBytes]byte
+	t.alarms.add(group, d.due, t.alarms.nameOf(entry.Key, &tag))
 }
 
 // cancelDelayed deletes the delayed message that an address has under a token, if there is one.
@@ -88,10 +89,8 @@ func (t *task) sendDue() error {
 		if t.alarms.due() > t.now || !t.takesMessages() && !t.takesLate() {
 			break
 		}
-		if t.due == nil {
-			t.due = make([]statestore.Entry, dueMessages)
-		}
-		rang, err := t.sendEntries(t.alarms.next(t.now, t.due))
+		var room [dueMessages]rung
+		rang, err := t.sendRung(t.alarms.next(t.now, room[:]))
 		if err != nil {
 			return err
 		}
@@ -112,33 +111,26 @@ func (t *task) roomForLate() bool {
 	return t.mailbox.place >= t.lap && t.retries.bytes < 2*parkedLimit+len(t.in)*window() && t.drains()
 }
 
-// sendEntries sends the messages among entries that are due when their alarm says, and deletes them. It tells whether timers
-// were among them.
-func (t *task) sendEntries(entries []statestore.Entry) (rang bool, err error) {
-	var alarms [dueMessages]int64
-	for i := range entries {
-		alarms[i] = entries[i].Expires
-	}
-	if err := t.state.Read(t.now, entries); err != nil {
+// sendRung sends the messages of alarms, and deletes them. It tells whether timers were among them.
+func (t *task) sendRung(alarms []rung) (rang bool, err error) {
+	found, err := t.due.find(t, alarms)
+	if err != nil {
 		return false, err
 	}
-	sent, room := entries[:0], max(pollLimit, t.mailbox.bytes+dueBytes)
+	sent, room := t.due.sent[:0], max(pollLimit, t.mailbox.bytes+dueBytes)
 	var d delayed
-	for i := range entries {
-		e := entries[i]
-		if !e.Present {
-			continue
-		}
+	for _, f := range found {
+		e := f.entry
 		if err := d.parse(e.Key, e.Value); err != nil {
 			return false, fmt.Errorf("key group %d: %w", e.Group, err)
 		}
-		if d.due != alarms[i] || contains(sent, &e) {
+		if d.due != alarms[f.alarm].due || contains(sent, e) {
 			continue
 		}
 		b := t.timerBatch(&d)
 		if b != nil && !b.takesTimer(&d.message) || b == nil && t.mailbox.bytes >= room {
-			for k := i; k < len(entries); k++ {
-				t.alarms.add(entries[k].Group, alarms[k], entries[k].Key)
+			for _, a := range alarms[f.alarm:] {
+				t.alarms.add(a.group, a.due, a.name)
 			}
 			break
 		}
@@ -149,9 +141,9 @@ func (t *task) sendEntries(entries []statestore.Entry) (rang bool, err error) {
 		}
 		rang = rang || b != nil
 		e.Present, e.Value = false, nil
-		sent = append(sent, e)
+		sent = append(sent, *e)
 	}
-	if len(sent) == 0 {
+	if t.due.sent = sent; len(sent) == 0 {
 		return rang, nil
 	}
 	t.worked = true
@@ -231,32 +223,28 @@ func (t *task) pruneAlarms() error {
 // pruned takes all alarms of a key group off, and returns those whose messages are due when they say, one for each.
 func (t *task) pruned(group functions.KeyGroup, g *groupAlarms) (kept groupAlarms, err error) {
 	kept.number = g.number
-	var entries [batchMessages]statestore.Entry
-	var dues [batchMessages]int64
+	var room [batchMessages]rung
 	var d delayed
 	var names []byte
 	var seen namesAt
 	for g.count > 0 {
-		n := min(g.count, len(entries))
+		alarms := room[:min(g.count, len(room))]
 		names = names[:0]
-		for i := range n {
-			name := len(names)
-			dues[i] = g.first()
+		for i := range alarms {
+			name, due := len(names), g.first()
 			names = g.next(names)
-			entries[i] = delayedAt(group, names[name:])
+			alarms[i] = rung{group, due, names[name:]}
 		}
-		if err := t.state.Read(t.now, entries[:n]); err != nil {
+		found, err := t.due.find(t, alarms)
+		if err != nil {
 			return kept, err
 		}
-		for i, e := range entries[:n] {
-			if !e.Present {
-				continue
-			}
-			if err := d.parse(e.Key, e.Value); err != nil {
+		for _, f := range found {
+			if err := d.parse(f.entry.Key, f.entry.Value); err != nil {
 				return kept, fmt.Errorf("key group %d: %w", group, err)
 			}
-			if d.due == dues[i] && seen.first(d.due, e.Key) {
-				kept.add(d.due, e.Key)
+			if a := &alarms[f.alarm]; d.due == a.due && seen.first(a.due, a.name) {
+				kept.add(a.due, a.name)
 			}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
-	"github.com/weir-run/weir/statestore"
 )
 
 // FuzzDelayed reads any bytes as an entry of a delayed message; what is read, written again, reads back equal.
@@ -41,9 +40,9 @@ func shown(d *delayed) string {
 }
 
 func TestAlarmsComeAsTheyAreDue(t *testing.T) {
-	random, room := rand.New(rand.NewPCG(1, 2)), make([]statestore.Entry, 3)
+	random, room := rand.New(rand.NewPCG(1, 2)), make([]rung, 3)
 	for groups := 1; groups < 12; groups++ {
-		a := newAlarms(3, 3+groups)
+		a := newAlarms(3, 3+groups, nil)
 		var twin []string // times and names, which sort as alarms come
 		now := int64(1000)
 		for range 4000 {
@@ -58,7 +57,7 @@ func TestAlarmsComeAsTheyAreDue(t *testing.T) {
 			var came []string
 			for a.due() <= now {
 				for _, e := range a.next(now, room) {
-					came = append(came, fmt.Sprintf("%06d %d %s", e.Expires, e.Group, e.Key))
+					came = append(came, fmt.Sprintf("%06d %d %s", e.due, e.group, e.name))
 				}
 			}
 			if !slices.IsSortedFunc(came, func(a, b string) int { return strings.Compare(a[:6], b[:6]) }) {

@@ -66,7 +66,7 @@ func (t *task) rest() {
 	t.alarms.rest()
 	t.yielder.close()
 	t.timers.rest()
-	t.due, t.writes, t.written, t.effects, t.ext, t.maps = nil, nil, nil, nil, nil, Maps{}
+	t.due, t.writes, t.written, t.effects, t.ext, t.maps = dueEntries{}, nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)
 }
 

@@ -126,7 +126,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			in: make([]inbound, job.Parallelism), out: make([]outbound, job.Parallelism),
-			state: state, program: w.program, alarms: newAlarms(from, to), batches: make([]batch, len(w.program.modules)),
+			state: state, program: w.program, alarms: newAlarms(from, to, state), batches: make([]batch, len(w.program.modules)),
 			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: account{tenant: w.tenant}, meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		w.local = append(w.local, t)

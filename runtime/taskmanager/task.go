@@ -75,8 +75,8 @@ type task struct {
 	passing   []byte   // see passOn; empty between batches
 	ext       []byte   // of the message that is being sent
 	alarms    alarms
-	due       []statestore.Entry // see sendDue
-	timers    mailbox            // see ring; empty between batches
+	due       dueEntries
+	timers    mailbox // see ring; empty between batches
 	sequence  uint64
 	emitted   uint64 // records that stats.out does not have yet
 	share     int64  // fuel that each message of the last guest call spent, in the mean

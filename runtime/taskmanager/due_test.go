@@ -1,0 +1,114 @@
+package taskmanager
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/memory"
+)
+
+// twinTokens are two under which the timers of an address have the same tag. It takes some 80,000 tries.
+func twinTokens(tags tagger, address string) (one, other string) {
+	seen := map[uint32]string{}
+	for i := 0; ; i++ {
+		d := delayed{message: functions.Message{SenderKey: []byte(address)}, token: strconv.AppendInt(nil, int64(i), 10)}
+		tag, _ := tags.Tag(d.appendName(nil))
+		if first, ok := seen[tag]; ok {
+			return first, string(d.token)
+		}
+		seen[tag] = string(d.token)
+	}
+}
+
+func TestTimersWithTheSameTagComeOnceEachAndOnTime(t *testing.T) {
+	one, other := twinTokens(memory.New(memory.Config{}), "ann")
+	for _, test := range []struct {
+		name          string
+		delay         int64 // of the other one
+		cancel, prune bool
+		want          []string
+	}{
+		{name: "DueApart", delay: 20, want: []string{"one at 10", "other at 20"}},
+		{name: "DueAtOnce", delay: 10, want: []string{"one at 10", "other at 10"}},
+		{name: "DueApartAndPruned", delay: 20, prune: true, want: []string{"one at 10", "other at 20"}},
+		{name: "DueAtOnceAndPruned", delay: 10, prune: true, want: []string{"one at 10", "other at 10"}},
+		{name: "OneIsCanceled", delay: 20, cancel: true, want: []string{"other at 20"}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			task, ann := benchTask(t, functions.ExactlyOnce), []byte("ann")
+			task.delay(&functions.Message{Key: ann, SenderKey: ann, Value: []byte("one")}, &abi.Op{Kind: abi.Later, Topic: []byte(one), Delay: 10})
+			task.delay(&functions.Message{Key: ann, SenderKey: ann, Value: []byte("other")}, &abi.Op{Kind: abi.Later, Topic: []byte(other), Delay: test.delay})
+			if test.cancel {
+				task.cancelDelayed(0, ann, []byte(one))
+			}
+			writeDelayed(t, task)
+			if test.prune {
+				for task.alarms.hand = task.groups; task.alarms.hand > 0; {
+					turnDue(t, task)
+				}
+			}
+			var came []string
+			for ms := 1; ms <= 30; ms++ {
+				for task.now++; task.alarms.due() <= task.now; {
+					for _, m := range turnDue(t, task) {
+						came = append(came, fmt.Sprintf("%s at %d", m.Value, ms))
+					}
+				}
+			}
+			if slices.Sort(came); !slices.Equal(came, test.want) {
+				t.Errorf("%q came, want %q", came, test.want)
+			}
+		})
+	}
+}
+
+// untagged is a backend that finds entries by their keys only.
+type untagged struct{ statestore.Backend }
+
+func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
+	for _, tags := range []bool{true, false} {
+		t.Run(fmt.Sprint("tags=", tags), func(t *testing.T) {
+			task := benchTask(t, functions.ExactlyOnce)
+			if !tags {
+				task.alarms = newAlarms(0, task.groups, untagged{task.state})
+			}
+			const messages = 3000
+			var came, want []string
+			for i := range messages {
+				due := i * 7 % messages
+				m := functions.Message{Key: []byte("bob"), SenderKey: []byte{byte(i % 5)}, Value: []byte(strconv.Itoa(due))}
+				token := []byte(strconv.Itoa(i))
+				if i%3 == 0 {
+					token = nil
+				}
+				task.delay(&m, &abi.Op{Kind: abi.Later, Topic: token, Delay: int64(1 + due)})
+				want = append(want, strconv.Itoa(i))
+			}
+			writeDelayed(t, task)
+			for task.now += messages; task.alarms.count > 0; {
+				for _, m := range turnDue(t, task) {
+					came = append(came, string(m.Value))
+				}
+			}
+			if !slices.Equal(came, want) {
+				t.Errorf("%d of %d came, or out of order", len(came), len(want))
+			}
+		})
+	}
+}
+
+func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
+	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
+	k := kept{groups: from.groups, width: 1, states: map[int]*left{0: {Backend: from.state, alarms: &from.alarms}}}
+	if !k.give(0, to) {
+		t.Error("a key group is not given to a backend with tags")
+	}
+	if to.alarms = newAlarms(0, to.groups, untagged{to.state}); k.give(1, to) {
+		t.Error("a key group is given to a backend that would never find its timers")
+	}
+}
