@@ -203,6 +203,9 @@ func (a *alarms) loadEntry(group functions.KeyGroup, e *statestore.Entry) error 
 	if err := d.parse(e.Key, e.Value); err != nil {
 		return err
 	}
+	if d.due < 0 { // its distance to others would not fit into a run
+		return errDelayed
+	}
 	g := a.group(group)
 	g.number = max(g.number, d.number)
 	var tag [tagBytes]byte

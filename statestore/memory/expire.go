@@ -90,3 +90,22 @@ func (t *table) shrink() error {
 	}
 	return nil
 }
+
+// shrinkTimers gives back what timers that have gone have left, since no write may come that would. There is no delta.
+func (b *Backend) shrinkTimers() error {
+	b.fired = false
+	for _, t := range b.tables {
+		if t == nil || t.timers == nil {
+			continue
+		}
+		x := t.timers
+		if x.deleted = (deletions{}); x.used == 0 {
+			t.arena.put(x.memory)
+			x.drop(t.arena)
+			t.timers = nil
+		} else if err := x.compact(t.arena); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -51,6 +51,7 @@ type Backend struct {
 	views  []byte      // keys and values of timers that were put together since the last Write
 	undo   undo
 
+	fired     bool  // timers have gone since shrinkTimers
 	reclaimed int64 // when reclaim last looked for what has expired
 	next      int   // the table that it looks at next
 }
@@ -82,9 +83,11 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	if err != nil {
 		return err
 	}
-	fresh := t.used == 0
-	if fresh {
-		if err := t.index.resize(b.arena, count); err != nil {
+	if t.used == 0 {
+		for range statestore.EntriesThat(block, isTimer) { // which have no slots; an error comes again below
+			count--
+		}
+		if err := t.index.resize(b.arena, max(count, 0)); err != nil {
 			return fmt.Errorf("load key group %d: %w", group, err)
 		}
 		t.hand = 0 // which was in the index before
@@ -94,11 +97,6 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 			err = t.load(&e)
 		}
 		if err != nil {
-			return fmt.Errorf("load key group %d: %w", group, err)
-		}
-	}
-	if fresh && t.timers != nil && slotsFor(t.used) < len(t.slots) { // timers were counted, and have no slots
-		if err := t.index.resize(b.arena, t.used); err != nil {
 			return fmt.Errorf("load key group %d: %w", group, err)
 		}
 	}
@@ -260,6 +258,11 @@ func load(places []*byte) (sum uint64) {
 // Write applies changes; see statestore.Backend. For entries of the last Read, in its order, it takes what that found
 // instead of looking again, which is a tenth of BenchmarkTurn1M.
 func (b *Backend) Write(entries []statestore.Entry) error {
+	if len(b.dirty)+len(entries) == 0 && b.fired {
+		if err := b.shrinkTimers(); err != nil {
+			return fmt.Errorf("give back the memory of timers: %w", err)
+		}
+	}
 	if len(b.dirty) == 0 && b.now != b.reclaimed {
 		if err := b.reclaim(); err != nil {
 			return fmt.Errorf("reclaim expired state: %w", err)
@@ -303,6 +306,7 @@ func (b *Backend) write(e *statestore.Entry, found *candidate) error {
 		b.dirty = append(b.dirty, t)
 	}
 	if isTimer(e) {
+		b.fired = b.fired || !e.Present
 		return t.writeTimer(e)
 	}
 	if !e.Present {

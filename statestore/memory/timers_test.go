@@ -247,3 +247,43 @@ func TestATimerWithAnExpiryIsRefused(t *testing.T) {
 		t.Error("it was written, and would never expire")
 	}
 }
+
+// manyTimers sets or deletes so many.
+func manyTimers(t *testing.T, b *memory.Backend, n int, value []byte) statestore.Sealed {
+	t.Helper()
+	for i := range n {
+		if err := b.Write([]statestore.Entry{timer(1, fmt.Sprintf("%016d", i), "close", value)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return b.Seal()
+}
+
+func TestABackendThatRestsGivesBackWhatTimersHaveLeft(t *testing.T) {
+	const timers = 400_000
+	for _, stay := range []int{0, 10} {
+		b := memory.New(memory.Config{To: 1})
+		defer b.Close()
+		manyTimers(t, b, timers, make([]byte, 14)).Release()
+		full := b.Stats().Bytes
+		manyTimers(t, b, timers-stay, nil).Release()
+		if err := b.Write(nil); err != nil {
+			t.Fatal(err)
+		}
+		if s := b.Stats(); s.Keys != int64(stay) || s.Bytes > full/2 {
+			t.Errorf("%d of %d timers stay in %d of %d bytes", s.Keys, stay, s.Bytes, full)
+		}
+	}
+}
+
+func TestTimersAreLoadedInNoMoreMemoryThanTheyTake(t *testing.T) {
+	written := memory.New(memory.Config{To: 1})
+	defer written.Close()
+	sealed := manyTimers(t, written, 300_000, make([]byte, 14))
+	defer sealed.Release()
+	b := memory.New(memory.Config{To: 1, MaxBytes: 300_000 * 47})
+	defer b.Close()
+	if err := b.Load(0, sealed.Blocks[0].Bytes); err != nil {
+		t.Error(err)
+	}
+}
