@@ -28,9 +28,9 @@ func (i *Instance) guestBytes(at, size uint64) []byte {
 	return b
 }
 
-// chargeMap takes all that a call for a map costs at once: each look at the guest's fuel is a fortieth of BenchmarkKinds.
+// chargeMap takes all that a call for a map costs at once, crossing to the host too: each look at the guest's fuel is a fortieth of BenchmarkKinds.
 func (i *Instance) chargeMap(entries int64, key, value []byte) {
-	i.charge(entries*costEntry + int64(len(key)>>bulkShift+len(value)>>bulkShift))
+	i.charge(costHostCall + entries*costEntry + int64(len(key)>>bulkShift+len(value)>>bulkShift))
 }
 
 // signed is a parameter as an index; no group, message or map has a negative one.
@@ -46,6 +46,16 @@ func (i *Instance) mapSet(stack []uint64) {
 	key, value := i.guestBytes(stack[3], stack[4]), i.guestBytes(stack[5], stack[6])
 	i.chargeMap(2, key, value) // the entry is written when the batch is done
 	i.mapped(stack, func() int { return i.maps.MapSet(signed(stack[0]), signed(stack[1]), signed(stack[2]), key, value) })
+}
+
+// mapSetAll charges behind its work, of which abi.MaxSets allows little.
+func (i *Instance) mapSetAll(stack []uint64) {
+	sets, made := i.guestBytes(stack[0], stack[1]), 0
+	i.mapped(stack, func() (result int) {
+		made, result = abi.SetAll(i.maps, sets)
+		return result
+	})
+	i.chargeMap(2*int64(made), sets, nil)
 }
 
 func (i *Instance) mapDelete(stack []uint64) {

@@ -3,6 +3,7 @@ package wasm
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -47,6 +48,7 @@ var weirFuncs = []hostFunc{
 	{"log", signature{i32 + i32 + i32, ""}, (*Instance).guestLog},
 	{"map_get", signature{i32 + i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapGet},
 	{"map_set", signature{i32 + i32 + i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapSet},
+	{"map_set_all", signature{i32 + i32, i32}, (*Instance).mapSetAll},
 	{"map_delete", signature{i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapDelete},
 	{"map_next", signature{i32 + i32 + i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapNext},
 }
@@ -149,6 +151,9 @@ func (f hostFunc) bind() api.GoModuleFunction {
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { ctx.(*guestContext).instance.yield(stack) })
 	}
 	run := f.run
+	if strings.HasPrefix(f.name, "map_") { // see chargeMap
+		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { run(ctx.(*guestContext).instance, stack) })
+	}
 	if run == nil {
 		run = func(_ *Instance, stack []uint64) { stack[0] = errnoBadF }
 	}

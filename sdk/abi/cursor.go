@@ -46,6 +46,9 @@ func (r *Cursor) Open(in []byte) error {
 	return nil
 }
 
+// Groups is how many Next has not come to.
+func (r *Cursor) Groups() int { return r.groups }
+
 // Now is the batch's time in unix ms.
 func (r *Cursor) Now() int64 { return r.now }
 

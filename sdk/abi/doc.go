@@ -20,7 +20,7 @@
 //	weir_batch(length i32) i32    runs the batch of length bytes in the input buffer:
 //	                              > 0   bytes of the result in the output buffer
 //	                              -1    the output buffer is too small: the host enlarges it and replays the batch
-//	                              < -1  the guest cannot read the batch: GuestVersion, GuestBatch, GuestFunction
+//	                              < -1  the guest cannot read the batch: GuestVersion, GuestBatch, GuestFunction; or gives it up: GuestRefused
 //
 // and may import from module "weir":
 //
@@ -28,10 +28,11 @@
 //	log(level i32, pointer i32, length i32)    one line of UTF-8 text; levels are LogDebug to LogError
 //	map_get(group i32, map i32, key i32, length i32, out i32, capacity i32) i32
 //	map_set(group i32, message i32, map i32, key i32, length i32, value i32, length i32) i32
+//	map_set_all(sets i32, length i32) i32
 //	map_delete(group i32, message i32, map i32, key i32, length i32) i32
 //	map_next(group i32, map i32, from i32, length i32, behind i32, out i32, capacity i32) i32
 //
-// The last four are Maps: states whose type is map[string]TYPE, map[int64]TYPE or list[TYPE] do not travel with the batch, and are no part of its
+// The last five are Maps: states whose type is map[string]TYPE, map[int64]TYPE or list[TYPE] do not travel with the batch, and are no part of its
 // states. group and message are indices in the batch and in the group, map is one among the function's states that do not travel, in the order of the description. Keys of a
 // map[int64] are 8 bytes, big-endian, with the highest bit flipped, so that bytes sort as numbers do. broadcast[string]TYPE and broadcast[int64]TYPE are maps
 // that all functions share: what a message writes to them is found some time later.
@@ -46,6 +47,15 @@
 //
 // States of type sum[int64], min[int64] and max[int64] do not travel either, and are called in the same way, without a key: map_set gives the state another int64,
 // which the host adds, or keeps when it is the least or the greatest.
+//
+// map_set_all makes several calls of map_set in their order, up to the first that is refused, and returns its result, or 0. They have up to 4 KiB together:
+//
+//	set, 8 bytes
+//	 0 u16 group   2 u16 message   4 u16 map   6 u8 key length   7 u8 value length
+//	 8 key | value, each padded to a multiple of 8 with any bytes
+//
+// Writes come in the order of their groups, whichever call makes them, and reads see those that were made. A guest that is refused the write of a message
+// which has ended returns GuestRefused: as after any failure of a batch, the host runs its messages one by one.
 //
 // A guest keeps nothing from one batch to the next: a batch may be replayed, and an instance may be gone at any time.
 //

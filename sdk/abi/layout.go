@@ -11,6 +11,7 @@ const (
 	GuestVersion  = -2 // the batch has another version
 	GuestBatch    = -3 // the batch is damaged
 	GuestFunction = -4 // the batch names a function that the description does not
+	GuestRefused  = -5 // the host has refused a set that was put off, see Sets
 )
 
 // Codes of a failed message. Codes below 256 are the ABI's; a guest may use others for its own.

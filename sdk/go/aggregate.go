@@ -23,14 +23,13 @@ func Max(name string) Aggregate { return aggregate(name, "max[int64]") }
 func aggregate(name, kind string) Aggregate {
 	a := Aggregate{declare(name, kind, false)}
 	registered.states[a.position()].mapped = true
+	registered.flush = (*Call).flush
 	return a
 }
 
 // Add gives the state another number when the invocation succeeds. It reads nothing.
 func (a Aggregate) Add(c *Call, n int64) {
-	index := c.mapped(a.slot)
-	group, message := c.pass.Place()
-	c.checkMap(c.hostMaps().MapSet(group, message, index, nil, c.numberValue(n)))
+	c.set(c.mapped(a.slot), nil, c.numberValue(n), true)
 }
 
 // Get is the number as this invocation sees it, with what it has added; 0 when nothing was.

@@ -22,6 +22,7 @@ func Broadcast[K MapKey, V any](name string) *MapState[K, V] {
 
 func newBroadcast[K MapKey, V any](name string, other Codec[V]) *MapState[K, V] {
 	m := newMap[K](name, other)
+	m.waits = false
 	state := &registered.states[m.slot-1]
 	state.codec = "broadcast" + strings.TrimPrefix(state.codec, "map")
 	return m

@@ -33,6 +33,8 @@ type Call struct {
 	copies   []byte   // of values that the invocation has read
 	pcg      *rand.PCG
 	rand     *rand.Rand
+	refused  bool     // the host has not taken one of sets
+	sets     abi.Sets // see sets.go
 }
 
 // Origin says where a message came from.

@@ -7,10 +7,11 @@ import (
 // Guest runs the registered functions on batches, as the host of a module does. A module has one, behind its exports; tests
 // make their own. It is used by one goroutine.
 type Guest struct {
-	in    []byte
-	out   []byte
-	call  Call
-	ready bool
+	in      []byte
+	out     []byte
+	call    Call
+	ready   bool
+	putsOff bool // see sets.go
 }
 
 // NewGuest is a guest of all that is registered; log gets what functions write with Log.
@@ -58,11 +59,11 @@ func (g *Guest) prepare() {
 	for i := range registered.states {
 		g.call.slots[1+i].index, g.call.slots[1+i].Number = i, registered.states[i].number
 	}
-	g.ready = true
+	g.ready, g.putsOff = true, registered.putsOff()
 }
 
 // Batch runs the batch in the first size bytes of the input buffer and returns the size of the result in the output buffer,
-// or abi.GuestFull, GuestVersion, GuestBatch or GuestFunction.
+// or abi.GuestFull, GuestVersion, GuestBatch, GuestFunction or GuestRefused.
 func (g *Guest) Batch(size int) int {
 	g.prepare()
 	if size < 0 || size > len(g.in) {
@@ -75,7 +76,8 @@ func (g *Guest) Batch(size int) int {
 		}
 		return abi.GuestBatch
 	}
-	c.err = nil
+	c.err, c.refused = nil, false
+	c.sets.Reset(g.putsOff && c.pass.Groups() > 1)
 	code, again := c.run()
 	for again {
 		code, again = c.run()
@@ -86,7 +88,7 @@ func (g *Guest) Batch(size int) int {
 	case c.pass.Err() != nil:
 		return abi.GuestBatch
 	}
-	return c.pass.Finish()
+	return c.finish()
 }
 
 // run takes group after group to the end of the batch, or up to the first panic, after which it is to be run again: in a

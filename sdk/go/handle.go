@@ -23,6 +23,7 @@ type registry struct {
 	egresses  []string
 
 	migrations []migration
+	flush      func(*Call) // Call.flush, once a state may need it: other modules do not import what it calls
 }
 
 type function struct {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"iter"
+	"math/bits"
+	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -15,8 +17,10 @@ type MapKey interface{ string | int64 }
 // MapState is a named map of a key. Only the entries that a call touches are read and written, however many there are; all else is as with a
 // Value. Entries are in the order of their keys: that of numbers, or of bytes.
 type MapState[K MapKey, V any] struct {
-	slot  int // as in Value
-	codec Codec[V]
+	slot    int // as in Value
+	codec   Codec[V]
+	numbers bool // V is int64
+	waits   bool // its sets may, see sets.go
 }
 
 // Map declares a state that holds a map:
@@ -36,10 +40,13 @@ func Map[K MapKey, V any](name string) *MapState[K, V] {
 
 func newMap[K MapKey, V any](name string, other Codec[V]) *MapState[K, V] {
 	var key K
+	kind := "map[string]"
 	if _, number := any(key).(int64); number {
-		return newEntries[K](name, "map[int64]", "", other)
+		kind = "map[int64]"
 	}
-	return newEntries[K](name, "map[string]", "", other)
+	m := newEntries[K](name, kind, "", other)
+	m.waits, registered.flush = true, (*Call).flush
+	return m
 }
 
 // newEntries declares a state whose type is that of its values between two texts.
@@ -55,6 +62,7 @@ func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *M
 		codec = bytesCodec{}
 	}
 	m := &MapState[K, V]{codec: codec.(Codec[V])}
+	_, m.numbers = any(&zero).(*int64)
 	m.slot = declare(name, before+m.codec.Name()+behind, false)
 	registered.states[m.slot-1].mapped = true
 	return m
@@ -62,12 +70,31 @@ func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *M
 
 // Get is the value of a key as this invocation sees it, with what it has set; V's zero value when there is none.
 func (m *MapState[K, V]) Get(c *Call, key K) (v V) {
+	// A number takes no call but that of the host: calls are what a module pays most for (BenchmarkKinds).
+	if group, _ := c.pass.Place(); m.numbers && !c.sets.Has(group) {
+		name, text := any(key).(string)
+		if !text {
+			*word(&c.number) = numberKey(*word(&key))
+			name = unsafe.String(&c.number[0], 8)
+		}
+		switch c.getNumber(group, c.mapped(m.slot), name) {
+		case 8:
+			*word(&v) = *word(&c.value)
+			return v
+		case abi.MapAbsent:
+			return v
+		}
+	}
+	return m.get(c, key)
+}
+
+func (m *MapState[K, V]) get(c *Call, key K) (v V) {
 	b, ok := c.entry(c.mapped(m.slot), mapKey(&c.number, key))
 	if !ok {
 		return v
 	}
-	if n, number := any(&v).(*int64); number && len(b) == 8 { // past the codec: calls are what a module pays most for (BenchmarkKinds)
-		*n = int64(binary.LittleEndian.Uint64(b))
+	if m.numbers && len(b) == 8 {
+		*word(&v) = binary.LittleEndian.Uint64(b)
 		return v
 	}
 	return m.parse(b)
@@ -91,18 +118,24 @@ func (m *MapState[K, V]) parse(b []byte) V {
 }
 
 // Set stores an entry when the invocation succeeds.
-func (m *MapState[K, V]) Set(c *Call, key K, v V) { m.put(c, mapKey(&c.number, key), v) }
+func (m *MapState[K, V]) Set(c *Call, key K, v V) {
+	if _, text := any(key).(string); !text && m.numbers && m.waits && c.fitsNumber() { // without a call, as in Get
+		group, message := c.pass.Place()
+		c.addNumber(group, message, c.mapped(m.slot), numberKey(*word(&key)), *word(&v))
+		return
+	}
+	m.put(c, mapKey(&c.number, key), v)
+}
 
 func (m *MapState[K, V]) put(c *Call, key []byte, v V) {
 	index := c.mapped(m.slot)
 	var value []byte
-	if n, number := any(&v).(*int64); number { // as in Get; a V of any may hold a number, too
-		value = c.numberValue(*n)
+	if m.numbers {
+		value = c.numberValue(int64(*word(&v)))
 	} else {
 		value = m.encode(c, v)
 	}
-	group, message := c.pass.Place()
-	c.checkMap(c.hostMaps().MapSet(group, message, index, key, value))
+	c.set(index, key, value, m.waits)
 }
 
 // encode is a value in the call's buffer.
@@ -191,9 +224,15 @@ func mapKey[K MapKey](room *[8]byte, key K) []byte {
 	if text, ok := any(key).(string); ok {
 		return bytesOf(text)
 	}
-	binary.BigEndian.PutUint64(room[:], uint64(any(key).(int64))^1<<63)
+	*word(room) = numberKey(*word(&key))
 	return room[:]
 }
+
+// numberKey is the word whose bytes are those of a number as a key.
+func numberKey(n uint64) uint64 { return bits.ReverseBytes64(n ^ 1<<63) }
+
+// word is what has 8 bytes as a number: machines are little-endian, as package abi has it.
+func word[T any](p *T) *uint64 { return (*uint64)(unsafe.Pointer(p)) }
 
 func parseMapKey[K MapKey](b []byte) (key K) {
 	switch key := any(&key).(type) {
@@ -228,7 +267,7 @@ func (c *Call) mapped(slot int) int {
 
 // entry reads the value of a key into the call's buffer.
 func (c *Call) entry(index int, key []byte) ([]byte, bool) {
-	group, _ := c.pass.Place()
+	group := c.reader()
 	n := c.hostMaps().MapGet(group, index, key, c.entries[:cap(c.entries)])
 	if n > cap(c.entries) {
 		c.entries = make([]byte, 0, max(n, 256))
@@ -242,12 +281,13 @@ func (c *Call) entry(index int, key []byte) ([]byte, bool) {
 
 // numberValue is a number as states have it, until the next call.
 func (c *Call) numberValue(n int64) []byte {
-	binary.LittleEndian.PutUint64(c.value[:], uint64(n))
+	*word(&c.value) = uint64(n)
 	return c.value[:]
 }
 
 func (c *Call) deleteEntry(index int, key []byte) {
 	group, message := c.pass.Place()
+	c.flush()
 	c.checkMap(c.hostMaps().MapDelete(group, message, index, key))
 }
 
@@ -255,9 +295,8 @@ func (c *Call) deleteEntry(index int, key []byte) {
 func (c *Call) scan(index int, from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		page, behind := make([]byte, mapPage), false
-		group, _ := c.pass.Place()
 		for {
-			n, _ := c.hostMaps().MapNext(group, index, from, behind, page)
+			n, _ := c.hostMaps().MapNext(c.reader(), index, from, behind, page)
 			if n <= abi.MapShort {
 				page = make([]byte, abi.MapShort-n)
 				continue

@@ -11,3 +11,12 @@ func (c *Call) hostMaps() abi.Maps {
 	}
 	return c.maps
 }
+
+func (c *Call) getNumber(group, index int, key string) int {
+	return c.hostMaps().MapGet(group, index, bytesOf(key), c.value[:])
+}
+
+func (c *Call) setAll(sets []byte) int {
+	_, result := abi.SetAll(c.hostMaps(), sets)
+	return result
+}

@@ -12,6 +12,9 @@ func mapGet(group, index int32, key *byte, keyLen int32, out *byte, size int32) 
 //go:wasmimport weir map_set
 func mapSet(group, message, index int32, key *byte, keyLen int32, value *byte, valueLen int32) int32
 
+//go:wasmimport weir map_set_all
+func mapSetAll(sets *byte, size int32) int32
+
 //go:wasmimport weir map_delete
 func mapDelete(group, message, index int32, key *byte, keyLen int32) int32
 
@@ -41,4 +44,13 @@ func (hostMaps) MapNext(group, index int, from []byte, behind bool, out []byte) 
 		flag = 1
 	}
 	return int(mapNext(int32(group), int32(index), unsafe.SliceData(from), int32(len(from)), flag, unsafe.SliceData(out), int32(len(out)))), 0
+}
+
+// getNumber is MapGet into c.value.
+func (c *Call) getNumber(group, index int, key string) int {
+	return int(mapGet(int32(group), int32(index), unsafe.StringData(key), int32(len(key)), &c.value[0], 8))
+}
+
+func (c *Call) setAll(sets []byte) int {
+	return int(mapSetAll(unsafe.SliceData(sets), int32(len(sets))))
 }
