@@ -267,6 +267,9 @@ func (t *task) call(module int, b *batch) error {
 		t.leaveAll(b)
 		return nil
 	}
+	if t.program.maps {
+		t.maps.resolve()
+	}
 	t.writes, t.written, t.named = t.writes[:0], t.written[:0], named{}
 	for i := 0; b.result.Next(); i++ {
 		if err := t.applyGroup(b, i); err != nil {

@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
@@ -14,8 +15,8 @@ const (
 	maxMapWrites = 32 << 20
 	// writeRoom is what a write takes of them beside its name and value: a mapWrite and its place in latest.
 	writeRoom = 128
-	// manyWrites is more than a usual batch has.
-	manyWrites = 8 * batchMessages
+	// usualBits make latest twice as long as a batch that writes two entries with each message.
+	usualBits = 8
 	// keptWrites is the size of all writes above which a batch leaves its memory to no other: that is rare, and may be 200 MB.
 	keptWrites = 4 << 20
 )
@@ -25,17 +26,19 @@ const (
 type Maps struct {
 	task    *task
 	batch   *batch
-	writes  []mapWrite       // group by group
-	latest  map[uint64]int32 // by hash: the last of writes with it, counted from 1
-	memory  []byte           // of names and values; what was cut from it before it grew stays as it is
-	size    int              // of all writes
-	settled int              // writes of groups whose results have been looked at
+	writes  []mapWrite // group by group
+	latest  []int32    // by bucket: the last of writes in it, counted from 1. A Go map takes a tenth of BenchmarkKinds
+	shift   uint8      // see bucket
+	memory  []byte     // of names and values; what was cut from it before it grew stays as it is
+	size    int        // of all writes
+	settled int        // writes of groups whose results have been looked at
 	keys    mapKeys
 	entry   [1]statestore.Entry // that was read last, under the name looked
 	looked  []byte
 	name    []byte
-	alive   living // of the list that was asked for last
-	measure []byte // an aggregate, the length of a list, or where it is
+	alive   living             // of the list that was asked for last
+	measure []byte             // an aggregate, the length of a list, or where it is
+	unknown []statestore.Entry // see resolve
 	finals  []statestore.Entry
 	existed []bool // before the batch, of finals
 	changes mapChanges
@@ -54,7 +57,7 @@ type mapWrite struct {
 	listed         bool   // the list of the map's keys has to tell of it
 	present        bool
 	known, existed bool  // whether there was such an entry before the batch
-	before         int32 // the write before with the same hash, as in latest
+	before         int32 // the write before in the same bucket, as in latest
 	hash           uint64
 	expires        int64 // as in statestore.Entry
 	name, value    []byte
@@ -69,11 +72,8 @@ func (m *Maps) Begin() {
 		m.task.writes = nil // which has views of them
 		*m = Maps{task: m.task, batch: m.batch, err: m.err}
 	}
-	if m.latest == nil || len(m.writes) > manyWrites { // clearing it would take as long from then on
-		m.latest = map[uint64]int32{}
-	}
-	clear(m.latest)
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
+	m.spread(usualBits)
 	m.full, m.asked, m.sizes, m.grown, m.used = false, nil, nil, 0, 0
 	m.entry[0], m.alive = statestore.Entry{}, living{group: -1}
 }
@@ -111,10 +111,29 @@ func (m *Maps) find(group, index int) (s mapped, ok bool) {
 // address is the key of a group.
 func (m *Maps) address(group int) []byte { return m.batch.messages[m.batch.groups[group].first].Key }
 
+func (m *Maps) keyGroup(group int) functions.KeyGroup {
+	return functions.GroupOf(m.batch.groups[group].hash, m.task.groups)
+}
+
+// bucket is the place in latest for a hash. Guests choose hashes, but do not know the factor.
+func (m *Maps) bucket(hash uint64) *int32 {
+	return &m.latest[hash*(m.task.worker.seed*2+0x9e3779b97f4a7c15)>>(m.shift&63)]
+}
+
+// spread puts all writes into as many buckets as so many bits count.
+func (m *Maps) spread(bits uint8) {
+	m.latest, m.shift = slices.Grow(m.latest[:0], 1<<bits)[:1<<bits], 64-bits
+	clear(m.latest)
+	for i := range m.writes {
+		last := m.bucket(m.writes[i].hash)
+		m.writes[i].before, *last = *last, int32(i+1)
+	}
+}
+
 // written is the last write of an entry; nil when there is none.
 func (m *Maps) written(state uint16, hash uint64, name []byte) *mapWrite {
-	for at := m.latest[hash]; at > 0; at = m.writes[at-1].before {
-		if w := &m.writes[at-1]; w.state == state && bytes.Equal(w.name, name) {
+	for at := *m.bucket(hash); at > 0; at = m.writes[at-1].before {
+		if w := &m.writes[at-1]; w.hash == hash && w.state == state && bytes.Equal(w.name, name) {
 			return w
 		}
 	}
@@ -138,12 +157,21 @@ func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []
 
 // read looks into the state.
 func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
-	m.entry[0] = statestore.Entry{Group: functions.GroupOf(m.batch.groups[group].hash, m.task.groups), State: state, Hash: hash, Key: name}
-	if err := m.task.state.Read(m.task.now, m.entry[:]); err != nil {
-		m.err = errors.Join(m.err, err)
-		return nil, false
+	e := &m.entry[0]
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, name
+	if !m.readAll(m.entry[:]) {
+		e.Value, e.Present, e.Expires = nil, false, 0
 	}
-	return m.entry[0].Value, m.entry[0].Present
+	return e.Value, e.Present
+}
+
+// readAll is false when the state has failed.
+func (m *Maps) readAll(entries []statestore.Entry) bool {
+	err := m.task.state.Read(m.task.now, entries)
+	if err != nil {
+		m.err = errors.Join(m.err, err)
+	}
+	return err == nil
 }
 
 // MapGet reads an entry; see abi.Maps, as for the others.
@@ -236,10 +264,15 @@ func (m *Maps) put(w *mapWrite) int {
 	if e := &m.entry[0]; e.Hash == w.hash && e.State == w.state && bytes.Equal(e.Key, w.name) { // most are read before
 		w.known, w.existed = true, e.Present
 	}
-	w.before, w.name, w.value = m.latest[w.hash], m.keep(w.name), m.keep(w.value)
-	m.writes = append(m.writes, *w)
-	m.latest[w.hash] = int32(len(m.writes))
-	m.keys.add(&m.writes[len(m.writes)-1])
+	bucket := m.bucket(w.hash)
+	to := extend(&m.writes) // field by field, as in batch.add
+	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
+	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.keep(w.name), m.keep(w.value)
+	*bucket = int32(len(m.writes))
+	if 2*len(m.writes) > len(m.latest) {
+		m.spread(64 - m.shift + 2)
+	}
+	m.keys.add(to)
 	return 0
 }
 
@@ -253,6 +286,28 @@ func (m *Maps) keep(b []byte) []byte {
 	at := len(m.memory)
 	m.memory = append(m.memory, b...)
 	return m.memory[at:len(m.memory):len(m.memory)]
+}
+
+// resolve finds out which of the entries that were written are new, ahead of settle: together, so that the backend waits for them once.
+func (m *Maps) resolve() {
+	for writes := m.writes; len(writes) > 0; {
+		some := writes[:min(len(writes), lookedThrough)]
+		m.unknown, writes = m.unknown[:0], writes[len(some):]
+		for i := range some {
+			if w := &some[i]; w.listed && !w.known {
+				m.fill(extend(&m.unknown), w)
+			}
+		}
+		if len(m.unknown) == 0 || !m.readAll(m.unknown) {
+			continue
+		}
+		found := m.unknown
+		for i := range some {
+			if w := &some[i]; w.listed && !w.known {
+				w.existed, found[0].Value, found = found[0].Present, nil, found[1:]
+			}
+		}
+	}
 }
 
 // settle has the first done messages of a group write their maps. An error is the group's: nothing of it is written.
@@ -271,14 +326,12 @@ func (m *Maps) settle(group, done int) error {
 		if w.group != group || w.message >= done || !m.last(i, done) {
 			continue
 		}
-		if !w.listed {
-			m.task.writes = append(m.task.writes, m.entryOf(w))
+		if !w.listed || w.present && w.existed && w.expires == 0 { // no list of keys changes
+			m.fill(extend(&m.task.writes), w)
 			continue
 		}
-		if !w.known {
-			_, w.existed = m.read(group, w.state, w.hash, w.name)
-		}
-		m.finals, m.existed = append(m.finals, m.entryOf(w)), append(m.existed, w.existed)
+		m.fill(extend(&m.finals), w)
+		m.existed = append(m.existed, w.existed)
 	}
 	if len(m.finals) == 0 {
 		return nil
@@ -298,7 +351,7 @@ func (m *Maps) settle(group, done int) error {
 // last tells that no message that counts has written the entry behind a write.
 func (m *Maps) last(write, done int) bool {
 	w := &m.writes[write]
-	for at := m.latest[w.hash]; int(at-1) > write; at = m.writes[at-1].before {
+	for at := *m.bucket(w.hash); int(at-1) > write; at = m.writes[at-1].before {
 		if later := &m.writes[at-1]; later.message < done && later.state == w.state && bytes.Equal(later.name, w.name) {
 			return false
 		}
@@ -306,7 +359,8 @@ func (m *Maps) last(write, done int) bool {
 	return true
 }
 
-func (m *Maps) entryOf(w *mapWrite) statestore.Entry {
-	return statestore.Entry{Group: functions.GroupOf(m.batch.groups[w.group].hash, m.task.groups), State: w.state, Hash: w.hash, Key: w.name,
-		Value: w.value, Present: w.present, Expires: w.expires}
+// fill makes e the entry that a write asks for.
+func (m *Maps) fill(e *statestore.Entry, w *mapWrite) {
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(w.group), w.state, w.hash, w.name
+	e.Value, e.Present, e.Expires = w.value, w.present, w.expires
 }

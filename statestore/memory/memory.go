@@ -132,6 +132,9 @@ func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	b.now = now
 	b.seen = b.seen[:0]
+	if len(entries) == 1 {
+		return b.readOne(&entries[0])
+	}
 	for len(entries) > 0 {
 		n := min(window, len(entries))
 		found := b.look(entries[:n])
@@ -155,6 +158,20 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 			t.read(c.entry, now, e)
 		}
 		entries = entries[n:]
+	}
+	return nil
+}
+
+// readOne is Read of one entry, as a guest asks for those of maps (BenchmarkKinds): there are no others to wait for together.
+func (b *Backend) readOne(e *statestore.Entry) error {
+	e.Present, e.Expires, e.Value = false, 0, nil
+	place, err := b.place(e.Group)
+	if err != nil || *place == nil {
+		return err
+	}
+	t := *place
+	if _, ref := t.find(e, t.tag(e.State, e.Key, e.Hash)); ref != 0 {
+		t.read(t.at(ref), b.now, e)
 	}
 	return nil
 }
