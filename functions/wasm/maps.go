@@ -48,14 +48,16 @@ func (i *Instance) mapSet(stack []uint64) {
 	i.mapped(stack, func() int { return i.maps.MapSet(signed(stack[0]), signed(stack[1]), signed(stack[2]), key, value) })
 }
 
-// mapSetAll charges behind its work, of which abi.MaxSets allows little.
 func (i *Instance) mapSetAll(stack []uint64) {
-	sets, made := i.guestBytes(stack[0], stack[1]), 0
-	i.mapped(stack, func() (result int) {
-		made, result = abi.SetAll(i.maps, sets)
-		return result
+	sets := i.guestBytes(stack[0], stack[1])
+	n, ok := abi.CountSets(sets)
+	i.chargeMap(2*int64(n), sets, nil)
+	i.mapped(stack, func() int {
+		if !ok {
+			return abi.MapUnknown
+		}
+		return abi.SetAll(i.maps, sets)
 	})
-	i.chargeMap(2*int64(made), sets, nil)
 }
 
 func (i *Instance) mapDelete(stack []uint64) {

@@ -48,7 +48,8 @@
 // States of type sum[int64], min[int64] and max[int64] do not travel either, and are called in the same way, without a key: map_set gives the state another int64,
 // which the host adds, or keeps when it is the least or the greatest.
 //
-// map_set_all makes several calls of map_set in their order, up to the first that is refused, and returns its result, or 0. They have up to 4 KiB together:
+// map_set_all makes several calls of map_set in their order, up to the first that is refused, and returns its result, or 0. They have up to 4 KiB together, and
+// none is made when they have more or are damaged: that is MapUnknown.
 //
 //	set, 8 bytes
 //	 0 u16 group   2 u16 message   4 u16 map   6 u8 key length   7 u8 value length

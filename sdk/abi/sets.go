@@ -65,22 +65,28 @@ func (s *Sets) Add(group, message, index int, key, value []byte) bool {
 	return true
 }
 
-// SetAll is the host's side: it makes the calls in their order, up to the first that is refused. n is how many were made, and result is 0, that of the
-// refused one, or MapUnknown for bytes that are no Sets.
-func SetAll(m Maps, sets []byte) (n, result int) {
-	if len(sets) > MaxSets || len(sets)%8 != 0 {
-		return 0, MapUnknown
+// CountSets is how many sets there are; ok is false for bytes that are no Sets.
+func CountSets(sets []byte) (n int, ok bool) {
+	if len(sets) > MaxSets {
+		return 0, false
 	}
+	for at := 0; at != len(sets); n++ {
+		if at+8 > len(sets) {
+			return 0, false
+		}
+		at += 8 + pad8(int(sets[at+6])) + pad8(int(sets[at+7]))
+	}
+	return n, true
+}
+
+// SetAll is the host's side, for sets that CountSets takes: it makes the calls in their order, up to the first that is refused, and returns the result of the last.
+func SetAll(m Maps, sets []byte) (result int) {
 	for len(sets) > 0 && result == 0 {
 		head := le.Uint64(sets)
 		keyBytes, valueBytes := int(head>>48&0xFF), int(head>>56)
-		valueAt := 8 + pad8(keyBytes)
-		end := valueAt + pad8(valueBytes)
-		if end > len(sets) {
-			return n, MapUnknown
-		}
-		result = m.MapSet(int(uint16(head)), int(uint16(head>>16)), int(uint16(head>>32)), sets[8:8+keyBytes], sets[valueAt:valueAt+valueBytes])
-		n, sets = n+1, sets[end:]
+		key, value := sets[8:], sets[8+pad8(keyBytes):]
+		result = m.MapSet(int(uint16(head)), int(uint16(head>>16)), int(uint16(head>>32)), key[:keyBytes], value[:valueBytes])
+		sets = value[pad8(valueBytes):]
 	}
-	return n, result
+	return result
 }

@@ -7,11 +7,10 @@ import (
 // Guest runs the registered functions on batches, as the host of a module does. A module has one, behind its exports; tests
 // make their own. It is used by one goroutine.
 type Guest struct {
-	in      []byte
-	out     []byte
-	call    Call
-	ready   bool
-	putsOff bool // see sets.go
+	in    []byte
+	out   []byte
+	call  Call
+	ready bool
 }
 
 // NewGuest is a guest of all that is registered; log gets what functions write with Log.
@@ -59,7 +58,7 @@ func (g *Guest) prepare() {
 	for i := range registered.states {
 		g.call.slots[1+i].index, g.call.slots[1+i].Number = i, registered.states[i].number
 	}
-	g.ready, g.putsOff = true, registered.putsOff()
+	g.ready = true
 }
 
 // Batch runs the batch in the first size bytes of the input buffer and returns the size of the result in the output buffer,
@@ -77,7 +76,7 @@ func (g *Guest) Batch(size int) int {
 		return abi.GuestBatch
 	}
 	c.err, c.refused = nil, false
-	c.sets.Reset(g.putsOff && c.pass.Groups() > 1)
+	c.sets.Reset(c.pass.Groups() > 1)
 	code, again := c.run()
 	for again {
 		code, again = c.run()
@@ -152,6 +151,9 @@ func (c *Call) enter() (n, code int) {
 		c.slots[i].usable, c.slots[i].bad = false, false
 	}
 	f := registered.functions[index]
+	if f.renews { // its reads write, and the host takes writes in the order of their groups
+		c.endSets()
+	}
 	c.function, c.handle, c.states, c.cells = f, f.call, c.states[:0], c.cells[:0]
 	for _, state := range f.states {
 		s := &c.slots[1+state]

@@ -31,6 +31,7 @@ type function struct {
 	handle func(c *Call, value []byte) error
 	call   func(c *Call, value []byte) error // handle, with the migrations of the function's states ahead of it
 	chosen bool                              // the handler named its states
+	renews bool                              // one of maps expires after use
 	states []int                             // indices into registry.states, in the order of the ABI
 	maps   []int                             // likewise those of maps, which the ABI counts apart
 	moves  []int                             // those of states that call moves to others
@@ -186,6 +187,9 @@ func (r *registry) resolve() {
 			}
 		}
 		f.call = r.migrating(f)
+		for _, state := range f.maps {
+			f.renews = f.renews || r.states[state].expires == "use"
+		}
 		all := f.all()
 		for i, a := range all {
 			for _, b := range all[:i] {

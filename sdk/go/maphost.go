@@ -16,7 +16,4 @@ func (c *Call) getNumber(group, index int, key string) int {
 	return c.hostMaps().MapGet(group, index, bytesOf(key), c.value[:])
 }
 
-func (c *Call) setAll(sets []byte) int {
-	_, result := abi.SetAll(c.hostMaps(), sets)
-	return result
-}
+func (c *Call) setAll(sets []byte) int { return abi.SetAll(c.hostMaps(), sets) }

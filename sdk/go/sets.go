@@ -8,16 +8,6 @@ import "github.com/weir-run/weir/sdk/abi"
 // Who is refused then is no longer running. The module gives the batch up, and the host runs its messages one by one: a batch of one address puts
 // nothing off. That takes 32 MiB of writes. Lists and broadcast states, which are full sooner, are written at once.
 
-// putsOff tells whether sets of a module can wait. Reading an entry that expires after use writes it, and the host takes writes in the order of their groups.
-func (r *registry) putsOff() bool {
-	for i := range r.states {
-		if s := &r.states[i]; s.mapped && s.expires == "use" {
-			return false
-		}
-	}
-	return true
-}
-
 // set writes an entry, or gives an aggregate a number; later, if it may wait.
 func (c *Call) set(index int, key, value []byte, waits bool) {
 	group, message := c.pass.Place()
@@ -51,11 +41,17 @@ func (c *Call) flush() {
 	}
 }
 
-// finish ends a batch that has run to its end.
-func (c *Call) finish() int {
+// endSets makes the sets that wait, and has no more wait in this batch.
+func (c *Call) endSets() {
 	if !c.sets.Empty() {
 		registered.flush(c)
 	}
+	c.sets.Reset(false)
+}
+
+// finish ends a batch that has run to its end.
+func (c *Call) finish() int {
+	c.endSets()
 	if c.refused {
 		return abi.GuestRefused
 	}
