@@ -76,6 +76,12 @@ type Backend interface {
 	Close() error
 }
 
+// Remote is a Backend whose Read asks another process, once for all entries that it does not have at hand, and then has them for a while.
+type Remote interface {
+	// Cached says whether a Read of the entry would ask nobody. It changes nothing, and waits for nothing.
+	Cached(e *Entry) bool
+}
+
 // Sealed is one epoch's delta, immutable.
 type Sealed struct {
 	Blocks []Block

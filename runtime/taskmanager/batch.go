@@ -239,10 +239,12 @@ func (t *task) call(module int, b *batch) error {
 	if err != nil {
 		return err
 	}
+	var out []byte
 	if t.program.maps {
-		t.maps.serve(t, b, invoker)
+		out, err = t.callWithMaps(module, b, invoker)
+	} else {
+		out, err = invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	}
-	out, err := invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	var spent int64
 	if guest, ok := invoker.(metered); ok {
 		spent = guest.Fuel()

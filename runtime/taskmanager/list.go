@@ -136,6 +136,9 @@ func (m *Maps) nextListed(group int, s mapped, from []byte, behind bool, out []b
 		at++
 	}
 	for ; at >= 0 && at < length; at++ {
+		if m.remote != nil && !m.lookAhead(group, s.state, int(length-at), numbersFrom(first+at)) {
+			break
+		}
 		work += listedWrite
 		number, place := functions.MapNumber(first+at), functions.MapNumber(at)
 		value, present := m.get(group, s.state, number[:])
@@ -152,4 +155,13 @@ func (m *Maps) nextListed(group int, s mapped, from []byte, behind bool, out []b
 		n += size
 	}
 	return n, work
+}
+
+// numbersFrom gives the keys of a list's entries from one on, each until the next is asked for.
+func numbersFrom(first int64) func(int) []byte {
+	var key [8]byte
+	return func(n int) []byte {
+		key = functions.MapNumber(first + int64(n))
+		return key[:]
+	}
 }

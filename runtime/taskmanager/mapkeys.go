@@ -65,7 +65,11 @@ func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (
 	if found && behind {
 		at++
 	}
-	for _, key := range m.keys.sorted[at:] {
+	keys := m.keys.sorted[at:]
+	for i, key := range keys {
+		if m.remote != nil && !m.lookAhead(group, s.state, len(keys)-i, func(n int) []byte { return keys[i+n] }) {
+			break
+		}
 		work += listedWrite
 		value, present := m.get(group, s.state, key)
 		if !present {

@@ -47,7 +47,14 @@ type Maps struct {
 	sizes   map[string]int // by state and key: what an entry takes when they are made
 	grown   int            // bytes by which they make these larger
 	used    uint64         // a bit for each group whose reads have renewed entries, see use
-	err     error          // of the state; ends the attempt
+
+	remote   statestore.Remote  // the task's state, if it is such
+	crowded  bool               // it has not kept what lookAhead has read: for this batch that is of no use
+	scouting bool               // the guest is a scout
+	missed   []statestore.Entry // see miss
+	trips    int                // entries that the guest has waited for, one after the other
+
+	err error // of the state; ends the attempt
 }
 
 // mapWrite is the last thing that a message did to an entry.
@@ -70,7 +77,7 @@ type mapping interface{ ServeMaps(*Maps) }
 func (m *Maps) Begin() {
 	if m.size > keptWrites {
 		m.task.writes = nil // which has views of them
-		*m = Maps{task: m.task, batch: m.batch, err: m.err}
+		*m = Maps{task: m.task, batch: m.batch, remote: m.remote, scouting: m.scouting, missed: m.missed, err: m.err}
 	}
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
 	m.spread(usualBits)
@@ -80,7 +87,8 @@ func (m *Maps) Begin() {
 
 // serve makes the maps of a batch those that its guest finds.
 func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
-	m.task, m.batch = t, b
+	m.task, m.batch, m.trips, m.crowded = t, b, 0, false
+	m.remote, _ = t.state.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {
 		guest.ServeMaps(m)
@@ -159,7 +167,7 @@ func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []
 func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
 	e := &m.entry[0]
 	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, name
-	if !m.readAll(m.entry[:]) {
+	if m.remote != nil && !m.awaits(e) || !m.readAll(m.entry[:]) {
 		e.Value, e.Present, e.Expires = nil, false, 0
 	}
 	return e.Value, e.Present
@@ -307,6 +315,9 @@ func (m *Maps) resolve() {
 				w.existed, found[0].Value, found = found[0].Present, nil, found[1:]
 			}
 		}
+	}
+	if m.remote != nil {
+		m.fetchIndexes()
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // goroutine.
 type Invoker interface {
 	// Call hands a batch (sdk/abi) to the guest and returns its result: a view, valid until the next Call or Close. now (unix
-	// ms) and seed are what the guest's clock and random source answer. After an error the instance is discarded.
+	// ms) and seed are what the guest's clock and random source answer. After an error the instance is discarded. in stays as it is.
 	Call(in []byte, now int64, seed uint64) ([]byte, error)
 	// Close frees the instance.
 	Close()
@@ -308,7 +308,7 @@ func (t *task) switchModules(version int) {
 		t.worker.fail(fmt.Errorf("switch to version %d, which is not prepared", version))
 		return
 	}
-	closeAll(t.invokers)
+	t.closeInstances()
 	t.named, t.maps = named{}, Maps{}
 	t.program, t.invokers, t.upcoming = t.upcoming.program, t.upcoming.invokers, nil
 	t.batches = make([]batch, len(t.program.modules))

@@ -59,7 +59,7 @@ func (t *task) rest() {
 	if t.mailbox.bytes > 0 {
 		return // it has got something to do since
 	}
-	closeAll(t.invokers)
+	t.closeInstances()
 	clear(t.invokers)
 	clear(t.batches)
 	t.mailbox.rest()

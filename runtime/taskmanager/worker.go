@@ -405,7 +405,7 @@ func (w *worker) close(ctx context.Context) {
 				_ = t.ingresses[i].source.Run(ctx) // the attempt ended before it ran: it only gives its connections back
 			}
 		}
-		closeAll(t.invokers)
+		t.closeInstances()
 		t.upcoming.close()
 		for _, c := range t.commands.Take(nil) {
 			c.ready.close()

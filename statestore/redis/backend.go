@@ -161,6 +161,12 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	return nil
 }
 
+// Cached implements statestore.Remote.
+func (b *Backend) Cached(e *statestore.Entry) bool {
+	_, err := b.group(e.Group) // of another task: Read says so at once
+	return err != nil || b.cache.whole[e.Group-b.from] || b.cache.find(e) != nil
+}
+
 // look has all entries in the cache, until it is trimmed, and returns them in their order, until the next look. The caller clears what
 // it gets: the cache alone keeps items.
 func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {

@@ -135,3 +135,33 @@ func conformsOnce(t *testing.T, cfg redis.Config) {
 func TestTheBackendMeetsTheContract(t *testing.T) {
 	conforms(t, redis.Config{Addresses: []string{startMini(t, fits).Addr()}})
 }
+
+func TestCachedTellsWhetherAReadAsksRedis(t *testing.T) {
+	mini := startMini(t, fits)
+	b := open(t, newStore(t, mini.Addr(), 0), "job", 1)
+	defer b.Close()
+	block := statestore.NewBlockWriter(1, nil)
+	block.Add(&statestore.Entry{Key: []byte("there"), Value: []byte("v"), Present: true})
+	if err := b.Load(1, block.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	var remote statestore.Remote = b
+	for i, step := range []struct {
+		entry  statestore.Entry
+		cached bool
+	}{
+		{statestore.Entry{Group: 0, Key: []byte("in an empty group")}, true},
+		{statestore.Entry{Group: 1, Key: []byte("there")}, false},
+		{statestore.Entry{Group: 1, Key: []byte("there")}, true},
+		{statestore.Entry{Group: 1, Key: []byte("absent")}, false},
+		{statestore.Entry{Group: 1, Key: []byte("absent")}, true},
+	} {
+		before, cached := mini.CommandCount(), remote.Cached(&step.entry)
+		if err := b.Read(1, []statestore.Entry{step.entry}); err != nil {
+			t.Fatal(err)
+		}
+		if asked := mini.CommandCount() > before; cached != step.cached || !cached && !asked {
+			t.Errorf("step %d: cached %v, and Redis was asked: %v", i, cached, asked)
+		}
+	}
+}

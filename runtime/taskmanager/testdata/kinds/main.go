@@ -43,6 +43,13 @@ func init() {
 		c.Egress("out").Put(c.Key(), n)
 		return nil
 	}, mapped)
+	weir.Handle("kinds/entry", func(c *weir.Call, record []byte) error { // for tests: a map that grows entry by entry
+		entry := int64(record[7]) % entries
+		n := mapped.Get(c, entry) + 1
+		mapped.Set(c, entry, n)
+		c.Egress("out").Put(c.Key(), n)
+		return nil
+	}, mapped)
 	weir.Handle("kinds/list", func(c *weir.Call, _ []byte) error {
 		n := listed.Len(c)
 		listed.Drop(c, n+1-entries)

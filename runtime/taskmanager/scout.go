@@ -1,0 +1,178 @@
+package taskmanager
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// tripFuel is what a round trip to a remote backend takes at the least, in units of fuel: 25 us.
+	tripFuel = 100_000
+	// scoutingTasks is how many tasks of a job a TaskManager may have for them to have scouts. All instances of a module have the memory of 16 there,
+	// and none that runs messages is to go without for the sake of a scout.
+	scoutingTasks = 8
+	// scoutPause is how many batches run without a scout after one has failed. It doubles with each, up to longestPause: a scout may fail by running
+	// for as long as a call may.
+	scoutPause, longestPause = 64, 1 << 14
+	// aheadBytes bounds what a walk reads ahead, going by the mean size of entries: it may end with the first.
+	aheadBytes = 256 << 10
+)
+
+// scout finds out which entries a batch will ask a remote backend for, so that one round trip brings them. It is a second instance of a module, which
+// runs the batch first and is told that whatever is not at hand is absent. That is not true, so nothing of it counts: not its result, its writes,
+// its log or its failure, nor what it keeps in its memory. The instance that runs the batch for good reads as it would without.
+type scout struct {
+	invoker Invoker // nil until it is first needed
+	pays    bool    // for the last batch it would have, or it has
+	paused  int     // batches
+	pause   int     // the last one
+}
+
+// callWithMaps is the guest call of a batch in a job that has maps.
+func (t *task) callWithMaps(module int, b *batch, invoker Invoker) ([]byte, error) {
+	found, scouted := t.scoutFor(module, b)
+	t.maps.serve(t, b, invoker)
+	out, err := invoker.Call(b.encoder.Bytes(), t.now, t.seed())
+	if t.maps.remote != nil {
+		t.scouts[module].pays = int64(found+t.maps.trips-1)*tripFuel > max(scouted, fuelOf(invoker))
+	}
+	return out, err
+}
+
+// scoutFor runs a batch on the scout of its module, if that is likely to pay, and reads what it has missed. found is how many entries these were, and spent its fuel.
+func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
+	if _, remote := t.state.(statestore.Remote); !remote {
+		return 0, 0
+	}
+	if t.scouts == nil {
+		t.scouts = make([]scout, len(t.program.modules))
+	}
+	s := &t.scouts[module]
+	if s.paused > 0 {
+		s.paused--
+		return 0, 0
+	}
+	if !s.pays || len(t.worker.local) > scoutingTasks {
+		return 0, 0
+	}
+	if s.invoker == nil {
+		fresh, err := t.program.modules[module].NewInvoker(func(int, []byte) {})
+		if err != nil { // the batch needs none
+			s.fail()
+			return 0, 0
+		}
+		s.invoker = fresh
+		t.account.spent[fuel] += fuelOf(fresh)
+	}
+	t.maps.serve(t, b, s.invoker)
+	t.maps.scouting = true
+	_, err := s.invoker.Call(b.encoder.Bytes(), t.now, t.seed())
+	t.maps.scouting, spent = false, fuelOf(s.invoker)
+	t.account.spent[fuel] += spent
+	if err != nil { // if it is not for what the scout was told, the batch fails as well
+		s.fail()
+	}
+	found = len(t.maps.missed)
+	t.maps.fetch()
+	return found, spent
+}
+
+func (s *scout) fail() {
+	s.close()
+	s.pause = min(max(2*s.pause, scoutPause), longestPause)
+	s.paused = s.pause
+}
+
+func (s *scout) close() {
+	if s.invoker != nil {
+		s.invoker.Close()
+		s.invoker = nil
+	}
+}
+
+// closeInstances closes those that run messages, and the scouts.
+func (t *task) closeInstances() {
+	closeAll(t.invokers)
+	for i := range t.scouts {
+		t.scouts[i].close()
+	}
+	t.scouts = nil
+}
+
+func fuelOf(invoker Invoker) int64 {
+	if guest, ok := invoker.(metered); ok {
+		return guest.Fuel()
+	}
+	return 0
+}
+
+// awaits tells whether the guest gets an entry of a remote backend as it is: a scout waits for none.
+func (m *Maps) awaits(e *statestore.Entry) bool {
+	if m.scouting {
+		return !m.miss(e)
+	}
+	if !m.remote.Cached(e) {
+		m.trips++
+	}
+	return true
+}
+
+// miss notes an entry for fetch, unless it is at hand. The backend is remote.
+func (m *Maps) miss(e *statestore.Entry) (missing bool) {
+	if m.remote.Cached(e) {
+		return false
+	}
+	again := func(noted statestore.Entry) bool { return noted.Hash == e.Hash && noted.State == e.State }
+	if len(m.missed) < lookedThrough && !slices.ContainsFunc(m.missed[max(len(m.missed)-batchMessages, 0):], again) {
+		m.missed = append(m.missed, statestore.Entry{Group: e.Group, State: e.State, Hash: e.Hash, Key: slices.Clone(e.Key)})
+	}
+	return true
+}
+
+// fetch has the backend bring what was missed.
+func (m *Maps) fetch() {
+	if len(m.missed) > 0 {
+		m.readAll(m.missed)
+	}
+	clear(m.missed)
+	m.missed = m.missed[:0]
+}
+
+// lookAhead has a remote backend bring the next entries of a walk together, when the first of them is not at hand. key gives those that are left, by their
+// place. False ends the walk of a scout, which would pass all that there are for absent.
+func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte) bool {
+	address := m.task.home(m.address(group), state)
+	var e statestore.Entry
+	lacks := func(i int) bool {
+		m.name = functions.AppendMapEntry(m.name[:0], address, key(i))
+		e = statestore.Entry{Group: m.keyGroup(group), State: state | functions.MapEntries, Hash: functions.Hash(m.name), Key: m.name}
+		return m.written(e.State, e.Hash, e.Key) == nil && !m.remote.Cached(&e)
+	}
+	if m.crowded || !lacks(0) {
+		return true
+	}
+	kept := m.task.state.State(e.State)
+	for i := range min(left, batchMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
+		if lacks(i) {
+			m.miss(&e)
+		}
+	}
+	if m.scouting {
+		return false
+	}
+	m.fetch()
+	m.crowded = lacks(0)
+	return true
+}
+
+// fetchIndexes has a remote backend bring the lists of keys together that settle will read.
+func (m *Maps) fetchIndexes() {
+	for i := range m.writes {
+		if w := &m.writes[i]; w.listed && (w.present != w.existed || w.expires != 0) {
+			m.miss(&statestore.Entry{Group: m.keyGroup(w.group), State: w.state &^ functions.MapEntries, Hash: m.batch.groups[w.group].hash, Key: m.address(w.group)})
+		}
+	}
+	m.fetch()
+}
