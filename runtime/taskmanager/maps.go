@@ -123,7 +123,7 @@ func (m *Maps) keyGroup(group int) functions.KeyGroup {
 	return functions.GroupOf(m.batch.groups[group].hash, m.task.groups)
 }
 
-// bucket is the place in latest for a hash. Guests choose hashes, but do not know the factor.
+// bucket is the place in latest for a hash. The factor is not known to who chooses the keys of records.
 func (m *Maps) bucket(hash uint64) *int32 {
 	return &m.latest[hash*(m.task.worker.seed*2+0x9e3779b97f4a7c15)>>(m.shift&63)]
 }
