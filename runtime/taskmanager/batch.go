@@ -239,10 +239,12 @@ func (t *task) call(module int, b *batch) error {
 	if err != nil {
 		return err
 	}
+	var out []byte
 	if t.program.maps {
-		t.maps.serve(t, b, invoker)
+		out, err = t.callWithMaps(module, b, invoker)
+	} else {
+		out, err = invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	}
-	out, err := invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	var spent int64
 	if guest, ok := invoker.(metered); ok {
 		spent = guest.Fuel()
@@ -266,6 +268,9 @@ func (t *task) call(module int, b *batch) error {
 	if t.program.maps && t.maps.full && b.n > 1 {
 		t.leaveAll(b)
 		return nil
+	}
+	if t.program.maps {
+		t.maps.resolve()
 	}
 	t.writes, t.written, t.named = t.writes[:0], t.written[:0], named{}
 	for i := 0; b.result.Next(); i++ {

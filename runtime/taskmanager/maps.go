@@ -2,9 +2,7 @@ package taskmanager
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -17,8 +15,8 @@ const (
 	maxMapWrites = 32 << 20
 	// writeRoom is what a write takes of them beside its name and value: a mapWrite and its place in latest.
 	writeRoom = 128
-	// manyWrites is more than a usual batch has.
-	manyWrites = 8 * batchMessages
+	// usualBits make latest twice as long as a batch that writes two entries with each message.
+	usualBits = 8
 	// keptWrites is the size of all writes above which a batch leaves its memory to no other: that is rare, and may be 200 MB.
 	keptWrites = 4 << 20
 )
@@ -28,17 +26,19 @@ const (
 type Maps struct {
 	task    *task
 	batch   *batch
-	writes  []mapWrite       // group by group
-	latest  map[uint64]int32 // by hash: the last of writes with it, counted from 1
-	memory  []byte           // of names and values; what was cut from it before it grew stays as it is
-	size    int              // of all writes
-	settled int              // writes of groups whose results have been looked at
+	writes  []mapWrite // group by group
+	latest  []int32    // by bucket: the last of writes in it, counted from 1. A Go map takes a tenth of BenchmarkKinds
+	shift   uint8      // see bucket
+	memory  []byte     // of names and values; what was cut from it before it grew stays as it is
+	size    int        // of all writes
+	settled int        // writes of groups whose results have been looked at
 	keys    mapKeys
 	entry   [1]statestore.Entry // that was read last, under the name looked
 	looked  []byte
 	name    []byte
-	alive   living // of the list that was asked for last
-	measure []byte // an aggregate, the length of a list, or where it is
+	alive   living             // of the list that was asked for last
+	measure []byte             // an aggregate, the length of a list, or where it is
+	unknown []statestore.Entry // see resolve
 	finals  []statestore.Entry
 	existed []bool // before the batch, of finals
 	changes mapChanges
@@ -47,7 +47,14 @@ type Maps struct {
 	sizes   map[string]int // by state and key: what an entry takes when they are made
 	grown   int            // bytes by which they make these larger
 	used    uint64         // a bit for each group whose reads have renewed entries, see use
-	err     error          // of the state; ends the attempt
+
+	remote   statestore.Remote  // the task's state, if it is such
+	crowded  bool               // it has not kept what lookAhead has read: for this batch that is of no use
+	scouting bool               // the guest is a scout
+	missed   []statestore.Entry // see miss
+	trips    int                // entries that the guest has waited for, one after the other
+
+	err error // of the state; ends the attempt
 }
 
 // mapWrite is the last thing that a message did to an entry.
@@ -57,7 +64,7 @@ type mapWrite struct {
 	listed         bool   // the list of the map's keys has to tell of it
 	present        bool
 	known, existed bool  // whether there was such an entry before the batch
-	before         int32 // the write before with the same hash, as in latest
+	before         int32 // the write before in the same bucket, as in latest
 	hash           uint64
 	expires        int64 // as in statestore.Entry
 	name, value    []byte
@@ -70,20 +77,18 @@ type mapping interface{ ServeMaps(*Maps) }
 func (m *Maps) Begin() {
 	if m.size > keptWrites {
 		m.task.writes = nil // which has views of them
-		*m = Maps{task: m.task, batch: m.batch, err: m.err}
+		*m = Maps{task: m.task, batch: m.batch, remote: m.remote, scouting: m.scouting, missed: m.missed, err: m.err}
 	}
-	if m.latest == nil || len(m.writes) > manyWrites { // clearing it would take as long from then on
-		m.latest = map[uint64]int32{}
-	}
-	clear(m.latest)
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
+	m.spread(usualBits)
 	m.full, m.asked, m.sizes, m.grown, m.used = false, nil, nil, 0, 0
 	m.entry[0], m.alive = statestore.Entry{}, living{group: -1}
 }
 
 // serve makes the maps of a batch those that its guest finds.
 func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
-	m.task, m.batch = t, b
+	m.task, m.batch, m.trips, m.crowded = t, b, 0, false
+	m.remote, _ = t.state.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {
 		guest.ServeMaps(m)
@@ -114,10 +119,29 @@ func (m *Maps) find(group, index int) (s mapped, ok bool) {
 // address is the key of a group.
 func (m *Maps) address(group int) []byte { return m.batch.messages[m.batch.groups[group].first].Key }
 
+func (m *Maps) keyGroup(group int) functions.KeyGroup {
+	return functions.GroupOf(m.batch.groups[group].hash, m.task.groups)
+}
+
+// bucket is the place in latest for a hash. The factor is not known to who chooses the keys of records.
+func (m *Maps) bucket(hash uint64) *int32 {
+	return &m.latest[hash*(m.task.worker.seed*2+0x9e3779b97f4a7c15)>>(m.shift&63)]
+}
+
+// spread puts all writes into as many buckets as so many bits count.
+func (m *Maps) spread(bits uint8) {
+	m.latest, m.shift = slices.Grow(m.latest[:0], 1<<bits)[:1<<bits], 64-bits
+	clear(m.latest)
+	for i := range m.writes {
+		last := m.bucket(m.writes[i].hash)
+		m.writes[i].before, *last = *last, int32(i+1)
+	}
+}
+
 // written is the last write of an entry; nil when there is none.
 func (m *Maps) written(state uint16, hash uint64, name []byte) *mapWrite {
-	for at := m.latest[hash]; at > 0; at = m.writes[at-1].before {
-		if w := &m.writes[at-1]; w.state == state && bytes.Equal(w.name, name) {
+	for at := *m.bucket(hash); at > 0; at = m.writes[at-1].before {
+		if w := &m.writes[at-1]; w.hash == hash && w.state == state && bytes.Equal(w.name, name) {
 			return w
 		}
 	}
@@ -141,12 +165,21 @@ func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []
 
 // read looks into the state.
 func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
-	m.entry[0] = statestore.Entry{Group: functions.GroupOf(m.batch.groups[group].hash, m.task.groups), State: state, Hash: hash, Key: name}
-	if err := m.task.state.Read(m.task.now, m.entry[:]); err != nil {
-		m.err = errors.Join(m.err, err)
-		return nil, false
+	e := &m.entry[0]
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, name
+	if m.remote != nil && !m.awaits(e) || !m.readAll(m.entry[:]) {
+		e.Value, e.Present, e.Expires = nil, false, 0
 	}
-	return m.entry[0].Value, m.entry[0].Present
+	return e.Value, e.Present
+}
+
+// readAll is false when the state has failed.
+func (m *Maps) readAll(entries []statestore.Entry) bool {
+	err := m.task.state.Read(m.task.now, entries)
+	if err != nil {
+		m.err = errors.Join(m.err, err)
+	}
+	return err == nil
 }
 
 // MapGet reads an entry; see abi.Maps, as for the others.
@@ -239,10 +272,15 @@ func (m *Maps) put(w *mapWrite) int {
 	if e := &m.entry[0]; e.Hash == w.hash && e.State == w.state && bytes.Equal(e.Key, w.name) { // most are read before
 		w.known, w.existed = true, e.Present
 	}
-	w.before, w.name, w.value = m.latest[w.hash], m.keep(w.name), m.keep(w.value)
-	m.writes = append(m.writes, *w)
-	m.latest[w.hash] = int32(len(m.writes))
-	m.keys.add(&m.writes[len(m.writes)-1])
+	bucket := m.bucket(w.hash)
+	to := extend(&m.writes) // field by field, as in batch.add
+	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
+	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.keep(w.name), m.keep(w.value)
+	*bucket = int32(len(m.writes))
+	if 2*len(m.writes) > len(m.latest) {
+		m.spread(64 - m.shift + 2)
+	}
+	m.keys.add(to)
 	return 0
 }
 
@@ -256,6 +294,31 @@ func (m *Maps) keep(b []byte) []byte {
 	at := len(m.memory)
 	m.memory = append(m.memory, b...)
 	return m.memory[at:len(m.memory):len(m.memory)]
+}
+
+// resolve finds out which of the entries that were written are new, ahead of settle: together, so that the backend waits for them once.
+func (m *Maps) resolve() {
+	for writes := m.writes; len(writes) > 0; {
+		some := writes[:min(len(writes), lookedThrough)]
+		m.unknown, writes = m.unknown[:0], writes[len(some):]
+		for i := range some {
+			if w := &some[i]; w.listed && !w.known {
+				m.fill(extend(&m.unknown), w)
+			}
+		}
+		if len(m.unknown) == 0 || !m.readAll(m.unknown) {
+			continue
+		}
+		found := m.unknown
+		for i := range some {
+			if w := &some[i]; w.listed && !w.known {
+				w.existed, found[0].Value, found = found[0].Present, nil, found[1:]
+			}
+		}
+	}
+	if m.remote != nil {
+		m.fetchIndexes()
+	}
 }
 
 // settle has the first done messages of a group write their maps. An error is the group's: nothing of it is written.
@@ -274,14 +337,12 @@ func (m *Maps) settle(group, done int) error {
 		if w.group != group || w.message >= done || !m.last(i, done) {
 			continue
 		}
-		if !w.listed {
-			m.task.writes = append(m.task.writes, m.entryOf(w))
+		if !w.listed || w.present && w.existed && w.expires == 0 { // no list of keys changes
+			m.fill(extend(&m.task.writes), w)
 			continue
 		}
-		if !w.known {
-			_, w.existed = m.read(group, w.state, w.hash, w.name)
-		}
-		m.finals, m.existed = append(m.finals, m.entryOf(w)), append(m.existed, w.existed)
+		m.fill(extend(&m.finals), w)
+		m.existed = append(m.existed, w.existed)
 	}
 	if len(m.finals) == 0 {
 		return nil
@@ -301,7 +362,7 @@ func (m *Maps) settle(group, done int) error {
 // last tells that no message that counts has written the entry behind a write.
 func (m *Maps) last(write, done int) bool {
 	w := &m.writes[write]
-	for at := m.latest[w.hash]; int(at-1) > write; at = m.writes[at-1].before {
+	for at := *m.bucket(w.hash); int(at-1) > write; at = m.writes[at-1].before {
 		if later := &m.writes[at-1]; later.message < done && later.state == w.state && bytes.Equal(later.name, w.name) {
 			return false
 		}
@@ -309,172 +370,8 @@ func (m *Maps) last(write, done int) bool {
 	return true
 }
 
-func (m *Maps) entryOf(w *mapWrite) statestore.Entry {
-	return statestore.Entry{Group: functions.GroupOf(m.batch.groups[w.group].hash, m.task.groups), State: w.state, Hash: w.hash, Key: w.name,
-		Value: w.value, Present: w.present, Expires: w.expires}
-}
-
-// errMapKeys fails the message that gives a map too many keys.
-var errMapKeys = fmt.Errorf("the keys of a map have more than %d bytes together: keep it in several keys of the function", functions.MaxMapIndex)
-
-// mapChanges makes what is to be written when entries of an address's maps change.
-type mapChanges struct {
-	writes, moved []statestore.Entry
-	index         [1]statestore.Entry
-	full          fullMap // that was looked through last
-	left          int     // bytes of its list of keys, without those of entries that are gone
-}
-
-// fullMap is a map whose list of keys was full in a second. It is looked through once in that for keys that do not fit either way.
-type fullMap struct {
-	state  uint16
-	hash   uint64 // of its address
-	second int64
-}
-
-// make returns the entries that change, each of which is given once, with whether it is there already, and the lists of those maps that get keys or lose some. It is valid until the next
-// call, and memory, which gets the lists, for longer.
-func (c *mapChanges) make(t *task, address []byte, changes []statestore.Entry, existed []bool, memory *[]byte) ([]statestore.Entry, error) {
-	c.writes, c.moved = c.writes[:0], c.moved[:0]
-	var read uint16 // the state whose list was read last, with its bit for entries
-	var stays int64 // that list
-	for i := range changes {
-		if changes[i].Present || existed[i] {
-			c.writes = append(c.writes, changes[i])
-		}
-		moves := changes[i].Present != existed[i]
-		if !moves && changes[i].Expires != 0 { // the list has to stay as long
-			if read != changes[i].State {
-				if err := c.readIndex(t, address, &changes[i]); err != nil {
-					return nil, err
-				}
-				read, stays = changes[i].State, c.index[0].Expires
-			}
-			moves = changes[i].Expires > stays
-		}
-		if moves {
-			c.moved = append(c.moved, changes[i])
-		}
-	}
-	if len(c.moved) == 0 {
-		return c.writes, nil
-	}
-	slices.SortFunc(c.moved, func(a, b statestore.Entry) int {
-		return cmp.Or(int(a.State)-int(b.State), bytes.Compare(a.Key, b.Key))
-	})
-	for moved := c.moved; len(moved) > 0; {
-		n := 1
-		for n < len(moved) && moved[n].State == moved[0].State {
-			n++
-		}
-		if err := c.list(t, address, moved[:n], memory); err != nil {
-			return nil, err
-		}
-		c.writes, moved = append(c.writes, c.index[0]), moved[n:]
-	}
-	return c.writes, nil
-}
-
-// readIndex reads the list of the map that an entry is in.
-func (c *mapChanges) readIndex(t *task, address []byte, of *statestore.Entry) error {
-	c.index[0] = statestore.Entry{Group: of.Group, State: of.State &^ functions.MapEntries, Hash: functions.Hash(address), Key: address}
-	return t.state.Read(t.now, c.index[:])
-}
-
-// list makes the list of a map's keys in memory, with those that have moved.
-func (c *mapChanges) list(t *task, address []byte, moved []statestore.Entry, memory *[]byte) error {
-	if err := c.readIndex(t, address, &moved[0]); err != nil {
-		return err
-	}
-	index, at, latest := &c.index[0], len(*memory), latestOf(moved)
-	fits := func() bool {
-		*memory = appendIndex((*memory)[:at], index.Value, moved)
-		return len(*memory)-at <= functions.MaxMapIndex
-	}
-	if latest > index.Expires {
-		if err := t.renewIndex(index, latest, t.now-clockGrace); err != nil {
-			return err
-		}
-	}
-	if !fits() {
-		grows := len(*memory) - at - len(index.Value)
-		full := fullMap{index.State, index.Hash, t.now / 1000}
-		if latest == 0 || c.full == full && c.left+grows > functions.MaxMapIndex {
-			return errMapKeys
-		}
-		if err := t.renewIndex(index, latest, t.now); err != nil {
-			return err
-		}
-		c.full, c.left = full, len(index.Value)
-		if !fits() {
-			return errMapKeys
-		}
-	}
-	index.Value = (*memory)[at:]
-	if index.Present = len(index.Value) > 0; !index.Present {
-		index.Expires = 0
-	}
-	return nil
-}
-
-// appendIndex appends the list of a map's keys with those that come, and without those that go: both are in order.
-func appendIndex(b, index []byte, moved []statestore.Entry) []byte {
-	key, rest, more := functions.NextPart(index)
-	for i := range moved {
-		_, name, _ := functions.SplitMapEntry(moved[i].Key)
-		for more && bytes.Compare(key, name) < 0 {
-			b = functions.AppendPart(b, key)
-			key, rest, more = functions.NextPart(rest)
-		}
-		if more && bytes.Equal(key, name) {
-			key, rest, more = functions.NextPart(rest)
-		}
-		if moved[i].Present {
-			b = functions.AppendPart(b, name)
-		}
-	}
-	if more {
-		b = append(functions.AppendPart(b, key), rest...)
-	}
-	return b
-}
-
-// mapEntries are the entries of an address's map or list that are there, in order.
-func (t *task) mapEntries(address []byte, m mapped) ([]statestore.Entry, error) {
-	hash := functions.Hash(address)
-	group := functions.GroupOf(hash, t.groups)
-	index := []statestore.Entry{{Group: group, State: m.state, Hash: hash, Key: address}}
-	if err := t.state.Read(t.now, index); err != nil {
-		return nil, err
-	}
-	var entries []statestore.Entry
-	add := func(key []byte) {
-		name := functions.AppendMapEntry(nil, address, key)
-		entries = append(entries, statestore.Entry{Group: group, State: m.state | functions.MapEntries, Hash: functions.Hash(name), Key: name})
-	}
-	if m.list {
-		first, length := functions.ParseSpan(index[0].Value)
-		for n := range length {
-			key := functions.MapNumber(first + n)
-			add(key[:])
-		}
-	} else {
-		for key, rest, more := functions.NextPart(index[0].Value); more; key, rest, more = functions.NextPart(rest) {
-			add(key)
-		}
-	}
-	err := t.state.Read(t.now, entries)
-	return slices.DeleteFunc(entries, func(e statestore.Entry) bool { return !e.Present }), err
-}
-
-// clearMap returns what is to be written so that an address's map or list has no entry.
-func (t *task) clearMap(address []byte, m mapped) ([]statestore.Entry, error) {
-	entries, err := t.mapEntries(address, m)
-	if err != nil || len(entries) == 0 {
-		return nil, err
-	}
-	for i := range entries {
-		entries[i].Present, entries[i].Value = false, nil
-	}
-	return append(entries, statestore.Entry{Group: entries[0].Group, State: m.state, Hash: functions.Hash(address), Key: address}), nil
+// fill makes e the entry that a write asks for.
+func (m *Maps) fill(e *statestore.Entry, w *mapWrite) {
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(w.group), w.state, w.hash, w.name
+	e.Value, e.Present, e.Expires = w.value, w.present, w.expires
 }
