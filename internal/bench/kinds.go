@@ -13,35 +13,47 @@ import (
 
 const (
 	// mapKeys have a million entries in their maps, all but a few of which are there when half of a topic is drained.
-	mapKeys = 10_000
+	mapKeys    = 10_000
+	mapEntries = 100 * mapKeys
 	// kindRuns is how often a topic is drained with each kind of state, by turns.
 	kindRuns = 3
 	// kindsGuest is the module of internal/bench/guest/kinds.
 	kindsGuest = "kinds.wasm"
 )
 
-// kinds drains one topic with a plain value for each key, with one that expires, and with a map.
+// kinds drains one topic with a plain value for each key, with one that expires, and with a map; and another one with as many plain
+// values as the maps have entries, which the caches of a processor hold as little.
 func (b *bench) kinds(ctx context.Context) error {
 	if err := guest.Build(ctx, filepath.Join(b.dir, kindsGuest), "./internal/bench/guest/kinds"); err != nil {
 		return err
 	}
-	const source = "kinds-in"
-	k, err := b.filled(ctx, source, uniform(mapKeys))
+	source := func(keys int64) string { return fmt.Sprint("kinds-in-", keys) }
+	k, err := b.filled(ctx, source(mapKeys), uniform(mapKeys))
 	if err != nil {
 		return err
 	}
 	defer k.Close()
-	kinds := []struct{ function, guest, text, target string }{
-		{"count", goGuest, "a value", ""},
-		{"daily", kindsGuest, "a value with a time to live", ">= 0.9"},
-		{"mapped", kindsGuest, "one entry of a map of 100", ">= 0.6"},
+	if err = k.recreate(ctx, source(mapEntries)); err == nil {
+		err = k.Fill(ctx, source(mapEntries), b.records, uniform(mapEntries))
+	}
+	if err != nil {
+		return err
+	}
+	kinds := []struct {
+		function, guest, text string
+		keys                  int64
+	}{
+		{"count", goGuest, "a value", mapKeys},
+		{"daily", kindsGuest, "a value with a time to live", mapKeys},
+		{"mapped", kindsGuest, "one entry of a map of 100", mapKeys},
+		{"count", goGuest, "a value", mapEntries},
 	}
 	perCPU := make([][]float64, len(kinds))
 	for n := range kindRuns {
 		for i, kind := range kinds {
 			found, err := b.drain(ctx, k, job{
-				name: fmt.Sprintf("kinds-%s-%d", kind.function, n), parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true,
-				source: source, function: kind.function, guest: kind.guest,
+				name: fmt.Sprintf("kinds-%s-%d-%d", kind.function, i, n), parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true,
+				source: source(kind.keys), function: kind.function, guest: kind.guest,
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.text, err)
@@ -49,14 +61,16 @@ func (b *bench) kinds(ctx context.Context) error {
 			perCPU[i] = append(perCPU[i], found.perCPU)
 		}
 	}
+	medians := make([]float64, len(kinds))
 	for i, kind := range kinds {
-		slices.Sort(perCPU[i])
-		b.add(fmt.Sprintf("kinds: kafka to kafka, %d keys with %s, records per CPU-second of weir", mapKeys, kind.text), perCPU[i][kindRuns/2], "1/s", "")
-		if i > 0 {
-			b.add("kinds: throughput with "+kind.text+" against a value", perCPU[i][kindRuns/2]/perCPU[0][kindRuns/2], "", kind.target)
-		}
+		medians[i] = slices.Sorted(slices.Values(perCPU[i]))[kindRuns/2]
+		b.add(fmt.Sprintf("kinds: kafka to kafka, %d keys with %s, records per CPU-second of weir", kind.keys, kind.text), medians[i], "1/s", "")
 	}
-	return k.drop(ctx, source)
+	value, expiring, mapped, values := medians[0], medians[1], medians[2], medians[3]
+	b.add("kinds: throughput with a value with a time to live against a value", expiring/value, "", ">= 0.9")
+	b.add("kinds: throughput with one entry of a map of 100 against a value, with as many keys", mapped/value, "", ">= 0.6")
+	b.add("kinds: throughput with one entry of a map of 100 against a value, with as many values as the maps have entries", mapped/values, "", ">= 0.6")
+	return k.drop(ctx, source(mapKeys), source(mapEntries))
 }
 
 // timers runs BenchmarkDelayed with ten million: a task that sets them and sends them, without their function.
