@@ -30,6 +30,7 @@ type audit struct {
 	stream *history.Stream
 	seen   totals
 	resume resumption
+	delay  latency
 }
 
 // totals are what was read back.
@@ -132,6 +133,7 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 			return err
 		}
 		a.resume.input(in, r.Timestamp)
+		a.delay.input(in, r.Timestamp)
 	}
 	for _, r := range outputs {
 		out, err := parseOutput(r)
@@ -141,6 +143,7 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 		if r.Topic == workload.Effects {
 			a.stream.Effect(out)
 			a.resume.effect(out, now)
+			a.delay.effect(out, now)
 		} else {
 			a.stream.Ack(out)
 		}

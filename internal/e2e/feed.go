@@ -16,6 +16,13 @@ import (
 // feedTick is how often the feeder produces what is due.
 const feedTick = 10 * time.Millisecond
 
+// The last burstFor of each burstEvery of a soak have burstTimes the usual inputs. The period is no part of a minute, so that kills
+// meet bursts in every phase.
+const (
+	burstEvery, burstFor = 47 * time.Second, 3 * time.Second
+	burstTimes           = 5
+)
+
 // drawer draws inputs, numbered per source.
 type drawer struct {
 	random *rand.Rand
@@ -128,7 +135,20 @@ func (w *world) feed(ctx context.Context, inputs []history.Input, ceiling func()
 	return f.flush(ctx)
 }
 
-// feedUntil draws inputs and produces them at a steady rate until enough is closed, and counts them. It returns when all are
+// inBursts is how much of the first d of a soak was in bursts.
+func inBursts(d time.Duration) time.Duration {
+	return d/burstEvery*burstFor + max(0, d%burstEvery-(burstEvery-burstFor))
+}
+
+// due is how many inputs are given in the first d of a soak, or of chaos, which has no bursts.
+func (o *options) due(d time.Duration) int {
+	if o.soak > 0 {
+		d += (burstTimes - 1) * inBursts(d)
+	}
+	return int(d.Seconds() * float64(o.rate))
+}
+
+// feedUntil draws inputs and produces them as they are due until enough is closed, and counts them. It returns when all are
 // acknowledged.
 func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.Int64, enough <-chan struct{}) error {
 	f, err := w.openFeeder()
@@ -139,7 +159,7 @@ func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.In
 	d, begun, tick := drawer{random: random}, time.Now(), time.NewTicker(feedTick)
 	defer tick.Stop()
 	for given := 0; ; {
-		for due := int(time.Since(begun).Seconds() * float64(w.rate)); given < due; given++ {
+		for due := w.due(time.Since(begun)); given < due; given++ {
 			f.give(ctx, d.draw())
 			fed.Add(1)
 		}

@@ -19,8 +19,8 @@ import (
 
 const (
 	// sampleEvery is the time between two samples of a long run; a short one has leastSamples all the same.
-	sampleEvery  = 10 * time.Second
-	leastSamples = 60
+	sampleEvery  = 5 * time.Second
+	leastSamples = 120
 	// restSamples is how many samples fit between two blows, in peace.
 	restSamples = 2
 	// sampleLimit is how long a server may take to tell its metrics; one that is stopped or killed tells none.
@@ -45,7 +45,9 @@ func (w *world) sample(ctx context.Context, begun time.Time, a *audit, s *soaked
 		case <-tick.C:
 		}
 		life := s.life.Load()
-		steady := w.steady(a, s)
+		at := time.Since(begun)
+		steady := w.steady(a, s) && inBursts(at) == inBursts(max(0, at-peaceSeconds*time.Second))
+		delay := a.latency()
 		seen, _ := a.progress()
 		if seen != last {
 			last, since = seen, time.Now()
@@ -62,9 +64,9 @@ func (w *world) sample(ctx context.Context, begun time.Time, a *audit, s *soaked
 			return err
 		}
 		s.samples = append(s.samples, growth.Sample{
-			At: time.Since(begun), Life: 1 + int(life), Steady: steady,
+			At: at, Life: 1 + int(life), Steady: steady,
 			Memory: metrics["process_memory_usage_bytes"], Goroutines: metrics["go_goroutine_count"], Files: metrics["process_unix_file_descriptor_count"],
-			Disk: disk, Inputs: seen.inputs, Outputs: seen.outputs, Backlog: s.backlog(a),
+			Disk: disk, Latency: delay, Inputs: seen.inputs, Outputs: seen.outputs, Backlog: s.backlog(a),
 		})
 	}
 }

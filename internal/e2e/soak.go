@@ -28,7 +28,7 @@ const (
 	// soakStall is how long nothing may come through: the longest stop, and a recovery after it.
 	soakStall = longStop + stall
 	// segmentBytes and the retentions keep the broker's disk small: at 300 inputs a second a partition's outputs reach back
-	// half an hour, and its inputs longer. A reader that falls behind that is told, not led on.
+	// twenty minutes, and its inputs longer. A reader that falls behind that is told, not led on.
 	segmentBytes         = "16777216"
 	inputRetentionBytes  = "67108864"
 	outputRetentionBytes = "134217728"

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/e2e/growth"
+	"github.com/weir-run/weir/internal/e2e/history"
+	"github.com/weir-run/weir/internal/e2e/workload"
 )
 
 func TestASoakDealsEveryBlowAndLeavesTheServerAliveInTheSecondHalf(t *testing.T) {
@@ -20,7 +22,7 @@ func TestASoakDealsEveryBlowAndLeavesTheServerAliveInTheSecondHalf(t *testing.T)
 			last, longest := time.Duration(0), time.Duration(0)
 			for _, b := range soakPlan(d, rand.New(rand.NewPCG(seed, 2))) {
 				s.blows[b.kind]++
-				if b.at < last || b.at > time.Duration(lastBlow*float64(d)) {
+				if b.at < last || b.at > d {
 					t.Errorf("%v, seed %d: a blow at %v after one at %v", d, seed, b.at, last)
 				}
 				if deadly := slices.Contains(killers, b.kind); deadly != b.worker || deadly && b.at > d/2 {
@@ -35,6 +37,55 @@ func TestASoakDealsEveryBlowAndLeavesTheServerAliveInTheSecondHalf(t *testing.T)
 				t.Errorf("%v, seed %d: the longest stop is %v", d, seed, longest)
 			}
 		}
+	}
+}
+
+func TestASoakHasAKillInEveryMinute(t *testing.T) {
+	for seed := range uint64(50) {
+		var kills [60]int
+		for _, b := range soakPlan(time.Hour, rand.New(rand.NewPCG(seed, 2))) {
+			if b.worker || b.broker {
+				kills[b.at/time.Minute]++
+			}
+		}
+		if minute := slices.Index(kills[:], 0); minute >= 0 {
+			t.Errorf("seed %d: no kill in minute %d", seed, minute)
+		}
+	}
+}
+
+func TestASoakHasBurstsAndChaosHasNone(t *testing.T) {
+	soak, chaos := &options{soak: time.Hour, rate: 300}, &options{chaos: time.Hour, rate: 300}
+	for second, want := range map[time.Duration]int{0: 300, 43: 300, 44: 1500, 46: 1500, 47: 300, 90: 300, 91: 1500, 94: 300} {
+		from, to := second*time.Second, (second+1)*time.Second
+		if got, steady := soak.due(to)-soak.due(from), chaos.due(to)-chaos.due(from); got != want || steady != 300 {
+			t.Errorf("%d inputs behind %v, want %d; in chaos %d", got, from, want, steady)
+		}
+	}
+}
+
+func TestLatencyIsFromEachOfTheLastInputsToItsFirstEffect(t *testing.T) {
+	var l latency
+	seq, now := uint32(0), time.Unix(0, 0)
+	pass := func(n int, took time.Duration) {
+		for range n {
+			seq++
+			l.input(history.Input{Source: 1, Input: workload.Input{Seq: seq}}, now)
+			var out history.Received
+			out.Source, out.Seq, out.HTTP = 1, seq, true
+			l.effect(out, now) // of a request with the same numbers
+			out.HTTP = false
+			l.effect(out, now.Add(took))
+			l.effect(out, now.Add(time.Hour))
+			l.effect(out, now.Add(time.Hour))
+		}
+	}
+	none := l.median()
+	pass(3*recentInputs, time.Second)
+	before := l.median()
+	pass(recentInputs*2/3, time.Millisecond)
+	if got, want := []time.Duration{none, before, l.median()}, []time.Duration{0, time.Second, time.Millisecond}; !slices.Equal(got, want) || len(l.given) > 0 {
+		t.Errorf("medians %v, want %v; %d inputs are kept", got, want, len(l.given))
 	}
 }
 

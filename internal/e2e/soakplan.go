@@ -11,19 +11,20 @@ import (
 )
 
 const (
-	// betweenBlows is the mean time from one blow to the next: a recovery, and samples in peace behind it.
-	betweenBlows = 40 * time.Second
+	// betweenKills is the length of a round, which has one kill: a recovery, samples in peace behind it, and in every second round
+	// another blow. A run has leastRounds, which are room for every kind, and shorter ones if need be.
+	betweenKills = time.Minute
+	leastRounds  = 8
 	// shortestWidth is how long another parallelism lasts at least: some epochs. All samples in peace are of the first one.
 	shortestWidth, widthSpread = 2 * time.Second, 6 * time.Second
-	// lastBlow is the share of the run at which the last blow begins at the latest.
-	lastBlow = 0.93
 	// shortestStop is longer than every session but a transaction: a TaskManager is lost after 5 s, a broker after 9 s, and a
 	// client gives a request up after 10 s. The spread lets a stop end in any phase of what follows.
 	shortestStop, stopSpread = 11 * time.Second, 8 * time.Second
-	// longStop is longer than the transactions of a lane may be open, which is a minute; one stop in longStopOneIn is as long,
-	// and none in a run of less than longStopFrom, which would be over.
+	// longStop is longer than the transactions of a lane may be open, which is a minute; one stop in longStopOneIn is as long, from
+	// firstLongStop on, and none in a run of less than longStopFrom, which would be over.
 	longStop      = 70 * time.Second
 	longStopOneIn = 4
+	firstLongStop = 2
 	longStopFrom  = 10 * time.Minute
 )
 
@@ -43,10 +44,9 @@ const (
 var (
 	killers = []string{killServer, killInCommit, killBoth}
 	mild    = []string{killBroker, stopServer, stopBroker, otherWidth, otherVersion}
+	// deathless end no process at all.
+	deathless = mild[1:]
 )
-
-// mildOneIn is how many blows of the first half one is that leaves the server alive.
-const mildOneIn = 4
 
 // blow is one thing that happens to the world.
 type blow struct {
@@ -57,21 +57,34 @@ type blow struct {
 	width int           // that parallelism
 }
 
-// soakPlan spreads blows at random over the run. Those that kill the server come in the first half only: in the second it
-// lives long enough for a leak to show.
+// soakRounds are the times and kinds of the blows: a kill in the first quarter of each round, and in every second round something else
+// in the second quarter. The server is killed in the first half of the run, and the broker in the second: there the server lives long
+// enough for a leak to show, also one of its recoveries.
+func soakRounds(duration time.Duration, random *rand.Rand) (blows []blow) {
+	rounds := max(leastRounds, int(duration/betweenKills))
+	quarter := duration / time.Duration(4*rounds)
+	within := func(n int) time.Duration {
+		return time.Duration(n)*quarter + time.Duration(random.Int64N(int64(quarter)))
+	}
+	deadly, other := bag{random: random, kinds: killers}, bag{random: random, kinds: deathless}
+	for i := range rounds {
+		kind := killBroker
+		if i < rounds/2 {
+			kind = deadly.draw()
+		}
+		blows = append(blows, blow{at: within(4 * i), kind: kind})
+		if i%2 == 0 {
+			blows = append(blows, blow{at: within(4*i + 1), kind: other.draw()})
+		}
+	}
+	return blows
+}
+
+// soakPlan draws the blows of a run.
 func soakPlan(duration time.Duration, random *rand.Rand) []blow {
-	n := max(len(killers)+len(mild), int(duration/betweenBlows))
-	deadly, gentle := bag{random: random, kinds: killers}, bag{random: random, kinds: mild}
-	blows := make([]blow, n)
-	stops := 0
+	blows, stops := soakRounds(duration, random), 0
 	for i := range blows {
 		b := &blows[i]
-		b.at = time.Duration(lastBlow * float64(duration) * (float64(i) + random.Float64()) / float64(n))
-		if i < n/2 && i%mildOneIn != 0 {
-			b.kind = deadly.draw()
-		} else {
-			b.kind = gentle.draw()
-		}
 		switch b.kind {
 		case killServer:
 			b.worker = true
@@ -83,7 +96,7 @@ func soakPlan(duration time.Duration, random *rand.Rand) []blow {
 			b.broker = true
 		case stopServer, stopBroker:
 			b.stop = shortestStop + time.Duration(random.Int64N(int64(stopSpread)))
-			if stops++; stops%longStopOneIn == 0 && duration >= longStopFrom {
+			if stops++; stops%longStopOneIn == firstLongStop && duration >= longStopFrom {
 				b.stop = longStop
 			}
 		case otherWidth:

@@ -25,7 +25,7 @@ func (w *world) soakAndReport(ctx context.Context) error {
 	if err == nil {
 		err = judged
 	}
-	if err == nil && slices.ContainsFunc(findings, func(f growth.Finding) bool { return f.Grew }) {
+	if err == nil && slices.ContainsFunc(findings, func(f growth.Finding) bool { return f.Verdict == growth.Grows }) {
 		err = errGrew
 	}
 	if err == nil {
@@ -39,7 +39,7 @@ func (w *world) soakAndReport(ctx context.Context) error {
 		return errors.Join(err, fmt.Errorf("write the report: %w", writing))
 	}
 	for _, f := range findings {
-		say("%s: %.0f, then %.0f, of %d samples", f.Figure, f.Early, f.Late, f.Samples)
+		say("%s: %.0f, then %.0f, of %d samples; slope %v: %s", f.Figure, f.Early, f.Late, f.Samples, f.Slope, f.Verdict)
 	}
 	fmt.Println("soak: " + lastLine(&s.tally, &s.verdict))
 	return err
@@ -61,21 +61,23 @@ func (w *world) soakText(s *soaked, findings []growth.Finding, failure error) ([
 	outcome := "It passed."
 	if failure != nil {
 		outcome = "It **failed**: " + failure.Error() + "."
+	} else if slices.ContainsFunc(findings, func(f growth.Finding) bool { return f.Verdict != growth.Flat }) {
+		outcome = "It passed: nothing is shown to grow, but not everything is shown to be flat."
 	}
 	fmt.Fprintf(&b, `# Soak
 
-Written by `+"`make soak DURATION=%v`"+`, with seed %d, %d inputs a second and Apache Kafka %s. [Reliability](../docs/reliability.md#soak) says what a
+Written by `+"`make soak DURATION=%v`"+`, with seed %d, %d inputs a second, %d times as many in bursts, and Apache Kafka %s. [Reliability](../docs/reliability.md#soak) says what a
 soak is. %s
 
     soak: %s
 
 | blow | times |
 |---|---|
-`, w.soak, w.seed, w.rate, w.kafka, outcome, lastLine(&s.tally, &s.verdict))
+`, w.soak, w.seed, w.rate, burstTimes, w.kafka, outcome, lastLine(&s.tally, &s.verdict))
 	for _, kind := range slices.Concat(killers, mild) {
 		fmt.Fprintf(&b, "| %s | %d |\n", kind, s.blows[kind])
 	}
-	b.WriteString("\nEach figure is the median of a stretch: of the last process for memory, goroutines and files, of the whole run for disk.\n\n")
+	b.WriteString("\nMedians and slopes are of the last process for memory, goroutines, files and latency, and of the whole run for disk.\n\n")
 	err := growth.Write(&b, findings, s.samples)
 	return b.Bytes(), err
 }

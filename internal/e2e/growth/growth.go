@@ -1,7 +1,8 @@
 // Package growth judges whether a server that does the same work for a long time takes more and more for it.
 //
-// It hides the rule. Its invariant: it compares medians of two stretches of the same run, so that one sample proves nothing
-// and a slow machine changes nothing. It takes no samples, and knows nothing of where they come from.
+// It hides the rules: a slope that is above its limit beyond doubt, and for runs that cannot tell, a ratio. Its invariant: both are
+// of medians of stretches of the same run, so that one sample proves nothing and a slow machine changes nothing. It takes no
+// samples, and knows nothing of where they come from.
 package growth
 
 import (
@@ -25,11 +26,12 @@ type Sample struct {
 	Steady     bool          // the work was the usual one: only such samples are judged
 	Memory     int64         // resident, in bytes
 	Goroutines int64
-	Files      int64 // open, sockets included
-	Disk       int64 // of the data directory, in bytes
-	Inputs     int64 // read back by then
-	Outputs    int64 // likewise
-	Backlog    int64 // inputs and requests with effects still to come
+	Files      int64         // open, sockets included
+	Disk       int64         // of the data directory, in bytes
+	Latency    time.Duration // from an input to its first committed effect: the median of the last ones
+	Inputs     int64         // read back by then
+	Outputs    int64         // likewise
+	Backlog    int64         // inputs and requests with effects still to come
 }
 
 // figure is one series that is judged.
@@ -41,7 +43,7 @@ type figure struct {
 	value func(*Sample) int64
 }
 
-// figures are judged against floors, below which a ratio measures the work of the moment.
+// figures have floors, below which a ratio measures the work of the moment. A slope knows no floor.
 var figures = []figure{
 	// The Go heap's goal, compiled code and fetch buffers of a process that does anything.
 	{"memory, MB", 1 << 20, false, 128 << 20, func(s *Sample) int64 { return s.Memory }},
@@ -51,6 +53,8 @@ var figures = []figure{
 	{"open files", 1, false, 64, func(s *Sample) int64 { return s.Files }},
 	// Two versions of a module, as they came and compiled, and deltas between two folds.
 	{"disk, MB", 1 << 20, true, 32 << 20, func(s *Sample) int64 { return s.Disk }},
+	// Some epochs on a disk that others use too.
+	{"latency, ms", int64(time.Millisecond), false, int64(100 * time.Millisecond), func(s *Sample) int64 { return int64(s.Latency) }},
 }
 
 // Finding is the judgement of one figure.
@@ -59,7 +63,8 @@ type Finding struct {
 	Samples int
 	Early   float64 // median of the second fifth, in the figure's unit
 	Late    float64 // median of the last fifth
-	Grew    bool
+	Slope   Slope   // behind the first fifth
+	Verdict Verdict
 }
 
 // Judge judges every figure, or says that there are too few samples for one.
@@ -76,11 +81,12 @@ func Judge(samples []Sample) ([]Finding, error) {
 		}
 		n := len(part)
 		early, late := f.median(part[n/5:2*n/5]), f.median(part[4*n/5:])
-		findings = append(findings, Finding{
-			Figure: f.name, Samples: n,
-			Early: early / float64(f.unit), Late: late / float64(f.unit),
-			Grew: late > maxRatio*max(early, float64(f.floor)),
-		})
+		found := Finding{Figure: f.name, Samples: n, Early: early / float64(f.unit), Late: late / float64(f.unit), Slope: f.fit(part[n/5:])}
+		found.Verdict = found.Slope.verdict()
+		if late > maxRatio*max(early, float64(f.floor)) {
+			found.Verdict = Grows
+		}
+		findings = append(findings, found)
 	}
 	return findings, nil
 }
@@ -103,10 +109,12 @@ func steady(samples []Sample) (kept []Sample) {
 	return kept
 }
 
-func (f *figure) median(samples []Sample) float64 {
+func (f *figure) median(samples []Sample) float64 { return median(samples, f.value) }
+
+func median(samples []Sample, value func(*Sample) int64) float64 {
 	values := make([]int64, len(samples))
 	for i := range samples {
-		values[i] = f.value(&samples[i])
+		values[i] = value(&samples[i])
 	}
 	slices.Sort(values)
 	n := len(values)
@@ -118,19 +126,15 @@ const maxRows = 20
 
 // Write writes the findings and some of the samples as two tables in Markdown.
 func Write(w io.Writer, findings []Finding, samples []Sample) error {
-	text := fmt.Appendf(nil, "| figure | samples | second fifth | last fifth | grew (above %v, beyond its floor) |\n|---|---|---|---|---|\n", maxRatio)
+	text := []byte("| figure | samples | second fifth | last fifth | slope and its standard error | verdict |\n|---|---|---|---|---|---|\n")
 	for _, f := range findings {
-		grew := "no"
-		if f.Grew {
-			grew = "**yes**"
-		}
-		text = fmt.Appendf(text, "| %s | %d | %.0f | %.0f | %s |\n", f.Figure, f.Samples, f.Early, f.Late, grew)
+		text = fmt.Appendf(text, "| %s | %d | %.0f | %.0f | %v | %s |\n", f.Figure, f.Samples, f.Early, f.Late, f.Slope, f.Verdict)
 	}
 	text = append(text, "\n| at | process |"...)
 	for _, f := range figures {
 		text = fmt.Appendf(text, " %s |", f.name)
 	}
-	text = append(text, " inputs | outputs | backlog | steady |\n|---|---|---|---|---|---|---|---|---|---|\n"...)
+	text = append(text, " inputs | outputs | backlog | steady |\n|---|---|---|---|---|---|---|---|---|---|---|\n"...)
 	rows := min(maxRows, len(samples))
 	for row := range rows {
 		s := &samples[row*(len(samples)-1)/max(1, rows-1)]

@@ -14,8 +14,8 @@ func steady(n int) []growth.Sample {
 	samples := make([]growth.Sample, n)
 	for i := range samples {
 		samples[i] = growth.Sample{
-			At: time.Duration(i) * 10 * time.Second, Life: 1 + 2*i/n, Steady: true,
-			Memory: 200 << 20, Goroutines: 150, Files: 90, Disk: 60 << 20,
+			At: time.Duration(i) * 5 * time.Second, Life: 1 + 2*i/n, Steady: true,
+			Memory: 200 << 20, Goroutines: 150, Files: 90, Disk: 60 << 20, Latency: 20 * time.Millisecond,
 		}
 	}
 	return samples
@@ -29,14 +29,14 @@ func grown(t *testing.T, samples []growth.Sample) string {
 	}
 	var names []string
 	for _, f := range findings {
-		if f.Grew {
+		if f.Verdict == growth.Grows {
 			names = append(names, f.Figure)
 		}
 	}
 	return strings.Join(names, "; ")
 }
 
-func TestGrowthIsFoundAndOnlyGrowth(t *testing.T) {
+func TestGrowthOfAShortRunIsFoundAndOnlyGrowth(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(i, n int, s *growth.Sample)
 		want   string
@@ -45,6 +45,7 @@ func TestGrowthIsFoundAndOnlyGrowth(t *testing.T) {
 		"memory leaks":             {func(i, _ int, s *growth.Sample) { s.Memory += int64(i) << 23 }, "memory, MB"},
 		"goroutines leak":          {func(i, _ int, s *growth.Sample) { s.Goroutines += 4 * int64(i) }, "goroutines"},
 		"files leak":               {func(i, _ int, s *growth.Sample) { s.Files += 4 * int64(i) }, "open files"},
+		"latency rises":            {func(i, _ int, s *growth.Sample) { s.Latency *= time.Duration(i) }, "latency, ms"},
 		"disk fills":               {func(i, _ int, s *growth.Sample) { s.Disk += int64(i) << 19 }, "disk, MB"},
 		"disk fills in one life":   {func(i, n int, s *growth.Sample) { s.Disk += int64(min(i, n/2)) << 21 }, "disk, MB"},
 		"a process was small once": {func(i, n int, s *growth.Sample) { s.Memory >>= 3 * (1 - i*2/n) }, ""},
@@ -102,10 +103,10 @@ func TestTheTableHasTheFirstAndTheLastSampleAndIsShort(t *testing.T) {
 			t.Fatal(err)
 		}
 		lines := strings.Split(strings.TrimSpace(b.String()), "\n")
-		if rows := len(lines) - 9; rows != min(20, n) {
+		if rows := len(lines) - 10; rows != min(20, n) {
 			t.Errorf("%d rows of %d samples:\n%s", rows, n, b.String())
 		}
-		if last := "| " + samples[n-1].At.String(); !strings.HasPrefix(lines[9-1+min(20, n)], last) || !strings.HasPrefix(lines[9], "| 0s | 1 | 200 |") {
+		if last := "| " + samples[n-1].At.String(); !strings.HasPrefix(lines[10-1+min(20, n)], last) || !strings.HasPrefix(lines[10], "| 0s | 1 | 200 |") {
 			t.Errorf("%d samples:\n%s", n, b.String())
 		}
 	}
