@@ -5,6 +5,7 @@ VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' |
 TOOL     = GOFLAGS= go tool -modfile=tools/go.mod
 
 FUZZTIME    ?= 20s
+FUZZOTHERS  ?= $(FUZZTIME)
 FROM        ?= 1
 SEEDS       ?= 10000
 SCENARIOS   ?= 1000
@@ -86,8 +87,8 @@ guests: ## compile the guest in C anew, with clang and lld, for whoever changes 
 		-Wl,-z,stack-size=8192 -o count.wasm count.c && chmod 644 count.wasm
 
 .PHONY: fuzz
-fuzz: ## each fuzz target for FUZZTIME=20s
-	FUZZTIME=$(FUZZTIME) sh tools/fuzz.sh
+fuzz: ## each fuzz target for FUZZTIME=20s, two at a time; FUZZOTHERS=3s is less for all but the main decoders
+	FUZZTIME=$(FUZZTIME) FUZZOTHERS=$(FUZZOTHERS) sh tools/fuzz.sh
 
 .PHONY: sim
 sim: ## SEEDS=10000 simulated runs with crashes and faults, SCENARIOS=1000 over kfake, planted bugs; SEED=n replays one

@@ -97,21 +97,36 @@ func FuzzManifest(f *testing.F) {
 	f.Add(held)
 	f.Add([]byte("{}\nweir-manifest 1 3 00000000\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := checkpoint.DecodeManifest(b)
-		if err != nil {
-			if !errors.Is(err, checkpoint.ErrDamaged) && !errors.Is(err, checkpoint.ErrNewer) {
-				t.Fatal(err)
-			}
-			return
-		}
-		again, err := checkpoint.EncodeManifest(m)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := checkpoint.DecodeManifest(again); err != nil || !reflect.DeepEqual(got, m) {
-			t.Fatalf("%+v, error %v", got, err)
+		reread(t, b)
+		// The last line is made right, so that the parsers behind its checksum are reached.
+		text := b[:bytes.LastIndexByte(bytes.TrimSuffix(b, []byte("\n")), '\n')+1]
+		for format := 1; format <= checkpoint.ManifestVersion; format++ {
+			reread(t, checkpoint.SealText("weir-manifest", format, bytes.Clone(text)))
 		}
 	})
+}
+
+// reread wants b refused, or a manifest that stays the same when it is written and read. Their bytes are compared, in which a list
+// that is empty may be one that is not there.
+func reread(t *testing.T, b []byte) {
+	m, err := checkpoint.DecodeManifest(b)
+	if err != nil {
+		if !errors.Is(err, checkpoint.ErrDamaged) && !errors.Is(err, checkpoint.ErrNewer) {
+			t.Fatal(err)
+		}
+		return
+	}
+	m.Time = time.Time{} // package time reads zones and years that it does not write
+	written, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m, err = checkpoint.DecodeManifest(written); err != nil {
+		t.Fatal(err)
+	}
+	if again, err := checkpoint.EncodeManifest(m); err != nil || !bytes.Equal(again, written) {
+		t.Fatalf("%q became %q, error %v", written, again, err)
+	}
 }
 
 // begin starts a term.
