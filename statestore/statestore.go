@@ -89,6 +89,8 @@ type Backend interface {
 type Remote interface {
 	// Cached says whether a Read of the entry would ask nobody. It changes nothing, and waits for nothing.
 	Cached(e *Entry) bool
+	// Largest is at least the bytes of every value of a state: what a Read of one may bring. It waits for nothing.
+	Largest(state uint16) int
 }
 
 // Sealed is one epoch's delta, immutable.

@@ -136,7 +136,7 @@ func (m *Maps) nextListed(group int, s mapped, from []byte, behind bool, out []b
 		at++
 	}
 	for ; at >= 0 && at < length; at++ {
-		if m.remote != nil && !m.lookAhead(group, s.state, int(length-at), numbersFrom(first+at)) {
+		if m.remote != nil && !m.lookAhead(group, s.state, int(length-at), numbersFrom(first+at), &work) {
 			break
 		}
 		work += listedWrite

@@ -67,7 +67,7 @@ func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (
 	}
 	keys := m.keys.sorted[at:]
 	for i, key := range keys {
-		if m.remote != nil && !m.lookAhead(group, s.state, len(keys)-i, func(n int) []byte { return keys[i+n] }) {
+		if m.remote != nil && !m.lookAhead(group, s.state, len(keys)-i, func(n int) []byte { return keys[i+n] }, &work) {
 			break
 		}
 		work += listedWrite

@@ -52,6 +52,8 @@ type Maps struct {
 	crowded  bool               // it has not kept what lookAhead has read: for this batch that is of no use
 	scouting bool               // the guest is a scout
 	missed   []statestore.Entry // see miss
+	missing  int                // bytes that these may have
+	wanted   int                // entries that the guest has asked for
 	trips    int                // entries that the guest has waited for, one after the other
 
 	err error // of the state; ends the attempt
@@ -77,7 +79,7 @@ type mapping interface{ ServeMaps(*Maps) }
 func (m *Maps) Begin() {
 	if m.size > keptWrites {
 		m.task.writes = nil // which has views of them
-		*m = Maps{task: m.task, batch: m.batch, remote: m.remote, scouting: m.scouting, missed: m.missed, err: m.err}
+		*m = Maps{task: m.task, batch: m.batch, remote: m.remote, scouting: m.scouting, missed: m.missed, missing: m.missing, err: m.err}
 	}
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
 	m.spread(usualBits)
@@ -87,7 +89,7 @@ func (m *Maps) Begin() {
 
 // serve makes the maps of a batch those that its guest finds.
 func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
-	m.task, m.batch, m.trips, m.crowded = t, b, 0, false
+	m.task, m.batch, m.wanted, m.trips, m.crowded = t, b, 0, 0, false
 	m.remote, _ = t.state.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {

@@ -13,11 +13,13 @@ const (
 	// scoutingTasks is how many tasks of a job a TaskManager may have for them to have scouts. All instances of a module have the memory of 16 there,
 	// and none that runs messages is to go without for the sake of a scout.
 	scoutingTasks = 8
-	// scoutPause is how many batches run without a scout after one has failed. It doubles with each, up to longestPause: a scout may fail by running
-	// for as long as a call may.
+	// scoutPause is how many batches run without a scout after one has failed, or cost more than it has spared. It doubles with each such, up to longestPause, and
+	// halves with others: a scout may run for as long as a call may.
 	scoutPause, longestPause = 64, 1 << 14
 	// aheadBytes bounds what a walk reads ahead, going by the mean size of entries: it may end with the first.
 	aheadBytes = 256 << 10
+	// fetchBytes bounds what is read that nobody may want, going by the largest values: a scout asks for all that it is told is absent.
+	fetchBytes = 16 << 20
 )
 
 // scout finds out which entries a batch will ask a remote backend for, so that one round trip brings them. It is a second instance of a module, which
@@ -36,9 +38,21 @@ func (t *task) callWithMaps(module int, b *batch, invoker Invoker) ([]byte, erro
 	t.maps.serve(t, b, invoker)
 	out, err := invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	if t.maps.remote != nil {
-		t.scouts[module].pays = int64(found+t.maps.trips-1)*tripFuel > max(scouted, fuelOf(invoker))
+		t.scouts[module].judge(min(found, t.maps.wanted)+t.maps.trips, scouted, fuelOf(invoker))
 	}
 	return out, err
+}
+
+// judge takes notice of a batch: how many entries it has needed from afar, and the fuel of the scout, if it had one, and of the batch.
+func (s *scout) judge(entries int, scouted, spent int64) {
+	s.pays = int64(entries-1)*tripFuel > max(scouted, spent)
+	switch {
+	case scouted == 0 || s.paused > 0:
+	case s.pays:
+		s.pause /= 2
+	case scouted > 2*spent: // the next batch would say that it pays
+		s.rest()
+	}
 }
 
 // scoutFor runs a batch on the scout of its module, if that is likely to pay, and reads what it has missed. found is how many entries these were, and spent its fuel.
@@ -81,6 +95,10 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 
 func (s *scout) fail() {
 	s.close()
+	s.rest()
+}
+
+func (s *scout) rest() {
 	s.pause = min(max(2*s.pause, scoutPause), longestPause)
 	s.paused = s.pause
 }
@@ -113,7 +131,7 @@ func (m *Maps) awaits(e *statestore.Entry) bool {
 	if m.scouting {
 		return !m.miss(e)
 	}
-	if !m.remote.Cached(e) {
+	if m.wanted++; !m.remote.Cached(e) {
 		m.trips++
 	}
 	return true
@@ -125,7 +143,9 @@ func (m *Maps) miss(e *statestore.Entry) (missing bool) {
 		return false
 	}
 	again := func(noted statestore.Entry) bool { return noted.Hash == e.Hash && noted.State == e.State }
-	if len(m.missed) < lookedThrough && !slices.ContainsFunc(m.missed[max(len(m.missed)-batchMessages, 0):], again) {
+	size := len(e.Key) + m.remote.Largest(e.State)
+	if len(m.missed) < lookedThrough && m.missing+size <= fetchBytes && !slices.ContainsFunc(m.missed[max(len(m.missed)-batchMessages, 0):], again) {
+		m.missing += size
 		m.missed = append(m.missed, statestore.Entry{Group: e.Group, State: e.State, Hash: e.Hash, Key: slices.Clone(e.Key)})
 	}
 	return true
@@ -137,12 +157,12 @@ func (m *Maps) fetch() {
 		m.readAll(m.missed)
 	}
 	clear(m.missed)
-	m.missed = m.missed[:0]
+	m.missed, m.missing = m.missed[:0], 0
 }
 
 // lookAhead has a remote backend bring the next entries of a walk together, when the first of them is not at hand. key gives those that are left, by their
-// place. False ends the walk of a scout, which would pass all that there are for absent.
-func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte) bool {
+// place. False ends the walk of a scout, which would pass all that there are for absent. What it takes is added to work.
+func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte, work *int64) bool {
 	address := m.task.home(m.address(group), state)
 	var e statestore.Entry
 	lacks := func(i int) bool {
@@ -155,7 +175,7 @@ func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte
 	}
 	kept := m.task.state.State(e.State)
 	for i := range min(left, batchMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
-		if lacks(i) {
+		if *work += listedWrite; lacks(i) {
 			m.miss(&e)
 		}
 	}

@@ -20,6 +20,7 @@ type afar struct {
 	read    int   // entries
 	forgets bool  // it has nothing at hand
 	mean    int64 // bytes of an entry, as it tells them; 0: as they are
+	largest int
 }
 
 type entryName struct {
@@ -30,6 +31,8 @@ type entryName struct {
 func (a *afar) Cached(e *statestore.Entry) bool {
 	return !a.forgets && a.cached[entryName{e.State, string(e.Key)}]
 }
+
+func (a *afar) Largest(uint16) int { return a.largest }
 
 func (a *afar) State(state uint16) statestore.Kept {
 	if a.mean > 0 {
@@ -146,6 +149,21 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 	t.Run("a walk of a list", func(t *testing.T) { walkAfar(t, kindOf(t, module, "list", 1)) })
 }
 
+func TestAScoutThatCostsMoreThanItSparesIsLeftOutForAWhile(t *testing.T) {
+	var s scout
+	const cheap, dear, batch = 1000, 100 * tripFuel, 1000
+	for i, step := range []struct {
+		entries       int
+		scouted       int64
+		paused, pause int
+	}{{64, cheap, 0, 0}, {64, dear, scoutPause, scoutPause}, {64, dear, 2 * scoutPause, 2 * scoutPause}, {0, cheap, 0, 2 * scoutPause}, {64, cheap, 0, scoutPause}} {
+		s.paused = 0
+		if s.judge(step.entries, step.scouted, batch); s.paused != step.paused || s.pause != step.pause {
+			t.Errorf("step %d: left out for %d batches, and for %d the last time", i, s.paused, s.pause)
+		}
+	}
+}
+
 func failScouts(t *testing.T, module loaded) {
 	near, far := kindOf(t, module, "entry", afarKeys), kindOf(t, module, "entry", afarKeys)
 	moveAfar(far)
@@ -197,7 +215,12 @@ func walkAfar(t *testing.T, task *task) {
 	if got := walk(); got != want || state.trips != 1+10 {
 		t.Errorf("%d round trips for large entries, want ten in each", state.trips)
 	}
-	state.read, state.mean, state.forgets = 0, 0, true
+	clear(state.cached)
+	state.trips, state.mean, state.largest = 0, 0, fetchBytes/11
+	if got := walk(); got != want || state.trips != 1+10 {
+		t.Errorf("%d round trips for entries of which some may be very large, want ten in each", state.trips)
+	}
+	state.read, state.largest, state.forgets = 0, 0, true
 	if got := walk(); got != want || state.read > 1+batchMessages+100 {
 		t.Errorf("%d entries were read from a backend that keeps none, want one look ahead", state.read)
 	}

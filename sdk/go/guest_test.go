@@ -104,10 +104,11 @@ func FuzzBatch(f *testing.F) {
 		f.Add(in)
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
+		g.ServeMaps(&hearing{})
 		copy(g.In(len(in)), in)
 		out := g.Out(4 << 20)
 		size := g.Batch(len(in))
-		if size < abi.GuestFunction || size == 0 {
+		if size < abi.GuestRefused || size == 0 {
 			t.Fatalf("batch ends with %d", size)
 		}
 		if size < 0 {

@@ -29,14 +29,15 @@ type Backend struct {
 	backlog *backlog
 	sweep   sweep
 
-	counting sync.Mutex // guards kept while groups load at once; from then on it is the task's
+	counting sync.Mutex // guards what follows while groups load at once; from then on that is the task's
 	kept     map[uint16]statestore.Kept
+	largest  map[uint16]int // value that each state has had in this attempt
 }
 
 func newBackend(s *Store, t Task) *Backend {
 	b := &Backend{
 		store: s, from: t.From, groups: make([]group, t.To-t.From), seal: 1, backlog: newBacklog(), kept: map[uint16]statestore.Kept{},
-		cache: newCache(s.config.CacheBytes, t.From, t.To),
+		largest: map[uint16]int{}, cache: newCache(s.config.CacheBytes, t.From, t.To),
 	}
 	for i := range b.groups {
 		b.groups[i].key, b.groups[i].attempt = keyOf(t.Job, int(t.From)+i), t.Attempt
@@ -65,7 +66,7 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 		return err
 	}
 	b.cache.whole[group-b.from] = false
-	l := loading{backend: b, group: g, empty: g.sent == 0, writes: b.store.writes(), kept: map[uint16]statestore.Kept{}}
+	l := loading{backend: b, group: g, empty: g.sent == 0, writes: b.store.writes(), kept: map[uint16]statestore.Kept{}, largest: map[uint16]int{}}
 	for e, err := range statestore.Entries(block) {
 		if err == nil {
 			err = l.add(&e)
@@ -81,6 +82,7 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 	defer b.counting.Unlock()
 	for state, sum := range l.kept {
 		b.kept[state] = statestore.Kept{Keys: b.kept[state].Keys + sum.Keys, Bytes: b.kept[state].Bytes + sum.Bytes}
+		b.largest[state] = max(b.largest[state], l.largest[state])
 	}
 	return nil
 }
@@ -93,10 +95,14 @@ type loading struct {
 	writes  *writes
 	entries []statestore.Entry // of the next write
 	kept    map[uint16]statestore.Kept
+	largest map[uint16]int
 }
 
 func (l *loading) add(e *statestore.Entry) error {
 	l.writes.add(e)
+	if e.Present {
+		l.largest[e.State] = max(l.largest[e.State], len(e.Value))
+	}
 	l.group.expires = l.group.expires || e.Expires != 0
 	l.entries = append(l.entries, *e)
 	if l.writes.full() {
@@ -164,6 +170,9 @@ func (b *Backend) Cached(e *statestore.Entry) bool {
 	_, err := b.group(e.Group) // of another task: Read says so at once
 	return err != nil || b.cache.whole[e.Group-b.from] || b.cache.find(e) != nil
 }
+
+// Largest implements statestore.Remote.
+func (b *Backend) Largest(state uint16) int { return b.largest[state] }
 
 // look has all entries in the cache, until it is trimmed, and returns them in their order, until the next look. The caller clears what
 // it gets: the cache alone keeps items.
@@ -247,6 +256,7 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 			before := it.entry()
 			count(b.kept, &before, -1)
 			count(b.kept, e, 1)
+			b.largest[e.State] = max(b.largest[e.State], len(e.Value))
 		}
 		b.cache.set(it, e, b.seal)
 		b.delta += int64(statestore.EntryBytes(e))

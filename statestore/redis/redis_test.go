@@ -165,3 +165,20 @@ func TestCachedTellsWhetherAReadAsksRedis(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLargestValueOfAStateIsKnown(t *testing.T) {
+	b := open(t, newStore(t, startMini(t, fits).Addr(), 0), "job", 1)
+	defer b.Close()
+	loaded := statestoretest.Entry(1, "ann", "12345")
+	block := statestore.NewBlockWriter(loaded.Group, nil)
+	block.Add(&loaded)
+	if err := b.Load(loaded.Group, block.Bytes()); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Write([]statestore.Entry{statestoretest.Entry(1, "bob", "1"), statestoretest.Entry(2, "ann", "1"), statestoretest.Entry(2, "ann", "123")}); err != nil {
+		t.Fatal(err)
+	}
+	if got := [3]int{b.Largest(1), b.Largest(2), b.Largest(3)}; got != [3]int{5, 3, 0} {
+		t.Errorf("%v", got)
+	}
+}
