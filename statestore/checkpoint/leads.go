@@ -7,20 +7,23 @@ import (
 	"strings"
 )
 
-// Leads says whether nobody else had appended anything since Latest when it was called: ErrExists when somebody had. It looks at two files, and
-// waits for an Append under way.
+// Leads says whether nobody else had appended anything since Latest when it was called: ErrExists when somebody had. It looks at two files, or
+// four beside an Append, for which it waits only when they leave a doubt.
 func (l *Log) Leads(ctx context.Context) error {
 	if err := l.storage.Refresh(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
 		return fmt.Errorf("manifest log %s: %w", l.prefix, err)
 	}
 	for {
 		l.mu.Lock()
-		ended, writing, next, seal := l.ended, l.writing, l.next(), l.seal
+		ended, writing, next, seal, coming := l.ended, l.writing, l.next(), l.seal, l.coming
 		l.mu.Unlock()
 		if ended != nil {
 			return fmt.Errorf("manifest log %s: the term has ended: %w", l.prefix, ended)
 		}
 		if writing != nil {
+			if seal != nil && l.endsBeside(ctx, next, seal, coming) {
+				return nil
+			}
 			select {
 			case <-writing:
 				continue
@@ -48,4 +51,11 @@ func (l *Log) ends(ctx context.Context, next uint64, seal []byte) error {
 		err = errors.Join(above.Close(), fmt.Errorf("manifest %d: %w", next, ErrExists))
 	}
 	return err
+}
+
+// endsBeside says that the log ends below the manifest that is being written, or with that, durable or not: a disk that stalls in its syncs holds no
+// read up. What went before it is looked at last: while that is there, nothing above it has been swept.
+func (l *Log) endsBeside(ctx context.Context, next uint64, seal, coming []byte) bool {
+	err := l.ends(ctx, next, seal)
+	return err == nil || errors.Is(err, ErrExists) && l.ends(ctx, next+1, coming) == nil && l.follows(ctx, next, seal) == nil
 }

@@ -2,7 +2,9 @@ package checkpoint_test
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -32,4 +34,87 @@ func TestATermLeadsUntilSomebodyElseAppends(t *testing.T) {
 			t.Errorf("who has written manifest %d: %v", number, err)
 		}
 	}
+}
+
+func TestWhoLeadsIsToldSoWhileItsManifestIsWritten(t *testing.T) {
+	for _, test := range []struct {
+		name, step string
+		others     uint64 // manifests that another appends meanwhile
+		swept      bool
+	}{
+		{"before it is there", "write", 0, false},
+		{"before it is durable", "sync", 0, false},
+		{"another has the number", "write", 1, false},
+		{"another has gone on from it", "sync", 1, false},
+		{"the number is free again", "write", 3, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var stalls atomic.Bool
+				goOn := make(chan struct{})
+				storage := &checkpoint.MemoryStorage{Fail: func(step, _ string) error {
+					if step == test.step && stalls.Swap(false) {
+						<-goOn
+					}
+					return nil
+				}}
+				first, _ := begin(t, storage)
+				appendTo(t, first, 1)
+				stalls.Store(true)
+				go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // Leads tells what becomes of it
+				synctest.Wait()
+				second, latest := begin(t, storage)
+				for n := range test.others {
+					appendTo(t, second, latest.Number+1+n)
+				}
+				if test.swept {
+					if err := second.Sweep(t.Context(), latest.Number+test.others, func(string) bool { return false }); err != nil {
+						t.Fatal(err)
+					}
+				}
+				told := make(chan error, 1)
+				go func() { told <- first.Leads(t.Context()) }()
+				synctest.Wait()
+				if waits := len(told) == 0; waits != (test.others > 0) {
+					t.Errorf("it waits for the manifest: %v", waits)
+				}
+				close(goOn)
+				if err := <-told; errors.Is(err, checkpoint.ErrExists) != (test.others > 0) {
+					t.Errorf("it is told %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestWhoWritesUnderANumberThatWasSweptDoesNotLead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stalls atomic.Bool
+		goOn := make(chan struct{})
+		storage := &checkpoint.MemoryStorage{Fail: func(step, _ string) error {
+			if step == "sync" && stalls.Swap(false) {
+				<-goOn
+			}
+			return nil
+		}}
+		first, _ := begin(t, storage)
+		appendTo(t, first, 1)
+		second, _ := begin(t, storage)
+		for number := uint64(2); number <= 5; number++ {
+			appendTo(t, second, number)
+		}
+		if err := second.Sweep(t.Context(), 5, func(string) bool { return false }); err != nil {
+			t.Fatal(err)
+		}
+		stalls.Store(true)
+		go func() { _ = first.Append(t.Context(), &checkpoint.Manifest{Number: 2, Term: 1}) }() // Leads tells what becomes of it
+		synctest.Wait()
+		told := make(chan error, 1)
+		go func() { told <- first.Leads(t.Context()) }()
+		synctest.Wait()
+		close(goOn)
+		if err := <-told; !errors.Is(err, checkpoint.ErrExists) {
+			t.Errorf("it is told %v", err)
+		}
+	})
 }

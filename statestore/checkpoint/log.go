@@ -29,6 +29,7 @@ type Log struct {
 	numbers []uint64      // of manifests that exist, ascending
 	seal    []byte        // the last line of the latest of them
 	writing chan struct{} // closed when the Append under way is over; nil without one
+	coming  []byte        // the last line of what it writes
 	term    uint64        // the highest of any manifest that Latest met
 	files   map[uint64][]FileRef
 	doomed  map[string]bool // files that are nobody's unless a kept manifest names them
@@ -248,7 +249,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	written := make(chan struct{})
 	defer close(written)
 	l.mu.Lock()
-	l.writing = written
+	l.writing, l.coming = written, lastLine(b)
 	l.mu.Unlock()
 	name := manifestName(l.prefix, m.Number)
 	err = l.storage.Create(ctx, name, func(w io.Writer) error {
@@ -260,7 +261,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.writing = nil
+	l.writing, l.coming = nil, nil
 	if err != nil {
 		l.ended = err
 		return fmt.Errorf("append manifest %d: %w", m.Number, err)
