@@ -131,6 +131,7 @@ func (t *task) takeGlances() error {
 		t.worker.send(answer)
 	}
 	t.glances = t.glances[:0]
+	t.yielder.handOver()
 	if !read {
 		return nil
 	}

@@ -99,6 +99,9 @@ func (t *task) serveReads() error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(t.reads, func(m functions.Message) bool { return m.Kind == functions.KindRead }) {
+		t.yielder.handOver()
+	}
 	if len(t.reads) > 0 {
 		if err := t.settleState(); err != nil {
 			return err

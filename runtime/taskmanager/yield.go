@@ -24,12 +24,25 @@ type yielder struct {
 	from, to *os.File // nil until the first yield
 	polled   syscall.RawConn
 	next     time.Time // of a yield
+	handed   bool      // over, since the last one
 }
 
 // resume notes that the task works again, after others had so long. It has as long then: beside goroutines that never wait, such as a
 // compiler's, it would get a millisecond in twenty.
 func (y *yielder) resume(after time.Duration) {
-	y.next = time.Now().Add(min(max(after, yieldAfter), yieldBy))
+	y.next, y.handed = time.Now().Add(min(max(after, yieldAfter), yieldBy)), false
+}
+
+// handOver lets those run whom the task has just answered. Go queues them at the task's processor, where an answer would wait for the next yield: as long again
+// as its question has (scenario reads). Once between two yields, and the task has its time back.
+func (y *yielder) handOver() {
+	if y.handed {
+		return
+	}
+	began := time.Now()
+	runtime.Gosched()
+	y.resume(max(y.next.Sub(began), 0) + time.Since(began))
+	y.handed = true
 }
 
 // pace yields if it was time for that when a turn began.

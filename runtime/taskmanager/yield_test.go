@@ -41,3 +41,31 @@ func TestWhoWaitsForASocketRunsWhenATaskYields(t *testing.T) {
 		t.Errorf("%d datagrams were heard within %d yields", datagrams, yields)
 	}
 }
+
+func TestWhoIsAnsweredRunsBeforeTheTaskGoesOn(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const answers = 100
+	told, heard := make(chan struct{}), make(chan struct{}, 1)
+	defer close(told)
+	go func() {
+		for range told {
+			heard <- struct{}{}
+		}
+	}()
+	var y yielder
+	atOnce := 0
+	for range answers {
+		y.resume(0)
+		told <- struct{}{}
+		y.handOver()
+		atOnce += len(heard)
+		<-heard
+		next := y.next
+		if y.handOver(); y.next != next {
+			t.Fatal("the task hands over twice between two yields")
+		}
+	}
+	if atOnce < answers/2 { // now and then Go prefers who has just yielded
+		t.Errorf("%d of %d answers were heard at once", atOnce, answers)
+	}
+}
