@@ -61,7 +61,7 @@ type stateInput struct {
 	KeyPath
 	Cut
 	State       string `query:"state" doc:"only this state"`
-	Consistency string `query:"consistency" enum:"linearizable,committed" default:"linearizable" doc:"linearizable: the task that has the key answers, at its next commit; committed: as the last checkpoint has it, also of a job at rest"`
+	Consistency string `query:"consistency" enum:"linearizable,committed" default:"linearizable" doc:"linearizable: the task that has the key answers, with nothing that is not committed; committed: as the last checkpoint has it, also of a job at rest"`
 	Accept      string `header:"Accept" doc:"application/octet-stream: the bytes of the one state that is asked for, as its function finds them"`
 }
 

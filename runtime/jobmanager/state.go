@@ -30,8 +30,8 @@ type StateRead struct {
 	At        string // as a checkpoint that is kept has it, by its number, or a savepoint, by its name; see Committed
 }
 
-// State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and is
-// answered at the next commit point.
+// State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
+// what is committed, for which it may wait.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
 	j := m.master(name)
 	if j == nil {
@@ -93,6 +93,9 @@ func checkKey(key string) error {
 
 // currentState asks the task that has a key.
 func (m *Manager) currentState(ctx context.Context, j *master, q wire.Query) (StateView, error) {
+	if latest := j.latest.Load(); latest != nil && len(latest.Snapshots) > 0 {
+		q.Latest = latest.Snapshots[0].Number
+	}
 	a, err := m.askOwner(ctx, j, &q, readLimit)
 	if err != nil {
 		return StateView{}, err

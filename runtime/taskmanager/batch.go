@@ -181,6 +181,9 @@ func (t *task) collect() error {
 			return fmt.Errorf("message for function id %d, but version %d of the job has %d functions", m.Target, t.program.version, len(t.program.functions))
 		}
 		function := &t.program.functions[m.Target]
+		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
+			t.awaitOpenEpoch()
+		}
 		if m.Kind == functions.KindRead || m.Kind == functions.KindChange {
 			t.reads = append(t.reads, m)
 			t.worked = true

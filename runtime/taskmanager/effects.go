@@ -268,6 +268,7 @@ func (t *task) emit(cluster int, delivery functions.Delivery, record *router.Egr
 	t.emitted++
 	t.account.spent[egressBytes] += int64(len(record.Key) + len(record.Value))
 	if delivery == functions.AtLeastOnce {
+		t.awaitOpenEpoch()
 		t.unacked.append(cluster, record)
 		return
 	}

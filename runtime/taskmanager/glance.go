@@ -2,12 +2,9 @@ package taskmanager
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"sync"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore"
 )
@@ -18,10 +15,11 @@ const glanceBytes = 1 << 20
 // past is what a task has sealed and nobody has told to be committed, so that the task knows what is committed of its state. The task adds to it, and
 // the Manager takes away: the worker's loop, which also hears of commits, may be writing the next epoch.
 type past struct {
-	mu     sync.Mutex  // guards what follows; a leaf
-	epochs []*snapshot // in their order
-	reads  []heldRead
-	number uint64 // of the last manifest that is known to be committed
+	mu      sync.Mutex  // guards what follows; a leaf
+	epochs  []*snapshot // in their order
+	reads   []heldRead
+	number  uint64 // of the last manifest that is known to be committed
+	trigger uint64 // of its epoch; 0 when that is of another attempt
 }
 
 // heldRead is the answer to a read that waits for the commit of an epoch.
@@ -40,7 +38,7 @@ func (p *past) add(s *snapshot) {
 func (p *past) commit(trigger, number uint64) (answers []reply) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.number = number
+	p.number, p.trigger = number, trigger
 	p.epochs = slices.DeleteFunc(p.epochs, func(s *snapshot) bool { return s.trigger <= trigger })
 	p.reads = slices.DeleteFunc(p.reads, func(r heldRead) bool {
 		if r.trigger > trigger {
@@ -51,6 +49,13 @@ func (p *past) commit(trigger, number uint64) (answers []reply) {
 		return true
 	})
 	return answers
+}
+
+// has says that the epoch of a trigger is known to be committed, and so is a manifest.
+func (p *past) has(trigger, number uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.trigger >= trigger && p.number >= number
 }
 
 // before takes entries as they were at the last seal back to the last epoch that is committed, and returns the number of its manifest. False when
@@ -170,19 +175,4 @@ func valuesOf(function *function, entries []statestore.Entry, now int64) []wire.
 		}
 	}
 	return values
-}
-
-// answerRead answers a read of values that it found in these places. When the open epoch has changed nothing of them they wait for no commit
-// of their own.
-func (t *task) answerRead(m *functions.Message, places []statestore.Entry, answer router.Answer) {
-	c := functions.Ext(m.Ext, functions.TagCorrelation)
-	if len(c) != 8 || slices.ContainsFunc(places, func(e statestore.Entry) bool { return t.state.Changed(&e) }) {
-		t.hold(m, answer)
-		return
-	}
-	r := reply{correlation: binary.LittleEndian.Uint64(c), answer: answer}
-	if number, held := t.past.hold(places, r); !held {
-		r.answer.Epoch = number
-		t.worker.manager.front.answer(r.correlation, r.answer)
-	}
 }

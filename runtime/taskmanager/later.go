@@ -187,6 +187,7 @@ func (t *task) ring(b *batch, m *functions.Message) error {
 	if _, err := t.timers.next(m); err != nil { // m is a view that outlives the entry from here on
 		return err
 	}
+	t.awaitOpenEpoch()
 	b.add(m, functions.Hash(m.Key))
 	return nil
 }

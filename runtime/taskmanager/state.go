@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -47,6 +48,9 @@ func (w *worker) queryState(q *wire.Query, answer *wire.Answer) {
 		w.send(answer)
 	}})
 	m := readMessage(id, q.Key, correlation)
+	if q.Latest > 0 && len(q.Edits)+len(q.Erase)+len(q.Migrate) == 0 {
+		m.Value = binary.LittleEndian.AppendUint64(nil, q.Latest) // see mayOvertake
+	}
 	if len(q.Edits) > 0 {
 		m.Ext = functions.AppendExt(m.Ext, functions.TagEdit, encodeState(q.Edits))
 	}
@@ -140,8 +144,7 @@ func (t *task) serveState(m *functions.Message) error {
 	}
 	values := valuesOf(function, places, t.now)
 	if edits == nil && len(function.maps) == 0 {
-		t.answerRead(m, places, router.Answer{Status: statusOK, Body: encodeState(values)})
-		return nil
+		return t.answerRead(m, places, values)
 	}
 	for _, id := range function.maps {
 		items, err := t.mapEntries(t.home(m.Key, id.state), id)

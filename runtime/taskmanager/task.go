@@ -92,9 +92,10 @@ type task struct {
 	past        past
 	sealed      *snapshot // waits for barriers
 	lastTrigger uint64
-	wanted      bool // the JobManager knows that something changed
-	urgent      bool // and that something waits
-	dirty       bool // something changed since the last seal
+	awaited     uint64 // no read overtakes until this trigger, or a later one, is committed; see awaitOpenEpoch
+	wanted      bool   // the JobManager knows that something changed
+	urgent      bool   // and that something waits
+	dirty       bool   // something changed since the last seal
 	account     account
 	reclaiming  reclaiming
 	done        bool // the ingresses are done, and an epoch will say so

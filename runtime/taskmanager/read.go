@@ -1,0 +1,72 @@
+package taskmanager
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore"
+)
+
+// answerRead answers a linearizable read of values that it found in these places. When the open epoch has changed nothing of them they wait for no commit
+// of their own.
+func (t *task) answerRead(m *functions.Message, places []statestore.Entry, values []wire.Value) error {
+	c := functions.Ext(m.Ext, functions.TagCorrelation)
+	if len(c) != 8 {
+		return nil // nobody waits
+	}
+	r := reply{correlation: binary.LittleEndian.Uint64(c), answer: router.Answer{Status: statusOK}}
+	if t.mayOvertake(m) {
+		committed, number, err := t.committedValues(m, values)
+		if err != nil {
+			return err
+		}
+		if committed != nil {
+			r.answer.Body, r.answer.Epoch = encodeState(committed), number
+			t.worker.manager.front.answer(r.correlation, r.answer)
+			return nil
+		}
+	}
+	r.answer.Body = encodeState(values)
+	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return t.state.Changed(&e) }) {
+		t.hold(m, r.answer)
+	} else if number, held := t.past.hold(places, r); !held {
+		r.answer.Epoch = number
+		t.worker.manager.front.answer(r.correlation, r.answer)
+	}
+	return nil
+}
+
+// awaitOpenEpoch keeps reads from overtaking what the open epoch has: somebody outside may know of it ahead of its commit, as of a message that
+// a committed call has sent, or of at-least-once output.
+func (t *task) awaitOpenEpoch() { t.awaited = t.lastTrigger + 1 }
+
+// mayOvertake says that a read may come ahead of all that is not committed (decision 066). That is so when these are records, of which more wait in the
+// ingress: nobody can tell that the task has not been a little further behind. The value of the read is the last checkpoint of which who asks may have
+// heard, and the task may not have yet. With a fixed interval what is committed may be an hour old.
+func (t *task) mayOvertake(read *functions.Message) bool {
+	return len(read.Value) == 8 && t.program.job.Checkpoints.Interval == 0 && t.stats.lag.Load() > pollRecords &&
+		t.past.has(t.awaited, binary.LittleEndian.Uint64(read.Value))
+}
+
+// committedValues are those of an address, which has these now, in the last checkpoint, with its number; nil when they are not known.
+func (t *task) committedValues(m *functions.Message, now []wire.Value) (values []wire.Value, number uint64, err error) {
+	function := &t.program.functions[m.Target]
+	entries := t.places(function, m.Key)
+	known, err := t.state.ReadSealed(t.now, entries)
+	if err != nil || !known {
+		return nil, 0, err
+	}
+	if number, known = t.past.before(entries); !known {
+		return nil, 0, nil
+	}
+	values = valuesOf(function, entries, t.now)
+	for i := range function.lifetimes {
+		if now[i].Present && !values[i].Present { // it may have expired behind a record that has found it
+			return nil, 0, nil
+		}
+	}
+	return values, number, nil
+}
