@@ -65,7 +65,7 @@ func configFlags(data, kafka, kafkaUse string) *pflag.FlagSet {
 	flags.String("data", data, "directory of modules, checkpoints and state")
 	flags.String("kafka", kafka, kafkaUse)
 	flags.Int("slots", defaultSlots, "tasks that this process runs at most")
-	flags.String(keyStateMemory, defaultStateMemory, "memory that all jobs with the state backend disk share; what does not fit is on disk")
+	flags.String(keyStateMemory, defaultStateMemory, "memory that jobs with the state backend disk share, unless they reserve their own; what does not fit is on disk")
 	flags.String("secrets-dir", "", "directory of the files that jobs may refer to in credentials; without it none")
 	flags.String("log-level", "info", "debug, info, warn or error")
 	flags.String("log-format", "text", "text or json")

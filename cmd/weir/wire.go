@@ -198,7 +198,7 @@ func (a *adapters) state(ctx context.Context, r *taskmanager.StateRequest) (stat
 	case functions.MemoryState:
 		return memory.New(memory.Config{From: r.From, To: r.To, Undo: r.Undo}), nil
 	case functions.DiskState:
-		return a.space.New(r.From, r.To), nil
+		return a.space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
 	case functions.RedisState:
 		if a.Redis == nil {
 			return nil, withoutRedis

@@ -55,7 +55,7 @@ type Config struct {
 	Host    *wire.Host
 	Address string              // where the others reach Host
 	Labels  functions.Labels    // that jobs may ask for
-	Offers  functions.Resources // to jobs that say what their tasks need; nothing here holds them to it
+	Offers  functions.Resources // to jobs that say what their tasks need; only their backend is told of it
 	// Resources is the endpoint of the ResourceManager where it is in a process of its own; by default it is in that of the JobManager.
 	Resources string
 }
@@ -68,6 +68,7 @@ type StateRequest struct {
 	From, To functions.KeyGroup   // half open
 	States   []functions.StateKey // by number; later versions of the job may add some
 	Undo     bool                 // other TaskManagers may be lost, and the state here taken back: see statestore.Sealed
+	Reserved int64                // bytes of this TaskManager's memory that are the task's; 0 when the job names none, or nothing is reserved here
 	// Go runs what the backend does beside its task. Its context ends with the attempt, and its error ends that.
 	Go  func(run func(context.Context) error)
 	Log *slog.Logger
@@ -164,6 +165,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.offer()
 			m.sayLeave()
 			m.relieve()
+			m.makeRoom()
 			m.endGrace(now)
 			m.expireKept(now)
 			m.endHung()

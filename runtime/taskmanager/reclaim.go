@@ -20,6 +20,7 @@ const (
 type reclaiming struct {
 	due   int64 // by task.steady
 	pause int64 // before that; 0: no look is planned
+	asked bool  // for memory, by makeRoom
 }
 
 func (r *reclaiming) plan(now, pause int64) { r.due, r.pause = now+pause, pause }
@@ -45,14 +46,15 @@ func (t *task) holdsExpiring() bool {
 	return held(functions.AnswersState) || slices.ContainsFunc(t.program.expiring, held)
 }
 
-// reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back. That changes nothing for
-// anybody, so no epoch is asked for.
+// reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back, and memory that others need.
+// That changes nothing for anybody, so no epoch is asked for.
 func (t *task) reclaim() error {
 	r := &t.reclaiming
 	due := r.pause > 0 && t.steady >= r.due
-	if !due && t.account.records == 0 {
+	if !due && !r.asked && t.account.records == 0 {
 		return nil
 	}
+	r.asked = false
 	if err := errors.Join(t.state.Read(t.now, nil), t.settleState()); err != nil {
 		return err
 	}

@@ -54,6 +54,27 @@ func (m *Manager) relieve() {
 	}
 }
 
+// sharer is a backend that shares memory with those of other tasks. See statestore/disk.
+type sharer interface {
+	// Crowds says, to any goroutine, that it has memory which it gives up when it is next written to.
+	Crowds() bool
+}
+
+// makeRoom has tasks give up memory for state that they took while others left it: one with nothing to do would keep it for ever.
+func (m *Manager) makeRoom() {
+	for _, w := range m.workers {
+		tasks := w.running.Load()
+		if tasks == nil {
+			continue
+		}
+		for _, t := range *tasks {
+			if s, ok := t.state.(sharer); ok && s.Crowds() {
+				t.commands.Put(command{crowds: true})
+			}
+		}
+	}
+}
+
 // rest gives instances and the buffers of batches back.
 func (t *task) rest() {
 	if t.mailbox.bytes > 0 {

@@ -116,7 +116,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		log := w.log.With("task", id)
 		state, err := w.config.State(ctx, &StateRequest{
 			Backend: job.State.Kind(), Job: w.attempt.Job, Attempt: w.attempt.Attempt, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
-			States: d.Version.Dictionary.States, Undo: w.config.Host != nil, Log: log,
+			States: d.Version.Dictionary.States, Undo: w.config.Host != nil, Reserved: min(job.Placement.PerTask.Memory, w.config.Offers.Memory), Log: log,
 			Go: func(run func(context.Context) error) { group.Go(func() error { return w.report(run(ctx)) }) },
 		})
 		if err != nil {

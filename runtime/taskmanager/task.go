@@ -129,6 +129,7 @@ type command struct {
 	released *segment           // which the spiller has done with
 	arrived  *arrival           // messages that were out of memory
 	rest     bool               // give back what the next batch makes again
+	crowds   bool               // give up memory for state that others need
 	glance   *wire.Query        // for what is committed
 }
 
@@ -297,6 +298,8 @@ func (t *task) obey() {
 			c.arrived.arrive()
 		case c.rest:
 			t.rest()
+		case c.crowds:
+			t.reclaiming.asked = true
 		case c.glance != nil:
 			t.glances = append(t.glances, c.glance)
 		case c.barrier.Trigger > t.lastTrigger:

@@ -1,7 +1,7 @@
 // Package disk is the backend for keyed state that is larger than memory.
 //
 // It hides where an entry is. Entries in use are in memory, flat and outside the Go heap, and a task finds them there in a
-// fraction of a microsecond. When the memory that all tasks of a process share is full, the oldest ones that were not
+// fraction of a microsecond. When the memory of its slot, or that which tasks of a process share, is full, the oldest ones that were not
 // read again go to disk, into one file for the whole process; a read or a write of such an entry brings it back first, with one
 // read of that file. So state that fits into memory never touches the disk.
 //
@@ -75,7 +75,7 @@ func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 // Adopt takes the table of a key group over, with what it has in memory and on disk; see statestore.Backend.
 func (b *Backend) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
 	other, ok := from.(*Backend)
-	if !ok || other.space != b.space || other.err != nil {
+	if !ok || other.account.pool != b.account.pool || other.err != nil {
 		return false
 	}
 	theirs, errTheirs := other.place(group)
@@ -169,6 +169,9 @@ func (b *Backend) write(e *statestore.Entry, p packed) error {
 	}
 	return t.record(p, e)
 }
+
+// Crowds says that the backend has memory which it gives up at its next Write. Any goroutine may call it.
+func (b *Backend) Crowds() bool { return b.account.over() }
 
 // settle gives memory up, when there is too much of it in use.
 func (b *Backend) settle() error {
@@ -296,5 +299,5 @@ func (b *Backend) Close() error {
 		}
 	}
 	b.tables, b.dirty, b.found = nil, nil, nil
-	return errors.Join(append(errs, b.space.pool.leave())...)
+	return errors.Join(append(errs, b.space.leave(&b.account))...)
 }

@@ -4,7 +4,7 @@ package disk
 type Storage = storage
 
 // Squeeze leaves so many bytes of memory for entries; a backend keeps nothing beyond.
-func (s *Space) Squeeze(bytes int64) { s.pool.limit, s.pool.least = bytes, 0 }
+func (s *Space) Squeeze(bytes int64) { s.shared.limit, s.shared.least = bytes, 0 }
 
 // KeepNoRoom has all room on disk that is free given back.
 func (s *Space) KeepNoRoom() { s.file.spare = 0 }
@@ -21,7 +21,13 @@ func (s *Space) OnDisk(wrap func(Storage) Storage) {
 }
 
 // Used is the memory that entries take, with where they are.
-func (s *Space) Used() int64 { return s.pool.used.Load() + s.pool.index.Load() }
+func (s *Space) Used() int64 { return s.shared.used.Load() + s.shared.index.Load() }
+
+// Mapped is what the job of a backend has of the system's memory.
+func (b *Backend) Mapped() int { return len(b.account.pool.regions) * regionBytes }
+
+// Jobs is how many have memory in slots.
+func (s *Space) Jobs() int { return len(s.pools) }
 
 // Extents is the sum of what key groups have of the file.
 func (b *Backend) Extents() (bytes int64) {

@@ -21,20 +21,30 @@ const (
 	minTaskBytes = 256 << 10
 	minTaskPart  = 64 // or this part of little memory
 	// unevenness is the part of the limit by which tasks that have less than their share may exceed it: those that have more
-	// give it up at their next write.
+	// give it up at their next write, for which those at rest are woken.
 	unevenness = 8
 	// entriesPart of the memory is for entries, at least, however much the indexes take: they cannot be smaller, and a task has to
 	// find what it works on.
 	entriesPart = 4
 )
 
-// pool is the memory for entries that the backends of a process share. Its mutex guards all but the counters and is never held
+// budget is how much memory some backends may take together: one whose slot has memory of its own, or all others of the process.
+type budget struct {
+	limit int64
+	least int64        // what a task may keep
+	used  atomic.Int64 // by entries
+	index atomic.Int64 // by indexes
+	tasks atomic.Int64 // backends that are open
+}
+
+func newBudget(limit int64) *budget {
+	return &budget{limit: limit, least: min(minTaskBytes, limit/minTaskPart)}
+}
+
+// pool is where chunks come from, for backends that may adopt them from one another. Its mutex guards all but the counters and is never held
 // while anything waits.
 type pool struct {
-	limit int64
-	least int64         // what a task may keep
-	used  atomic.Int64  // by entries
-	index atomic.Int64  // by indexes
+	job   string        // whose slots it is for; empty: it is the process's
 	tasks atomic.Int64  // backends that are open
 	taken atomic.Uint64 // chunks so far: their order
 
@@ -43,44 +53,45 @@ type pool struct {
 	regions [][]byte
 }
 
-// account is one backend's part of a pool. Key groups that load at once use it together.
+// account is one backend's part of a budget. Key groups that load at once use it together.
 type account struct {
 	pool        *pool
+	budget      *budget
 	used, index atomic.Int64
 }
 
 func (a *account) charge(bytes int) {
 	a.used.Add(int64(bytes))
-	a.pool.used.Add(int64(bytes))
+	a.budget.used.Add(int64(bytes))
 }
 
 func (a *account) chargeIndex(bytes int) {
 	a.index.Add(int64(bytes))
-	a.pool.index.Add(int64(bytes))
+	a.budget.index.Add(int64(bytes))
 }
 
 // room is what entries may take.
-func (p *pool) room() int64 { return max(p.limit-p.index.Load(), p.limit/entriesPart) }
+func (b *budget) room() int64 { return max(b.limit-b.index.Load(), b.limit/entriesPart) }
 
 // over says whether a backend should give memory up.
 func (a *account) over() bool {
-	limit, used, mine := a.pool.room(), a.pool.used.Load(), a.used.Load()
-	if used <= limit || mine <= a.pool.least {
+	limit, used, mine := a.budget.room(), a.budget.used.Load(), a.used.Load()
+	if used <= limit || mine <= a.budget.least {
 		return false
 	}
-	return mine > limit/max(a.pool.tasks.Load(), 1) || used > limit+limit/unevenness
+	return mine > limit/max(a.budget.tasks.Load(), 1) || used > limit+limit/unevenness
 }
 
 // fits says whether a backend may take so much at once without giving anything up.
 func (a *account) fits(bytes int64) bool {
-	return a.pool.used.Load()+bytes <= a.pool.room()
+	return a.budget.used.Load()+bytes <= a.budget.room()
 }
 
 // chunk is memory in which entries of one key group stand back to back.
 type chunk struct {
 	bytes []byte
 	end   int    // of the last entry
-	born  uint64 // its place among all chunks of the process
+	born  uint64 // its place among all chunks of its pool
 }
 
 func (a *account) take(size int) (chunk, error) {
