@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Partition is one ordered input of an ingress.
+// Partition is one ordered input of an ingress, or the name under which it keeps a State.
 type Partition struct {
 	Ingress string `json:"ingress"` // functions.Ingress.ID
 	Topic   string `json:"topic"`
@@ -24,9 +24,10 @@ type Partition struct {
 type Position struct {
 	Partition
 	TopicID     [16]byte `json:"topicId"`
-	Offset      int64    `json:"offset"`        // the next record to read
-	LeaderEpoch int32    `json:"leaderEpoch"`   // of the last record read; -1 unknown
-	End         int64    `json:"end,omitempty"` // of a bounded ingress: the first offset that is not read; 0: it has none, -1: nothing is read
+	Offset      int64    `json:"offset"`          // the next record to read
+	LeaderEpoch int32    `json:"leaderEpoch"`     // of the last record read; -1 unknown
+	End         int64    `json:"end,omitempty"`   // of a bounded ingress: the first offset that is not read; 0: it has none, -1: nothing is read
+	State       State    `json:"state,omitempty"` // what else the ingress needs to resume there
 }
 
 // Record is one record as a view into the fetch that brought it: valid until the next Poll.

@@ -231,6 +231,11 @@ func (w *worker) writeOutboxes(file *checkpoint.Writer, s *snapshot) error {
 }
 
 func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
+	for i := range s.positions {
+		if p := &s.positions[i]; len(p.State) > router.MaxStateBytes {
+			return fmt.Errorf("ingress %s keeps %d bytes of state for %s[%d]; the limit is %d", p.Ingress, len(p.State), p.Topic, p.ID, router.MaxStateBytes)
+		}
+	}
 	if len(s.positions) > 0 {
 		positions, err := json.Marshal(s.positions)
 		if err != nil {
