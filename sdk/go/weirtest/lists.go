@@ -1,6 +1,7 @@
 package weirtest
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	weir "github.com/weir-run/weir/sdk/go"
@@ -52,6 +53,16 @@ func List[T any](h *Harness, state *weir.ListState[T], function, key string) []T
 	var all []T
 	for i := range length {
 		all = append(all, state.ParseEntry(entries[number(first+i)]))
+	}
+	return all
+}
+
+// Union is a union list, whole: the part of each key that has given one.
+func Union[T any](h *Harness, state *weir.UnionListState[T]) map[string][]T {
+	all := map[string][]T{}
+	for k, v := range h.maps.entries[place{state: state.Name()}] {
+		key, part := state.ParseEntry([]byte(k), bytes.Clone(v))
+		all[key] = part
 	}
 	return all
 }

@@ -47,6 +47,7 @@ func register() {
 		return nil
 	})
 	weir.Handle("game/rule", rule, rules)
+	weir.Handle("game/field", field, players)
 	weir.Handle("game/clock", func(c *weir.Call, _ []byte) error {
 		return c.ReplyJSON(map[string]int64{"at": c.Now().Unix()})
 	})
