@@ -80,14 +80,14 @@ func (t *task) rest() {
 	if t.mailbox.bytes > 0 {
 		return // it has got something to do since
 	}
-	closeAll(t.invokers)
+	t.closeInstances()
 	clear(t.invokers)
 	clear(t.batches)
 	t.mailbox.rest()
 	t.alarms.rest()
 	t.yielder.close()
 	t.timers.rest()
-	t.due, t.writes, t.written, t.effects, t.ext, t.maps = nil, nil, nil, nil, nil, Maps{}
+	t.due, t.writes, t.written, t.effects, t.ext, t.maps = dueEntries{}, nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)
 }
 

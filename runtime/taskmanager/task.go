@@ -59,6 +59,7 @@ type task struct {
 	state     statestore.Backend
 	program   *program
 	invokers  []Invoker // per module of program; nil while the task rests
+	scouts    []scout   // per module of program, once a batch has had a remote backend
 	upcoming  *prepared // made ready for a switch
 	batches   []batch   // per module
 	part      *batch    // see callParts
@@ -75,8 +76,8 @@ type task struct {
 	passing   []byte   // see passOn; empty between batches
 	ext       []byte   // of the message that is being sent
 	alarms    alarms
-	due       []statestore.Entry // see sendDue
-	timers    mailbox            // see ring; empty between batches
+	due       dueEntries
+	timers    mailbox // see ring; empty between batches
 	sequence  uint64
 	emitted   uint64 // records that stats.out does not have yet
 	share     int64  // fuel that each message of the last guest call spent, in the mean

@@ -62,7 +62,7 @@ func (g *Guest) prepare() {
 }
 
 // Batch runs the batch in the first size bytes of the input buffer and returns the size of the result in the output buffer,
-// or abi.GuestFull, GuestVersion, GuestBatch or GuestFunction.
+// or abi.GuestFull, GuestVersion, GuestBatch, GuestFunction or GuestRefused.
 func (g *Guest) Batch(size int) int {
 	g.prepare()
 	if size < 0 || size > len(g.in) {
@@ -75,7 +75,8 @@ func (g *Guest) Batch(size int) int {
 		}
 		return abi.GuestBatch
 	}
-	c.err = nil
+	c.err, c.refused = nil, false
+	c.sets.Reset(c.pass.Groups() > 1)
 	code, again := c.run()
 	for again {
 		code, again = c.run()
@@ -86,7 +87,7 @@ func (g *Guest) Batch(size int) int {
 	case c.pass.Err() != nil:
 		return abi.GuestBatch
 	}
-	return c.pass.Finish()
+	return c.finish()
 }
 
 // run takes group after group to the end of the batch, or up to the first panic, after which it is to be run again: in a
@@ -150,6 +151,9 @@ func (c *Call) enter() (n, code int) {
 		c.slots[i].usable, c.slots[i].bad = false, false
 	}
 	f := registered.functions[index]
+	if f.renews { // its reads write, and the host takes writes in the order of their groups
+		c.endSets()
+	}
 	c.function, c.handle, c.states, c.cells = f, f.call, c.states[:0], c.cells[:0]
 	for _, state := range f.states {
 		s := &c.slots[1+state]
