@@ -93,9 +93,10 @@ type task struct {
 	past        past
 	sealed      *snapshot // waits for barriers
 	lastTrigger uint64
-	wanted      bool // the JobManager knows that something changed
-	urgent      bool // and that something waits
-	dirty       bool // something changed since the last seal
+	awaited     uint64 // no read overtakes until this trigger, or a later one, is committed; see awaitOpenEpoch
+	wanted      bool   // the JobManager knows that something changed
+	urgent      bool   // and that something waits
+	dirty       bool   // something changed since the last seal
 	account     account
 	reclaiming  reclaiming
 	done        bool // the ingresses are done, and an epoch will say so
@@ -129,6 +130,7 @@ type command struct {
 	released *segment           // which the spiller has done with
 	arrived  *arrival           // messages that were out of memory
 	rest     bool               // give back what the next batch makes again
+	crowds   bool               // give up memory for state that others need
 	glance   *wire.Query        // for what is committed
 }
 
@@ -297,6 +299,8 @@ func (t *task) obey() {
 			c.arrived.arrive()
 		case c.rest:
 			t.rest()
+		case c.crowds:
+			t.reclaiming.asked = true
 		case c.glance != nil:
 			t.glances = append(t.glances, c.glance)
 		case c.barrier.Trigger > t.lastTrigger:
