@@ -21,7 +21,8 @@ const (
 	readRuns = 3
 )
 
-// reads asks for the state of single keys over HTTP while the job drains a full topic.
+// reads asks for the state of single keys over HTTP while the job drains a full topic. In the runs without reads another server is asked whether it
+// lives: that is what waiting for a processor takes.
 func (b *bench) reads(ctx context.Context) error {
 	const source = "reads-in"
 	k, err := b.filled(ctx, source, uniform(b.keys))
@@ -30,6 +31,11 @@ func (b *bench) reads(ctx context.Context) error {
 	}
 	defer k.Close()
 	defer func() { _ = k.drop(context.WithoutCancel(ctx), source) }() // the next run would do it
+	idle, err := b.server(ctx, "reads-idle")
+	if err != nil {
+		return err
+	}
+	defer b.end(idle)
 	kinds := []struct{ name, query, target string }{
 		{"no", "", ""},
 		{"committed", "?consistency=committed", "<= 5"},
@@ -40,10 +46,11 @@ func (b *bench) reads(ctx context.Context) error {
 		for i, kind := range kinds {
 			j := job{name: fmt.Sprintf("reads-%s-%d", kind.name, n), parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true, source: source}
 			found, err := b.drainBeside(ctx, k, j, func(ctx context.Context, s *binary.Server) error {
+				path := "/v1/jobs/" + j.name + "/state/bench/count/%s" + kind.query
 				if i == 0 {
-					return nil
+					s, path = idle, "/healthz?key=%s"
 				}
-				read, err := b.read(ctx, s, "/v1/jobs/"+j.name+"/state/bench/count/%s"+kind.query)
+				read, err := b.read(ctx, s, path)
 				took[i].millis = append(took[i].millis, read...)
 				return err
 			})
@@ -55,13 +62,16 @@ func (b *bench) reads(ctx context.Context) error {
 	}
 	for i, kind := range kinds {
 		slices.Sort(perCPU[i])
-		if i == 0 {
-			continue
-		}
 		if len(took[i].millis) == 0 {
 			return fmt.Errorf("%s reads: none found a value", kind.name)
 		}
 		slices.Sort(took[i].millis)
+		if i == 0 {
+			const name = "reads: /healthz of another server, which has nothing to do, beside the same load, "
+			b.add(name+"p50", took[i].quantile(0.5), "ms", "")
+			b.add(name+"p99", took[i].quantile(0.99), "ms", "")
+			continue
+		}
 		name := "reads: " + kind.name + " reads of one key beside full load, "
 		b.add(name+"p50", took[i].quantile(0.5), "ms", "")
 		b.add(name+"p99", took[i].quantile(0.99), "ms", kind.target)
