@@ -179,3 +179,102 @@ func TestAReadThatOvertakesIsNeverOlderThanOutputOrAReadBeforeIt(t *testing.T) {
 		}
 	})
 }
+
+// holding has a value that expires and one that does not. A record takes the first away, and has the second count that.
+var holding = runtimetest.Module{{
+	Type: "t/counter", States: []string{"paid:int64", "hold:int64"},
+	Expires: map[string]*functions.Expiry{"hold": {After: functions.AfterWrite, Millis: 1000}},
+	Run: func(c *runtimetest.Call) error {
+		if string(c.Value) == "hold" {
+			c.SetInt(0, 7)
+			c.SetInt(1, 1)
+		} else if c.Int(1) == 1 {
+			c.SetInt(0, 8)
+			c.Set(1, nil)
+		}
+		return nil
+	},
+}}
+
+// readBeside reads the count of ann behind a change that cannot be committed, and then lets it be.
+func readBeside(t *testing.T, c *runtimetest.Cluster) int64 {
+	time.Sleep(200 * time.Millisecond)
+	read := make(chan int64, 1)
+	go func() { read <- countNow(t, c, "ann") }()
+	synctest.Wait()
+	c.Fault(nil)
+	return <-read
+}
+
+func TestAReadDoesNotOvertakeTheRecordThatHasTakenAValueInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startBehind(t, holding, 1000)
+		c.Deploy(c.Job("job", "v1", 1, "t/counter"))
+		c.Broker.Produce("in", "ann", []byte("hold"))
+		time.Sleep(900 * time.Millisecond)
+		countNow(t, c, "ann")
+		c.Fault(noCommit)
+		c.Broker.Produce("in", "ann", []byte("pay"))
+		if got := readBeside(t, c); got != 8 {
+			t.Errorf("the hold seems to have expired unpaid: %d", got)
+		}
+	})
+}
+
+func TestAReadDoesNotOvertakeARecordOfWhichAnotherTaskHasTold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		owner := func(key string) int {
+			return functions.Owner(functions.GroupOf(functions.Hash([]byte(key)), functions.DefaultKeyGroups), functions.DefaultKeyGroups, 2)
+		}
+		other := "b"
+		for owner(other) == owner("ann") {
+			other += "b"
+		}
+		c := startBehind(t, runtimetest.Module{{Type: "t/counter", States: []string{"n:int64"}, Run: func(c *runtimetest.Call) error {
+			if string(c.Value) == "tell" {
+				c.SetInt(0, c.Int(0)+1)
+				c.Send("t/counter", other, []byte("1"))
+				return nil
+			}
+			if string(c.Value) == "quiet" {
+				c.SetInt(0, 7)
+				return nil
+			}
+			return counter[0].Run(c)
+		}}}, 1000)
+		job := c.Job("job", "v1", 2, "t/counter")
+		job.Egresses[0].Delivery = functions.AtLeastOnce
+		c.Deploy(job)
+		for n := range 16 { // both tasks are behind
+			c.Broker.Produce("in", strconv.Itoa(n), []byte("quiet"))
+		}
+		c.Broker.Produce("in", "ann", []byte("quiet"))
+		time.Sleep(2 * time.Second)
+		countNow(t, c, "ann")
+		c.Fault(noCommit)
+		c.Broker.Produce("in", "ann", []byte("tell"))
+		if got := readBeside(t, c); got != 8 {
+			t.Errorf("the count is %d, and output has told of 8", got)
+		}
+	})
+}
+
+func TestAReadDoesNotOvertakeAnEpochWhoseManifestCanBeSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startBehind(t, typedCounter, 1000)
+		c.Deploy(c.Job("job", "v1", 1, "t/counter"))
+		c.Broker.Produce("in", "ann", []byte("7"))
+		time.Sleep(2 * time.Second)
+		countNow(t, c, "ann")
+		c.Fault(func(step, name string) error {
+			if step == "sync" && !strings.Contains(name, "/data/") {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		c.Broker.Produce("in", "ann", []byte("1"))
+		if got := readBeside(t, c); got != 8 {
+			t.Errorf("the count is %d, and another JobManager may have shown 8", got)
+		}
+	})
+}

@@ -41,6 +41,7 @@ type master struct {
 	route     atomic.Pointer[route]               // of calls; nil while no attempt runs
 	rests     atomic.Pointer[router.Problem]      // what calls are told of a job that somebody has to start; nil of any other
 	latest    atomic.Pointer[checkpoint.Manifest] // while an attempt runs
+	offered   atomic.Uint64                       // the last epoch whose manifest others may have seen, committed or not
 	questions questions
 	log       *slog.Logger
 	inbox     *wire.Inbox[func(context.Context) error]
@@ -226,6 +227,9 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 		j.claimedBy = j.record.Sequence
 	}
 	next.Term, next.Claim, next.Attempt = j.term, j.claimedBy, j.attempt.Attempt
+	if len(next.Snapshots) > 0 {
+		j.offered.Store(next.Snapshots[0].Number)
+	}
 	if err := j.manifests.Append(ctx, next); err != nil {
 		j.change.doubt(j.record, next)
 		j.doLater()

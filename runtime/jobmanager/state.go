@@ -94,7 +94,7 @@ func checkKey(key string) error {
 // currentState asks the task that has a key.
 func (m *Manager) currentState(ctx context.Context, j *master, q wire.Query) (StateView, error) {
 	if latest := j.latest.Load(); latest != nil && len(latest.Snapshots) > 0 {
-		q.Latest = latest.Snapshots[0].Number
+		q.Latest = max(latest.Snapshots[0].Number, j.offered.Load()) // a successor may have shown that one
 	}
 	a, err := m.askOwner(ctx, j, &q, readLimit)
 	if err != nil {

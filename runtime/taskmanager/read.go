@@ -19,7 +19,7 @@ func (t *task) answerRead(m *functions.Message, places []statestore.Entry, value
 	}
 	r := reply{correlation: binary.LittleEndian.Uint64(c), answer: router.Answer{Status: statusOK}}
 	if t.mayOvertake(m) {
-		committed, number, err := t.committedValues(m, values)
+		committed, number, err := t.committedValues(m)
 		if err != nil {
 			return err
 		}
@@ -51,8 +51,8 @@ func (t *task) mayOvertake(read *functions.Message) bool {
 		t.past.has(t.awaited, binary.LittleEndian.Uint64(read.Value))
 }
 
-// committedValues are those of an address, which has these now, in the last checkpoint, with its number; nil when they are not known.
-func (t *task) committedValues(m *functions.Message, now []wire.Value) (values []wire.Value, number uint64, err error) {
+// committedValues are those of an address in the last checkpoint, with its number; nil when they are not known.
+func (t *task) committedValues(m *functions.Message) (values []wire.Value, number uint64, err error) {
 	function := &t.program.functions[m.Target]
 	entries := t.places(function, m.Key)
 	known, err := t.state.ReadSealed(t.now, entries)
@@ -64,7 +64,7 @@ func (t *task) committedValues(m *functions.Message, now []wire.Value) (values [
 	}
 	values = valuesOf(function, entries, t.now)
 	for i := range function.lifetimes {
-		if now[i].Present && !values[i].Present { // it may have expired behind a record that has found it
+		if function.lifetimes[i].millis != 0 && !values[i].Present { // it may have expired behind a record that has found it
 			return nil, 0, nil
 		}
 	}

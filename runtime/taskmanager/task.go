@@ -354,5 +354,6 @@ func (t *task) deliver(m *functions.Message) {
 		t.mailbox.append(m)
 		return
 	}
+	t.awaitOpenEpoch() // who gets it may tell the outside
 	t.send(owner, m)
 }

@@ -117,7 +117,7 @@ type (
 		Function functions.TypeName `json:"function,omitzero"` // with Key: a linearizable read of one address
 		Key      []byte             `json:"key,omitempty"`
 		Since    uint64             `json:"since,omitempty"`   // with Key: its state as of this checkpoint or a later one, when that is known at once
-		Latest   uint64             `json:"latest,omitempty"`  // of a linearizable read: the last epoch that was committed when it began
+		Latest   uint64             `json:"latest,omitempty"`  // of a linearizable read: the last epoch that may have been committed when it began
 		Edits    []Value            `json:"edits,omitempty"`   // that are made first, all in one epoch
 		Erase    []Erased           `json:"erase,omitempty"`   // values in the key group of Key that nobody declares any more
 		Migrate  [][]byte           `json:"migrate,omitempty"` // keys in the key group of Key whose states Function is to move first
