@@ -81,7 +81,7 @@ func (it *item) hold(e *statestore.Entry) {
 // cache holds entries: those that were used last, and whatever Redis does not have yet. It is of the task's goroutine. Items stay where they
 // are until they are trimmed, or all are packed.
 //
-// With a Go map of items that are objects of their own, a record of the scenario stores took twice as long: half of it in the map and the collector.
+// With a Go map of items that are objects of their own, map and collector took a third of the time of a job whose state is not all here: the scenario stores pays for it.
 type cache struct {
 	chunks []*[chunkItems]item
 	gaps   []uint32 // numbers of items that are no entries
