@@ -141,7 +141,7 @@ func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	b.now = now
 	b.seen = b.seen[:0]
-	if len(entries) == 1 {
+	if len(entries) == 1 && !isTimer(&entries[0]) {
 		return b.readOne(&entries[0])
 	}
 	for len(entries) > 0 {

@@ -287,3 +287,13 @@ func TestTimersAreLoadedInNoMoreMemoryThanTheyTake(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestATimerIsFoundWhenItIsReadAlone(t *testing.T) {
+	b := memory.New(memory.Config{To: 1})
+	defer b.Close()
+	manyTimers(t, b, 1, []byte("a due time")).Release()
+	read := []statestore.Entry{timer(1, fmt.Sprintf("%016d", 0), "close", nil)}
+	if err := b.Read(1, read); err != nil || string(read[0].Value) != "a due time" {
+		t.Errorf("%q, error %v", read[0].Value, err)
+	}
+}
