@@ -112,3 +112,25 @@ func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 		t.Error("a key group is given to a backend that would never find its timers")
 	}
 }
+
+func TestATaskAtRestGivesBackWhatItsTimersHaveLeft(t *testing.T) {
+	const timers = 200_000
+	task := benchTask(t, functions.ExactlyOnce)
+	task.ingresses = nil
+	for _, cancel := range []bool{false, true} {
+		for i := range timers {
+			if key := numberedKey(i); cancel {
+				task.cancelDelayed(0, key, []byte("close"))
+			} else {
+				task.delay(&functions.Message{Key: key, SenderKey: key}, &abi.Op{Kind: abi.Later, Topic: []byte("close"), Delay: abi.MaxDelay})
+			}
+			writeDelayed(t, task)
+		}
+		task.state.Seal().Release()
+	}
+	before := task.state.Stats().Bytes
+	task.commands.Put(command{rest: true})
+	if err := task.turn(); err != nil || task.state.Stats().Bytes >= before {
+		t.Errorf("%d of %d bytes stay, error %v", task.state.Stats().Bytes, before, err)
+	}
+}

@@ -20,7 +20,7 @@ const (
 type reclaiming struct {
 	due   int64 // by task.steady
 	pause int64 // before that; 0: no look is planned
-	asked bool  // for memory, by makeRoom
+	asked bool  // for memory, by makeRoom or a rest
 }
 
 func (r *reclaiming) plan(now, pause int64) { r.due, r.pause = now+pause, pause }
