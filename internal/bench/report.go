@@ -127,7 +127,7 @@ const othersTook = "CPU taken by other machines meanwhile"
 
 func document(chapters []chapter) string {
 	var d strings.Builder
-	d.WriteString("# Benchmarks\n\nWritten by `make bench`; do not edit. Every run's output is checked record by record: a run that loses or doubles one has no figure.\n" +
+	d.WriteString("# Benchmarks\n\nWritten by `make bench` or `make bench-large`; do not edit. Every run's output is checked record by record: a run that loses or doubles one has no figure.\n" +
 		"Broker and load run on the same machine as weir. A CPU-second counts user and system time of the weir process alone.\n" +
 		"Figures of one table come from one run; those of two may be of different versions, and of hours in which other machines took more or less.\n")
 	last := ""

@@ -63,8 +63,9 @@ func (t *task) committedValues(m *functions.Message) (values []wire.Value, numbe
 		return nil, 0, nil
 	}
 	values = valuesOf(function, entries, t.now)
-	for i := range function.lifetimes {
-		if function.lifetimes[i].millis != 0 && !values[i].Present { // it may have expired behind a record that has found it
+	for i := range values {
+		// It may have expired behind a record that has found it, also by the time to live that a version before has given it.
+		if !values[i].Present && (t.program.version > 1 || i < len(function.lifetimes) && function.lifetimes[i].millis != 0) {
 			return nil, 0, nil
 		}
 	}
