@@ -299,7 +299,7 @@ func (t *task) obey() {
 			c.arrived.arrive()
 		case c.rest:
 			t.rest()
-			t.reclaiming.asked = true // timers that have come leave memory behind
+			t.reclaiming.asked = t.reclaiming.asked || t.alarms.first != nil // timers that have come leave memory behind
 		case c.crowds:
 			t.reclaiming.asked = true
 		case c.glance != nil:
