@@ -138,12 +138,7 @@ func TestAReadDoesNotOvertakeTheRecordThatHasKeptAValueAlive(t *testing.T) {
 		}
 		c.Fault(noCommit)
 		c.Broker.Produce("in", "ann", []byte("1"))
-		time.Sleep(200 * time.Millisecond)
-		read := make(chan int64, 1)
-		go func() { read <- countNow(t, c, "ann") }()
-		synctest.Wait()
-		c.Fault(nil)
-		if got := <-read; got != 8 {
+		if got := readBeside(t, c); got != 8 {
 			t.Errorf("the count, which has never expired, is %d", got)
 		}
 	})
