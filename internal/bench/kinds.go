@@ -33,12 +33,11 @@ func (b *bench) kinds(ctx context.Context) error {
 		return err
 	}
 	defer k.Close()
-	if err = k.recreate(ctx, source(mapEntries)); err == nil {
-		err = k.Fill(ctx, source(mapEntries), b.records, uniform(mapEntries))
-	}
+	second, err := b.filled(ctx, source(mapEntries), uniform(mapEntries))
 	if err != nil {
 		return err
 	}
+	second.Close() // k reaches the same broker
 	kinds := []struct {
 		function, guest, text string
 		keys                  int64
