@@ -43,18 +43,12 @@ func (x *index) home(tag uint32) int { return int(tag >> x.shift) }
 // full tells that one more slot would exceed the load.
 func (x *index) full() bool { return (x.used+1)*loadDen > len(x.slots)*loadNum }
 
-// slotsFor is the size of an index with room for n slots at the load.
-func slotsFor(n int) int {
+// resize makes room for n slots at the load.
+func (x *index) resize(a *arena, n int) error {
 	slots := minSlots
 	for slots*loadNum < n*loadDen {
 		slots *= 2
 	}
-	return slots
-}
-
-// resize makes room for n slots.
-func (x *index) resize(a *arena, n int) error {
-	slots := slotsFor(n)
 	if slots > maxSlots {
 		return fmt.Errorf("%w: a key group holds %d entries", statestore.ErrFull, x.used)
 	}

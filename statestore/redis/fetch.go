@@ -23,10 +23,10 @@ type request struct {
 // A batch has nearly as many key groups as entries. So the arguments of all commands share their memory, and go as pointers, which take none.
 func (b *Backend) fetch(entries []statestore.Entry) error {
 	slices.SortFunc(entries, func(x, y statestore.Entry) int { return int(x.Group) - int(y.Group) })
-	const each = 4 // arguments of a command for one entry
+	const head = 3 // arguments of a command ahead of its fields
 	ctx, pipe := context.Background(), b.store.client.Pipeline()
 	most := min(len(entries), len(b.groups))
-	requests, args, fields := make([]request, 0, most), make([]any, 0, (each-1)*most+len(entries)), make([]string, len(entries))
+	requests, args, fields := make([]request, 0, most), make([]any, 0, head*most+len(entries)), make([]string, len(entries))
 	for at := 0; at < len(entries); {
 		first, from := at, len(args)
 		g, err := b.group(entries[first].Group)

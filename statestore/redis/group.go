@@ -90,11 +90,8 @@ func (g *group) refused(mark string) error {
 // fieldOf names an entry in the hash of its key group.
 func fieldOf(e *statestore.Entry) string {
 	var room [64]byte // for most, on the stack
-	return string(appendField(room[:0], e))
-}
-
-func appendField(b []byte, e *statestore.Entry) []byte {
-	return append(append(strconv.AppendUint(b, uint64(e.State), 10), ':'), e.Key...)
+	field := append(strconv.AppendUint(room[:0], uint64(e.State), 10), ':')
+	return string(append(field, e.Key...))
 }
 
 // parseField sets what the name of a field says of an entry.
