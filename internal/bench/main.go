@@ -51,6 +51,8 @@ type bench struct {
 	log     *slog.Logger
 	results []result
 
+	broker *kafkabroker.Broker // nil when it is not one of this run
+
 	chapters     []chapter // of the scenarios that have come to their end
 	kept         bool      // they are written to the documents
 	version      string    // of weir, when the run began
@@ -78,6 +80,7 @@ var scenarios = []scenario{
 	{"kinds", true, (*bench).kinds},
 	{"timers", false, (*bench).timers},
 	{"reads", true, (*bench).reads},
+	{"reads-first", true, (*bench).readsFirst},
 	{"hotkey", true, (*bench).hotkey},
 	{"hostile", false, (*bench).hostile},
 	{"quota", true, (*bench).quota},
@@ -151,12 +154,11 @@ func run() error {
 	}
 	b.kafka = kafka
 	if kafka == "" && slices.ContainsFunc(chosen, func(s scenario) bool { return s.kafka }) {
-		broker, err := b.startKafka(ctx)
-		if err != nil {
+		if err := b.startKafka(ctx); err != nil {
 			return err
 		}
 		defer func() {
-			if err := broker.Stop(); err != nil {
+			if err := b.broker.Stop(); err != nil {
 				b.log.Warn("broker did not stop", "err", err)
 			}
 		}()
@@ -213,19 +215,19 @@ func (b *bench) prepare(ctx context.Context, work string) error {
 	return nil
 }
 
-func (b *bench) startKafka(ctx context.Context) (*kafkabroker.Broker, error) {
+func (b *bench) startKafka(ctx context.Context) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return nil, fmt.Errorf("find kafka: %w", err)
+		return fmt.Errorf("find kafka: %w", err)
 	}
-	broker, err := kafkabroker.Start(ctx, kafkabroker.Config{
+	b.broker, err = kafkabroker.Start(ctx, kafkabroker.Config{
 		Version: b.kafkaVersion, Dir: filepath.Join(b.dir, "broker"), Port: brokerPort, Cache: filepath.Join(cache, "weir-kafka"), Heap: kafkabroker.UsualHeap,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("start kafka: %w", err)
+		return fmt.Errorf("start kafka: %w", err)
 	}
-	b.kafka = broker.Address()
-	return broker, nil
+	b.kafka = b.broker.Address()
+	return nil
 }
 
 // sound refuses figures that are no numbers.

@@ -117,6 +117,9 @@ func (b *Broker) address(port int) string {
 	return net.JoinHostPort(cmp.Or(b.cfg.Address, "127.0.0.1"), strconv.Itoa(port))
 }
 
+// PID is that of the broker's process, and another one after Restart.
+func (b *Broker) PID() int { return b.cmd.Process.Pid }
+
 // Stop ends the broker in order.
 func (b *Broker) Stop() error { return b.end(syscall.SIGTERM) }
 
