@@ -180,6 +180,8 @@ func mapsAgree(t *testing.T) {
 			if fails {
 				word += " fail"
 			}
+			// What was read before tells nothing of an entry with another key, of another map, or in a later batch.
+			word = []string{"", "", "0?" + key + " ", "1?" + key + " ", "0?7 "}[random.IntN(5)] + word
 			c.Broker.Produce("in", address, []byte(word))
 		}
 		time.Sleep(quiet)

@@ -7,7 +7,7 @@ import (
 )
 
 // give has an aggregate take another number in, or deletes it.
-func (m *Maps) give(group, message int, s mapped, value []byte, present bool) int {
+func (m *Maps) give(group, message int, s *mapped, value []byte, present bool) int {
 	w := mapWrite{group: group, message: message, state: s.state, present: present, hash: m.batch.groups[group].hash, name: m.address(group)}
 	if present {
 		if len(value) != 8 {

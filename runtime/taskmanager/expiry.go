@@ -128,8 +128,8 @@ func wrote(writes []statestore.Entry, state uint16) bool {
 
 // use has an entry stay longer that get has just found, in a map whose entries expire after use. A read does not say which message it is of, so
 // the entry is written again as by the first of its group. The result is that of abi.Maps.
-func (m *Maps) use(group, index int, s mapped, key []byte) int {
-	e := &m.entry[0]
+func (m *Maps) use(group, index int, s *mapped, key []byte) int {
+	e := &m.reads[group]
 	if m.written(s.state|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.covers(e.Expires, m.task.now) {
 		return 0
 	}

@@ -27,7 +27,7 @@ type living struct {
 }
 
 // home is the address at which a group finds a list, with its hash: its own, or the one that its key group shares.
-func (m *Maps) home(group int, s mapped) (address []byte, hash uint64) {
+func (m *Maps) home(group int, s *mapped) (address []byte, hash uint64) {
 	if address, hash = m.address(group), m.batch.groups[group].hash; m.task.program.shares(s.state) {
 		address = m.task.home(address, s.state)
 		hash = functions.Hash(address)
@@ -36,7 +36,7 @@ func (m *Maps) home(group int, s mapped) (address []byte, hash uint64) {
 }
 
 // span is where a list is, as the running message sees it.
-func (m *Maps) span(group int, s mapped) (first, length int64) {
+func (m *Maps) span(group int, s *mapped) (first, length int64) {
 	address, hash := m.home(group, s)
 	value, _ := m.look(group, s.state, hash, address)
 	first, length = functions.ParseSpan(value)
@@ -61,7 +61,7 @@ func (m *Maps) span(group int, s mapped) (first, length int64) {
 }
 
 // listExpires is when the last entry of a list goes, which may be one that is appended: not ahead of those in front of it, also when their time to live was longer.
-func (m *Maps) listExpires(group int, s mapped, appends bool) int64 {
+func (m *Maps) listExpires(group int, s *mapped, appends bool) int64 {
 	if s.millis == 0 {
 		return 0
 	}
@@ -69,8 +69,8 @@ func (m *Maps) listExpires(group int, s mapped, appends bool) int64 {
 	expires := int64(0)
 	if w := m.written(s.state, hash, address); w != nil {
 		expires = w.expires
-	} else if m.read(group, s.state, hash, address); m.entry[0].Present {
-		expires = m.entry[0].Expires
+	} else if _, present := m.read(group, s.state, hash, address); present {
+		expires = m.reads[group].Expires
 	}
 	if appends {
 		expires = max(expires, s.expiry(m.task.now))
@@ -79,7 +79,7 @@ func (m *Maps) listExpires(group int, s mapped, appends bool) int64 {
 }
 
 // getListed is an entry by its place, or the length of a list, without a key.
-func (m *Maps) getListed(group int, s mapped, key []byte) (value []byte, present bool) {
+func (m *Maps) getListed(group int, s *mapped, key []byte) (value []byte, present bool) {
 	first, length := m.span(group, s)
 	if len(key) == 0 {
 		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(length))
@@ -94,7 +94,7 @@ func (m *Maps) getListed(group int, s mapped, key []byte) (value []byte, present
 }
 
 // writeList appends an entry to a list, or takes the first one away.
-func (m *Maps) writeList(group, message int, s mapped, key, value []byte, appends bool) int {
+func (m *Maps) writeList(group, message int, s *mapped, key, value []byte, appends bool) int {
 	address, hash := m.home(group, s)
 	first, length := m.span(group, s)
 	number := functions.MapNumber(first)
@@ -129,7 +129,7 @@ func (m *Maps) writeList(group, message int, s mapped, key, value []byte, append
 }
 
 // nextListed is MapNext for lists.
-func (m *Maps) nextListed(group int, s mapped, from []byte, behind bool, out []byte) (n int, work int64) {
+func (m *Maps) nextListed(group int, s *mapped, from []byte, behind bool, out []byte) (n int, work int64) {
 	first, length := m.span(group, s)
 	at, ok := functions.ParseMapNumber(from)
 	if ok && behind {

@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"bytes"
 	"errors"
+	"math/bits"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -33,8 +34,8 @@ type Maps struct {
 	size    int        // of all writes
 	settled int        // writes of groups whose results have been looked at
 	keys    mapKeys
-	entry   [1]statestore.Entry // that was read last, under the name looked
-	looked  []byte
+	reads   []statestore.Entry // by group: the one that it has read last, with a name of its own. Most that are written are that one
+	readers uint64             // a bit for each group that has one
 	name    []byte
 	alive   living             // of the list that was asked for last
 	measure []byte             // an aggregate, the length of a list, or where it is
@@ -84,7 +85,10 @@ func (m *Maps) Begin() {
 	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
 	m.spread(usualBits)
 	m.full, m.asked, m.sizes, m.grown, m.used = false, nil, nil, 0, 0
-	m.entry[0], m.alive = statestore.Entry{}, living{group: -1}
+	m.alive = living{group: -1}
+	for ; m.readers != 0; m.readers &= m.readers - 1 {
+		m.reads[bits.TrailingZeros64(m.readers)].Value = nil
+	}
 }
 
 // serve makes the maps of a batch those that its guest finds.
@@ -107,15 +111,15 @@ type mapped struct {
 }
 
 // find tells which map a guest means.
-func (m *Maps) find(group, index int) (s mapped, ok bool) {
+func (m *Maps) find(group, index int) (s *mapped, ok bool) {
 	if group < 0 || group >= m.batch.groupN {
-		return s, false
+		return nil, false
 	}
 	called := m.task.program.functions[m.batch.groups[group].target].called
 	if index < 0 || index >= len(called) {
-		return s, false
+		return nil, false
 	}
-	return called[index], true
+	return &called[index], true
 }
 
 // address is the key of a group.
@@ -161,18 +165,29 @@ func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []
 	if w := m.written(state, hash, name); w != nil {
 		return w.value, w.present
 	}
-	m.looked = append(m.looked[:0], name...)
-	return m.read(group, state, hash, m.looked)
+	return m.read(group, state, hash, name)
 }
 
 // read looks into the state.
 func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
-	e := &m.entry[0]
-	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, name
-	if m.remote != nil && !m.awaits(e) || !m.readAll(m.entry[:]) {
+	for len(m.reads) <= group {
+		m.reads = append(m.reads, statestore.Entry{})
+	}
+	e := &m.reads[group]
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, append(e.Key[:0], name...)
+	m.readers |= 1 << group
+	if m.remote != nil && !m.awaits(e) || !m.readAll(m.reads[group:group+1]) {
 		e.Value, e.Present, e.Expires = nil, false, 0
 	}
 	return e.Value, e.Present
+}
+
+// lastRead is the entry that a group has read last in this batch, if it is of that state.
+func (m *Maps) lastRead(group int, state uint16) *statestore.Entry {
+	if m.readers&(1<<group) == 0 || m.reads[group].State != state {
+		return nil
+	}
+	return &m.reads[group]
 }
 
 // readAll is false when the state has failed.
@@ -243,9 +258,22 @@ func (m *Maps) write(group, message, index int, key, value []byte, present bool)
 	if m.task.program.shares(s.state) {
 		return m.ask(group, message, s.state, key, value, present)
 	}
+	var w mapWrite // field by field, as in batch.add
+	w.group, w.message, w.state, w.listed = group, message, s.state|functions.MapEntries, true
+	w.present, w.expires, w.value = present, s.expiry(m.task.now), value
+	w.name, w.hash = m.nameOf(group, w.state, key)
+	return m.put(&w)
+}
+
+// nameOf is the name of an entry of a group's own map, as a view, with its hash.
+func (m *Maps) nameOf(group int, state uint16, key []byte) (name []byte, hash uint64) {
+	if e := m.lastRead(group, state); e != nil {
+		if _, read, _ := functions.SplitMapEntry(e.Key); bytes.Equal(read, key) {
+			return e.Key, e.Hash
+		}
+	}
 	m.name = functions.AppendMapEntry(m.name[:0], m.address(group), key)
-	return m.put(&mapWrite{group: group, message: message, state: s.state | functions.MapEntries, listed: true, present: present, expires: s.expiry(m.task.now),
-		hash: functions.Hash(m.name), name: m.name, value: value})
+	return m.name, functions.Hash(m.name)
 }
 
 // put copies a write behind the others.
@@ -271,7 +299,7 @@ func (m *Maps) put(w *mapWrite) int {
 		m.keys.add(last)
 		return 0
 	}
-	if e := &m.entry[0]; e.Hash == w.hash && e.State == w.state && bytes.Equal(e.Key, w.name) { // most are read before
+	if e := m.lastRead(w.group, w.state); e != nil && e.Hash == w.hash && bytes.Equal(e.Key, w.name) {
 		w.known, w.existed = true, e.Present
 	}
 	bucket := m.bucket(w.hash)
