@@ -47,7 +47,7 @@ type Backend struct {
 	dirty  []*table    // with a block for this epoch
 	now    int64       // that the last Read has told
 	sink   uint64      // keeps the loads that warm the cache
-	seen   []candidate // of the last Read, in its order, for the Write that follows it
+	seen   []candidate // of the last Read, and of those of one entry behind it, in their order, for the Write that follows
 	views  []byte      // keys and values of timers that were put together since the last Write
 	undo   undo
 
@@ -140,10 +140,10 @@ func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 // Read looks entries up; see statestore.Backend.
 func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	b.now = now
-	b.seen = b.seen[:0]
 	if len(entries) == 1 && !isTimer(&entries[0]) {
 		return b.readOne(&entries[0])
 	}
+	b.seen = b.seen[:0]
 	for len(entries) > 0 {
 		n := min(window, len(entries))
 		found := b.look(entries[:n])
@@ -174,7 +174,8 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	return nil
 }
 
-// readOne is Read of one entry, as a guest asks for those of maps (BenchmarkKinds): there are no others to wait for together.
+// readOne is Read of one entry, as a guest asks for those of maps (BenchmarkKinds): there are no others to wait for together. What it finds
+// joins what was seen, since a batch makes many of them ahead of its Write.
 func (b *Backend) readOne(e *statestore.Entry) error {
 	e.Present, e.Expires, e.Value = false, 0, nil
 	place, err := b.place(e.Group)
@@ -182,8 +183,17 @@ func (b *Backend) readOne(e *statestore.Entry) error {
 		return err
 	}
 	t := *place
-	if _, ref := t.find(e, t.tag(e.State, e.Key, e.Hash)); ref != 0 {
-		t.read(t.at(ref), b.now, e)
+	if len(b.seen) == maxSeen {
+		b.seen = b.seen[:0]
+	}
+	b.seen = slices.Grow(b.seen, 1)[:len(b.seen)+1]
+	c := &b.seen[len(b.seen)-1]
+	c.hash, c.group, c.state, c.table, c.entry, c.frees = e.Hash, e.Group, e.State, t, nil, t.frees
+	tag := t.tag(e.State, e.Key, e.Hash)
+	b.sink += t.approach(tag, len(e.Key))
+	if _, ref := t.find(e, tag); ref != 0 {
+		c.entry = t.at(ref)
+		t.read(c.entry, b.now, e)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/weir-run/weir/functions"
@@ -48,8 +49,10 @@ func readAlike(t *testing.T, random *rand.Rand, b *memory.Backend, twin *statest
 		reads[i].State, reads[i].Group = uint16(random.IntN(2)), functions.KeyGroup(random.IntN(2))
 	}
 	want := append([]statestore.Entry(nil), reads...)
-	if err := b.Read(1, reads); err != nil {
-		t.Fatal(err)
+	for some := range slices.Chunk(reads, []int{1, len(reads) + 1}[random.IntN(2)]) { // one by one, as of maps, or all at once
+		if err := b.Read(1, some); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := twin.Read(1, want); err != nil {
 		t.Fatal(err)

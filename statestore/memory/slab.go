@@ -44,6 +44,8 @@ const (
 	maxChunkBytes = unitBytes << chunkUnitBits
 	// chunkShare bounds the unused end of the last chunk: a chunk is at most a sixteenth of what the slab has.
 	chunkShare = 16
+	// lateChunks are seven eighths of a slab whose chunks still grow: they double after chunkShare.
+	lateChunks = 3 * chunkShare
 
 	smallClasses = 64 // of 4 to 256 bytes, then eight per power of two
 	smallBytes   = smallClasses * unitBytes
