@@ -151,6 +151,14 @@ func (c *Call) enter() (n, code int) {
 		c.slots[i].usable, c.slots[i].bad = false, false
 	}
 	f := registered.functions[index]
+	if c.function != nil {
+		for _, state := range c.function.maps {
+			c.slots[1+state].called = 0
+		}
+	}
+	for i, state := range f.maps {
+		c.slots[1+state].called = 1 + i
+	}
 	if f.renews { // its reads write, and the host takes writes in the order of their groups
 		c.endSets()
 	}

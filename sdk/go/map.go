@@ -257,12 +257,11 @@ var (
 
 // mapped is the index of a map among those of the function at hand. It panics when the function does not name it.
 func (c *Call) mapped(slot int) int {
-	for i, state := range c.function.maps {
-		if state == slot-1 {
-			return i
-		}
+	s := &c.slots[slot]
+	if s.called == 0 {
+		panic(s)
 	}
-	panic(&c.slots[slot])
+	return s.called - 1
 }
 
 // entry reads the value of a key into the call's buffer.

@@ -105,3 +105,14 @@ func TestALargeMapIsWalkedInPages(t *testing.T) {
 		t.Errorf("a long key: %v", err)
 	}
 }
+
+func TestAMapIsOutOfReachOfTheNextFunction(t *testing.T) {
+	defer func() { undeclared = nil }()
+	undeclared = func(c *weir.Call) { stock.Get(c, "pear") }
+	h := weirtest.New(calm{t})
+	h.Invoke("t/store", "ann", "add pear")
+	got := h.Invoke("t/undeclared", "ann", "")
+	if got.Failure == nil || !strings.Contains(got.Failure.Text, `t/undeclared does not name state "stock" in Handle`) {
+		t.Errorf("failure %v", got.Failure)
+	}
+}

@@ -22,6 +22,7 @@ type slot struct {
 	usable   bool   // by the function at hand
 	bad      bool   // it is no number, but should be
 	index    int    // in registry.states; -1 for the first slot, which no state has
+	called   int    // place among the maps of the function at hand, from 1; 0: it is none of them
 	value    []byte
 	kept     []byte // value before
 	buffers  [2][]byte
