@@ -16,6 +16,13 @@ func counted(key string, n byte) uint64 {
 	return pair(r)
 }
 
+// inEntry is counted for an entry of the key's map.
+func inEntry(key string, entry, n byte) uint64 {
+	r := feed.Record("out", []byte(key), 0)
+	r.Value[8], r.Value[15] = entry, n
+	return pair(r)
+}
+
 func TestExactFindsWhatIsLostOrDoubled(t *testing.T) {
 	const a, b = "k00000001", "k00000002"
 	for name, c := range map[string]struct {
@@ -28,6 +35,7 @@ func TestExactFindsWhatIsLostOrDoubled(t *testing.T) {
 		"from the middle":   {[]uint64{counted(a, 2), counted(a, 3)}, false, ""},
 		"middle lost":       {[]uint64{counted(a, 1), counted(a, 4), counted(b, 1)}, true, "lost 2, doubled 0"},
 		"doubled":           {[]uint64{counted(a, 1), counted(a, 1), counted(a, 2)}, true, "lost 0, doubled 1"},
+		"entries of a map":  {[]uint64{inEntry(a, 1, 1), inEntry(a, 2, 1), inEntry(a, 1, 3)}, true, "lost 1, doubled 0"},
 		"never counted":     {[]uint64{counted(a, 0)}, true, "without a count"},
 		"key is no number":  {[]uint64{counted("kx", 1)}, true, "without a count"},
 		"nothing came back": {nil, true, ""},

@@ -116,13 +116,14 @@ func (t *topics) read(ctx context.Context, topic string, n int64) ([]uint64, err
 	return seen, nil
 }
 
-// pair packs key and count, so that sorting brings the counts of a key together.
+// pair packs key and count, so that sorting brings the counts of a key together. The first byte of a count tells the entries of a map apart, whose keys are
+// below 2^24.
 func pair(r *kgo.Record) uint64 {
 	key, err := strconv.ParseUint(string(r.Key[1:]), 10, 32)
 	if err != nil || len(r.Value) < 16 {
 		return 0 // key 0 with count 0, which exact refuses
 	}
-	return key<<32 | binary.BigEndian.Uint64(r.Value[8:])&0xFFFFFFFF
+	return key<<32 | binary.BigEndian.Uint64(r.Value[8:])&0xFF000000_FFFFFFFF
 }
 
 // exact checks packed pairs; fromOne says that each key's first count must be 1.

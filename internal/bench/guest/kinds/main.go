@@ -33,7 +33,7 @@ func countDaily(c *weir.Call, value []byte) error {
 	return nil
 }
 
-// countMapped counts in the entry that a record's time chooses. Its two digits end the key of the output, for which the checker wants 1, 2, 3.
+// countMapped counts in the entry that a record's time chooses. The checker, which wants 1, 2, 3 of each entry, finds its number in the first byte of the count.
 func countMapped(c *weir.Call, value []byte) error {
 	if len(value) < countAt+8 {
 		return short(value)
@@ -41,9 +41,8 @@ func countMapped(c *weir.Call, value []byte) error {
 	entry := int64(binary.BigEndian.Uint64(value) * 0x9e3779b97f4a7c15 >> 32 % 100)
 	n := counts.Get(c, entry) + 1
 	counts.Set(c, entry, n)
-	binary.BigEndian.PutUint64(value[countAt:], uint64(n))
-	var key [16]byte
-	c.Egress("out").PutBytes(string(append(append(key[:0], c.Key()...), '0'+byte(entry/10), '0'+byte(entry%10))), value)
+	binary.BigEndian.PutUint64(value[countAt:], uint64(entry<<56|n))
+	c.Egress("out").PutBytes(c.Key(), value)
 	return nil
 }
 
