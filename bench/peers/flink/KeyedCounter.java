@@ -34,6 +34,8 @@ public final class KeyedCounter {
   private static final int KEY_BYTES = 9;
   /** Where a record's value has room for the count. */
   private static final int COUNT_AT = 8;
+  /** The state of a key where that is large: with the key it makes 100 bytes. */
+  private static final int KEPT_BYTES = 91;
   /** Larger batches than the 16 KiB of the default: they save requests under full load. */
   private static final int BATCH_BYTES = 256 << 10;
   /** Above any pause between two checkpoints, and below what the broker allows. */
@@ -52,7 +54,7 @@ public final class KeyedCounter {
     StreamExecutionEnvironment env = StreamExecutionEnvironment.createLocalEnvironment(tasks, configuration(given));
     env.fromSource(source(given), WatermarkStrategy.noWatermarks(), "in")
         .keyBy(KeyedCounter::key, Types.STRING)
-        .process(new Count())
+        .process(given.containsKey("large") ? new Keep() : new Count())
         .returns(RECORD)
         .sinkTo(sink(given));
     env.execute("keyed counter");
@@ -78,7 +80,9 @@ public final class KeyedCounter {
     c.setString("state.backend.type", backend);
     if (backend.equals("rocksdb")) {
       c.setString("execution.checkpointing.incremental", "true");
-      c.setString("taskmanager.memory.managed.size", "512m"); // as much as Weir has for state on disk
+      c.setString("taskmanager.memory.managed.size", given.getOrDefault("large", "512m")); // 512m is what Weir has by default
+      c.setString("state.backend.rocksdb.localdir", given.get("dir") + "/rocksdb");
+      c.setString("state.backend.rocksdb.use-bloom-filter", "" + given.containsKey("large")); // so that a read looks into one file
     }
     c.setString("pipeline.object-reuse", "true");
     c.setString("pipeline.generic-types", "false");
@@ -143,6 +147,25 @@ public final class KeyedCounter {
       count.update(n);
       ByteBuffer.wrap(record).putLong(KEY_BYTES + COUNT_AT, n);
       out.collect(record);
+    }
+  }
+
+  /** Keep counts in a state that is the beginning of the last record's value, and emits time and count alone. */
+  private static final class Keep extends KeyedProcessFunction<String, byte[], byte[]> {
+    private transient ValueState<byte[]> kept;
+
+    @Override
+    public void open(OpenContext context) {
+      kept = getRuntimeContext().getState(new ValueStateDescriptor<>("kept", RECORD));
+    }
+
+    @Override
+    public void processElement(byte[] record, Context context, Collector<byte[]> out) throws Exception {
+      byte[] before = kept.value();
+      long n = before == null ? 1 : ByteBuffer.wrap(before).getLong(COUNT_AT) + 1;
+      ByteBuffer.wrap(record).putLong(KEY_BYTES + COUNT_AT, n);
+      kept.update(Arrays.copyOfRange(record, KEY_BYTES, KEY_BYTES + KEPT_BYTES));
+      out.collect(Arrays.copyOf(record, KEY_BYTES + COUNT_AT + Long.BYTES));
     }
   }
 

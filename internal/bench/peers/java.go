@@ -101,6 +101,9 @@ func (j *javaSystem) start(_ context.Context, a assignment) (process, error) {
 		"-cp", strings.Join([]string{j.classes, filepath.Join(sources, j.name), filepath.Join(j.jars, "*")}, string(os.PathListSeparator)), "KeyedCounter",
 		"brokers="+a.brokers, "in="+a.in, "out="+a.out, "id="+a.id, "dir="+filepath.Join(a.dir, "state"),
 		"delivery="+a.Delivery, "interval="+a.Interval, "tasks="+strconv.Itoa(a.tasks))
+	if a.large > 0 {
+		args = append(args, "large="+strconv.FormatInt(max(a.large/rocksShare, leastRocksBytes), 10))
+	}
 	return launch(exec.Command("java", args...), filepath.Join(a.dir, "log"))
 }
 

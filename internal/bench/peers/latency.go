@@ -127,7 +127,7 @@ func quantile(sorted []float64, q float64) float64 {
 
 // send keeps to the schedule: a record that is late carries the time it should have had.
 func (c *contest) send(ctx context.Context, topic string, s schedule) error {
-	next, sent := draw(c.keys), feed.NewSent()
+	next, sent := draw(c.keys, 0), feed.NewSent()
 	for i := int64(0); i < s.total; {
 		for now := time.Now().UnixNano(); i < s.total && s.of(i) <= now; i++ {
 			c.kafka.Client.Produce(ctx, feed.Record(topic, next(), s.of(i)), sent.Done)

@@ -36,7 +36,9 @@ type contest struct {
 	records  int64 // of a throughput run behind its first, equal pass; 0 leaves throughput out
 	seconds  int   // of a latency run behind its first, equal pass, and of a pass of calls; 0 leaves both out
 	keys     int64
-	tasks    int // of each system
+	tasks    int    // of each system
+	large    bool   // state is large, and on disk: see largeLineup
+	flags    string // that tell this run from others
 	kafka    *topics
 	log      *slog.Logger
 	systems  map[string]system
@@ -60,15 +62,18 @@ func run() error {
 	c := &contest{log: slog.New(slog.NewTextHandler(os.Stderr, nil)), versions: map[string]string{}, unfit: map[string]error{}, written: map[string]bool{}}
 	var only, delivery, kafka, work, weir string
 	flag.StringVar(&weir, "weir", "bin/weir", "the binary to measure")
-	flag.StringVar(&only, "only", "", "systems beside weir, comma separated; empty runs all and writes the documents")
-	flag.StringVar(&delivery, "delivery", "", "exactly-once or at-least-once; empty runs both and writes the documents")
+	flag.StringVar(&only, "only", "", "systems beside weir, comma separated; empty runs all")
+	flag.StringVar(&delivery, "delivery", "", "exactly-once or at-least-once; empty runs both")
+	flag.BoolVar(&c.large, "large", false, "throughput with 100 bytes of state for each key, most of it on disk, beside "+rocksName+" alone")
+	write := flag.Bool("write", true, "keep the figures, in place of those of a run with the same flags")
 	flag.StringVar(&kafka, "kafka", "", "address of a broker that runs; empty starts one")
 	flag.StringVar(&work, "dir", ".cache", "where files are written")
-	flag.Int64Var(&c.records, "records", 20_000_000, "records of a throughput run, behind as many that warm it up; 0 leaves throughput out")
+	flag.Int64Var(&c.records, "records", 20_000_000, "records of a throughput run, behind as many that warm it up, or with -large one for each key; 0 leaves throughput out")
 	flag.IntVar(&c.seconds, "seconds", 60, "of load of a latency run, behind as many that warm it up, and of calls; 0 leaves both out")
 	flag.Int64Var(&c.keys, "keys", 1_000_000, "distinct keys")
 	flag.IntVar(&c.tasks, "tasks", 2, "tasks or threads of each system")
 	flag.Parse()
+	c.flags = telling(flag.CommandLine)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
@@ -78,6 +83,12 @@ func run() error {
 	}
 	if c.keys < 1 || c.keys > tally.MaxKeys || c.tasks < 1 || c.records < 0 || c.seconds < 0 {
 		return fmt.Errorf("-keys must be 1 to %d, -tasks at least 1, -records and -seconds not negative", tally.MaxKeys)
+	}
+	if c.large {
+		if only+delivery != "" {
+			return errors.New("-large has a lineup of its own: leave -only and -delivery out")
+		}
+		chosen, c.seconds = largeLineup, 0
 	}
 	calling := chooseCalls(only, delivery)
 	if c.seconds == 0 {
@@ -91,10 +102,21 @@ func run() error {
 		return failed // no broker, and nothing to write
 	}
 	failed = errors.Join(failed, c.call(ctx, calling))
-	if only == "" && delivery == "" && ctx.Err() == nil {
+	if *write && ctx.Err() == nil {
 		failed = errors.Join(failed, c.write())
 	}
 	return failed
+}
+
+// telling is the flags that say what is measured and differ from their defaults, by name.
+func telling(flags *flag.FlagSet) string {
+	var told []string
+	flags.Visit(func(f *flag.Flag) {
+		if value := f.Value.String(); value != f.DefValue && !slices.Contains([]string{"weir", "kafka", "dir", "write"}, f.Name) {
+			told = append(told, strings.TrimSuffix("-"+f.Name+"="+value, "=true"))
+		}
+	})
+	return strings.Join(told, " ")
 }
 
 // count runs what goes from Kafka to Kafka.

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
+	"flag"
 	"math"
 	"os"
 	"os/exec"
@@ -61,7 +61,7 @@ func TestSteadyPartIsTheSecondHalfOfTheSecondPass(t *testing.T) {
 		r.cpu += 0.25 * float64(max(0, i-20))
 		readings = append(readings, r)
 	}
-	found, err := steady(readings, 2_000)
+	found, err := steady(readings, 2_000, 2_000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,8 @@ func TestQuantilesAreOfSortedValues(t *testing.T) {
 func TestSlowSystemsDrainATenth(t *testing.T) {
 	c := &contest{records: 500}
 	for _, e := range lineup {
-		if got, slow := c.pass(e), e.System == "statefun"; slow != (got == 50) || !slow != (got == 500) {
+		first, got := c.passes(e)
+		if slow := e.System == "statefun"; first != got || slow != (got == 50) || !slow != (got == 500) {
 			t.Errorf("%s drains %d records", e.System, got)
 		}
 	}
@@ -108,7 +109,7 @@ func TestPartWithFewCommitsHasNoFigure(t *testing.T) {
 		{at: start, done: 0}, {at: start.Add(time.Second), done: 160, cpu: 1}, {at: start.Add(2 * time.Second), done: 180, cpu: 2},
 		{at: start.Add(3 * time.Second), done: 200, cpu: 3},
 	}
-	if got, err := steady(readings, 100); err == nil || !strings.Contains(err.Error(), "2 commits") {
+	if got, err := steady(readings, 100, 100); err == nil || !strings.Contains(err.Error(), "2 commits") {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
@@ -139,30 +140,72 @@ func TestFiguresShowRatiosAgainstTheMeanOfWeirWithTheSameGuarantee(t *testing.T)
 	}
 }
 
-func TestRunIsWrittenForProgramsAndForPeople(t *testing.T) {
+func TestStateOnDiskIsComparedWithStateOnDisk(t *testing.T) {
+	of := func(system string, perCPU float64) row {
+		return row{entry: entry{System: system, Delivery: exactlyOnce, Interval: auto}, Throughput: &throughput{PerCPUSecond: perCPU}}
+	}
+	r := report{Records: 1, Rows: []row{of(weirName, 900), of(weirCName, 990), of(weirDiskName, 100), of(rocksName, 50), of(weirDiskName, 200)}}
+	if got, want := r.figures(), "| flink-rocksdb | exactly-once | auto | 50 | 3.00 |  |"; !strings.Contains(got, want) {
+		t.Errorf("%q is not in\n%s", want, got)
+	}
+}
+
+func TestRunTakesThePlaceOfOneWithTheSameFlagsAndOfNoOther(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{resultsFile: "", documentFile: "above\n" + page.FiguresBegin + page.FiguresEnd} {
+	for name, text := range map[string]string{resultsFile: "[]", documentFile: "above\n" + page.FiguresBegin + page.FiguresEnd} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c := &contest{records: 100, keys: 10, tasks: 2, brokerIs: "4.1.1", versions: map[string]string{weirName: "v1"}, rows: []row{
-		{entry: entry{System: weirName, Delivery: exactlyOnce, Interval: auto}, Version: "v1", Throughput: &throughput{Pass: 100, PerCPUSecond: 500, Checked: 200}},
-	}}
-	if err := c.write(); err != nil {
-		t.Fatal(err)
+	rows := map[string][]row{}
+	for i, flags := range []string{"-only=flink", "", "-only=flink"} {
+		rows[flags] = []row{{entry: lineup[0], Throughput: &throughput{PerCPUSecond: float64(500 + i)}, Latency: &latency{P50: 8}}}
+		if err := (&contest{flags: flags, records: 100, seconds: 5, rows: rows[flags]}).write(); err != nil {
+			t.Fatal(err)
+		}
 	}
-	text, err := os.ReadFile(resultsFile)
+	runs, err := readRuns(resultsFile)
+	if err != nil || len(runs) != 2 || !reflect.DeepEqual(runs[0].Rows, rows[""]) || !reflect.DeepEqual(runs[1].Rows, rows["-only=flink"]) {
+		t.Errorf("read back %+v, %v", runs, err)
+	}
+	written, err := os.ReadFile(documentFile)
+	if err != nil || string(written) != "above\n"+page.FiguresBegin+sections(runs)+page.FiguresEnd {
+		t.Errorf("the page is %q, %v", written, err)
+	}
+}
+
+func TestThePageShowsTheRunsThatAreKept(t *testing.T) {
+	t.Chdir("../../..")
+	runs, err := readRuns(resultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got report
-	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got.Rows, c.rows) || got.Records != 100 {
-		t.Errorf("read back %+v, %v", got, err)
+	if written, err := os.ReadFile(documentFile); err != nil || !strings.Contains(string(written), page.FiguresBegin+sections(runs)+page.FiguresEnd) {
+		t.Errorf("%v; the figures of %s should be\n%s", err, documentFile, sections(runs))
 	}
-	written, err := os.ReadFile(documentFile)
-	if err != nil || !strings.HasPrefix(string(written), "above\n"+page.FiguresBegin) || !strings.Contains(string(written), "| weir v1 | exactly-once | auto | 500 | 1.00 |  |") {
-		t.Errorf("the page is %q, %v", written, err)
+}
+
+func TestRunIsToldByTheFlagsThatChangeWhatIsMeasured(t *testing.T) {
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	flags.String("only", "", "")
+	flags.String("weir", "", "")
+	flags.Int("tasks", 2, "")
+	flags.Bool("large", false, "")
+	err := flags.Parse(strings.Fields("-weir elsewhere -only flink -tasks 2 -large"))
+	if got, want := telling(flags), "-large -only=flink"; err != nil || got != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestWithLargeStateTheFirstPassHasEveryKey(t *testing.T) {
+	c := &contest{large: true, keys: 50, records: 7}
+	first, second := c.passes(largeLineup[0])
+	next, seen := draw(c.keys, first), map[string]bool{}
+	for range first {
+		seen[string(next())] = true
+	}
+	if behind := next(); len(seen) != 50 || second != 7 || !seen[string(behind)] {
+		t.Errorf("%d keys in %d records, and then %d, of which the first is %s", len(seen), first, second, behind)
 	}
 }
 

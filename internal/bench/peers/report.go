@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,6 +22,7 @@ const (
 
 // report is one run with all that it takes to read its figures.
 type report struct {
+	Flags    string `json:"flags"` // no other run has them; empty for one of everything
 	Date     string `json:"date"`
 	Machine  string `json:"machine"`
 	Versions string `json:"versions"`
@@ -27,31 +30,63 @@ type report struct {
 	Seconds  int    `json:"seconds"` // of a pass of the latency runs, and of calls
 	Keys     int64  `json:"keys"`
 	Tasks    int    `json:"tasks"`
+	Large    bool   `json:"large,omitempty"`
 	Rows     []row  `json:"rows"`
 
-	Calls []callRow `json:"calls"`
+	Calls []callRow `json:"calls,omitempty"`
 }
 
 func (c *contest) report(now time.Time) report {
 	return report{
+		Flags:    c.flags,
 		Date:     now.UTC().Format(time.DateOnly),
 		Machine:  page.Machine(),
-		Versions: fmt.Sprintf("weir %s, %s, Apache Kafka %s", c.versions[weirName], runtime.Version(), c.brokerIs),
-		Records:  c.records, Seconds: c.seconds, Keys: c.keys, Tasks: c.tasks, Rows: c.rows, Calls: c.callRows,
+		Versions: fmt.Sprintf("weir %s, %s, Apache Kafka %s", cmp.Or(c.versions[weirName], c.versions[weirDiskName]), runtime.Version(), cmp.Or(c.brokerIs, "not used")),
+		Records:  c.records, Seconds: c.seconds, Keys: c.keys, Tasks: c.tasks, Large: c.large, Rows: c.rows, Calls: c.callRows,
 	}
 }
 
-// write keeps the figures, for programs and for people.
+// write keeps the figures, for programs and for people, beside those of runs with other flags.
 func (c *contest) write() error {
-	r := c.report(time.Now())
-	text, err := json.MarshalIndent(r, "", "  ")
+	runs, err := readRuns(resultsFile)
+	if err != nil {
+		return err
+	}
+	runs = slices.DeleteFunc(runs, func(r report) bool { return r.Flags == c.flags })
+	runs = append(runs, c.report(time.Now()))
+	slices.SortFunc(runs, func(a, b report) int { return strings.Compare(a.Flags, b.Flags) })
+	text, err := json.MarshalIndent(runs, "", "  ")
 	if err != nil {
 		return fmt.Errorf("write results: %w", err)
 	}
 	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write results: %w", err)
 	}
-	return page.Splice(documentFile, r.figures())
+	return page.Splice(documentFile, sections(runs))
+}
+
+func readRuns(path string) (runs []report, err error) {
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &runs)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read earlier results: %w", err)
+	}
+	return runs, nil
+}
+
+// sections is all runs as Markdown, each under its flags.
+func sections(runs []report) string {
+	var d strings.Builder
+	for _, r := range runs {
+		title := "Everything"
+		if r.Flags != "" {
+			title = "`" + r.Flags + "`"
+		}
+		fmt.Fprintf(&d, "### %s\n\n%s\n", title, r.figures())
+	}
+	return d.String()
 }
 
 // figures is the run as Markdown.
@@ -59,20 +94,25 @@ func (r report) figures() string {
 	var d strings.Builder
 	fmt.Fprintf(&d, "- date: %s\n- machine: %s\n- versions: %s\n", r.Date, r.Machine, r.Versions)
 	fmt.Fprintf(&d, "- load: %d keys, values of %d bytes, %d partitions; %d tasks of each system\n", r.Keys, feed.ValueBytes, feed.Partitions, r.Tasks)
-	if r.Records > 0 {
-		fmt.Fprintf(&d, "\nThroughput, second of two passes of %d records (of %d where a system is slow). *x* is the mean of Weir's with the same guarantee over the row's, and *x in C* that of its guest in C.\n\n", r.Records, max(1, r.Records/slowPart))
+	if r.Records > 0 && len(r.Rows) > 0 {
+		if r.Large {
+			fmt.Fprintf(&d, "\nThroughput with [large state](#large-state), a pass of %d records behind one for each key. *x* is the mean of Weir's over the row's.\n\n", r.Records)
+		} else {
+			fmt.Fprintf(&d, "\nThroughput, second of two passes of %d records (of %d where a system is slow). *x* is the mean of Weir's with the same guarantee over the row's, "+
+				"for a row with state on disk that of Weir with state on disk, and *x in C* that of its guest in C.\n\n", r.Records, max(1, r.Records/slowPart))
+		}
 		d.WriteString("| system | delivery | interval | records per CPU-second | x | x in C | records/s | x | cores | others | stolen | MB | commits | checked | lost, doubled |\n" +
 			"|---|---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---|\n")
 		for _, row := range r.Rows {
-			d.WriteString(row.throughputLine(r.baseline(row.Delivery)))
+			d.WriteString(row.throughputLine(r.baseline(row.entry)))
 		}
 	}
-	if r.Seconds > 0 {
+	if r.Seconds > 0 && len(r.Rows) > 0 {
 		fmt.Fprintf(&d, "\nLatency at %d records/s, second of two passes of %d s, in ms. *x* is the row's over the mean of Weir's.\n\n", rate, r.Seconds)
 		d.WriteString("| system | delivery | interval | p50 | x | p99 | x | p99.9 | max | cores | others | checked | lost, doubled |\n" +
 			"|---|---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---|\n")
 		for _, row := range r.Rows {
-			d.WriteString(row.latencyLine(r.baseline(row.Delivery)))
+			d.WriteString(row.latencyLine(r.baseline(row.entry)))
 		}
 	}
 	for _, row := range r.Rows {
@@ -82,17 +122,21 @@ func (r report) figures() string {
 	return d.String()
 }
 
-// baseline is what Weir's rows of one guarantee in the same run have in the mean; zero where they have nothing.
+// baseline is what Weir's rows in the same run have in the mean, of those with an entry's guarantee and its place of state; zero where they have nothing.
 type baseline struct{ perCPU, perCPUInC, perSecond, p50, p99 float64 }
 
-func (r report) baseline(delivery string) baseline {
+func (r report) baseline(of entry) baseline {
 	var b baseline
+	weir := weirName
+	if of.System == weirDiskName || of.System == rocksName {
+		weir = weirDiskName
+	}
 	drained, timed := 0.0, 0.0
 	for _, row := range r.Rows {
-		if row.System == weirCName && row.Delivery == delivery && row.Throughput != nil {
+		if weir == weirName && row.System == weirCName && row.Delivery == of.Delivery && row.Throughput != nil {
 			b.perCPUInC = row.Throughput.PerCPUSecond
 		}
-		if row.System != weirName || row.Delivery != delivery {
+		if row.System != weir || row.Delivery != of.Delivery {
 			continue
 		}
 		if t := row.Throughput; t != nil {

@@ -50,7 +50,11 @@ func (c *contest) all(ctx context.Context, chosen []entry) error {
 }
 
 func (c *contest) assign(e entry, id, in string) assignment {
-	return assignment{entry: e, id: id, in: in, out: id + "-out", brokers: c.brokers, dir: filepath.Join(c.dir, id), tasks: c.tasks}
+	a := assignment{entry: e, id: id, in: in, out: id + "-out", brokers: c.brokers, dir: filepath.Join(c.dir, id), tasks: c.tasks}
+	if c.large {
+		a.large = c.keys * stateBytes
+	}
+	return a
 }
 
 // at starts the system of an assignment, hands it to work, and takes away all that the run has left.
@@ -85,7 +89,7 @@ const (
 
 // throughput is the work of one system in the measured part.
 type throughput struct {
-	Pass         int64   `json:"pass"`                // records of each of the two passes
+	Pass         int64   `json:"pass"`                // records of the second of the two passes
 	PerCPUSecond float64 `json:"recordsPerCPUSecond"` // CPU of the system's own process
 	PerSecond    float64 `json:"recordsPerSecond"`
 	Cores        float64 `json:"cores"`       // that the system used
@@ -96,17 +100,20 @@ type throughput struct {
 	Checked      int64   `json:"checked"` // records of the output, lost 0 and doubled 0
 }
 
-// pass is how many records one of the two passes of an entry has.
-func (c *contest) pass(e entry) int64 {
-	if e.Slow {
-		return max(1, c.records/slowPart)
+// passes is how many records the two passes of an entry have. With large state the first has one for each key.
+func (c *contest) passes(e entry) (first, second int64) {
+	switch {
+	case c.large:
+		return c.keys, c.records
+	case e.Slow:
+		return max(1, c.records/slowPart), max(1, c.records/slowPart)
 	}
-	return c.records
+	return c.records, c.records
 }
 
-// filled is the topic with two passes of n records, written when it is asked for first. All entries with that pass read it.
+// filled is the topic with both passes, n records, written when it is asked for first. All entries with as many read it.
 func (c *contest) filled(ctx context.Context, n int64) (string, error) {
-	topic := fmt.Sprintf("peers-filled-%d", 2*n)
+	topic := fmt.Sprintf("peers-filled-%d", n)
 	if c.written[topic] {
 		return topic, nil
 	}
@@ -114,33 +121,38 @@ func (c *contest) filled(ctx context.Context, n int64) (string, error) {
 		return "", err
 	}
 	c.written[topic] = true
-	return topic, c.kafka.Fill(ctx, topic, 2*n, draw(c.keys))
+	named := int64(0)
+	if c.large {
+		named = c.keys
+	}
+	return topic, c.kafka.Fill(ctx, topic, n, draw(c.keys, named))
 }
 
 // drain reads a full topic to its end. The first of its two passes warms the system up and is not measured.
 func (c *contest) drain(ctx context.Context, e entry, id string) (*throughput, error) {
-	n := c.pass(e)
-	in, err := c.filled(ctx, n)
+	first, second := c.passes(e)
+	all := first + second
+	in, err := c.filled(ctx, all)
 	if err != nil {
 		return nil, err
 	}
 	a := c.assign(e, id, in)
 	var found *throughput
 	err = c.at(ctx, a, func(p process) error {
-		readings, err := c.watch(ctx, a.out, 2*n, p)
+		readings, err := c.watch(ctx, a.out, all, p)
 		if err != nil {
 			return err
 		}
-		if found, err = steady(readings, n); err != nil {
+		if found, err = steady(readings, first, second); err != nil {
 			return err
 		}
 		sums := tally.New(c.keys)
 		none := func() error { return nil } // all records are there already
-		if err := c.kafka.receive(ctx, a.out, 2*n, none, func(r *kgo.Record) { sums.Add(r.Key, r.Value) }); err != nil {
+		if err := c.kafka.receive(ctx, a.out, all, none, func(r *kgo.Record) { sums.Add(r.Key, r.Value) }); err != nil {
 			return err
 		}
 		found.Checked = sums.Records()
-		return sums.Verdict(2 * n)
+		return sums.Verdict(all)
 	})
 	if err != nil {
 		return nil, err
@@ -175,10 +187,10 @@ func (c *contest) watch(ctx context.Context, out string, records int64, p proces
 	return readings, nil
 }
 
-// steady is what happened between steadyFrom and steadyTo of the second of two passes of n records. A part in which too
+// steady is what happened between steadyFrom and steadyTo of a pass of n records behind a first one. A part in which too
 // little happened is an error, because a commit more or less would double its figure.
-func steady(readings []reading, n int64) (*throughput, error) {
-	from, to := reached(readings, float64(n)*(1+steadyFrom)), reached(readings, float64(n)*(1+steadyTo))
+func steady(readings []reading, first, n int64) (*throughput, error) {
+	from, to := reached(readings, float64(first)+float64(n)*steadyFrom), reached(readings, float64(first)+float64(n)*steadyTo)
 	commits, before := 0, from.done
 	for _, r := range readings {
 		if r.done > before && r.done <= to.done {

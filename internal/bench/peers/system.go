@@ -21,9 +21,9 @@ const (
 type entry struct {
 	System   string `json:"system"`
 	Delivery string `json:"delivery"`
-	Interval string `json:"interval"` // between checkpoints or commits: auto, or milliseconds
-	Timed    bool   `json:"-"`        // takes part in the latency runs: each system at its fastest
-	Slow     bool   `json:"-"`        // drains 1/slowPart of the records: the time is what warms it up, and nobody waits an hour
+	Interval string `json:"interval"`        // between checkpoints or commits: auto, or milliseconds
+	Timed    bool   `json:"timed,omitempty"` // takes part in the latency runs: each system at its fastest
+	Slow     bool   `json:"-"`               // drains 1/slowPart of the records: the time is what warms it up, and nobody waits an hour
 }
 
 // slowPart brings the run of a slow system to the length of the others'.
@@ -51,6 +51,24 @@ var lineup = []entry{
 	{System: weirName, Delivery: atLeastOnce, Interval: auto},
 }
 
+// largeLineup is who runs with large state: every key has stateBytes, and none of the two has memory for all.
+var largeLineup = []entry{
+	{System: weirDiskName, Delivery: exactlyOnce, Interval: "1000"},
+	{System: rocksName, Delivery: exactlyOnce, Interval: "1000"},
+	{System: weirDiskName, Delivery: exactlyOnce, Interval: "1000"},
+}
+
+const (
+	// stateBytes are a key and its value, where state is large.
+	stateBytes = 100
+	// weirShare is which part of large state Weir has memory for. It takes 11 bytes more for each value, to find it on disk.
+	weirShare = 10
+	// rocksShare is the same of RocksDB, whose indexes are in that memory: more than Weir has in all.
+	rocksShare = 4
+	// leastRocksBytes is below what RocksDB spends its time on flushing write buffers that are nearly empty.
+	leastRocksBytes = 128 << 20
+)
+
 // assignment is one job for one system: count the records of topic in, from its beginning, into topic out.
 type assignment struct {
 	entry
@@ -59,6 +77,7 @@ type assignment struct {
 	brokers string
 	dir     string // exists, is empty and takes the state and the log
 	tasks   int
+	large   int64 // bytes of state in all, where a key has stateBytes; 0: it has a count
 }
 
 // system is one that can count. Calls come one after the other, prepare first.

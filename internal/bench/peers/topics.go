@@ -41,10 +41,13 @@ func of(id string) func(string) bool {
 	return func(topic string) bool { return strings.HasPrefix(topic, id+"-") }
 }
 
-// draw gives keys, the same in every run.
-func draw(keys int64) func() []byte {
-	random := rand.NewPCG(1, 2)
+// draw gives keys, the same in every run. The first ones, as many as are named, come in their order.
+func draw(keys, named int64) func() []byte {
+	random, next := rand.NewPCG(1, 2), int64(0)
 	return func() []byte {
+		if next++; next <= named {
+			return tally.Key(nil, next-1)
+		}
 		k, _ := bits.Mul64(random.Uint64(), uint64(keys))
 		return tally.Key(nil, int64(k))
 	}

@@ -66,7 +66,7 @@ spec:
   id: bench/in
   address: embedded
   consumerGroupId: %[1]s
-  topics: [{topic: %[2]s, valueType: bench/record, targets: [bench/count]}]
+  topics: [{topic: %[2]s, valueType: bench/record, targets: [bench/%[5]s]}]
 ---
 kind: io.statefun.kafka.v1/egress
 spec: {id: out, address: embedded, deliverySemantic: {type: %[4]s}, topic: %[3]s, topics: [%[3]s], compression: none}
@@ -77,8 +77,12 @@ func (w *weirSystem) start(ctx context.Context, a assignment) (process, error) {
 	if interval != auto {
 		interval += "ms"
 	}
-	job := fmt.Sprintf(weirJob, a.id, a.tasks, interval, cmp.Or(w.backend, functions.MemoryState)) + fmt.Sprintf(weirTopics, a.id, a.in, a.out, a.Delivery)
-	return w.run(ctx, a.dir, a.id, job, a.brokers)
+	function, env := "count", []string(nil)
+	if a.large > 0 {
+		function, env = "keep", []string{fmt.Sprintf("WEIR_STATE_MEMORY=%dKiB", a.large/weirShare>>10)}
+	}
+	job := fmt.Sprintf(weirJob, a.id, a.tasks, interval, cmp.Or(w.backend, functions.MemoryState)) + fmt.Sprintf(weirTopics, a.id, a.in, a.out, a.Delivery, function)
+	return w.run(ctx, a.dir, a.id, job, a.brokers, env...)
 }
 
 // callJob is the job that answers calls, and its namespace.
@@ -89,7 +93,7 @@ func (w *weirSystem) serve(ctx context.Context, dir string, tasks int) (callee, 
 }
 
 // run starts weir with one job. Without a broker it has none.
-func (w *weirSystem) run(ctx context.Context, dir, name, job, brokers string) (*weirProcess, error) {
+func (w *weirSystem) run(ctx context.Context, dir, name, job, brokers string, env ...string) (*weirProcess, error) {
 	guest, err := os.ReadFile(w.guest())
 	if err != nil {
 		return nil, fmt.Errorf("read guest: %w", err)
@@ -103,7 +107,7 @@ func (w *weirSystem) run(ctx context.Context, dir, name, job, brokers string) (*
 	if err != nil {
 		return nil, fmt.Errorf("open log: %w", err)
 	}
-	server, err := binary.Start(ctx, binary.Config{Path: w.binary, Data: filepath.Join(dir, "data"), Kafka: brokers, Log: log})
+	server, err := binary.Start(ctx, binary.Config{Path: w.binary, Data: filepath.Join(dir, "data"), Kafka: brokers, Env: env, Log: log})
 	p := &weirProcess{server, log}
 	if err == nil {
 		if err = server.Deploy(ctx, dir, name); err == nil {
