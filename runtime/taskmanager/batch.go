@@ -104,6 +104,9 @@ func (t *task) process() error {
 		return err
 	}
 	t.wakeRetries()
+	if err := t.readAheadOfMailbox(); err != nil {
+		return err
+	}
 	if err := t.collect(); err != nil {
 		return err
 	}

@@ -62,6 +62,9 @@ func (t *task) poll(in *ingress) error {
 	straight := t.mailbox.bytes == 0
 	if straight {
 		t.resetBatches()
+		if err := t.readAheadOfRecords(in, fetch); err != nil {
+			return err
+		}
 	}
 	in.ext = in.ext[:0]
 	if err := t.take(in, fetch, straight); err != nil {

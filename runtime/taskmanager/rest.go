@@ -87,6 +87,7 @@ func (t *task) rest() {
 	t.alarms.rest()
 	t.yielder.close()
 	t.timers.rest()
+	t.ahead.entries = nil
 	t.due, t.writes, t.written, t.effects, t.ext, t.maps = dueEntries{}, nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)
 }

@@ -59,6 +59,7 @@ type task struct {
 	state     statestore.Backend
 	program   *program
 	invokers  []Invoker // per module of program; nil while the task rests
+	ahead     ahead
 	scouts    []scout   // per module of program, once a batch has had a remote backend
 	upcoming  *prepared // made ready for a switch
 	batches   []batch   // per module

@@ -1,0 +1,89 @@
+package taskmanager
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+// roomy is afar with room for all that was ever read.
+type roomy struct{ *afar }
+
+func (r roomy) Write(entries []statestore.Entry) error { return r.Backend.Write(entries) }
+
+// unseenKeys is a counting task whose first fetches have no key twice. With a message queued, records go through the mailbox.
+func unseenKeys(t *testing.T, queued bool) *task {
+	task := benchTask(t, functions.AtLeastOnce)
+	task.ingresses[0].source = newDrawn(shape{keys: 16 * pollRecords, value: benchValue, fetch: pollRecords})
+	if queued {
+		task.mailbox.append(&functions.Message{Kind: functions.KindSend, Key: []byte("first"), Value: make([]byte, benchValue)})
+	}
+	return task
+}
+
+// runRecords has a task take two fetches and run them, and returns all of its state.
+func runRecords(t *testing.T, task *task) map[entryName]string {
+	t.Helper()
+	for range 2 {
+		if err := task.poll(&task.ingresses[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for task.mailbox.bytes > 0 {
+		if err := task.process(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return runFetches(t, task, 0)
+}
+
+func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
+	const records = 2 * pollRecords
+	for _, c := range []struct {
+		name           string
+		queued, cached bool
+		largest        int
+		trips, read    int
+	}{
+		{name: "records", trips: 2, read: 2 * records},
+		{name: "messages", queued: true, trips: 3, read: 2*records + 1},
+		{name: "records whose states are at hand", cached: true, read: records},
+		{name: "messages whose states are at hand", queued: true, cached: true, read: records + 1},
+		{name: "large values", largest: fetchBytes/(pollRecords/2) - drawnKeyBytes, trips: 2 * (1 + fetchBatches/2), read: records + pollRecords},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			want, far := runRecords(t, unseenKeys(t, c.queued)), unseenKeys(t, c.queued)
+			state := moveAfar(far)
+			far.state, state.largest = roomy{state}, c.largest
+			if c.cached {
+				for name := range want {
+					state.cached[name] = true
+				}
+			}
+			if got := runRecords(t, far); !maps.Equal(got, want) {
+				t.Errorf("the state differs from that in memory: %d entries and %d", len(got), len(want))
+			}
+			if state.trips != c.trips || state.read != c.read {
+				t.Errorf("%d round trips and %d entries read, want %d and %d", state.trips, state.read, c.trips, c.read)
+			}
+		})
+	}
+}
+
+func TestNothingIsReadAheadForOtherTasks(t *testing.T) {
+	task := unseenKeys(t, false)
+	state := moveAfar(task)
+	task.tasks = 2
+	in, own := &task.ingresses[0], 0
+	fetch := in.source.Poll(pollRecords)
+	for _, r := range fetch.Records {
+		if int(functions.GroupOf(functions.Hash(r.Key), task.groups)) < task.groups/2 {
+			own++
+		}
+	}
+	if err := task.readAheadOfRecords(in, fetch); err != nil || state.read != own {
+		t.Errorf("%d entries read, %v; want the %d of this task", state.read, err, own)
+	}
+}
