@@ -206,17 +206,17 @@ func (b *Backend) look(entries []statestore.Entry) ([]*item, error) {
 	if err := b.fetch(b.missing); err != nil {
 		return nil, err
 	}
-	for i := range b.missing {
-		if b.cache.find(&b.missing[i]) == nil { // else it is twice among them
-			b.cache.add(&b.missing[i])
+	fetched := b.missing
+	for i, it := range b.found {
+		if it != nil {
+			continue
 		}
+		if it = b.cache.findTagged(&fetched[0], b.tags[i]); it == nil { // else it is twice among them
+			it = b.cache.add(&fetched[0])
+		}
+		b.found[i], fetched = it, fetched[1:]
 	}
 	clear(b.missing)
-	for i, it := range b.found {
-		if it == nil {
-			b.found[i] = b.cache.findTagged(&entries[i], b.tags[i])
-		}
-	}
 	return b.found, nil
 }
 
@@ -329,7 +329,7 @@ func (b *Backend) Each(group functions.KeyGroup, now int64, yield func(statestor
 	there, written := b.backlog.written(), g.written.Load()
 	seen := map[string]bool{} // Redis may return an entry twice
 	show := func(e statestore.Entry) bool {
-		field := fieldOf(&e)
+		field := string(appendField(nil, &e))
 		if seen[field] {
 			return true
 		}

@@ -14,31 +14,42 @@ import (
 type request struct {
 	group   *group
 	written uint64
-	entries []statestore.Entry
+	places  []uint64 // see byGroup
 	cmd     *redis.SliceCmd
 }
 
-// fetch reads entries in one round trip, each key group together with its mark. It sorts them by key group.
-//
-// A batch has nearly as many key groups as entries. So the arguments of all commands share their memory, and go as pointers, which take none.
+// byGroup is key group<<32 | index of each entry, in order: entries themselves are ten times as much to move.
+func byGroup(entries []statestore.Entry) []uint64 {
+	places := make([]uint64, len(entries))
+	for i := range entries {
+		places[i] = uint64(entries[i].Group)<<32 | uint64(i)
+	}
+	slices.Sort(places)
+	return places
+}
+
+// fetch reads entries in one round trip, each key group together with its mark.
 func (b *Backend) fetch(entries []statestore.Entry) error {
-	slices.SortFunc(entries, func(x, y statestore.Entry) int { return int(x.Group) - int(y.Group) })
+	places := byGroup(entries)
+	var names arguments
+	for _, place := range places {
+		names.addField(&entries[uint32(place)])
+	}
 	const head = 3 // arguments of a command ahead of its fields
 	ctx, pipe := context.Background(), b.store.client.Pipeline()
 	most := min(len(entries), len(b.groups))
-	requests, args, fields := make([]request, 0, most), make([]any, 0, head*most+len(entries)), make([]string, len(entries))
-	for at := 0; at < len(entries); {
+	requests, args, fields := make([]request, 0, most), make([]any, 0, head*most+len(entries)), names.take(make([]any, 0, len(entries)))
+	for at := 0; at < len(places); {
 		first, from := at, len(args)
-		g, err := b.group(entries[first].Group)
+		g, err := b.group(entries[uint32(places[first])].Group)
 		if err != nil {
 			return err
 		}
-		args = append(args, "hmget", &g.key, markField)
-		for ; at < len(entries) && entries[at].Group == entries[first].Group; at++ {
-			fields[at] = fieldOf(&entries[at])
-			args = append(args, &fields[at])
+		for at < len(places) && places[at]>>32 == places[first]>>32 {
+			at++
 		}
-		r := request{g, g.written.Load(), entries[first:at], redis.NewSliceCmd(ctx, args[from:len(args):len(args)]...)}
+		args = append(append(args, "hmget", &g.key, markField), fields[first:at]...)
+		r := request{g, g.written.Load(), places[first:at], redis.NewSliceCmd(ctx, args[from:len(args):len(args)]...)}
 		_ = pipe.Process(ctx, r.cmd) // it is only queued
 		requests = append(requests, r)
 	}
@@ -50,8 +61,8 @@ func (b *Backend) fetch(entries []statestore.Entry) error {
 		if err := r.group.check(values[0], r.written); err != nil {
 			return fmt.Errorf("redis %s: %w", b.store.name, err)
 		}
-		for i := range r.entries {
-			parseValue(values[i+1], &r.entries[i])
+		for i, place := range r.places {
+			parseValue(values[i+1], &entries[uint32(place)])
 		}
 	}
 	return nil

@@ -87,11 +87,9 @@ func (g *group) refused(mark string) error {
 		g.key, mark, g.written.Load(), g.attempt)
 }
 
-// fieldOf names an entry in the hash of its key group.
-func fieldOf(e *statestore.Entry) string {
-	var room [64]byte // for most, on the stack
-	field := append(strconv.AppendUint(room[:0], uint64(e.State), 10), ':')
-	return string(append(field, e.Key...))
+// appendField appends the name of an entry in the hash of its key group.
+func appendField(b []byte, e *statestore.Entry) []byte {
+	return append(append(strconv.AppendUint(b, uint64(e.State), 10), ':'), e.Key...)
 }
 
 // parseField sets what the name of a field says of an entry.
@@ -106,14 +104,12 @@ func parseField(field string, e *statestore.Entry) error {
 	return nil
 }
 
-// valueOf is the value of an entry as Redis has it: a view where it can.
-func valueOf(e *statestore.Entry) []byte {
-	if e.Expires == 0 && !bytes.HasPrefix(e.Value, []byte(expiresMark)) {
-		return e.Value
+// appendValue appends the value of an entry as Redis has it.
+func appendValue(b []byte, e *statestore.Entry) []byte {
+	if e.Expires != 0 || bytes.HasPrefix(e.Value, []byte(expiresMark)) {
+		b = binary.LittleEndian.AppendUint64(append(b, expiresMark...), uint64(e.Expires))
 	}
-	value := make([]byte, 0, len(expiresMark)+8+len(e.Value))
-	value = binary.LittleEndian.AppendUint64(append(value, expiresMark...), uint64(e.Expires))
-	return append(value, e.Value...)
+	return append(b, e.Value...)
 }
 
 // parseValue sets what a value says of an entry; nil is one that is not there.

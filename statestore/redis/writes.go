@@ -25,9 +25,8 @@ type writes struct {
 	flight  []flight
 	bytes   int // in flight
 	entries int // likewise
-	puts    []any
-	deletes []any
-	size    int // of puts and deletes
+	puts    arguments
+	deletes arguments
 }
 
 // flight is a write that is not confirmed.
@@ -39,34 +38,35 @@ type flight struct {
 
 func (s *Store) writes() *writes { return &writes{store: s, pipe: s.client.Pipeline()} }
 
-// add appends an entry to the next write. The entry's bytes stay as they are until flush.
+// add appends an entry to the next write.
 func (w *writes) add(e *statestore.Entry) {
-	field := fieldOf(e)
 	if e.Present {
-		w.puts = append(w.puts, field, valueOf(e))
+		w.puts.addField(e)
+		w.puts.addValue(e)
 	} else {
-		w.deletes = append(w.deletes, field)
+		w.deletes.addField(e)
 	}
-	w.size += len(field) + len(e.Value)
 }
 
 // full says that what was added is enough for one write.
 func (w *writes) full() bool {
-	return w.size >= writeBytes || w.count() >= writeEntries
+	return w.size() >= writeBytes || w.count() >= writeEntries
 }
 
 // count is how many entries the next write has.
-func (w *writes) count() int { return len(w.puts)/2 + len(w.deletes) }
+func (w *writes) count() int { return len(w.puts.ends)/2 + len(w.deletes.ends) }
+
+// size is their bytes.
+func (w *writes) size() int { return len(w.puts.text) + len(w.deletes.text) }
 
 // write makes what was added one write to a key group, which brings it to a checkpoint, or 0.
 func (w *writes) write(ctx context.Context, g *group, checkpoint uint64) error {
 	g.sent++
-	args := make([]any, 0, 4+len(w.puts)+len(w.deletes))
-	args = append(args, g.attempt, g.sent, checkpoint, len(w.puts)/2)
-	args = append(append(args, w.puts...), w.deletes...)
+	w.bytes, w.entries = w.bytes+w.size(), w.entries+w.count()
+	args := make([]any, 0, 4+len(w.puts.ends)+len(w.deletes.ends))
+	args = append(args, g.attempt, g.sent, checkpoint, len(w.puts.ends)/2)
+	args = w.deletes.take(w.puts.take(args))
 	w.flight = append(w.flight, flight{g, g.sent, w.pipe.Eval(ctx, writeScript, []string{g.key}, args...)})
-	w.bytes, w.entries = w.bytes+w.size, w.entries+w.count()
-	w.puts, w.deletes, w.size = w.puts[:0], w.deletes[:0], 0
 	if w.bytes >= flightBytes || w.entries >= flightEntries {
 		return w.flush(ctx)
 	}

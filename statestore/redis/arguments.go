@@ -1,0 +1,31 @@
+package redis
+
+import "github.com/weir-run/weir/statestore"
+
+// arguments gathers fields and values for commands. They share their memory, and go as pointers, which take none: one by one an entry took
+// three allocations on its way to Redis (scenario stores).
+type arguments struct {
+	text []byte
+	ends []int // of each in text
+}
+
+func (a *arguments) addField(e *statestore.Entry) {
+	a.text = appendField(a.text, e)
+	a.ends = append(a.ends, len(a.text))
+}
+
+func (a *arguments) addValue(e *statestore.Entry) {
+	a.text = appendValue(a.text, e)
+	a.ends = append(a.ends, len(a.text))
+}
+
+// take appends all that were added to args, and begins anew.
+func (a *arguments) take(args []any) []any {
+	text, each, from := string(a.text), make([]string, len(a.ends)), 0
+	for i, end := range a.ends {
+		each[i], from = text[from:end], end
+		args = append(args, &each[i])
+	}
+	a.text, a.ends = a.text[:0], a.ends[:0]
+	return args
+}
