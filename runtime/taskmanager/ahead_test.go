@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -15,8 +16,10 @@ func (r roomy) Write(entries []statestore.Entry) error { return r.Backend.Write(
 
 // unseenKeys is a counting task whose first fetches have no key twice. With a message queued, records go through the mailbox.
 func unseenKeys(t *testing.T, queued bool) *task {
-	task := benchTask(t, functions.AtLeastOnce)
-	task.ingresses[0].source = newDrawn(shape{keys: 16 * pollRecords, value: benchValue, fetch: pollRecords})
+	source := newDrawn(shape{keys: 16 * pollRecords, value: benchValue, fetch: pollRecords})
+	task := benchTaskOf(t, functions.AtLeastOnce, source, countingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
+		{Type: benchCounter, States: []functions.StateSpec{{Name: "n"}}},
+	}})
 	if queued {
 		task.mailbox.append(&functions.Message{Kind: functions.KindSend, Key: []byte("first"), Value: make([]byte, benchValue)})
 	}
