@@ -85,7 +85,7 @@ func (t *table) begin() error {
 		return err
 	}
 	if t.timers != nil {
-		if err := t.timers.compact(t.arena); err != nil {
+		if err := t.timers.compact(t.arena, busyParts); err != nil {
 			return err
 		}
 	}

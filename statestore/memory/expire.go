@@ -103,7 +103,7 @@ func (b *Backend) shrinkTimers() error {
 			t.arena.put(x.memory)
 			x.drop(t.arena)
 			t.timers = nil
-		} else if err := x.compact(t.arena); err != nil {
+		} else if err := x.compact(t.arena, idleParts); err != nil {
 			return err
 		}
 	}

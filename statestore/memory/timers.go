@@ -14,6 +14,9 @@ const (
 	minBuckets  = minBlockBytes / bucketBytes
 	// chainNum/chainDen timers are in a bucket on average when their number is doubled: so buckets cost a timer 3 to 5 bytes.
 	chainNum, chainDen = 3, 2
+	// Timers are compacted when they take half of their slab in a task that has nothing to do, and a fourth in others: there more are about to
+	// go, and at a half each would be moved once in the mean, which was a thirteenth of the time that it takes to come.
+	idleParts, busyParts = 2, 4
 	// usualBytes of a key or value are put together on the stack.
 	usualBytes = 96
 )
@@ -211,9 +214,9 @@ func (x *timers) spread(a *arena) error {
 	return nil
 }
 
-// compact copies all timers into fresh chunks, and into fewer buckets if these do, when more than half of the slab is free.
-func (x *timers) compact(a *arena) error {
-	if x.bytes < minCompactBytes || x.freeBytes*2 < x.bytes {
+// compact copies all timers into fresh chunks, and into fewer buckets if these do, when they take no more than one of so many parts of the slab.
+func (x *timers) compact(a *arena, parts int) error {
+	if x.bytes < minCompactBytes || (x.bytes-x.freeBytes)*parts > x.bytes {
 		return nil
 	}
 	old, n := *x, len(x.buckets)
