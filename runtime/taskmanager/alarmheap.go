@@ -16,6 +16,10 @@ const (
 	minRuns = 4
 	// longRun is the bytes from which on a run takes no more alarms: it is copied when it grows, and when half of it is gone.
 	longRun = 16 << 10
+	// soonAlarms are taken out of their runs at once.
+	soonAlarms = 32
+	// taggedBytes is what each of these takes.
+	taggedBytes = 16
 )
 
 // levelBytes is how long runs of a level are at most. Longer ones are never merged, so merging holds the task up for a millisecond or two.
@@ -32,6 +36,15 @@ type groupAlarms struct {
 	count  int                      // of alarms
 	bytes  int                      // of names and runs
 	number uint64                   // that the last message without a token got
+	// soon has alarms whose names are tags, and that were the first of the runs; the last one is the earliest. Groups take turns, so each would
+	// find its runs gone from the processor's caches for every alarm that it takes out alone (BenchmarkDelayed).
+	soon []taggedAlarm
+	sink int // keeps the loads of warmRuns
+}
+
+type taggedAlarm struct {
+	due int64
+	tag [tagBytes]byte
 }
 
 // alarmHeap is binary: its first alarm is the earliest. Places are only ever swapped, so those behind its end have runs to be used again.
@@ -63,13 +76,17 @@ type lastAlarm struct {
 
 // first is the time of the first alarm, or never.
 func (g *groupAlarms) first() int64 {
-	if g.count == 0 {
-		return never
+	due := int64(never)
+	if len(g.heap) > 0 {
+		due = g.heap[0].due
 	}
-	return g.heap[0].due
+	if n := len(g.soon); n > 0 {
+		due = min(due, g.soon[n-1].due)
+	}
+	return due
 }
 
-func (g *groupAlarms) size() int { return cap(g.heap)*alarmBytes + g.bytes }
+func (g *groupAlarms) size() int { return cap(g.heap)*alarmBytes + cap(g.soon)*taggedBytes + g.bytes }
 
 func (g *groupAlarms) add(due int64, name []byte) {
 	g.count++
@@ -88,13 +105,54 @@ func (g *groupAlarms) add(due int64, name []byte) {
 
 // next takes the first alarm off, and appends its name.
 func (g *groupAlarms) next(names []byte) []byte {
-	names = append(names, g.heap[0].name...)
+	if len(g.soon) == 0 {
+		g.takeSoon()
+	}
 	g.count--
-	g.drop(&g.heap)
+	if last := len(g.soon) - 1; last >= 0 && g.soon[last].due == g.first() { // of alarms at one time those with tokens come first
+		names = append(names, g.soon[last].tag[:]...)
+		g.soon = g.soon[:last]
+	} else {
+		names = append(names, g.heap[0].name...)
+		g.drop(&g.heap)
+	}
 	if cap(g.heap) > max(4*len(g.heap), minRuns) { // what a burst has left would count as state
 		g.heap = append(alarmHeap(nil), g.heap...)
 	}
 	return names
+}
+
+// takeSoon fills soon, which is empty, up to the first alarm whose name is no tag. A group with few alarms has no room for it.
+func (g *groupAlarms) takeSoon() {
+	if g.count <= soonAlarms {
+		g.soon = nil
+		return
+	}
+	if len(g.heap[0].name) != tagBytes {
+		return
+	}
+	g.sink += warmRuns(g.heap[:min(len(g.heap), soonAlarms/2)])
+	g.soon = slices.Grow(g.soon, soonAlarms)
+	for len(g.soon) < soonAlarms && len(g.heap[0].name) == tagBytes {
+		g.soon = append(g.soon, taggedAlarm{g.heap[0].due, [tagBytes]byte(g.heap[0].name)})
+		g.drop(&g.heap)
+	}
+	slices.Reverse(g.soon)
+}
+
+// warmRuns loads the first alarms of runs and those behind them, all at once: one by one, each waits for memory, which was a fifth
+// of the time that a timer takes to come (BenchmarkDelayed).
+func warmRuns(runs []alarm) (sum int) {
+	const likelyBytes = 16 // of the few that are taken from a run, which may end in the next cache line
+	for _, r := range runs {
+		sum += int(r.read)
+	}
+	for _, r := range runs {
+		if rest := r.others[r.read:]; len(rest) > 0 {
+			sum += int(r.name[0]) + int(rest[0]) + int(rest[min(len(rest)-1, likelyBytes)])
+		}
+	}
+	return sum
 }
 
 // push begins a run.

@@ -53,28 +53,26 @@ type alarms struct {
 	sink   int    // keeps the loads of warm
 }
 
-// tournament knows the earliest of the times that its players have: the last half holds them, and each time before is the
+// tournament knows the earliest of the times that its players have: the last half holds them, and each one before is the
 // earlier one of two others, i of 2i and 2i+1. The first is at 1.
-type tournament []int64
+type tournament []player
+
+type player struct {
+	due int64
+	at  int
+}
 
 // never is the time of who has none.
 const never = math.MaxInt64
 
-func (t tournament) set(player int, due int64) {
-	i := len(t)/2 + player
-	for t[i] = due; i > 1; i /= 2 {
-		t[i/2] = min(t[i], t[i^1])
-	}
-}
-
-func (t tournament) winner() (player int) {
-	i := 1
-	for i < len(t)/2 {
-		if i *= 2; t[i] != t[i/2] {
-			i++
+func (t tournament) set(at int, due int64) {
+	i := len(t)/2 + at
+	for t[i] = (player{due, at}); i > 1; i /= 2 {
+		if other := t[i^1]; other.due < due {
+			due, at = other.due, other.at
 		}
+		t[i/2] = player{due, at}
 	}
-	return i - len(t)/2
 }
 
 func newAlarms(from, to int, state statestore.Backend) alarms {
@@ -111,7 +109,7 @@ func (a *alarms) change(at int, g *groupAlarms, do func()) {
 	if a.first == nil {
 		a.first = make(tournament, 2*len(a.groups))
 		for i := range a.first {
-			a.first[i] = never
+			a.first[i].due = never
 		}
 	}
 	count, bytes, first := g.count, g.size(), g.first()
@@ -128,14 +126,14 @@ func (a *alarms) due() int64 {
 	if a.first == nil {
 		return never
 	}
-	return a.first[1]
+	return a.first[1].due
 }
 
 // next takes alarms off as far as they are due and there is room. Their names are valid until the next call.
 func (a *alarms) next(now int64, room []rung) (taken []rung) {
 	taken, a.names = room[:0], a.names[:0]
 	for due := a.due(); due <= now && len(taken) < len(room); due = a.due() {
-		at, name := a.first.winner(), len(a.names)
+		at, name := a.first[1].at, len(a.names)
 		g := a.groups[at]
 		a.change(at, g, func() { a.names = g.next(a.names) })
 		taken = append(taken, rung{a.from + functions.KeyGroup(at), due, a.names[name:]})
@@ -144,26 +142,16 @@ func (a *alarms) next(now int64, room []rung) (taken []rung) {
 	return taken
 }
 
-// warm loads the next alarms of the groups that some were taken from, all at once: one by one, each waits for memory, which was a fifth
-// of the time that a timer takes to come (BenchmarkDelayed).
+// warm loads the next alarms of the groups that some were taken from, where these are still in their runs.
 func (a *alarms) warm(taken []rung) {
-	var room [dueMessages]*alarmRun
-	runs := room[:0]
+	var room [dueMessages]alarm
+	next := room[:0]
 	for i := range taken {
-		if g := a.groups[taken[i].group-a.from]; g.count > 0 {
-			runs = append(runs, g.heap[0].alarmRun)
+		if g := a.groups[taken[i].group-a.from]; len(g.soon) == 0 && len(g.heap) > 0 {
+			next = append(next, g.heap[0])
 		}
 	}
-	sum := 0
-	for _, r := range runs {
-		sum += int(r.read)
-	}
-	for _, r := range runs {
-		if int(r.read) < len(r.others) {
-			sum += int(r.name[0]) + int(r.others[r.read])
-		}
-	}
-	a.sink += sum
+	a.sink += warmRuns(next)
 }
 
 // wait is how long a task with nothing else to do may sleep.

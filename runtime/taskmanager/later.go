@@ -118,17 +118,24 @@ func (t *task) sendRung(alarms []rung) (rang bool, err error) {
 		return false, err
 	}
 	sent, room := t.due.sent[:0], max(pollLimit, t.mailbox.bytes+dueBytes)
+	last, earlier := int64(0), 0 // the time of the last one, and how many of sent were due before it
 	var d delayed
 	for _, f := range found {
 		e := f.entry
 		if err := d.parse(e.Key, e.Value); err != nil {
 			return false, fmt.Errorf("key group %d: %w", e.Group, err)
 		}
-		if d.due != alarms[f.alarm].due || contains(sent, e) {
+		if d.due != alarms[f.alarm].due {
 			continue
 		}
-		b := t.timerBatch(&d)
-		if b != nil && !b.takesTimer(&d.message) || b == nil && t.mailbox.bytes >= room {
+		if d.due != last {
+			last, earlier = d.due, len(sent)
+		}
+		if contains(sent[earlier:], e) {
+			continue
+		}
+		b, hash := t.timerBatch(&d), functions.Hash(d.message.Key)
+		if b != nil && !b.takesTimer(&d.message, hash) || b == nil && t.mailbox.bytes >= room {
 			for _, a := range alarms[f.alarm:] {
 				t.alarms.add(a.group, a.due, a.name)
 			}
@@ -136,7 +143,7 @@ func (t *task) sendRung(alarms []rung) (rang bool, err error) {
 		}
 		if b == nil {
 			t.deliver(&d.message)
-		} else if err := t.ring(b, &d.message); err != nil {
+		} else if err := t.ring(b, &d.message, hash); err != nil {
 			return false, err
 		}
 		rang = rang || b != nil
@@ -165,13 +172,13 @@ func (t *task) timerBatch(d *delayed) *batch {
 }
 
 // takesTimer tells whether a timer has a place in this batch: never behind another message of its address, which may take it back.
-func (b *batch) takesTimer(m *functions.Message) bool {
-	return !b.full() && *b.place(m, functions.Hash(m.Key)) == 0
+func (b *batch) takesTimer(m *functions.Message, hash uint64) bool {
+	return !b.full() && *b.place(m, hash) == 0
 }
 
 // ring puts a timer into the batch that is being made, ahead of the mailbox. So whatever ran before it was in time to take it back.
 // Only behind a failed message that is tried again it waits as others do.
-func (t *task) ring(b *batch, m *functions.Message) error {
+func (t *task) ring(b *batch, m *functions.Message, hash uint64) error {
 	if t.retries.holds(m) {
 		return nil
 	}
@@ -180,7 +187,7 @@ func (t *task) ring(b *batch, m *functions.Message) error {
 		return err
 	}
 	t.awaitOpenEpoch()
-	b.add(m, functions.Hash(m.Key))
+	b.add(m, hash)
 	return nil
 }
 

@@ -49,6 +49,9 @@ func TestAlarmsComeAsTheyAreDue(t *testing.T) {
 			for range random.IntN(4) {
 				group, due := random.IntN(groups), now+random.Int64N(200)
 				name := strings.Repeat("n", random.IntN(100)) + strconv.Itoa(len(twin))
+				if groups%2 == 1 && random.IntN(50) > 0 {
+					name = fmt.Sprintf("%0*d", tagBytes, len(twin))
+				}
 				a.add(functions.KeyGroup(3+group), due, []byte(name))
 				twin = append(twin, fmt.Sprintf("%06d %d %s", due, 3+group, name))
 			}
