@@ -44,7 +44,7 @@ type bench struct {
 	jobs    int   // of the scenarios idle and idle-kafka
 	large   bool
 	elector string // how JobManagers choose the one that leads, in failover
-	sweeps  bool   // the sweep alone, with a document of its own
+	sweeps  bool   // in the place of scenarios, with documents of their own
 	against string // in the scenario compare: another binary, and
 	runs    int    // how often each drains a topic, as
 	drains  string // these do, or all
@@ -56,8 +56,7 @@ type bench struct {
 	version      string    // of weir, when the run began
 	kafkaVersion string
 
-	growths    []growth // of the sweep
-	othersTook float64  // meanwhile, in percent
+	growths []growth // of the sweeps that have come to their end
 }
 
 // scenario measures one thing. It may add several results.
@@ -93,8 +92,8 @@ var scenarios = []scenario{
 	{"start", false, (*bench).start},
 }
 
-// apart run only when they are asked for: sweep has a document of its own, and compare needs another binary.
-var apart = []scenario{{"sweep", true, (*bench).sweep}, {"compare", true, (*bench).compare}}
+// apart run only when they are asked for: compare needs another binary.
+var apart = []scenario{{"compare", true, (*bench).compare}}
 
 func main() {
 	if err := run(); err != nil {
@@ -108,7 +107,7 @@ func run() error {
 	var only, kafka, work string
 	var keep bool
 	flag.StringVar(&b.weir, "weir", "bin/weir", "the binary to measure")
-	flag.StringVar(&only, "only", "", "scenarios, comma separated; empty runs all and writes the documents")
+	flag.StringVar(&only, "only", "", "scenarios, or with -sweep sweeps, comma separated; empty runs all and writes the documents")
 	flag.BoolVar(&keep, "write", false, "put the figures of these scenarios into the documents too, in the place of those that they had")
 	flag.StringVar(&kafka, "kafka", "", "address of a broker that runs; empty starts one")
 	flag.StringVar(&b.kafkaVersion, "kafka-version", kafkabroker.Version, "of the broker to start")
@@ -130,20 +129,18 @@ func run() error {
 	defer stop()
 
 	whole := only == ""
+	among, beside := scenarios, apart
 	if b.sweeps {
-		only = cmp.Or(only, "sweep")
-	}
-	if b.large {
+		among, beside = sweeps, nil
+	} else if b.large {
 		b.held, only = stateGoalKeys, cmp.Or(only, "pace,stores,state,resume,memory")
 	}
-	chosen, err := choose(only)
+	chosen, err := choose(only, among, beside)
 	if err != nil {
 		return err
 	}
-	if keep && (b.sweeps || slices.ContainsFunc(chosen, func(s scenario) bool {
-		return slices.ContainsFunc(apart, func(a scenario) bool { return a.name == s.name })
-	})) {
-		return errors.New("-write is for the scenarios of make bench: sweep has documents of its own, and compare has none")
+	if keep && slices.ContainsFunc(chosen, func(s scenario) bool { return s.name == "compare" }) {
+		return errors.New("-write is not for compare, which has no documents")
 	}
 	b.version = page.Version()
 	if err := b.prepare(ctx, work); err != nil {
@@ -161,19 +158,16 @@ func run() error {
 			}
 		}()
 	}
-	b.kept = !b.sweeps && (whole || keep)
-	err = b.all(ctx, chosen)
-	if whole && b.sweeps && err == nil {
-		err = b.writeSweep()
-	}
-	return err
+	b.kept = whole || keep
+	return b.all(ctx, chosen)
 }
 
-func choose(only string) ([]scenario, error) {
+// choose finds what is named; without names it is all that are usual.
+func choose(only string, usual, others []scenario) ([]scenario, error) {
 	if only == "" {
-		return scenarios, nil
+		return usual, nil
 	}
-	all := slices.Concat(scenarios, apart)
+	all := slices.Concat(usual, others)
 	var chosen []scenario
 	for _, name := range strings.Split(only, ",") {
 		at := slices.IndexFunc(all, func(s scenario) bool { return s.name == name })
@@ -240,6 +234,10 @@ func sound(figures []result) error {
 
 // all runs scenarios one after the other, each on a quiet machine. One that fails does not keep the others from running.
 func (b *bench) all(ctx context.Context, chosen []scenario) error {
+	write := b.write
+	if b.sweeps {
+		write = b.writeSweeps
+	}
 	var failed error
 	for _, s := range chosen {
 		if ctx.Err() != nil {
@@ -256,7 +254,7 @@ func (b *bench) all(ctx context.Context, chosen []scenario) error {
 		}
 		b.chapters = append(b.chapters, b.chapter(s.name, b.results[known:]))
 		if b.kept { // at once: what ends a later scenario takes none of these figures away
-			failed = errors.Join(failed, b.write())
+			failed = errors.Join(failed, write())
 		}
 	}
 	return failed

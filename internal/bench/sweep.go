@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -21,105 +20,80 @@ const (
 	// sweepTimeout lets the largest sweep of keys fill its hundred million.
 	sweepTimeout = "30m"
 	// usualPoints leaves out the hundred million keys, and largePoints nothing.
-	usualPoints = "^BenchmarkSweep$/./^[0-9]{1,8}$"
-	largePoints = "^BenchmarkSweep$"
+	usualPoints = "^[0-9]{1,8}$"
+	largePoints = "."
 )
 
 // cpuPerRecord is what most sweeps measure.
 const cpuPerRecord = "CPU-ns per record"
 
-// sweep changes one thing at a time and looks at how the cost of a record grows with it: without Kafka what the engine does by
+// sweeps change one thing at a time and look at how the cost of a record grows with it: without Kafka what the engine does by
 // itself, and with the server the rest.
-func (b *bench) sweep(ctx context.Context) error {
-	others := machine.OthersShare()
-	found, err := b.sweepEngine(ctx)
-	if err != nil {
-		return err
-	}
-	b.addGrowths(found...)
-	k, err := dial(b.kafka)
-	if err != nil {
-		return err
-	}
-	defer k.Close()
-	if err := errors.Join(k.recreate(ctx, compiled.in()), k.recreate(ctx, compiled.out())); err != nil {
-		return err
-	}
-	for _, one := range []func(context.Context, *topics) (growth, error){b.sweepPartitions, b.sweepFunctions, b.sweepEpochs} {
-		g, err := one(ctx, k)
+var sweeps = []scenario{
+	{"keys", false, sweepEngine("keys", "distinct keys", 0, count)},
+	{"batch", false, sweepEngine("batch", "records per fetch", 0, count)},
+	{"value", false, sweepEngine("value", "bytes of a value", 1, size)},
+	{"partitions", true, sweepServer((*bench).sweepPartitions)},
+	{"functions", true, sweepServer((*bench).sweepFunctions)},
+	{"interval", true, sweepServer((*bench).sweepEpochs)},
+}
+
+// sweepEngine is a part of BenchmarkSweep as a sweep.
+func sweepEngine(name, cause string, expected float64, label func(float64) string) func(*bench, context.Context) error {
+	return func(b *bench, ctx context.Context) error {
+		points := usualPoints
+		if b.large {
+			points = largePoints
+		}
+		others := machine.OthersShare()
+		var all []byte
+		for range sweepRounds { // of all points: what disturbs one in a round is gone in the next
+			run := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^BenchmarkSweep$/^"+name+"$/"+points, "-benchtime", sweepTime,
+				"-timeout", sweepTimeout, "./runtime/taskmanager")
+			out, err := run.CombinedOutput()
+			if err != nil {
+				return fmt.Errorf("run BenchmarkSweep: %w: %s", err, out)
+			}
+			all = append(all, out...)
+		}
+		costs, sizes, err := engineSamples(string(all), label)
 		if err != nil {
 			return err
 		}
-		b.addGrowths(g)
-	}
-	b.othersTook = others()
-	return nil
-}
-
-func (b *bench) addGrowths(found ...growth) {
-	b.growths = append(b.growths, found...)
-	for _, g := range found {
-		fmt.Print(g.lines())
-	}
-}
-
-// sweepEngine runs BenchmarkSweep.
-func (b *bench) sweepEngine(ctx context.Context) ([]growth, error) {
-	points := usualPoints
-	if b.large {
-		points = largePoints
-	}
-	var all []byte
-	for range sweepRounds { // of everything: what disturbs a point in one round is gone in the next
-		run := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", points, "-benchtime", sweepTime,
-			"-timeout", sweepTimeout, "./runtime/taskmanager")
-		out, err := run.CombinedOutput()
-		if err != nil {
-			return nil, fmt.Errorf("run BenchmarkSweep: %w: %s", err, out)
+		taken := b.taken("engine only", others())
+		b.addGrowth(growth{Name: name, Cause: cause, Cost: cpuPerRecord, Expected: expected, Taken: taken, Samples: costs})
+		if name == "keys" {
+			b.addGrowth(growth{Name: "keys-bytes", Cause: cause, Cost: "bytes of the tables per key", Taken: taken, Samples: sizes})
 		}
-		all = append(all, out...)
+		return nil
 	}
-	return engineGrowths(string(all))
+}
+
+func (b *bench) addGrowth(g growth) {
+	b.growths = append(b.growths, g)
+	fmt.Print(g.lines())
 }
 
 // sweepLine is a line of BenchmarkSweep, as `go test -bench` writes it.
-var sweepLine = regexp.MustCompile(`(?m)^BenchmarkSweep/(\w+)/([0-9]+)\S*\s.*?([0-9.e+]+) B/key\s+([0-9.e+]+) records/cpu-s`)
+var sweepLine = regexp.MustCompile(`(?m)^BenchmarkSweep/\w+/([0-9]+)\S*\s.*?([0-9.e+]+) B/key\s+([0-9.e+]+) records/cpu-s`)
 
-// engineGrowths reads what BenchmarkSweep wrote.
-func engineGrowths(out string) ([]growth, error) {
-	costs, sizes := map[string][]sample{}, map[string][]sample{}
+// engineSamples reads what BenchmarkSweep wrote of one sweep: the costs of a record, and the bytes of a key.
+func engineSamples(out string, label func(float64) string) (costs, sizes []sample, err error) {
 	for _, line := range sweepLine.FindAllStringSubmatch(out, -1) {
 		var figures [3]float64
-		for i, text := range line[2:] {
-			var err error
+		for i, text := range line[1:] {
 			if figures[i], err = strconv.ParseFloat(text, 64); err != nil {
-				return nil, fmt.Errorf("read BenchmarkSweep: %w", err)
+				return nil, nil, fmt.Errorf("read BenchmarkSweep: %w", err)
 			}
 		}
-		name, cause := line[1], figures[0]
-		costs[name] = append(costs[name], sample{Cause: cause, Cost: 1e9 / figures[2]})
-		sizes[name] = append(sizes[name], sample{Cause: cause, Cost: figures[1]})
+		cause := figures[0]
+		costs = append(costs, sample{Label: label(cause), Cause: cause, Cost: 1e9 / figures[2]})
+		sizes = append(sizes, sample{Label: label(cause), Cause: cause, Cost: figures[1]})
 	}
-	found := []growth{
-		{Name: "keys", Cause: "distinct keys", Cost: cpuPerRecord, Samples: costs["keys"]},
-		{Name: "keys-bytes", Cause: "distinct keys", Cost: "bytes of the tables per key", Samples: sizes["keys"]},
-		{Name: "batch", Cause: "records per fetch", Cost: cpuPerRecord, Samples: costs["batch"]},
-		{Name: "value", Cause: "bytes of a value", Cost: cpuPerRecord, Samples: costs["value"], Expected: 1},
+	if costs = cheapest(costs); len(costs) < 2 {
+		return nil, nil, fmt.Errorf("BenchmarkSweep has %d points: %s", len(costs), out)
 	}
-	for i := range found {
-		g := &found[i]
-		if g.Samples = cheapest(g.Samples); len(g.Samples) < 2 {
-			return nil, fmt.Errorf("BenchmarkSweep has %d points of %s: %s", len(g.Samples), g.Name, out)
-		}
-		label := count
-		if g.Name == "value" {
-			label = size
-		}
-		for i := range g.Samples {
-			g.Samples[i].Label = label(g.Samples[i].Cause)
-		}
-	}
-	return found, nil
+	return costs, cheapest(sizes), nil
 }
 
 // cheapest keeps of each cause the sample that cost least, in the order of causes.

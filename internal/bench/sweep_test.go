@@ -71,39 +71,27 @@ func TestWhatGrowsFasterThanItsCauseIsFound(t *testing.T) {
 const sweepOutput = `goos: linux
 BenchmarkSweep/keys/10000-2   	 1270255	      1282 ns/op	        98.30 B/key	   1000000 records/cpu-s	      48 B/op	       0 allocs/op
 BenchmarkSweep/keys/100000-2  	  893266	      1495 ns/op	        83.23 B/key	   500000 records/cpu-s	      48 B/op	       0 allocs/op
-BenchmarkSweep/batch/4-2  	  893266	      1495 ns/op	        98.30 B/key	   1e+06 records/cpu-s	      48 B/op	       0 allocs/op
-BenchmarkSweep/batch/1-2  	  893266	      1495 ns/op	        98.30 B/key	   250000 records/cpu-s	      48 B/op	       0 allocs/op
-BenchmarkSweep/value/8-2  	  893266	      1495 ns/op	        98.30 B/key	   250000 records/cpu-s	      48 B/op	       0 allocs/op
-BenchmarkSweep/value/65536-2  	  893266	      1495 ns/op	        98.30 B/key	   25000 records/cpu-s	      48 B/op	       0 allocs/op
 BenchmarkSweep/keys/10000-2   	 1270255	      1282 ns/op	        98.30 B/key	   2000000 records/cpu-s	      48 B/op	       0 allocs/op
 PASS
 `
 
 func TestEngineSweepTakesTheCheapestRound(t *testing.T) {
-	got, err := engineGrowths(sweepOutput)
+	costs, sizes, err := engineSamples(sweepOutput, count)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string][]sample{
-		"keys":       {{Label: "10 k", Cause: 10_000, Cost: 500}, {Label: "100 k", Cause: 100_000, Cost: 2000}},
-		"keys-bytes": {{Label: "10 k", Cause: 10_000, Cost: 98.3}, {Label: "100 k", Cause: 100_000, Cost: 83.23}},
-		"batch":      {{Label: "1", Cause: 1, Cost: 4000}, {Label: "4", Cause: 4, Cost: 1000}},
-		"value":      {{Label: "8 B", Cause: 8, Cost: 4000}, {Label: "64 KiB", Cause: 65536, Cost: 40_000}},
+	if want := []sample{{Label: "10 k", Cause: 10_000, Cost: 500}, {Label: "100 k", Cause: 100_000, Cost: 2000}}; !slices.Equal(costs, want) {
+		t.Errorf("got costs %+v, want %+v", costs, want)
 	}
-	for _, g := range got {
-		if !reflect.DeepEqual(g.Samples, want[g.Name]) {
-			t.Errorf("%s: got %+v, want %+v", g.Name, g.Samples, want[g.Name])
-		}
+	if want := []sample{{Label: "10 k", Cause: 10_000, Cost: 98.3}, {Label: "100 k", Cause: 100_000, Cost: 83.23}}; !slices.Equal(sizes, want) {
+		t.Errorf("got sizes %+v, want %+v", sizes, want)
 	}
-	if len(got) != len(want) {
-		t.Errorf("%d growths, want %d", len(got), len(want))
-	}
-	if got, err := engineGrowths(strings.ReplaceAll(sweepOutput, "/batch/4", "/batch/1")); err == nil {
+	if got, _, err := engineSamples(strings.ReplaceAll(sweepOutput, "/100000-", "/10000-"), count); err == nil {
 		t.Errorf("a sweep of one point became %+v", got)
 	}
 }
 
-func TestSweepIsWrittenForProgramsAndForPeople(t *testing.T) {
+func TestSweepTakesThePlaceOfItsEarlierFiguresAlone(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const above, below = "above\n", "below\n"
 	document := above + page.FiguresBegin + "old\n" + page.FiguresEnd + below
@@ -111,11 +99,13 @@ func TestSweepIsWrittenForProgramsAndForPeople(t *testing.T) {
 		t.Fatal(err)
 	}
 	flat, steep := grown(0, 100, 100, 100), grown(0, 100, 1000, 10_000)
-	flat.Name = "flat"
-	r := sweepReport{Date: "2026-01-02", Records: 5, Growths: []growth{flat, steep}}
-	if err := r.write(); err != nil {
-		t.Fatal(err)
+	flat.Name, flat.Taken, steep.Taken = "flat", "earlier", "later"
+	for _, run := range [][]growth{{grown(0, 7, 7), flat}, {steep}} {
+		if err := (&bench{growths: run}).writeSweeps(); err != nil {
+			t.Fatal(err)
+		}
 	}
+	r := sweepReport{steep, flat}
 	text, err := os.ReadFile(sweepResultsFile)
 	if err != nil {
 		t.Fatal(err)
@@ -129,29 +119,30 @@ func TestSweepIsWrittenForProgramsAndForPeople(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := string(written)
-	if !strings.HasPrefix(got, above+page.FiguresBegin+"- date: 2026-01-02\n") || !strings.HasSuffix(got, page.FiguresEnd+below) || strings.Contains(got, "old") {
+	if !strings.HasPrefix(got, above+page.FiguresBegin) || !strings.HasSuffix(got, page.FiguresEnd+below) || strings.Contains(got, "old") {
 		t.Errorf("the page is %s", got)
 	}
 	for _, want := range []string{
 		"- **ns by keys grows faster than its cause** over all points with exponent 1.00\n", "![ns by keys](plots/sweep-flat.svg)", "| 10 | 1000 | 1.00 |  |\n",
+		"\nearlier\n", "\nlater\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in\n%s", want, got)
 		}
 	}
-	for _, g := range r.Growths {
+	for _, g := range r {
 		if _, err := os.Stat(filepath.Join(filepath.Dir(sweepDocumentFile), g.plotFile())); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-func TestSweepIsApart(t *testing.T) {
-	all, err := choose("")
-	if err != nil || slices.ContainsFunc(all, func(s scenario) bool { return s.name == "sweep" }) {
+func TestWhatIsApartRunsOnlyWhenItIsNamed(t *testing.T) {
+	all, err := choose("", scenarios, apart)
+	if err != nil || slices.ContainsFunc(all, func(s scenario) bool { return s.name == "compare" }) {
 		t.Errorf("a usual run has %v, %v", all, err)
 	}
-	if one, err := choose("sweep"); err != nil || len(one) != 1 {
+	if one, err := choose("compare", scenarios, apart); err != nil || len(one) != 1 {
 		t.Errorf("got %v, %v", one, err)
 	}
 }

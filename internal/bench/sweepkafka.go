@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,6 +24,28 @@ const (
 	// sharedPartitions is what the functions of a job share, so that their number alone changes.
 	sharedPartitions = 64
 )
+
+// sweepServer is runs with a broker as a sweep.
+func sweepServer(measure func(*bench, context.Context, *topics) (growth, error)) func(*bench, context.Context) error {
+	return func(b *bench, ctx context.Context) error {
+		k, err := dial(b.kafka)
+		if err != nil {
+			return err
+		}
+		defer k.Close()
+		if err := errors.Join(k.recreate(ctx, compiled.in()), k.recreate(ctx, compiled.out())); err != nil {
+			return err
+		}
+		others := machine.OthersShare()
+		g, err := measure(b, ctx, k)
+		if err != nil {
+			return err
+		}
+		g.Taken = b.taken(fmt.Sprintf("%d records of %d bytes, %d keys", min(b.records, sweepRecords), feed.ValueBytes, sweepKeys), others())
+		b.addGrowth(g)
+		return nil
+	}
+}
 
 // sweepPartitions gives the same records to topics with more and more partitions, and takes the output in as many.
 func (b *bench) sweepPartitions(ctx context.Context, k *topics) (growth, error) {

@@ -7,11 +7,11 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/bench/feed"
 	"github.com/weir-run/weir/internal/bench/page"
 	"github.com/weir-run/weir/internal/bench/plot"
 )
@@ -36,6 +36,7 @@ type growth struct {
 	Cause    string   `json:"cause"`
 	Cost     string   `json:"cost"`
 	Expected float64  `json:"expected"` // exponent: 0 is a cost that stays as it is, 1 one that doubles with its cause
+	Taken    string   `json:"taken"`    // when, where and of what
 	Samples  []sample `json:"samples"`
 }
 
@@ -123,26 +124,33 @@ func (g growth) plot() (string, error) {
 // plotFile is where the plot is, as the document has it.
 func (g growth) plotFile() string { return plotsDir + "/sweep-" + g.Name + ".svg" }
 
-// sweepReport is one run with what it takes to read its figures.
-type sweepReport struct {
-	Date       string   `json:"date"`
-	Machine    string   `json:"machine"`
-	Versions   string   `json:"versions"`
-	Records    int64    `json:"records"`    // of a run with a broker
-	OthersTook float64  `json:"othersTook"` // of the processors, in percent
-	Growths    []growth `json:"growths"`
+// taken tells what it takes to read the figures of a sweep that has just ended.
+func (b *bench) taken(load string, othersShare float64) string {
+	return fmt.Sprintf("%s: %s, %s; %s; %s: %s %%", time.Now().UTC().Format(time.DateOnly), b.versions(), page.Machine(), load, othersTook, page.Figure(othersShare))
 }
 
-// writeSweep keeps the figures, for programs and for people.
-func (b *bench) writeSweep() error {
-	r := sweepReport{
-		Date:     time.Now().UTC().Format(time.DateOnly),
-		Machine:  page.Machine(),
-		Versions: b.versions(),
-		Records:  min(b.records, sweepRecords), OthersTook: b.othersTook, Growths: b.growths,
+// sweepReport is what each sweep has measured when it was last run for the documents.
+type sweepReport []growth
+
+// writeSweeps puts the figures of this run in the place of those that its sweeps had, for programs and for people.
+func (b *bench) writeSweeps() error {
+	var r sweepReport
+	text, err := os.ReadFile(sweepResultsFile)
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	if ignoreMissing(err) != nil {
+		return fmt.Errorf("read earlier sweeps: %w", err)
+	}
+	for _, g := range b.growths {
+		if at := slices.IndexFunc(r, func(before growth) bool { return before.Name == g.Name }); at >= 0 {
+			r[at] = g
+		} else {
+			r = append(r, g)
+		}
 	}
 	if err := r.write(); err != nil {
-		return fmt.Errorf("write the sweep: %w", err)
+		return fmt.Errorf("write the sweeps: %w", err)
 	}
 	return nil
 }
@@ -153,7 +161,7 @@ func (r sweepReport) write() error {
 		return err
 	}
 	files := map[string]string{sweepResultsFile: string(text) + "\n"}
-	for _, g := range r.Growths {
+	for _, g := range r {
 		if files[filepath.Join(filepath.Dir(sweepDocumentFile), g.plotFile())], err = g.plot(); err != nil {
 			return err
 		}
@@ -166,13 +174,11 @@ func (r sweepReport) write() error {
 	return page.Splice(sweepDocumentFile, r.figures())
 }
 
-// figures is the run as Markdown: what grows faster than its cause comes first.
+// figures is the report as Markdown: what grows faster than its cause comes first.
 func (r sweepReport) figures() string {
 	var d strings.Builder
-	fmt.Fprintf(&d, "- date: %s\n- machine: %s\n- versions: %s\n- %s: %s %%\n- records of a run with a broker: %d of %d bytes, %d keys\n\n",
-		r.Date, r.Machine, r.Versions, othersTook, page.Figure(r.OthersTook), r.Records, feed.ValueBytes, sweepKeys)
 	fast := 0
-	for _, g := range r.Growths {
+	for _, g := range r {
 		for _, what := range g.faster() {
 			fmt.Fprintf(&d, "- **%s grows faster than its cause** %s\n", g.title(), what)
 			fast++
@@ -181,8 +187,8 @@ func (r sweepReport) figures() string {
 	if fast == 0 {
 		d.WriteString("Nothing grows faster than its cause.\n")
 	}
-	for _, g := range r.Growths {
-		fmt.Fprintf(&d, "\n### %s\n\n![%s](%s)\n\n%s\n%s\n", g.title(), g.title(), g.plotFile(), g.table(), g.verdict())
+	for _, g := range r {
+		fmt.Fprintf(&d, "\n### %s\n\n%s\n\n![%s](%s)\n\n%s\n%s\n", g.title(), g.Taken, g.title(), g.plotFile(), g.table(), g.verdict())
 	}
 	return d.String()
 }
