@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	minShift, maxShift = 11, 16
+	minShift, maxShift = 11, 20
 	// MinBytes is the smallest buffer: what is smaller costs the heap little.
 	MinBytes = 1 << minShift
-	// MaxBytes is the largest that is used again: larger ones hold a single message, and are rare.
+	// MaxBytes is the largest that is used again, about what a broker takes as one record by default. With new memory for each, one
+	// of 64 KiB costs more than its bytes (BenchmarkSweep).
 	MaxBytes = 1 << maxShift
 )
 

@@ -9,7 +9,7 @@ import (
 func TestWhatIsTakenIsEmptyAndHasRoomWhateverWasPutBack(t *testing.T) {
 	for size, want := range map[int]int{
 		0: buffers.MinBytes, buffers.MinBytes: buffers.MinBytes, buffers.MinBytes + 1: 2 * buffers.MinBytes,
-		buffers.MaxBytes: buffers.MaxBytes, buffers.MaxBytes + 1: buffers.MaxBytes + 1,
+		64<<10 + 1: 128 << 10, buffers.MaxBytes: buffers.MaxBytes, buffers.MaxBytes + 1: buffers.MaxBytes + 1,
 	} {
 		for _, room := range []int{0, 1, want - 1, want, want + 1, 2 * want} {
 			buffers.Put(make([]byte, room))

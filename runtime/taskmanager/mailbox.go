@@ -10,7 +10,7 @@ import (
 // chunkBytes is the size of a mailbox chunk, large enough that allocating one costs nothing per message. The first ones are
 // smaller, so that a task with one waiting message holds little.
 const (
-	chunkBytes      = buffers.MaxBytes
+	chunkBytes      = 64 << 10
 	firstChunkBytes = 4 << 10
 )
 
