@@ -84,6 +84,7 @@ var scenarios = []scenario{
 	{"failover", true, (*bench).failover},
 	{"rescale", true, (*bench).rescale},
 	{"state", true, (*bench).state},
+	{"updates", true, (*bench).updates},
 	{"resume", true, (*bench).resume},
 	{"memory", true, (*bench).memory},
 	{"idle", false, (*bench).idle},
@@ -116,7 +117,7 @@ func run() error {
 	flag.Int64Var(&b.keys, "keys", 1_000_000, "distinct keys")
 	flag.IntVar(&b.seconds, "seconds", 30, "of load in the latency scenarios")
 	flag.Int64Var(&b.rate, "rate", 10_000, "records per second of load in the scenarios state, resume and rescale")
-	flag.Int64Var(&b.held, "state-keys", 1_000_000, "keys of 100 bytes, key included, in the scenarios state, resume, rescale and stores; in state a tenth as many for comparison")
+	flag.Int64Var(&b.held, "state-keys", 1_000_000, "keys of 100 bytes, key included, in the scenarios state, updates, resume, rescale and stores; in updates a tenth as many for comparison")
 	flag.IntVar(&b.jobs, "jobs", 50, "that do nothing, in the scenarios idle and idle-kafka")
 	flag.StringVar(&b.elector, "election", "file", "how JobManagers choose the one that leads, in the scenario failover: file or kafka")
 	flag.StringVar(&b.against, "against", "", "another binary, for the scenario compare")
@@ -133,7 +134,7 @@ func run() error {
 	if b.sweeps {
 		among, beside = sweeps, nil
 	} else if b.large {
-		b.held, only = stateGoalKeys, cmp.Or(only, "pace,stores,state,resume,memory")
+		b.held, only = stateGoalKeys, cmp.Or(only, "pace,stores,state,updates,resume,memory")
 	}
 	chosen, err := choose(only, among, beside)
 	if err != nil {

@@ -91,10 +91,7 @@ func (b *bench) tallied(ctx context.Context, k *topics, interval string, keys, r
 	if err := b.deploy(ctx, s, j); err != nil {
 		return drained{}, err
 	}
-	found, err := b.timeDrain(ctx, s, func(ctx context.Context) (int64, error) {
-		now, err := scrape(ctx, s)
-		return int64(now.sum("weir_task_numRecordsIn_total")), err
-	})
+	found, err := b.timeDrain(ctx, s, recordsIn(s))
 	if err != nil {
 		return drained{}, err
 	}

@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/weir-run/weir/internal/bench/machine"
 	"github.com/weir-run/weir/internal/binary"
 )
@@ -23,37 +21,23 @@ const (
 	calm = 10 * time.Second
 	// stateWarm is load ahead of the kill of which nothing is asked; the fill has warmed the broker.
 	stateWarm = time.Second
-	// busyRate is the updates a second that the goals of pauses and epochs are stated for, and busyTime how long they go on behind busyWarm:
-	// long enough for folds.
-	busyRate           = 300_000
-	busyWarm, busyTime = 5 * time.Second, 20 * time.Second
-	// keptUpMillis is the median latency of a job that is some percent too slow for that long.
-	keptUpMillis = 500
 )
 
-// state fills a job with keys of userBytes, updates them at random on a schedule, and kills the server at half of it; with a
-// tenth of the keys first, for the ratio. The counts of the fill and of the updates must join without a gap.
+// state fills a job with keys of userBytes, updates them at random on a schedule, and kills the server at half of it. The counts
+// of the fill and of the updates must join without a gap.
 func (b *bench) state(ctx context.Context) error {
-	few, err := b.hold(ctx, keeper("state-few"), b.held/10, b.large)
+	h, err := b.hold(ctx, keeper("state"))
 	if err != nil {
-		return fmt.Errorf("%d keys: %w", b.held/10, err)
+		return err
 	}
-	many, err := b.hold(ctx, keeper("state-many"), b.held, b.large)
-	if err != nil {
-		return fmt.Errorf("%d keys: %w", b.held, err)
-	}
-	many.show(b)
-	few.show(b)
-	for i, p := range many.paces {
-		b.add(fmt.Sprintf("state: epoch complete at %d updates/s, p99, %d keys against %d", p.rate, many.keys, few.keys), p.epoch/few.paces[i].epoch, "", many.busyTarget(p, "<= 1.2"))
-	}
+	h.show(b)
 	return nil
 }
 
 // holding is what one run of state found. Times are in ms.
 type holding struct {
 	keys        int64
-	paces       []paced // the first is that of the kill
+	paced               // ahead of the kill
 	beside      float64 // bytes of the process per key, without the user's and what it takes without a key
 	tables      float64 // bytes of the state's tables per key, without the user's
 	start       float64 // of the process to its first output
@@ -64,50 +48,31 @@ type holding struct {
 
 // paced is what epochs took at one rate. Times are in ms.
 type paced struct {
-	rate    int64
+	updates float64 // made per second
 	pause   float64 // of a task at a seal, 99th percentile
 	epoch   float64 // trigger to commit, 99th percentile
 	epochs  float64 // committed per second
-	latency float64 // of records, median: it tells whether the job has kept up; 0 where a kill is in it
 }
 
 // between tells what epochs took from one look at a server to the next.
-func between(before, after series, rate int64, took time.Duration) paced {
+func between(before, after series, took time.Duration) paced {
 	return paced{
-		rate: rate, epochs: (after.sum(completed) - before.sum(completed)) / took.Seconds(),
+		updates: (after.sum(recordsTaken) - before.sum(recordsTaken)) / took.Seconds(), epochs: (after.sum(completed) - before.sum(completed)) / took.Seconds(),
 		pause: 1e3 * quantile(0.99, before, after, epochPhases, `phase="seal"`), epoch: 1e3 * quantile(0.99, before, after, epochPhases, `phase="total"`),
 	}
 }
 
-// busyTarget is a goal that is stated for busyRate as well: it says nothing of a job that has not kept up.
-func (h *holding) busyTarget(p paced, goal string) string {
-	if p.rate < busyRate || p.latency > keptUpMillis {
-		return ""
-	}
-	return h.target(goal)
-}
-
 // target is a goal that is stated for stateGoalKeys.
-func (h *holding) target(goal string) string {
-	if h.keys < stateGoalKeys {
-		return ""
-	}
-	return goal
-}
+func (h *holding) target(goal string) string { return goalIf(h.keys >= stateGoalKeys, goal) }
 
 func (h *holding) show(b *bench) {
 	name := fmt.Sprintf("state: %d keys of %d bytes: ", h.keys, userBytes)
 	b.add(name+"memory of the process per key, beside the user's bytes", h.beside, "B", "")
 	b.add(name+"memory of the tables per key, beside the user's bytes", h.tables, "B", "")
-	for _, p := range h.paces {
-		load := fmt.Sprintf(" at %d updates/s", p.rate)
-		b.add(name+"pause of a task"+load+", p99", p.pause, "ms", h.busyTarget(p, "<= 1"))
-		b.add(name+"epoch complete"+load+", p99", p.epoch, "ms", h.busyTarget(p, "<= 25"))
-		b.add(name+"epochs complete"+load, p.epochs, "1/s", "")
-		if p.latency > 0 {
-			b.add(name+"latency"+load+", p50", p.latency, "ms", fmt.Sprint("<= ", keptUpMillis))
-		}
-	}
+	load := fmt.Sprintf(" at %d updates/s", b.rate)
+	b.add(name+"pause of a task"+load+", p99", h.pause, "ms", "")
+	b.add(name+"epoch complete"+load+", p99", h.epoch, "ms", "")
+	b.add(name+"epochs complete"+load, h.epochs, "1/s", "")
 	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
 	b.add(name+"process start after kill -9 to ready", h.ready, "ms", "")
 	b.add(name+"this machine alone, to give as much fresh memory", h.touch, "ms", "")
@@ -120,8 +85,9 @@ func keeper(name string) job {
 	return job{name: name, parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true, function: "keep"}
 }
 
-// hold runs one size; busy puts load at busyRate behind that of the kill.
-func (b *bench) hold(ctx context.Context, j job, keys int64, busy bool) (*holding, error) {
+// hold runs a job with the large state.
+func (b *bench) hold(ctx context.Context, j job) (*holding, error) {
+	keys := b.held
 	k, err := dial(b.kafka)
 	if err != nil {
 		return nil, err
@@ -150,7 +116,7 @@ func (b *bench) hold(ctx context.Context, j job, keys int64, busy bool) (*holdin
 		if err != nil {
 			return err
 		}
-		h.paces = append(h.paces, between(before, after, b.rate, time.Since(time.Unix(0, l.schedule.start))))
+		h.paced = between(before, after, time.Since(time.Unix(0, l.schedule.start)))
 		h.named = after.sum("weir_checkpoint_lastCheckpointFullSize_bytes")
 		if h.disk, err = filesBytes(filepath.Join(b.data(j.name), "checkpoints")); err != nil {
 			return err
@@ -170,36 +136,7 @@ func (b *bench) hold(ctx context.Context, j job, keys int64, busy bool) (*holdin
 		return nil, err
 	}
 	h.touch = touched.Seconds() * 1e3
-	pairs = append(pairs, found.pairs...)
-	if busy {
-		more, err := h.press(ctx, newLoad(demand{rate: busyRate, warm: busyWarm, measured: busyTime, next: uniform(keys)}, s, k, j.in(), j.out()))
-		if err != nil {
-			return nil, fmt.Errorf("%d updates/s: %w", busyRate, err)
-		}
-		pairs = append(pairs, more...)
-	}
-	return h, exact(pairs, true)
-}
-
-// press runs a load, notes what epochs take behind its warm-up, and returns what the job answered.
-func (h *holding) press(ctx context.Context, l *load) ([]uint64, error) {
-	var looks [2]series
-	var looking errgroup.Group
-	for i, at := range []time.Duration{l.warm, l.warm + l.measured} {
-		looking.Go(func() (err error) {
-			pause(ctx, time.Until(time.Unix(0, l.schedule.start).Add(at)))
-			looks[i], err = scrape(ctx, l.server)
-			return err
-		})
-	}
-	found, err := l.run(ctx, nil)
-	if err := errors.Join(err, looking.Wait()); err != nil {
-		return nil, err
-	}
-	p := between(looks[0], looks[1], l.rate, l.measured)
-	p.latency = found.quantile(0.5)
-	h.paces = append(h.paces, p)
-	return found.pairs, nil
+	return h, exact(append(pairs, found.pairs...), true)
 }
 
 const (
@@ -207,6 +144,8 @@ const (
 	keyDigits = 8
 	// epochPhases is the histogram of how long epochs take.
 	epochPhases = "weir_checkpoint_duration_seconds"
+	// recordsTaken counts what tasks have taken from their ingresses.
+	recordsTaken = "weir_task_numRecordsIn_total"
 )
 
 // grow deploys the job and gives it one record of each key. It returns by how many bytes the process grew, and what the job

@@ -87,12 +87,12 @@ func (b *bench) littleMemory() []string {
 func (b *bench) resume(ctx context.Context) error {
 	j := keeper("resume")
 	j.backend, j.env = functions.DiskState, b.littleMemory()
-	h, err := b.hold(ctx, j, b.held, false)
+	h, err := b.hold(ctx, j)
 	if err != nil {
 		return err
 	}
 	name := fmt.Sprintf("resume: %d keys of %d bytes on disk, memory for a tenth, %d updates/s: ", h.keys, userBytes, b.rate)
-	b.add(name+"pause of a task, p99", h.paces[0].pause, "ms", "")
+	b.add(name+"pause of a task, p99", h.pause, "ms", "")
 	b.add(name+"process start after kill -9 to the first output", h.start, "ms", h.target("<= 2000"))
 	return nil
 }
