@@ -2,18 +2,22 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
+
+	"github.com/weir-run/weir/internal/bench/machine"
 )
 
 const (
-	// skewWarm is load ahead of what is timed, in which keys come to be there. The drains of the same scenario have warmed the broker.
-	skewWarm = 5 * time.Second
-	// skewTime bounds what is timed: some millions of records.
-	skewTime = 10 * time.Second
-	// skewRounds is how often both loads run, by turns. The best of each counts: one stall of the machine decides a 99th percentile.
-	skewRounds = 3
+	// skewWarm is load ahead of what is timed, in which the consumer connects. The drains of the same scenario have warmed the broker.
+	skewWarm = time.Second
+	// skewTime is what is timed at a time: a million records or so.
+	skewTime = 4 * time.Second
+	// skewRounds is how often both loads run, by turns. One stall of the machine decides a 99th percentile, so the best and the median are told.
+	skewRounds = 5
 )
 
 // hotkey drains topics whose keys are skewed, and then measures what a hot key does to the latency of the others, at half of the
@@ -37,33 +41,58 @@ func (b *bench) hotkey(ctx context.Context) error {
 		b.add("skew: records per second, exactly-once, "+run.text, found.perSecond, "1/s", "")
 		most = min(most, found.perSecond)
 	}
-	half, even, beside := int64(most/2), math.Inf(1), math.Inf(1)
-	for round := range skewRounds {
-		p99, err := b.others(ctx, fmt.Sprint("even-", round), half, uniform(b.keys))
-		if err != nil {
-			return fmt.Errorf("even load: %w", err)
-		}
-		even = min(even, p99)
-		if p99, err = b.others(ctx, fmt.Sprint("hot-", round), half, hot(b.keys)); err != nil {
-			return fmt.Errorf("hot key: %w", err)
-		}
-		beside = min(beside, p99)
+	half := int64(most / 2)
+	even, beside, err := b.besideHot(ctx, half)
+	if err != nil {
+		return err
 	}
-	rate := fmt.Sprintf(" at %d records/s, exactly-once, best of %d runs, ", half, skewRounds)
-	b.add("skew: latency"+rate+"even load, p99", even, "ms", "")
-	b.add(fmt.Sprintf("skew: latency%sother keys beside one with %d %% of the load, p99", rate, 10*hotPart), beside, "ms", "")
-	b.add("skew: p99 of other keys beside a hot one against that of even load", beside/even, "", "<= 2")
+	for _, run := range []struct {
+		name  string
+		place int
+	}{{"best", 0}, {"median", skewRounds / 2}} {
+		of := fmt.Sprintf("%s of %d runs", run.name, skewRounds)
+		name := fmt.Sprintf("skew: latency at %d records/s, exactly-once, %s, ", half, of)
+		b.add(name+"even load, p99", even[run.place], "ms", "")
+		b.add(fmt.Sprintf("%sother keys beside one with %d %% of the load, p99", name, 10*hotPart), beside[run.place], "ms", "")
+		b.add("skew: p99 of other keys beside a hot one against that of even load, "+of, beside[run.place]/even[run.place], "", "<= 2")
+	}
 	return nil
 }
 
-// others is the 99th percentile of the latency of all keys but the hot one, in ms.
-func (b *bench) others(ctx context.Context, name string, rate int64, next func() []byte) (float64, error) {
-	j := job{name: "skew-" + name, parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true}
+// besideHot gives one job even load and load with a hot key by turns. It returns the 99th percentiles of the latency of all keys but the
+// hot one, in ms, the lowest first.
+func (b *bench) besideHot(ctx context.Context, rate int64) (even, beside []float64, err error) {
+	k, err := dial(b.kafka)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer k.Close()
+	j := job{name: "skew", parallelism: 1, interval: "auto", delivery: "exactly-once", kafka: true}
+	s, err := b.fresh(ctx, k, j)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer b.end(s)
+	if err := b.deploy(ctx, s, j); err != nil {
+		return nil, nil, err
+	}
 	one := string(same())
 	other := func(key []byte) bool { return string(key) != one }
-	found, err := b.timed(ctx, j, demand{rate: rate, warm: skewWarm, measured: min(b.measured(), skewTime), next: next, counts: other}, nil)
-	if err != nil {
-		return 0, err
+	var p99 [2][]float64
+	var pairs []uint64
+	keys := [2]func() []byte{uniform(b.keys), hot(b.keys)}
+	for range skewRounds {
+		for i, next := range keys {
+			machine.Quiet(ctx)
+			found, err := newLoad(demand{rate: rate, warm: skewWarm, measured: skewTime, next: next, counts: other}, s, k, j.in(), j.out()).run(ctx, nil)
+			if err != nil {
+				return nil, nil, fmt.Errorf("%d records/s: %w", rate, err)
+			}
+			p99[i], pairs = append(p99[i], found.quantile(0.99)), append(pairs, found.pairs...)
+		}
 	}
-	return found.quantile(0.99), nil
+	b.log.Info("p99 by round, ms", "even", p99[0], "hot", p99[1])
+	slices.Sort(p99[0])
+	slices.Sort(p99[1])
+	return p99[0], p99[1], errors.Join(exact(pairs, true), k.drop(ctx, j.in(), j.out()))
 }

@@ -20,6 +20,8 @@ const (
 	settle = 50 * time.Millisecond
 	// settleTries times settle is longer than a broker takes to delete a topic.
 	settleTries = 400
+	// partitionBytes of a fetch let a consumer get as much of one partition as the library's MiB does of all together: else it is the consumer that falls behind a hot key.
+	partitionBytes = feed.Partitions << 20
 )
 
 // topics is Kafka with the topics of this program's jobs. Keys are "k%08d", or have another number of digits.
@@ -76,7 +78,7 @@ func (t *topics) drop(ctx context.Context, topics ...string) error {
 
 // consumer reads a topic under read_committed from where start says; nil starts at its beginning.
 func (t *topics) consumer(topic string, start map[int32]kgo.Offset) (*kgo.Client, error) {
-	options := []kgo.Opt{t.Seeds, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMinBytes(1)}
+	options := []kgo.Opt{t.Seeds, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMinBytes(1), kgo.FetchMaxPartitionBytes(partitionBytes)}
 	if start == nil {
 		options = append(options, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	} else {
