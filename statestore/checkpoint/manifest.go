@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -68,7 +69,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 
 // Files lists every file of the storage that m names, each once.
 func (m *Manifest) Files() []FileRef {
-	var files []FileRef
+	files := slices.Grow([]FileRef(nil), len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
 	for ref := range m.refs {
 		if _, inline := m.Inline[ref.Name]; !inline {
 			files = append(files, ref)
@@ -77,9 +78,10 @@ func (m *Manifest) Files() []FileRef {
 	return files
 }
 
-// refs yields everything that m names, each once.
+// refs yields everything that m names, each once. Every epoch asks, and beside a large join there are hundreds of deltas: room for
+// them is made at once (scenario updates).
 func (m *Manifest) refs(yield func(FileRef) bool) {
-	seen := map[string]bool{}
+	seen := make(map[string]bool, len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
 	all := [][]FileRef{m.Bases, m.Deltas, m.Snapshots, m.Segments}
 	for _, lane := range m.Lanes {
 		for _, outbox := range lane.Outboxes {

@@ -14,7 +14,7 @@ import (
 // countAt is where a record of the load holds the count that the function fills in; bytes 0 to 8 are its send time.
 const countAt = 8
 
-// keptBytes is the state that bench/keep and bench/hoard have per key: with the key of 9 bytes it makes 100.
+// keptBytes is the state that bench/keep has per key: with the key of 9 bytes it makes 100.
 const keptBytes = 91
 
 // round is how many messages bench/feed sends per call: many more than a batch, and far below any limit of an outbox.
@@ -30,7 +30,6 @@ func init() {
 	weir.Handle("bench/count", countRecord, count)
 	weir.Handle("bench/keep", keep, kept)
 	weir.Handle("bench/tally", tally, count)
-	weir.Handle("bench/hoard", hoard, kept)
 	weir.Handle("bench/hit", hit, count)
 	weir.Handle("bench/feed", feed, fed)
 	weir.Handle("bench/fed", step, count)
@@ -74,25 +73,6 @@ func tally(c *weir.Call, value []byte) error {
 		return nil
 	}
 	binary.BigEndian.PutUint64(value[countAt:], uint64(count.Get(c)))
-	c.Egress("out").PutBytes(c.Key(), value)
-	return nil
-}
-
-// hoard is tally with the state of keep, all of which each record replaces.
-func hoard(c *weir.Call, value []byte) error {
-	if len(value) < keptBytes {
-		return fmt.Errorf("value of %d bytes: want at least %d", len(value), keptBytes)
-	}
-	n := uint64(0)
-	if before := kept.Get(c); len(before) == keptBytes {
-		n = binary.BigEndian.Uint64(before[countAt:])
-	}
-	if binary.BigEndian.Uint64(value) != 0 {
-		binary.BigEndian.PutUint64(value[countAt:], n+1)
-		kept.Set(c, value[:keptBytes])
-		return nil
-	}
-	binary.BigEndian.PutUint64(value[countAt:], n)
 	c.Egress("out").PutBytes(c.Key(), value)
 	return nil
 }
