@@ -65,3 +65,26 @@ func answers(t *testing.T, i *wasm.Instance, b *abi.Batch) string {
 	}
 	return text.String()
 }
+
+func TestAGuestInCKeepsTheLastRecordAndTellsItsCountWhenAsked(t *testing.T) {
+	const hoard, keptBytes = 2, 91
+	record := func(time, count uint64) []byte {
+		return append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, time), count), bytes.Repeat([]byte{byte(time)}, 84)...)
+	}
+	var b abi.Batch
+	b.Reset(1_700_000_000_000, 1)
+	b.Group(hoard, []byte("a"))
+	b.State(record(1, 5)[:keptBytes], true)
+	for _, time := range []uint64{2, 0, 3} {
+		b.Message(&abi.Message{Kind: abi.KindIngress, Value: record(time, 0)})
+	}
+	r := result(t, instance(t, load(t, newEngine(t), guestInC(t), wasm.Limits{}), nil), &b)
+	var w abi.StateWrite
+	var op abi.Op
+	if !r.Next() || !r.NextState(&w) || !bytes.Equal(w.Value, record(3, 7)[:keptBytes]) {
+		t.Errorf("the state is %x", w.Value)
+	}
+	if !r.NextOp(&op) || !bytes.Equal(op.Value, record(0, 6)) || r.NextOp(&op) {
+		t.Errorf("the last record out is %x", op.Value)
+	}
+}

@@ -30,8 +30,8 @@ type job struct {
 
 // The modules of the benchmarks, as prepare leaves them in the work directory.
 const (
-	goGuest = "guest.wasm" // all functions, with the Go SDK
-	cGuest  = "count.wasm" // bench/count alone, in C and without an SDK
+	goGuest = "guest.wasm" // the functions of the Go SDK
+	cGuest  = "count.wasm" // bench/count, bench/pass and bench/hoard, in C and without an SDK
 )
 
 // document is the job's module.yaml.

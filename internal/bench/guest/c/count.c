@@ -1,5 +1,6 @@
 /* The functions bench/count and bench/pass of ../main.go without an SDK or a library: the layout of package abi, written by hand. It shows what
- * the engine does when the guest costs next to nothing, and that the layout needs no Go.
+ * the engine does when the guest costs next to nothing, and that the layout needs no Go. And bench/hoard, which is bench/tally with
+ * the state of bench/keep, all of which each record replaces.
  *
  *   make guests      compiles it to count.wasm, which is committed: clang is not needed to test.
  */
@@ -18,14 +19,17 @@ enum {
 	COUNT_AT = 8, /* in the value of a record: behind the time of its sending */
 	KEY = 9, /* bytes of a key that bench/pass sends to: a letter and digits */
 	KEYS = 1000000,
+	KEPT = 91, /* bytes of the state of bench/hoard: the beginning of the last record, with the count */
+	COUNT = 0, PASS = 1, HOARD = 2, /* the functions, as they are described */
 	PAGE = 64 << 10,
 };
 
 static const char description[] =
 	"{\"abi\":1,\"sdk\":\"none\",\"functions\":[{\"type\":\"bench/count\",\"states\":[{\"name\":\"count\",\"type\":\"int64\"}]},"
-	"{\"type\":\"bench/pass\",\"states\":[{\"name\":\"count\",\"type\":\"int64\"}]}],"
+	"{\"type\":\"bench/pass\",\"states\":[{\"name\":\"count\",\"type\":\"int64\"}]},"
+	"{\"type\":\"bench/hoard\",\"states\":[{\"name\":\"kept\",\"type\":\"bytes\"}]}],"
 	"\"egresses\":[\"out\"]}";
-static const char too_short[] = "value of less than 16 bytes, or 8: want a time and room for a count, or a number";
+static const char too_short[] = "value of less than 16 bytes, 8 or 91: want a time and room for a count, a number, or a state";
 
 extern u8 __heap_base;
 static u8 *end; /* of what is taken */
@@ -113,6 +117,18 @@ static u8 *pass(u8 *w, u8 *limit, u32 index, const u8 *value) {
 	return w + length;
 }
 
+/* hoard appends the write of a state that is the beginning of a value, with the count; 0 when there is no room. */
+static u8 *hoard(u8 *w, u8 *limit, const u8 *value, u64 count) {
+	u32 length = WRITE + pad8(KEPT);
+	if (length > (u32)(limit - w)) return 0;
+	put(w, 0);
+	put(w + 4, KEPT);
+	*(u64 *)(w + length - 8) = 0;
+	__builtin_memcpy(w + WRITE, value, KEPT);
+	*(u64 *)(w + WRITE + COUNT_AT) = __builtin_bswap64(count);
+	return w + length;
+}
+
 /* fail writes the code and text of the message that failed. */
 static u8 *fail(u8 *group, u8 *w, u8 *limit) {
 	u32 length = sizeof too_short - 1;
@@ -132,7 +148,7 @@ static int run_group(const u8 **at, const u8 *batch_end, u8 **to, u8 *limit) {
 	u32 length = u32_at(g), key_len = u32_at(g + 8), messages = u32_at(g + 12);
 	if (length < GROUP || length > (u32)(batch_end - g)) return BAD_BATCH;
 	u32 function = *(const u16 *)(g + 4);
-	if (function > 1 || *(const u16 *)(g + 6) != 1) return BAD_FUNCTION;
+	if (function > HOARD || *(const u16 *)(g + 6) != 1) return BAD_FUNCTION;
 	const u8 *stop = g + length, *key = g + GROUP, *p = part(key, key_len, stop);
 	if (!p || !(p = part(p, u32_at(g + 16), stop)) || (u32)(stop - p) < STATE) return BAD_BATCH;
 	u64 count = 0;
@@ -140,28 +156,37 @@ static int run_group(const u8 **at, const u8 *batch_end, u8 **to, u8 *limit) {
 	const u8 *state = p + STATE;
 	if (!(p = part(state, state_len, stop))) return BAD_BATCH;
 	if (present && state_len == 8) count = *(const u64 *)state;
+	if (present && state_len == KEPT) count = __builtin_bswap64(*(const u64 *)(state + COUNT_AT));
 
 	u8 *r = *to, *w = r + GROUP_RESULT;
 	if ((u32)(limit - r) < GROUP_RESULT) return FULL;
 	zero(r, w);
-	u32 done = 0;
+	u32 done = 0, ops = 0;
+	const u8 *counted = 0; /* the last value that was */
 	for (; done < messages; done++) {
 		if ((u32)(stop - p) < MESSAGE) return BAD_BATCH;
 		u32 block = u32_at(p), value_len = u32_at(p + 24);
 		if (block < MESSAGE || block > (u32)(stop - p) || value_len > block - MESSAGE) return BAD_BATCH;
-		if (value_len < (function ? 8 : COUNT_AT + 8)) break;
-		w = function ? pass(w, limit, done, p + MESSAGE) : emit(w, limit, done, key, key_len, p + MESSAGE, value_len, count + 1);
-		if (!w) return FULL;
-		count++;
+		if (value_len < (function == COUNT ? COUNT_AT + 8 : function == PASS ? 8 : KEPT)) break;
+		const u8 *value = p + MESSAGE;
+		int asks = function == HOARD && *(const u64 *)value == 0;
+		if (!asks) count++, counted = value;
+		if (asks || function != HOARD) {
+			w = function == PASS ? pass(w, limit, done, value) : emit(w, limit, done, key, key_len, value, value_len, count);
+			if (!w) return FULL;
+			ops++;
+		}
 		p += block;
 	}
 	put(r + 4, done);
-	put(r + 12, done); /* ops: one for each message */
+	put(r + 12, ops);
 	put(r + 16, w - r - GROUP_RESULT);
 	if (done < messages && !(w = fail(r, w, limit))) return FULL;
-	if (done > 0) {
+	*(u16 *)(r + 10) = counted != 0; /* writes */
+	if (counted && function == HOARD) {
+		if (!(w = hoard(w, limit, counted, count))) return FULL;
+	} else if (counted) {
 		if ((u32)(limit - w) < WRITE + 8) return FULL;
-		*(u16 *)(r + 10) = 1;
 		put(w, 0);
 		put(w + 4, 8);
 		*(u64 *)(w + WRITE) = count;
