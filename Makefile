@@ -107,7 +107,7 @@ bench-sweep: build ## how cost grows with keys, values, batches, partitions, fun
 	go run ./internal/bench -weir bin/weir -sweep $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/peers.md; PEERFLAGS='-only flink -records 2000000'
+bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/peers.md; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release

@@ -15,6 +15,7 @@ const sampledMessages = 16
 type ahead struct {
 	entries []statestore.Entry // room
 	place   int                // in the mailbox, up to which messages were looked at
+	from    uint64             // trigger behind which the task reads ahead again, when the backend had no room for that
 }
 
 // readAheadOfRecords is readAhead for a fetch that passes the mailbox by.
@@ -60,7 +61,7 @@ func (t *task) readAheadOfMailbox() error {
 // many key groups as they are entries, and Redis is asked once for each group: the scenario stores pays for it.
 func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 	remote, ok := t.state.(statestore.Remote)
-	if !ok {
+	if !ok || t.lastTrigger < t.ahead.from {
 		return nil
 	}
 	entries, messages, size, missing := t.ahead.entries[:0], 0, 0, false
@@ -88,5 +89,11 @@ func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 	if !missing || messages <= batchMessages {
 		return nil
 	}
-	return t.state.Read(t.now, entries)
+	if err := t.state.Read(t.now, entries); err != nil {
+		return err
+	}
+	if !remote.Cached(&entries[0]) && !remote.Cached(&entries[len(entries)-1]) { // it is full of changes, and all would be fetched twice
+		t.ahead.from = t.lastTrigger + 1
+	}
+	return nil
 }

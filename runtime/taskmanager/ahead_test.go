@@ -75,6 +75,26 @@ func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
 	}
 }
 
+// cramped is afar that keeps nothing of what it reads.
+type cramped struct{ *afar }
+
+func (cramped) Cached(*statestore.Entry) bool { return false }
+
+func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
+	task := unseenKeys(t, false)
+	state, in := moveAfar(task), &task.ingresses[0]
+	task.state = cramped{state}
+	for i, fetch := range []struct {
+		trigger uint64
+		read    int
+	}{{0, pollRecords}, {0, pollRecords}, {1, 2 * pollRecords}} {
+		task.lastTrigger = fetch.trigger
+		if err := task.readAheadOfRecords(in, in.source.Poll(pollRecords)); err != nil || state.read != fetch.read {
+			t.Errorf("fetch %d: %d entries read by then, %v; want %d", i, state.read, err, fetch.read)
+		}
+	}
+}
+
 func TestNothingIsReadAheadForOtherTasks(t *testing.T) {
 	task := unseenKeys(t, false)
 	state := moveAfar(task)

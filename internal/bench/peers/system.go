@@ -51,7 +51,7 @@ var lineup = []entry{
 	{System: weirName, Delivery: atLeastOnce, Interval: auto},
 }
 
-// largeLineup is who runs with large state: every key has stateBytes, and none of the two has memory for all.
+// largeLineup is who runs with large state: every key has stateBytes, and with some million keys none of the two has memory for all.
 var largeLineup = []entry{
 	{System: weirDiskName, Delivery: exactlyOnce, Interval: "1000"},
 	{System: rocksName, Delivery: exactlyOnce, Interval: "1000"},
