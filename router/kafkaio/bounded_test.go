@@ -20,7 +20,7 @@ import (
 func bounded(t *testing.T, k *kafka, bound functions.Bound, positions []router.Position, topics ...functions.IngressTopic) *kafkaio.Ingress {
 	t.Helper()
 	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Tasks: 1, Positions: positions, Started: len(positions) > 0, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Tasks: 1, Library: k.library, Positions: positions, Started: len(positions) > 0, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Ingress: functions.Ingress{ID: "in", Cluster: k.cluster(), Bounded: &bound, Topics: topics},
 	})
 	if err != nil {

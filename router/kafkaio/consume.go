@@ -118,7 +118,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 		}
 		switch err := fetches.Err(); {
 		case errors.Is(err, context.DeadlineExceeded):
-			if err := c.conclude(ctx, what, at, until); err != nil {
+			if err := conclude(ctx, c.cl, what, at, until); err != nil {
 				return named(err)
 			}
 			continue
@@ -165,12 +165,13 @@ func rest(cl *kgo.Client, topic string, at, until map[int32]int64) {
 
 // conclude takes the partitions out of until that hold no record between at and there. A consumer does not hear of it when compaction
 // has emptied the end of a log, or an unclean election has cut it off, and a leader that hangs is as silent.
-func (c *Client) conclude(ctx context.Context, what *Consumption, at, until map[int32]int64) error {
-	ends, err := listed(c.adm.ListEndOffsets(ctx, what.Topic)) // waits for the leaders
+func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until map[int32]int64) error {
+	adm := kadm.NewClient(cl)
+	ends, err := listed(adm.ListEndOffsets(ctx, what.Topic)) // waits for the leaders
 	if err != nil {
 		return err
 	}
-	topics, err := metadata(ctx, c.cl, []string{what.Topic})
+	topics, err := metadata(ctx, cl, []string{what.Topic})
 	if err != nil {
 		return err
 	}
@@ -186,7 +187,7 @@ func (c *Client) conclude(ctx context.Context, what *Consumption, at, until map[
 		more := false
 		for next := at[p]; next < end && !more; {
 			from := next
-			next, err = scanOnce(ctx, c.cl, t, p, isolation, from, end, func(v *batchView) error {
+			next, err = scanOnce(ctx, cl, t, p, isolation, from, end, func(v *batchView) error {
 				return v.eachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= at[p] })
 			})
 			if err != nil && !heals(err) {
@@ -202,7 +203,7 @@ func (c *Client) conclude(ctx context.Context, what *Consumption, at, until map[
 		return nil
 	}
 	// A broker leaves out what is slow to come from tiered storage. This is asked last, since more may go there meanwhile.
-	locals, err := c.adm.ListLocalLogStartOffsets(ctx, what.Topic)
+	locals, err := adm.ListLocalLogStartOffsets(ctx, what.Topic)
 	if err != nil {
 		return err
 	}

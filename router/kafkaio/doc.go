@@ -19,6 +19,9 @@
 //
 // A record with an empty key is nobody's marker. A lane that recovers writes one to learn where the partition ends.
 //
+// With Library in their configuration, ingress and egress have a slow twin of all that touches the records of a job: the consumer and
+// the producer of the client library (library*.go). Positions, markers and recovery are shared, so either goes on where the other ended.
+//
 // Goroutines belong to Run of an Ingress or Egress and are joined by it; what the client library starts for itself ends
 // with Run or Close. It is not where positions are kept (statestore/checkpoint), and it decides nothing about epochs.
 package kafkaio

@@ -5,12 +5,14 @@ package kafkaio_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,11 +57,22 @@ func TestContractsHoldOnApacheKafka(t *testing.T) {
 			t.Parallel() // each waits for its own broker most of the time
 			b := broker(t, g.version, g.port)
 			k := newKafka(t, b.Address())
+			var beside sync.WaitGroup
+			defer beside.Wait()
+			beside.Go(func() {
+				t.Run(byLibrary, func(t *testing.T) {
+					k := newKafka(t, b.Address())
+					t.Run("Times", func(t *testing.T) { wrongTimes(t, k) })
+					t.Run("Ingress", func(t *testing.T) { routertest.TestIngress(t, k, k.ingress) })
+					t.Run("Egress", func(t *testing.T) { routertest.TestEgress(t, k, k.egress(false)) })
+				})
+			})
 			t.Run("PartitionsAdded", func(t *testing.T) { partitionsAdded(t, k) })
 			t.Run("Times", func(t *testing.T) { wrongTimes(t, k) })
 			t.Run("Credentials", func(t *testing.T) { credentials(t, b, k) })
 			t.Run("Ingress", func(t *testing.T) { routertest.TestIngress(t, k, k.ingress) })
 			t.Run("Egress", func(t *testing.T) { routertest.TestEgress(t, k, k.egress(false)) })
+			t.Run("Switching", func(t *testing.T) { switchAcrossCrashes(t, k) })
 		})
 	}
 }
@@ -69,7 +82,7 @@ func TestContractsHoldOnApacheKafka(t *testing.T) {
 func wrongTimes(t *testing.T, k *kafka) {
 	for name, hours := range map[string][]int{"ahead": {3}, "behind": {-3}, "apart": {-3, 0, 3, -1}} {
 		for _, codec := range []string{"none", "lz4"} {
-			topic := name + "-" + codec
+			topic := fmt.Sprint(name, "-", codec, "-", k.library)
 			t.Run(topic, func(t *testing.T) {
 				if _, err := k.adm.CreateTopic(t.Context(), 1, -1, map[string]*string{"message.timestamp.before.max.ms": kadm.StringPtr("60000")}, topic); err != nil {
 					t.Fatal(err)

@@ -46,6 +46,7 @@ type EgressConfig struct {
 	// Embedded says that the cluster is the broker of weir dev: recovery then checks each partition of an outbox,
 	// because that broker can lose part of a commit when it is killed.
 	Embedded bool
+	Library  bool    // records are written by the client library's producer: slower, see docs/decisions/069
 	Secrets  Secrets // nil: credentials stand for themselves
 	Dial     Dial    // nil is TCP
 	Log      *slog.Logger
@@ -95,6 +96,14 @@ func (t *topics) of(name []byte) *topic {
 	return t.byName[string(name)]
 }
 
+// output is the at-least-once output of an egress. accept is Send, from any goroutine; run sends until ctx is done; close ends every Send
+// that is not over, and every later one.
+type output interface {
+	accept(encoded []byte, done func(error))
+	run(ctx context.Context) error
+	close()
+}
+
 // Egress implements router.Egress.
 type Egress struct {
 	cfg         EgressConfig
@@ -111,7 +120,7 @@ type Egress struct {
 	rounds  int           // guarded by looking, as the field below
 	noted   []string      // what was said of the marker topic
 
-	sender *sender // at-least-once
+	sender output
 
 	mu       sync.Mutex // guards the fields below
 	extra    map[string]bool
@@ -130,7 +139,10 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 		cfg: cfg, declared: map[string]EgressTopic{}, compressors: map[string]kgo.Compressor{}, watch: newWatch(cfg.Log),
 		looking: make(chan struct{}, 1), extra: map[string]bool{},
 	}
-	e.sender = newSender(e)
+	if e.sender = newSender(e); cfg.Library {
+		e.sender = newLibrarySender(e)
+		cfg.Log.Info("records are written by the client library")
+	}
 	for _, t := range cfg.Topics {
 		codec, err := codecNamed(t.Compression)
 		if err != nil {

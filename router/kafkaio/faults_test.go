@@ -126,7 +126,9 @@ func TestLanePublishesOnceWhateverHealsInBetween(t *testing.T) {
 			c, k := fake(t, append(opts, kfake.ListenFn(cut.listen))...)
 			for _, f := range healing() {
 				t.Run(f.name, func(t *testing.T) { survive(t, c, cut, k, f, false) })
-				t.Run(f.name+"Prepared", func(t *testing.T) { survive(t, c, cut, k, f, true) })
+				if !k.library { // which prepares nothing
+					t.Run(f.name+"Prepared", func(t *testing.T) { survive(t, c, cut, k, f, true) })
+				}
 			}
 		})
 	}
@@ -137,7 +139,7 @@ func TestLanePublishesOnceWhateverHealsInBetween(t *testing.T) {
 func survive(t *testing.T, c *kfake.Cluster, cut *cutter, k *kafka, f fault, prepared bool) {
 	topic := strings.ReplaceAll(t.Name(), "/", ".")
 	k.Create(t, topic, 3)
-	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Topics: []kafkaio.EgressTopic{{Name: topic}}})
+	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Topics: []kafkaio.EgressTopic{{Name: topic}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +227,7 @@ func TestRefusalForGoodIsNamedAndTakenBack(t *testing.T) {
 			good, bad := refusal.Message+".good", refusal.Message+".bad"
 			k.Create(t, good, 1)
 			k.Create(t, bad, 1)
-			e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Topics: []kafkaio.EgressTopic{{Name: good}, {Name: bad}}})
+			e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Topics: []kafkaio.EgressTopic{{Name: good}, {Name: bad}}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -281,7 +283,7 @@ func TestARefusedMarkerIsNoRecordToBeDiverted(t *testing.T) {
 func TestLanesLearnOfLeadersThatMove(t *testing.T) {
 	c, k := fake(t, kfake.NumBrokers(3))
 	k.Create(t, "moving", 6)
-	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Topics: []kafkaio.EgressTopic{{Name: "moving"}}})
+	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Topics: []kafkaio.EgressTopic{{Name: "moving"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 func open(t testing.TB, k *kafka, topic string, positions ...router.Position) *kafkaio.Ingress {
 	t.Helper()
 	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Tasks: 1, Positions: positions, Started: len(positions) > 0, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Tasks: 1, Library: k.library, Positions: positions, Started: len(positions) > 0, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Ingress: functions.Ingress{ID: "in", Cluster: k.cluster(), Topics: []functions.IngressTopic{{Topic: topic}}},
 	})
 	if err != nil {
@@ -204,7 +204,7 @@ func TestLogThatIsOtherThanWhatWasReadIsNamed(t *testing.T) {
 	})
 	_, done := run(t, open(t, k, "in", position(t, k, "in", 8)))
 	err := <-done
-	for _, part := range []string{"topic in partition 0", "offset 8", "0 to 10", "from offset 6 on"} {
+	for _, part := range []string{"topic in partition 0", "offset 8", "0 to 10", "offset 6 "} {
 		if !errors.Is(err, router.ErrTruncated) || !strings.Contains(err.Error(), part) {
 			t.Errorf("ended with %v, want %v with %q", err, router.ErrTruncated, part)
 		}

@@ -21,6 +21,10 @@ func (i *Ingress) lead(topics map[string]seen) (all bool) {
 		if i.finder.resume[key] || !ok || t.err != nil || int(key.id) >= len(t.leaders) {
 			continue
 		}
+		if i.library != nil { // it finds leaders by itself
+			i.library.add(src)
+			continue
+		}
 		i.assign(src, t.leaders[key.id], t.epochs[key.id])
 		all = all && src.leader >= 0
 	}

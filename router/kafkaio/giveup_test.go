@@ -41,7 +41,7 @@ func strict(c *kfake.Cluster) {
 // laneTo opens an egress to a topic and a lane of it, which is not recovered.
 func laneTo(t *testing.T, k *kafka, topic string) (*kafkaio.Egress, router.Lane) {
 	t.Helper()
-	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Topics: []kafkaio.EgressTopic{{Name: topic}}})
+	e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Topics: []kafkaio.EgressTopic{{Name: topic}}})
 	if err != nil {
 		t.Fatal(err)
 	}

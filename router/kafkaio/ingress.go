@@ -29,6 +29,7 @@ type IngressConfig struct {
 	Except  []string // topics that patterns leave out, as they do that of markers and that of the ingress's dead letters
 	Secrets Secrets  // nil: credentials stand for themselves
 	Dial    Dial     // nil is TCP
+	Library bool     // records are fetched by the client library's consumer: slower, see docs/decisions/069
 	Log     *slog.Logger
 }
 
@@ -47,6 +48,8 @@ type Ingress struct {
 	watch  *watch
 	bypass bypass
 	spawn  func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
+
+	library *libraryConsumer // nil: there are fetchers, and the reader
 
 	ready  chan struct{} // capacity 1
 	look   chan struct{} // capacity 1: asks for a discovery at once
@@ -87,7 +90,12 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 	}
 	i.finder.started = cfg.Started
 	i.finder.adopt(i, cfg.Positions)
-	if i.cl, err = i.client(); err != nil {
+	client := i.client
+	if cfg.Library {
+		i.library, client = newLibraryConsumer(i), i.libraryClient
+		cfg.Log.Info("records are fetched by the client library")
+	}
+	if i.cl, err = client(); err != nil {
 		return nil, fmt.Errorf("open ingress %s: %w", cfg.Ingress.ID, err)
 	}
 	i.adm = kadm.NewClient(i.cl)
@@ -115,6 +123,9 @@ func (i *Ingress) Run(ctx context.Context) error {
 	defer i.cl.Close()
 	group, ctx := errgroup.WithContext(ctx)
 	i.spawn = func(f func(context.Context) error) { group.Go(func() error { return f(ctx) }) }
+	if i.library != nil {
+		i.spawn(i.library.run)
+	}
 	group.Go(func() error { return i.discover(ctx) })
 	group.Go(func() error { return i.commitOffsets(ctx) })
 	group.Go(func() error {

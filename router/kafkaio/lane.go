@@ -74,6 +74,7 @@ type Lane struct {
 	done     uint64                           // the last outbox known to be published
 	there    map[uint64]map[partitionKey]bool // embedded: partitions of torn outboxes that need no sending
 	ends     map[partitionKey]int64           // embedded: offsets above all that is published
+	library  libraryWriter                    // of the first hand, with EgressConfig.Library
 
 	mu     sync.Mutex // guards cookie, which is read while an outbox is published
 	cookie []byte
@@ -90,7 +91,7 @@ func (e *Egress) Lane(id string) (router.Lane, error) {
 // Adopt implements router.Egress. A producer keeps the time-out that it was initialised with.
 func (e *Egress) Adopt(lane router.Lane) bool {
 	l, ours := lane.(*Lane)
-	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout {
+	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Library != e.cfg.Library {
 		return false
 	}
 	if e.cfg.Embedded { // what is torn is told by where the log of each topic ended, which recovery has looked up for its topics alone
@@ -143,6 +144,9 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 		l.change()
 	}
 	if err := l.sweep(ctx, pending); err != nil {
+		return err
+	}
+	if err := l.handOver(ctx); err != nil {
 		return err
 	}
 	marker, found, err := l.marker(ctx)
@@ -226,9 +230,9 @@ func sizeError(err error) error {
 }
 
 // Prepare implements router.Lane. The embedded broker gets no head start: what of an open transaction its files hold after a
-// crash is for torn outboxes alone to tell.
+// crash is for torn outboxes alone to tell. Nor does the library's producer: to give up what it has begun takes a recovery.
 func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
-	if l.e.cfg.Embedded {
+	if l.e.cfg.Embedded || l.e.cfg.Library {
 		return
 	}
 	l.head = 0
@@ -250,6 +254,7 @@ func (l *Lane) Discard(ctx context.Context) {
 
 // Close implements router.Lane.
 func (l *Lane) Close() error {
+	l.library.close()
 	if l.cl != nil {
 		l.cl.Close()
 		l.allTold()
@@ -312,8 +317,12 @@ func (e *Egress) implicit(ctx context.Context) (bool, error) {
 
 // publish writes one outbox and its marker, however often it takes to know that both are there.
 func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) error {
+	transact := l.transact
+	if l.e.cfg.Library {
+		transact, l.library.caution = l.transactByLibrary, caution{}
+	}
 	for try := 1; ; try++ {
-		err := l.transact(ctx, number, outbox)
+		err := transact(ctx, number, outbox)
 		if err == nil {
 			l.settle(number)
 			return nil
@@ -367,6 +376,9 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 		baked, owed = l.Cookie(), []router.Pending{{Number: number, Outbox: outbox}}
 	}
 	if err := l.sweep(ctx, owed); err != nil {
+		return false, err
+	}
+	if err := l.handOver(ctx); err != nil {
 		return false, err
 	}
 	marker, found, err := l.marker(ctx)

@@ -55,7 +55,7 @@ func TestAnOutageIsNoAnswerThatATopicIsUnknown(t *testing.T) {
 			time.Sleep(time.Hour)
 			e.topics.Store(newTopics(map[string]*topic{"out": {name: "out"}})) // as another look would
 		}()
-		if got, err := newLane(e, "lane").topic(t.Context(), []byte("out")); err != nil || got.name != "out" {
+		if got, err := e.topic(t.Context(), []byte("out")); err != nil || got.name != "out" {
 			t.Errorf("after an hour: %+v, %v", got, err)
 		}
 		if err := e.Close(); err != nil {
@@ -175,7 +175,7 @@ func TestALaneThatMayNotSeeATopicAnyMoreSaysSo(t *testing.T) {
 				if err := l.Publish(ctx, 2, box); !errors.Is(err, router.ErrRefused) || !errors.Is(err, kerr.TopicAuthorizationFailed) {
 					t.Errorf("publish: %v", err)
 				}
-				if _, err := l.topic(ctx, []byte(hidden)); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+				if _, err := l.e.topic(ctx, []byte(hidden)); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 					t.Errorf("look for it: %v", err)
 				}
 				if _, err := l.fence(ctx, partitionKey{hidden, 0}); !errors.Is(err, kerr.TopicAuthorizationFailed) {

@@ -37,6 +37,9 @@ type reader struct {
 
 // Poll implements router.Ingress.
 func (i *Ingress) Poll(limit int) *router.Fetch {
+	if i.library != nil {
+		return i.library.poll(limit)
+	}
 	r := &i.reader
 	i.bypass.put(r.spent)
 	r.spent = nil

@@ -29,9 +29,8 @@ type script struct {
 // scripted has the topic "out" with these leaders.
 func scripted(t *testing.T, leaders ...int32) *script {
 	e := &Egress{cfg: EgressConfig{Log: slog.New(slog.DiscardHandler)}, declared: map[string]EgressTopic{"out": {Name: "out"}}, extra: map[string]bool{}}
-	e.sender = newSender(e)
-	e.sender.who = producer{7, 0}
-	sc := &script{t: t, s: e.sender, now: time.Now()}
+	sc := &script{t: t, s: newSender(e), now: time.Now()}
+	sc.s.who, e.sender = producer{7, 0}, sc.s
 	sc.learn(leaders...)
 	return sc
 }

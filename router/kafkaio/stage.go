@@ -39,12 +39,9 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 				return err
 			}
 			if to == nil || to.t.name != string(r.Topic) {
-				t, err := l.topic(ctx, r.Topic)
-				if err != nil && !errors.Is(err, router.ErrUnknownTopic) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-					return fmt.Errorf("look for topic %s: %w", r.Topic, err) // it says nothing of the record
-				}
+				t, err := l.e.destination(ctx, r, int(index))
 				if err != nil {
-					return &router.Refused{Number: number, Record: int(index), Topic: string(r.Topic), Err: err}
+					return err
 				}
 				to = l.target(t)
 			}
@@ -69,20 +66,32 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 	return nil
 }
 
+// destination is the topic of a record, which is the one of that index when it is refused.
+func (e *Egress) destination(ctx context.Context, r *router.EgressRecord, index int) (*topic, error) {
+	t, err := e.topic(ctx, r.Topic)
+	switch {
+	case err == nil:
+		return t, nil
+	case errors.Is(err, router.ErrUnknownTopic), errors.Is(err, kerr.TopicAuthorizationFailed):
+		return nil, &router.Refused{Record: index, Topic: string(r.Topic), Err: err}
+	}
+	return nil, fmt.Errorf("look for topic %s: %w", r.Topic, err) // it says nothing of the record
+}
+
 // topic is the topic of a record, waited for while it is unknown: a broker that has just started knows few.
-func (l *Lane) topic(ctx context.Context, name []byte) (*topic, error) {
-	if m := l.e.topics.Load(); m != nil {
+func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
+	if m := e.topics.Load(); m != nil {
 		if t := m.of(name); t != nil {
 			return t, nil
 		}
 	}
-	l.e.want(string(name))
+	e.want(string(name))
 	for n, missing := 1, 0; missing < unknownTries; n++ {
-		err := l.e.look(ctx)
+		err := e.look(ctx)
 		if err != nil && !heals(err) {
 			return nil, err
 		}
-		if t := l.e.known(string(name)); t != nil {
+		if t := e.known(string(name)); t != nil {
 			return t, nil
 		}
 		if err == nil { // else nobody has answered
@@ -92,7 +101,7 @@ func (l *Lane) topic(ctx context.Context, name []byte) (*topic, error) {
 			return nil, err
 		}
 	}
-	if err := l.e.denied(string(name)); err != nil {
+	if err := e.denied(string(name)); err != nil {
 		return nil, err
 	}
 	return nil, router.ErrUnknownTopic

@@ -174,7 +174,7 @@ func (l *Lane) count(ctx context.Context, p router.Pending) (map[partitionKey]in
 			if err != nil {
 				return nil, err
 			}
-			t, err := l.topic(ctx, r.Topic)
+			t, err := l.e.topic(ctx, r.Topic)
 			if err != nil {
 				return nil, fmt.Errorf("topic %s: %w", r.Topic, err)
 			}

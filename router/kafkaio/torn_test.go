@@ -231,7 +231,7 @@ func TestEmbeddedRecoverySendsTheRestOfATornOutbox(t *testing.T) {
 			within(t, name, func(ctx context.Context) error {
 				k.Create(t, tornTopic, tornPartitions)
 				defer k.Delete(t, tornTopic)
-				e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Embedded: true, Topics: []kafkaio.EgressTopic{{Name: tornTopic}}})
+				e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Embedded: true, Topics: []kafkaio.EgressTopic{{Name: tornTopic}}})
 				if err != nil {
 					return err
 				}
@@ -274,7 +274,7 @@ func TestEmbeddedRecoveryGuessesNothing(t *testing.T) {
 	_, k := fake(t)
 	k.Create(t, tornTopic, 1)
 	within(t, "recover", func(ctx context.Context) error {
-		e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Embedded: true, Topics: []kafkaio.EgressTopic{{Name: tornTopic}}})
+		e, err := kafkaio.OpenEgress(kafkaio.EgressConfig{Cluster: k.cluster(), Library: k.library, Embedded: true, Topics: []kafkaio.EgressTopic{{Name: tornTopic}}})
 		if err != nil {
 			return err
 		}

@@ -76,6 +76,7 @@ func heals(err error) bool {
 // initialise takes the hand's transactional id, with an epoch above every earlier one: who held it is fenced, and what
 // was left open is ended before this returns. As somebody, it succeeds only for the present holder.
 func (l *Lane) initialise(ctx context.Context, as producer) error {
+	l.library.close() // it is fenced too
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID = &l.hand.id
 	req.ProducerID, req.ProducerEpoch = as.id, as.epoch

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,11 +25,15 @@ import (
 // patience ends a test that hangs. No outcome depends on it.
 const patience = 10 * time.Minute
 
+// byLibrary in the name of a test has it run with the client library's consumer and producer: so one test serves both.
+const byLibrary = "ByTheClientLibrary"
+
 // kafka is the routertest.World of a Kafka cluster.
 type kafka struct {
 	address string
 	cl      *kgo.Client
 	adm     *kadm.Client
+	library bool // what is opened on it has the client library's consumer and producer
 }
 
 func newKafka(t testing.TB, address string) *kafka {
@@ -39,7 +44,7 @@ func newKafka(t testing.TB, address string) *kafka {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	return &kafka{address, cl, kadm.NewClient(cl)}
+	return &kafka{address, cl, kadm.NewClient(cl), strings.Contains(t.Name(), byLibrary)}
 }
 
 // fake is a cluster in this process.
@@ -70,7 +75,7 @@ func (k *kafka) cluster() functions.Cluster { return functions.Cluster{Address: 
 
 func (k *kafka) ingress(s routertest.IngressSetup) (router.Ingress, error) {
 	s.Ingress.Cluster = k.cluster()
-	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{Ingress: s.Ingress, Task: s.Task, Tasks: s.Tasks, Positions: s.Positions, Started: s.Started})
+	in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{Ingress: s.Ingress, Task: s.Task, Tasks: s.Tasks, Positions: s.Positions, Started: s.Started, Library: k.library})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +84,7 @@ func (k *kafka) ingress(s routertest.IngressSetup) (router.Ingress, error) {
 
 func (k *kafka) egress(embedded bool) routertest.OpenEgress {
 	return func(topics ...routertest.EgressTopic) (router.Egress, error) {
-		cfg := kafkaio.EgressConfig{Cluster: k.cluster(), Embedded: embedded}
+		cfg := kafkaio.EgressConfig{Cluster: k.cluster(), Embedded: embedded, Library: k.library}
 		for _, t := range topics {
 			cfg.Topics = append(cfg.Topics, kafkaio.EgressTopic(t))
 		}

@@ -1,0 +1,231 @@
+package kafkaio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weir-run/weir/router"
+)
+
+// libraryFetchWait is Kafka's default, and far below fetchWait: the library cuts no fetch short for a partition that is read again after an error.
+const libraryFetchWait = 500 * time.Millisecond
+
+// libraryConsumer reads the sources of an ingress with the client library's consumer, in place of fetchers and the reader. It alone moves
+// them on.
+type libraryConsumer struct {
+	in      *Ingress
+	handoff chan []stretch // capacity 1: a task that does not poll stops the fetching behind it
+	work    []stretch      // owned by the task: what poll has taken
+
+	sources map[partitionKey]*source // that the library was told of; guarded by Ingress.mu
+}
+
+// stretch is a run of records of one source, with the ends of transactions among them.
+type stretch struct {
+	src       *source
+	records   []*kgo.Record
+	end       mark // behind the last of them, or the source's limit
+	highWater int64
+}
+
+func newLibraryConsumer(in *Ingress) *libraryConsumer {
+	return &libraryConsumer{in: in, handoff: make(chan []stretch, 1), sources: map[partitionKey]*source{}}
+}
+
+// libraryClient makes one that consumes nothing yet.
+func (i *Ingress) libraryClient() (*kgo.Client, error) {
+	opts, err := options(i.cfg.Ingress.Cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.cfg.Dial)
+	if err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(slices.Concat(opts, libraryOptions(), []kgo.Opt{
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords(), // so that a position moves past them, and is not left behind when they expire
+		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchPartitionBytes), kgo.MaxDecompressBatchBytes(maxPlainBytes),
+	})...)
+}
+
+// add has a source read, unless it is already. It is called with Ingress.mu held.
+func (c *libraryConsumer) add(src *source) {
+	if key := src.key(); c.sources[key] == nil && src.at.offset < src.limit() {
+		c.sources[key] = src
+		from := kgo.NewOffset().At(src.at.offset).WithEpoch(src.at.epoch)
+		c.in.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{key.topic: {key.id: from}})
+	}
+}
+
+// run hands what the library has fetched to the task until ctx is done. What does not heal ends it with an error.
+func (c *libraryConsumer) run(ctx context.Context) error {
+	for {
+		stretches, err := c.next(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return err
+		case len(stretches) == 0:
+			_ = pause(ctx, sourceRetry) // next meets the end of ctx too
+			continue
+		}
+		select {
+		case c.handoff <- stretches:
+			token(c.in.ready)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// next waits for what comes next, which may be nothing but errors that heal.
+func (c *libraryConsumer) next(ctx context.Context) ([]stretch, error) {
+	polled, cancel := ctx, context.CancelFunc(func() {})
+	if c.in.cfg.Ingress.Bounded != nil {
+		polled, cancel = context.WithTimeout(ctx, quietEnd)
+	}
+	defer cancel()
+	var stretches []stretch
+	for _, fetch := range c.in.cl.PollFetches(polled) {
+		for _, t := range fetch.Topics {
+			for _, p := range t.Partitions {
+				c.in.mu.Lock()
+				src := c.sources[partitionKey{t.Topic, p.Partition}]
+				c.in.mu.Unlock()
+				if src == nil || src.at.offset >= src.limit() { // the library tells of the end of polled under no topic
+					continue
+				}
+				if err := c.judge(ctx, src, t.TopicID, &p); err != nil {
+					return nil, err
+				}
+				if len(p.Records) > 0 {
+					stretches = append(stretches, c.take(src, &p))
+				}
+			}
+		}
+	}
+	if len(stretches) == 0 && ctx.Err() == nil && polled.Err() != nil {
+		return c.emptied(ctx)
+	}
+	return stretches, nil
+}
+
+// judge decides whether what a fetch says of a source ends the attempt (it comes back, named) or not (nil).
+func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p *kgo.FetchPartition) error {
+	var (
+		lost    *kgo.ErrDataLoss
+		ended   *kgo.ErrFirstReadEOF
+		network net.Error
+	)
+	switch was, err := src.start.TopicID, p.Err; {
+	case was != id && was != [16]byte{} && id != [16]byte{}:
+		return fmt.Errorf("%w: topic %s has id %s, the checkpoint's position is of %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
+	case errors.Is(err, kerr.OffsetOutOfRange), errors.As(err, &lost):
+		return c.in.truncated(ctx, src, err)
+	case len(p.Records) > 0 && (p.LogStartOffset > src.at.offset || p.Records[0].Offset < src.at.offset):
+		// The library moves an offset into the log, without a word, when it is told of it before it knows the partition.
+		return c.in.truncated(ctx, src, fmt.Errorf("it was read from offset %d on", p.Records[0].Offset))
+	case err == nil:
+		return nil
+	case kerr.IsRetriable(err), errors.Is(err, kerr.InconsistentTopicID), kgo.IsRetryableBrokerErr(err), errors.As(err, &ended), errors.As(err, &network):
+		token(c.in.look) // discovery compares topic ids, and knows a broker that has just started from a topic that is gone
+		return nil
+	}
+	return fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, authError(p.Err))
+}
+
+// take moves a source past the records of a fetch, as far as its limit.
+func (c *libraryConsumer) take(src *source, p *kgo.FetchPartition) stretch {
+	last := p.Records[len(p.Records)-1]
+	s := stretch{src: src, end: mark{last.Offset + 1, last.LeaderEpoch}, highWater: p.HighWatermark}
+	if p.LastStableOffset >= 0 {
+		s.highWater = p.LastStableOffset
+	}
+	s.records = slices.DeleteFunc(p.Records, func(k *kgo.Record) bool { return k.Offset >= src.limit() })
+	s.end.offset = min(s.end.offset, src.limit())
+	c.move(src, s.end)
+	return s
+}
+
+func (c *libraryConsumer) move(src *source, to mark) {
+	c.in.mu.Lock()
+	src.at = to
+	c.in.mu.Unlock()
+	if to.offset >= src.limit() { // what comes there would hide that nothing comes from the others
+		c.in.cl.PauseFetchPartitions(map[string][]int32{src.start.Topic: {src.start.ID}})
+	}
+}
+
+// emptied moves sources to their limit that have no record left up to there, of which the library never tells.
+func (c *libraryConsumer) emptied(ctx context.Context) ([]stretch, error) {
+	var open []*source
+	c.in.mu.Lock()
+	for _, src := range c.sources {
+		if src.at.offset < src.limit() {
+			open = append(open, src)
+		}
+	}
+	c.in.mu.Unlock()
+	var stretches []stretch
+	for _, src := range open {
+		key := src.key()
+		until := map[int32]int64{key.id: src.limit()}
+		err := conclude(ctx, c.in.cl, &Consumption{Topic: key.topic}, map[int32]int64{key.id: src.at.offset}, until)
+		if err != nil && !heals(err) {
+			return nil, fmt.Errorf("look for the end of %s[%d]: %w", key.topic, key.id, authError(err))
+		}
+		if len(until) == 0 {
+			c.move(src, mark{src.limit(), src.at.epoch})
+			stretches = append(stretches, stretch{src: src, end: src.at, highWater: src.limit()})
+		}
+	}
+	return stretches, nil
+}
+
+// poll is Ingress.Poll.
+func (c *libraryConsumer) poll(limit int) *router.Fetch {
+	if len(c.work) == 0 {
+		select {
+		case c.work = <-c.handoff:
+		default:
+			c.work = nil
+			return nil
+		}
+	}
+	s := &c.work[0]
+	given := s.records[:min(limit, len(s.records))]
+	end := s.end
+	if s.records = s.records[len(given):]; len(s.records) > 0 {
+		last := given[len(given)-1]
+		end = mark{last.Offset + 1, last.LeaderEpoch}
+	} else if c.work = c.work[1:]; end.offset >= s.src.limit() {
+		c.in.finish()
+	}
+	f := &router.Fetch{Partition: s.src.start.Partition, Topic: s.src.rule, Next: s.src.start, HighWater: s.highWater}
+	f.Next.Offset, f.Next.LeaderEpoch = end.offset, end.epoch
+	for _, k := range given {
+		if !k.Attrs.IsControl() {
+			f.Records = append(f.Records, c.record(k))
+		}
+	}
+	token(c.in.ready)
+	return f
+}
+
+func (c *libraryConsumer) record(k *kgo.Record) router.Record {
+	r := router.Record{Key: k.Key, Value: k.Value, Time: k.Timestamp.UnixMilli(), Offset: k.Offset}
+	size := len(k.Key) + len(k.Value)
+	for _, h := range k.Headers {
+		r.Headers = append(r.Headers, router.Header(h))
+		size += len(h.Key) + len(h.Value)
+	}
+	most := c.in.cfg.Ingress.Invalid.MaxBytes
+	r.Oversized = most > 0 && size > most
+	return r
+}

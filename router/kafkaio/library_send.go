@@ -1,0 +1,144 @@
+package kafkaio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/weir-run/weir/router"
+)
+
+// librarySender is the at-least-once output of an egress by the client library's producer. It works in rounds: all Sends that wait are
+// written, and acknowledged, before the next are looked at. So whatever is written again overtakes nothing that came later.
+type librarySender struct {
+	e      *Egress
+	wake   chan struct{} // capacity 1: Sends wait
+	writer libraryWriter // owned by run
+
+	mu      sync.Mutex // guards what follows
+	waiting []librarySend
+	stop    context.CancelFunc // ends run
+	closed  bool
+}
+
+// librarySend is one Send.
+type librarySend struct {
+	encoded []byte
+	done    func(error)
+}
+
+func newLibrarySender(e *Egress) *librarySender {
+	return &librarySender{e: e, wake: make(chan struct{}, 1), stop: func() {}}
+}
+
+func (s *librarySender) accept(encoded []byte, done func(error)) {
+	s.mu.Lock()
+	s.waiting = append(s.waiting, librarySend{encoded, done})
+	s.unlock()
+	token(s.wake)
+}
+
+// close ends every Send that is not over. Should run still go on, it ends those of its round.
+func (s *librarySender) close() {
+	s.mu.Lock()
+	s.closed = true
+	s.stop()
+	s.unlock()
+}
+
+// unlock releases the lock, and ends what waits when the sender is closed.
+func (s *librarySender) unlock() {
+	var over []librarySend
+	if s.closed {
+		over, s.waiting = s.waiting, nil
+	}
+	s.mu.Unlock()
+	for _, one := range over {
+		one.done(fmt.Errorf("send: %w", kgo.ErrClientClosed))
+	}
+}
+
+// run sends until ctx is done. What is not acknowledged by then waits for close.
+func (s *librarySender) run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer s.writer.close()
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		round := s.waiting
+		s.waiting, s.stop = nil, stop
+		s.unlock()
+		if left := s.round(ctx, round); len(left) > 0 {
+			s.mu.Lock()
+			s.waiting = append(left, s.waiting...)
+			s.unlock()
+		}
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// round writes Sends together, and if that fails one after the other. It returns those that are left when ctx ends.
+func (s *librarySender) round(ctx context.Context, sends []librarySend) []librarySend {
+	var encoded [][]byte
+	for _, one := range sends {
+		encoded = append(encoded, one.encoded)
+	}
+	s.writer.caution = caution{}
+	together := len(sends) > 1 && s.try(ctx, encoded...) == nil
+	for n, one := range sends {
+		var err error
+		if !together {
+			if err = s.insist(ctx, one.encoded); ctx.Err() != nil {
+				return sends[n:]
+			}
+		}
+		one.done(err)
+	}
+	return nil
+}
+
+// insist writes one Send until it is acknowledged, or there is no hope.
+func (s *librarySender) insist(ctx context.Context, encoded []byte) error {
+	s.writer.caution = caution{}
+	for n := 1; ; n++ {
+		err := s.try(ctx, encoded)
+		var record *router.Refused
+		switch {
+		case err == nil:
+			return nil
+		case errors.As(err, &record):
+			return fmt.Errorf("%w: send record %d to %s: %w", router.ErrRefused, record.Record, record.Topic, record.Err)
+		case isAuth(err), errors.Is(err, router.ErrOutbox), !heals(err) && n >= transactTries:
+			return fmt.Errorf("send: %w", authError(err))
+		case n == stuckTries:
+			s.e.cfg.Log.Warn("records are not taken, sent again", "err", err)
+		}
+		if err := pause(ctx, n); err != nil {
+			return err
+		}
+	}
+}
+
+// try writes records once. The library chooses their partitions.
+func (s *librarySender) try(ctx context.Context, encoded ...[]byte) error {
+	records, err := s.e.libraryRecords(ctx, encoded, func(*topic, *router.EgressRecord) int32 { return -1 })
+	if err == nil && s.writer.cl == nil {
+		s.writer.cl, err = s.e.newLibraryProducer(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	}
+	if err != nil {
+		return err
+	}
+	culprit, err := s.writer.write(ctx, records)
+	if culprit != nil {
+		return &router.Refused{Record: slices.Index(records, culprit), Topic: culprit.Topic, Err: err}
+	}
+	return err
+}
