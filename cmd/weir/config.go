@@ -29,6 +29,7 @@ type Config struct {
 	InsecureListen bool   `koanf:"insecure-listen"` // allow addresses that others can reach
 	Data           string `koanf:"data"`            // directory of modules, checkpoints and the log
 	Kafka          string `koanf:"kafka"`           // broker of jobs that name none; in dev, where the embedded one listens
+	KafkaRecords   string `koanf:"kafka-records"`   // who fetches and writes those of jobs
 	Slots          int    `koanf:"slots"`           // tasks that this process runs at most
 	StateMemory    string `koanf:"state-memory"`    // for the state of jobs that may have it on disk
 	SecretsDir     string `koanf:"secrets-dir"`     // files that jobs may refer to
@@ -56,6 +57,12 @@ const (
 	defaultSlots = 64
 )
 
+// The values of kafka-records.
+const (
+	ownRecords     = "own"
+	libraryRecords = "library"
+)
+
 // configFlags declares the flags of Config with their defaults.
 func configFlags(data, kafka, kafkaUse string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("config", pflag.ContinueOnError)
@@ -64,6 +71,7 @@ func configFlags(data, kafka, kafkaUse string) *pflag.FlagSet {
 	flags.Bool("insecure-listen", false, "allow addresses that others can reach, although there is no authentication")
 	flags.String("data", data, "directory of modules, checkpoints and state")
 	flags.String("kafka", kafka, kafkaUse)
+	flags.String("kafka-records", ownRecords, "how jobs fetch and write records: "+ownRecords+", or "+libraryRecords+": by the consumer and producer of the Kafka client library, which is slower")
 	flags.Int("slots", defaultSlots, "tasks that this process runs at most")
 	flags.String(keyStateMemory, defaultStateMemory, "memory that jobs with the state backend disk share, unless they reserve their own; what does not fit is on disk")
 	flags.String("secrets-dir", "", "directory of the files that jobs may refer to in credentials; without it none")
@@ -199,6 +207,9 @@ func (set *settings) check() error {
 	if _, err := set.level(); err != nil {
 		return err
 	}
+	if set.KafkaRecords != ownRecords && set.KafkaRecords != libraryRecords {
+		return failed(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", set.KafkaRecords, ownRecords, libraryRecords))
+	}
 	if set.LogFormat != "text" && set.LogFormat != "json" {
 		return failed(fmt.Sprintf("configuration: log-format is %q; want text or json", set.LogFormat))
 	}
@@ -217,6 +228,9 @@ func (c *Config) values() map[string]any {
 		"listen": c.Listen, "data-plane": c.DataPlane, "insecure-listen": c.InsecureListen, "data": c.Data,
 		"kafka": c.Kafka, "slots": c.Slots, keyStateMemory: c.StateMemory, "log-level": c.LogLevel, "log-format": c.LogFormat,
 		"metrics": c.Metrics, "otlp": c.OTLP, "trace-ratio": c.TraceRatio, "pprof": c.PProf,
+	}
+	if c.KafkaRecords != ownRecords {
+		values["kafka-records"] = c.KafkaRecords
 	}
 	if c.SecretsDir != "" {
 		values["secrets-dir"] = c.SecretsDir

@@ -68,6 +68,7 @@ func TestAMembershipThatCannotWorkIsRefused(t *testing.T) {
 		"an unknown election":   {[]string{"jobmanager", "--checkpoint-storage=c", token, "--high-availability=dice"}, `high-availability is "dice"`},
 		"a lock without a file": {[]string{"jobmanager", "--checkpoint-storage=c", token, "--high-availability=file:"}, `high-availability is "file:"`},
 		"a server's":            {[]string{"server", "--rpc=c:1"}, "unknown flag: --rpc"},
+		"no such records":       {[]string{"server", "--kafka-records=kgo"}, `kafka-records is "kgo"; want own or library`},
 		"no room for state":     {[]string{"server", "--state-memory=1KiB"}, `state-memory is "1KiB"; want a size of 64KiB or more`},
 	} {
 		var out, complaint bytes.Buffer

@@ -228,6 +228,7 @@ func (a *adapters) ingress(r *taskmanager.IngressRequest) (router.Ingress, error
 	}
 	return kafkaio.OpenIngress(kafkaio.IngressConfig{
 		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: own, Secrets: a.secrets(spec.Cluster), Log: r.Log,
+		Library: a.Config.KafkaRecords == libraryRecords,
 	})
 }
 
@@ -236,7 +237,10 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := kafkaio.EgressConfig{Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log}
+	config := kafkaio.EgressConfig{
+		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
+		Library: a.Config.KafkaRecords == libraryRecords,
+	}
 	for topic, create := range r.Topics {
 		config.Topics = append(config.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
 	}
