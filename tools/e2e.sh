@@ -23,10 +23,13 @@ case ${1-} in
   run -seed 302 -taskmanagers 3 -jobmanagers 2 -election etcd -etcd-away 10s -kills 10 -broker-kills 1 -records 20000 "$@"
   run -seed 315 -s3 -kills 10 -broker-kills 1 -records 9000 -rate 400 "$@"
   run -seed 369 -checkpoints-in-kafka -taskmanagers 3 -kills 10 -broker-kills 1 -records 20000 -rate 800 "$@"
+  run -seed 412 -kafka-records library -kills 10 -broker-kills 1 -records 9000 "$@"
   ;;
 '')
   run
   run -kafka 3.9.1
+  run -kafka-records library
+  run -kafka-records both -kafka 3.9.1 -kills 20 -broker-kills 2 -records 60000
   run -embedded -kills 20
   run -taskmanagers 3
   run -taskmanagers 3 -jobmanagers 3

@@ -215,6 +215,7 @@ func (w *world) strikeOnce(ctx context.Context, f *fault, t *tally) error {
 				return err
 			}
 		}
+		w.switchRecords()
 		w.server.Setenv(w.env...)
 		if err := w.server.Restart(ctx); err != nil {
 			return err

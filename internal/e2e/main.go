@@ -31,21 +31,22 @@ import (
 
 // options are the command line.
 type options struct {
-	kafka       string
-	embedded    bool
-	s3          bool
-	topic       bool
-	state       string
-	redis       string // sentinelState or clusterState; empty: a lone server, if any
-	kills       int
-	brokerKills int
-	records     int
-	rate        int
-	seed        uint64
-	weir        string
-	keep        bool
-	soak        time.Duration // 0 runs the proof
-	chaos       time.Duration // likewise
+	kafka        string
+	kafkaRecords string
+	embedded     bool
+	s3           bool
+	topic        bool
+	state        string
+	redis        string // sentinelState or clusterState; empty: a lone server, if any
+	kills        int
+	brokerKills  int
+	records      int
+	rate         int
+	seed         uint64
+	weir         string
+	keep         bool
+	soak         time.Duration // 0 runs the proof
+	chaos        time.Duration // likewise
 	// taskManagers, when it is not 0, has a JobManager and so many TaskManagers in place of one server.
 	taskManagers int
 	// jobManagers is how many JobManagers a cluster has; of several one leads, chosen by election.
@@ -61,6 +62,7 @@ type options struct {
 func parse() (*options, error) {
 	o := &options{}
 	flag.StringVar(&o.kafka, "kafka", kafkabroker.Version, "version of Apache Kafka")
+	flag.StringVar(&o.kafkaRecords, "kafka-records", ownRecords, "how weir fetches and writes records: "+ownRecords+", "+libraryRecords+", or "+bothRecords+", in turn after each fault")
 	flag.BoolVar(&o.embedded, "embedded", false, "run weir dev with its embedded broker in place of Apache Kafka")
 	flag.BoolVar(&o.s3, "s3", false, "keep checkpoints in an S3 server behind a faulty proxy, in place of a directory")
 	flag.BoolVar(&o.topic, "checkpoints-in-kafka", false, "keep checkpoints in a topic of the same Kafka, in place of a directory")
@@ -95,6 +97,9 @@ func parse() (*options, error) {
 	}
 	if o.taskManagers != 0 && (o.taskManagers < 3 || o.embedded || o.soak != 0) {
 		return nil, fmt.Errorf("e2e: wrong usage: a cluster has 3 TaskManagers or more, and Apache Kafka, and there is no soak of one")
+	}
+	if o.kafkaRecords != ownRecords && (o.kafkaRecords != libraryRecords && o.kafkaRecords != bothRecords || o.embedded || o.kafkaRecords == bothRecords && o.taskManagers > 0) {
+		return nil, fmt.Errorf("e2e: wrong usage: records are %s, or with Apache Kafka %s, or with that and one server %s", ownRecords, libraryRecords, bothRecords)
 	}
 	if o.embedded {
 		o.brokerKills = 0
@@ -232,7 +237,7 @@ func (w *world) proveOnce(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.enough(w.options)
+	return errors.Join(w.usedLibrary(), r.enough(w.options))
 }
 
 // resumed wants some task to have begun from images of its key groups: else the run says nothing of them.

@@ -96,6 +96,9 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 	if w.topic { // its one broker cannot have two replicas of it
 		w.env = []string{"WEIR_CHECKPOINT_STORAGE=kafka://weir-checkpoints", "WEIR_CHECKPOINT_TOPIC_ALLOW=min.insync.replicas"}
 	}
+	if w.kafkaRecords == libraryRecords {
+		w.env = append(w.env, byLibrary)
+	}
 	switch w.state {
 	case functions.DiskState:
 		w.env = append(w.env, "WEIR_STATE_MEMORY=64KiB")
