@@ -33,6 +33,8 @@ type DirectoryStorage struct {
 	writers sync.Pool // of *blockWriter: one per file would be most of what an epoch allocates
 	blocks  sync.Pool // of *[]byte, for writers of large files
 	spares  spares
+	// syncs takes the place of every sync, in the test that has the power fail; nil everywhere else.
+	syncs func(*os.File) error
 }
 
 // Directory opens a directory, makes it if it is missing, tries that it can be written, and removes what earlier
@@ -135,7 +137,7 @@ func (d *DirectoryStorage) create(path string, write func(io.Writer) error) erro
 		return err
 	}
 	last := d.spares.last()
-	if err := syncDir(dir); err != nil {
+	if err := d.syncDir(dir); err != nil {
 		return err
 	}
 	d.spares.ripen(dir, last)
@@ -169,7 +171,7 @@ func (d *DirectoryStorage) createTemp(path, dir string, write func(io.Writer) er
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(d.fill(temp, write, temp.Sync), temp.Close()); err != nil {
+	if err := errors.Join(d.fill(temp, write, func() error { return d.sync(temp, (*os.File).Sync) }), temp.Close()); err != nil {
 		// What is left over is swept at the next open; the first error says more.
 		_ = os.Remove(temp.Name())
 		return err
@@ -237,15 +239,23 @@ func (d *DirectoryStorage) makeDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncDir(parent)
+	return d.syncDir(parent)
 }
 
-func syncDir(dir string) error {
+func (d *DirectoryStorage) syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(d.sync(f, (*os.File).Sync), f.Close())
+}
+
+// sync makes a file or a directory durable, by a call that does so.
+func (d *DirectoryStorage) sync(f *os.File, call func(*os.File) error) error {
+	if d.syncs != nil {
+		return d.syncs(f)
+	}
+	return call(f)
 }
 
 // Open reads a file; see Storage.

@@ -42,7 +42,7 @@ func (d *DirectoryStorage) createRecycled(path, dir string, write func(io.Writer
 		return false, nil
 	}
 	err = d.fill(f, write, func() (err error) {
-		size, err = syncRecycled(f, size)
+		size, err = d.syncRecycled(f, size)
 		return err
 	})
 	if err == nil {
@@ -73,13 +73,13 @@ func openSpare(path string) (*os.File, int64) {
 }
 
 // syncRecycled ends a file, which was size bytes long, where the writing has ended, syncs it, and returns its length.
-func syncRecycled(f *os.File, size int64) (int64, error) {
+func (d *DirectoryStorage) syncRecycled(f *os.File, size int64) (int64, error) {
 	end, err := f.Seek(0, io.SeekCurrent)
 	if err == nil && end < size {
 		err = f.Truncate(end)
 	}
 	if err == nil {
-		err = unix.Fdatasync(int(f.Fd()))
+		err = d.sync(f, syncData)
 	}
 	return end, err
 }

@@ -22,7 +22,7 @@ func (d *DirectoryStorage) createUnnamed(path, dir string, write func(io.Writer)
 		return true, &fs.PathError{Op: "open", Path: dir, Err: err}
 	}
 	f := os.NewFile(uintptr(fd), path)
-	err = d.fill(f, write, func() error { return unix.Fdatasync(fd) })
+	err = d.fill(f, write, func() error { return d.sync(f, syncData) })
 	if err == nil {
 		err = unix.Linkat(unix.AT_FDCWD, fmt.Sprintf("/proc/self/fd/%d", fd), unix.AT_FDCWD, path, unix.AT_SYMLINK_FOLLOW)
 		if errors.Is(err, unix.EEXIST) {
@@ -33,3 +33,6 @@ func (d *DirectoryStorage) createUnnamed(path, dir string, write func(io.Writer)
 	}
 	return true, errors.Join(err, f.Close())
 }
+
+// syncData syncs what it takes to read a file, and not its times.
+func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
