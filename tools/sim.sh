@@ -1,12 +1,13 @@
 #!/bin/sh
 # Runs SEEDS seeds of the simulation, from FROM on, and SCENARIOS over Kafka's own protocol, one process per processor; or
-# replays SEED, of GENERATION, with every step told. SEARCH looks among the same seeds for others that find the bugs of
+# replays SEED, of GENERATION, under SCHEDULE and WITHOUT parts of its plan, with every step told. SEARCH looks among the same seeds for others that find the bugs of
 # testdata/found.json, for those whose own seed does not any more.
 # Seeds are dealt in turn; a failure names the one command that makes it again.
 set -eu
 
 if [ -n "${SEED:-}" ]; then
-	exec go test -count=1 -tags planted -v ./runtime/internal/sim -run '^TestSeed$' -args -seed "$SEED" -workload "${WORKLOAD:-0}" -generation "${GENERATION:-0}"
+	exec go test -count=1 -tags planted -v ./runtime/internal/sim -run '^TestSeed$' -args -seed "$SEED" -workload "${WORKLOAD:-0}" -generation "${GENERATION:-0}" \
+		-schedule "${SCHEDULE:-0}" -without "${WITHOUT:-}"
 fi
 
 dir=$(mktemp -d)

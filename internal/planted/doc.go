@@ -40,6 +40,17 @@ const (
 	ChangesNotTakenBack
 	SlotGivenTwice
 	SlotGroupIgnored
+	DelayFromEventTime
+	AlarmsNotRestored
+	SentTimerStays
+	ParkedNotInTheEpoch
+	FailureHoldsOthers
+	FailureOvertaken
+	RangesOverlap
+	LastDeltaNotRestored
+	StateTypesNotCompared
+	ReadBeforeCommit
+	TornManifestTaken
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -63,6 +74,10 @@ var Names = []string{
 	"state that was kept is taken for whatever epoch comes",
 	"what a failed attempt has changed stays in the state",
 	"a slot is given twice behind a takeover", "slot groups are ignored",
+	"a delay counts from the time of its event", "alarms are not restored", "a timer stays in the state when it is sent",
+	"messages that wait for another attempt are not in the epoch", "a message that fails holds up other keys", "a message that fails is overtaken",
+	"a task takes a key group of the next", "the last delta is not restored", "a version is not compared with those before",
+	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 }

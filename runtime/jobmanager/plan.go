@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -87,7 +88,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		}
 		dictionary = current.Versions[len(current.Versions)-1].Dictionary
 		p.names = dictionary.States
-		if err := current.fits(job, &dictionary); err != nil {
+		if err := current.fits(job, &dictionary); err != nil && !planted.Is(planted.StateTypesNotCompared) {
 			return nil, err
 		}
 		p.view.Dropped = functions.Dropped(&running.Job, job)

@@ -191,7 +191,7 @@ func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error
 
 // load takes a block of the state. It is called as statestore.Backend says.
 func (t *task) load(group functions.KeyGroup, block []byte) error {
-	if err := t.state.Load(group, block); err != nil {
+	if err := t.state.Load(group, block); err != nil || planted.Is(planted.AlarmsNotRestored) {
 		return err
 	}
 	return t.alarms.load(group, block)

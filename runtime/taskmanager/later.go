@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -42,6 +43,9 @@ func checkToken(token []byte) error {
 func (t *task) delay(m *functions.Message, op *abi.Op) {
 	group := functions.GroupOf(functions.Hash(m.SenderKey), t.groups)
 	d := delayed{message: *m, due: t.now + op.Delay, token: op.Topic}
+	if planted.Is(planted.DelayFromEventTime) {
+		d.due = m.Time + op.Delay
+	}
 	if len(d.token) == 0 {
 		g := t.alarms.group(group)
 		g.number++
@@ -148,6 +152,9 @@ func (t *task) sendRung(alarms []rung) (rang bool, err error) {
 	}
 	t.worked = true
 	t.changed()
+	if planted.Is(planted.SentTimerStays) {
+		return rang, nil
+	}
 	return rang, t.state.Write(sent)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore"
@@ -30,7 +31,7 @@ func (t *task) answerRead(m *functions.Message, places []statestore.Entry, value
 		}
 	}
 	r.answer.Body = encodeState(values)
-	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return t.state.Changed(&e) }) {
+	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return t.state.Changed(&e) }) && !planted.Is(planted.ReadBeforeCommit) {
 		t.hold(m, r.answer)
 	} else if number, held := t.past.hold(places, r); !held {
 		r.answer.Epoch = number

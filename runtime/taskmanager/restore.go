@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -113,6 +114,9 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 	for _, id := range d.Tasks {
 		wake := make(chan struct{}, 1)
 		from, to := functions.Range(id, job.KeyGroups, job.Parallelism)
+		if planted.Is(planted.RangesOverlap) {
+			to = min(to+1, job.KeyGroups)
+		}
 		log := w.log.With("task", id)
 		state, err := w.config.State(ctx, &StateRequest{
 			Backend: job.State.Kind(), Job: w.attempt.Job, Attempt: w.attempt.Attempt, From: functions.KeyGroup(from), To: functions.KeyGroup(to),

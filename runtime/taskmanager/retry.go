@@ -1,9 +1,11 @@
 package taskmanager
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 )
 
 // idleWait is how long a task with nothing due sleeps: it is woken by events, so any long time does.
@@ -14,9 +16,10 @@ const idleWait = time.Hour
 // address does not stop its neighbours. Times are those of task.steady, so that a clock that is set back holds nobody up.
 type retries struct {
 	blocked map[string]*blockedAddress
-	due     int64 // of the earliest; 0 is none
-	next    int64 // when they are looked through again at the earliest
-	bytes   int   // of all that is held, with blockedBytes for each address
+	order   []*blockedAddress // the same, as they have failed: in a map's order no seed of the simulation would replay
+	due     int64             // of the earliest; 0 is none
+	next    int64             // when they are looked through again at the earliest
+	bytes   int               // of all that is held, with blockedBytes for each address
 }
 
 // blockedBytes is what a blocked address takes beside its messages. There may be very many with a short message each.
@@ -39,11 +42,14 @@ func addressKey(b []byte, m *functions.Message) []byte {
 
 // holds says whether the message's address is blocked, and then queues it there.
 func (r *retries) holds(m *functions.Message) bool {
-	if len(r.blocked) == 0 {
+	if len(r.blocked) == 0 || planted.Is(planted.FailureOvertaken) {
 		return false
 	}
 	var buffer [128]byte
 	address, ok := r.blocked[string(addressKey(buffer[:0], m))]
+	if !ok && planted.Is(planted.FailureHoldsOthers) {
+		address, ok = r.order[0], true
+	}
 	if ok {
 		address.queue.append(m)
 		r.bytes += m.Size()
@@ -59,7 +65,7 @@ func (r *retries) block(m *functions.Message, due int64) {
 	address := &blockedAddress{name: string(addressKey(nil, m)), due: due, queue: mailbox{tight: true}}
 	address.queue.append(m)
 	r.bytes += m.Size() + blockedBytes
-	r.blocked[address.name] = address
+	r.blocked[address.name], r.order = address, append(r.order, address)
 	if r.due == 0 || due < r.due {
 		r.due = due
 	}
@@ -75,8 +81,11 @@ func (r *retries) wait(now int64) time.Duration {
 
 // capture returns the parked messages for a snapshot, heads first.
 func (r *retries) capture() []part {
+	if planted.Is(planted.ParkedNotInTheEpoch) {
+		return nil
+	}
 	var captured []part
-	for _, address := range r.blocked {
+	for _, address := range r.order {
 		captured = runParts(captured, address.queue.chunks)
 	}
 	return captured
@@ -99,17 +108,18 @@ func (t *task) wakeRetries() {
 	}
 	r.due = 0
 	var first [][]byte
-	for name, address := range r.blocked {
+	r.order = slices.DeleteFunc(r.order, func(address *blockedAddress) bool {
 		if address.due > t.steady {
 			if r.due == 0 || address.due < r.due {
 				r.due = address.due
 			}
-			continue
+			return false
 		}
-		delete(r.blocked, name)
+		delete(r.blocked, address.name)
 		r.bytes -= address.queue.bytes + blockedBytes
 		first = append(first, address.queue.chunks...)
-	}
+		return true
+	})
 	r.next = t.steady + int64(len(r.blocked)/looksPerMilli)
 	t.woken = t.mailbox.place
 	t.mailbox.prepend(first)

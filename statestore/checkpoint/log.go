@@ -253,8 +253,10 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	l.mu.Unlock()
 	name := manifestName(l.prefix, m.Number)
 	err = l.storage.Create(ctx, name, func(w io.Writer) error {
-		_, err := w.Write(b)
-		return err
+		if _, err := w.Write(b); !planted.Is(planted.TornManifestTaken) {
+			return err
+		}
+		return nil
 	})
 	if err == nil {
 		err = l.follows(ctx, m.Number, seal)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -58,6 +60,7 @@ func (b *logs) produce(topic, key, value string) int {
 // ingress implements router.Ingress over one task's partitions.
 type ingress struct {
 	logs        *logs
+	topics      []functions.IngressTopic
 	limit       int // of records per Poll
 	start, next []router.Position
 	ready       chan struct{}
@@ -70,21 +73,19 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 		return p.world.options.Broker.Ingress(r)
 	}
 	b := p.world.logs
-	in := &ingress{logs: b, limit: p.world.plan.poll, ready: make(chan struct{}, 1)}
-	topic := r.Spec.Topics[0].Topic
+	in := &ingress{logs: b, topics: r.Spec.Topics, limit: p.world.plan.poll, ready: make(chan struct{}, 1)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for id := range b.topics[topic] {
-		if id%r.Tasks != r.Task {
-			continue
-		}
-		position := router.Position{Partition: router.Partition{Ingress: r.Spec.ID, Topic: topic, ID: int32(id)}}
-		for _, known := range r.Positions {
-			if known.Partition == position.Partition {
-				position = known
+	for _, t := range r.Spec.Topics {
+		for id := r.Task; id < len(b.topics[t.Topic]); id += r.Tasks {
+			position := router.Position{Partition: router.Partition{Ingress: r.Spec.ID, Topic: t.Topic, ID: int32(id)}}
+			for _, known := range r.Positions {
+				if known.Partition == position.Partition {
+					position = known
+				}
 			}
+			in.next = append(in.next, position)
 		}
-		in.next = append(in.next, position)
 	}
 	in.start = append(in.start, in.next...)
 	b.readers = append(b.readers, in)
@@ -115,7 +116,8 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 		if int(p.Offset) >= len(log) {
 			continue
 		}
-		i.fetch = router.Fetch{Partition: p.Partition, HighWater: int64(len(log))}
+		topic := slices.IndexFunc(i.topics, func(t functions.IngressTopic) bool { return t.Topic == p.Topic })
+		i.fetch = router.Fetch{Partition: p.Partition, Topic: topic, HighWater: int64(len(log))}
 		for len(i.fetch.Records) < min(limit, i.limit) && int(p.Offset) < len(log) {
 			r := log[p.Offset]
 			i.fetch.Records = append(i.fetch.Records, router.Record{Key: []byte(r.Key), Value: []byte(r.Value), Offset: p.Offset})

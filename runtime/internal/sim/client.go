@@ -87,8 +87,11 @@ func (w *world) wishFor(what string, do func(context.Context, *jobmanager.Manage
 	w.clients.Go(func() { done <- do(leader.ctx, leader.jobs) })
 }
 
-// idle says that no wish is under way.
+// idle says that no wish is under way, and that there is a JobManager to take one.
 func (w *world) idle() bool {
+	if w.front.Load().leader.Load().dead.Load() {
+		return false
+	}
 	if w.wish == nil {
 		return true
 	}

@@ -16,17 +16,18 @@ import (
 
 // stateKey is one state of one key.
 type stateKey struct {
+	group functions.KeyGroup
 	state uint16
 	key   string
 }
 
 // apply applies a block of state to a map, the slow and obvious way.
-func apply(values map[stateKey][]byte, block []byte) error {
+func apply(values map[stateKey][]byte, group functions.KeyGroup, block []byte) error {
 	for e, err := range statestore.Entries(block) {
 		if err != nil {
 			return err
 		}
-		k := stateKey{e.State, string(e.Key)}
+		k := stateKey{group, e.State, string(e.Key)}
 		if e.Present {
 			values[k] = slices.Clone(e.Value)
 		} else {
@@ -68,6 +69,9 @@ func (t *tally) input(source uint16, in workload.Input, by int) {
 // message takes what a message still causes out.
 func (t *tally) message(m *functions.Message) error {
 	t.under++
+	if isClerk(m.Key) { // the audit is for those
+		return nil
+	}
 	switch m.Kind {
 	case functions.KindIngress:
 		source, err := workload.ParseKey(string(m.Key), 's')
@@ -90,33 +94,13 @@ func (t *tally) message(m *functions.Message) error {
 }
 
 // consistent says whether a manifest is a consistent cut: what its keys have counted is what the inputs below its positions
-// cause, less what its messages are still to cause. A call may or may not be counted.
-func (w *world) consistent(m *checkpoint.Manifest) error {
+// cause, less what its messages are still to cause. A call may or may not be counted. values are its state.
+func (w *world) consistent(m *checkpoint.Manifest, values map[stateKey][]byte) error {
 	want, err := w.expected(m)
 	if err != nil {
 		return err
 	}
-	values, err := w.state(m)
-	if err != nil {
-		return err
-	}
-	have := newTally()
-	var dictionary functions.Dictionary
-	dictionary = dictionary.Extend(w.job(1, 1))
-	for k, value := range values {
-		if k.state >= uint16(len(dictionary.States)) || len(value) != 8 {
-			continue // answers that are kept
-		}
-		n := int(binary.LittleEndian.Uint64(value))
-		if s := dictionary.States[k.state]; s.State != "count" {
-			continue
-		}
-		if id, err := workload.ParseKey(k.key, 's'); err == nil {
-			have.sources[id] += n
-		} else if id, err := workload.ParseKey(k.key, 'c'); err == nil {
-			have.counters[id] += n
-		}
-	}
+	have := w.counts(values)
 	calls := map[uint16]int{}
 	w.mu.Lock()
 	for _, c := range w.calls {
@@ -137,15 +121,35 @@ func (w *world) consistent(m *checkpoint.Manifest) error {
 	return nil
 }
 
-// positions calls yield with where every partition resumes that a manifest knows of.
+// counts is what sources and counters have counted in a state.
+func (w *world) counts(values map[stateKey][]byte) *tally {
+	have := newTally()
+	for k, value := range values {
+		if int(k.state) >= len(w.states) || w.states[k.state].State != "count" {
+			continue
+		}
+		n := int(binary.LittleEndian.Uint64(value))
+		if id, err := workload.ParseKey(k.key, 's'); err == nil {
+			have.sources[id] += n
+		} else if id, err := workload.ParseKey(k.key, 'c'); err == nil {
+			have.counters[id] += n
+		}
+	}
+	return have
+}
+
+// positions calls yield with where every partition of the inputs resumes that a manifest knows of.
 func (w *world) positions(m *checkpoint.Manifest, yield func(router.Position)) error {
 	for _, ref := range m.Snapshots {
-		err := w.sections(m, ref, checkpoint.KindPositions, func(_ *checkpoint.Snapshot, body []byte) error {
+		err := w.sections(m, ref, checkpoint.KindPositions, func(_ *checkpoint.Snapshot, _ functions.KeyGroup, body []byte) error {
 			var positions []router.Position
 			if err := json.Unmarshal(body, &positions); err != nil {
 				return err
 			}
 			for _, p := range positions {
+				if p.Topic != workload.Inputs {
+					continue
+				}
 				if int(p.Offset) > len(w.byPart[p.ID]) {
 					return fmt.Errorf("position %d of partition %d, which has %d records", p.Offset, p.ID, len(w.byPart[p.ID]))
 				}
@@ -173,11 +177,13 @@ func (w *world) expected(m *checkpoint.Manifest) (*tally, error) {
 	}
 	for _, ref := range m.Snapshots {
 		for _, kind := range []checkpoint.SectionKind{checkpoint.KindMailbox, checkpoint.KindRecorded, checkpoint.KindQueued} {
-			if err := w.sections(m, ref, kind, func(_ *checkpoint.Snapshot, body []byte) error { return want.messages(body) }); err != nil {
+			if err := w.sections(m, ref, kind, func(_ *checkpoint.Snapshot, _ functions.KeyGroup, body []byte) error { return want.messages(body) }); err != nil {
 				return nil, err
 			}
 		}
-		err := w.sections(m, ref, checkpoint.KindReferences, func(file *checkpoint.Snapshot, body []byte) error { return w.segments(m, file, body, want) })
+		err := w.sections(m, ref, checkpoint.KindReferences, func(file *checkpoint.Snapshot, _ functions.KeyGroup, body []byte) error {
+			return w.segments(m, file, body, want)
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -19,15 +22,27 @@ import (
 var errDied = errors.New("the process is gone")
 
 // disk is the storage of a run; it outlives processes. A file becomes visible and durable in one step of the scheduler, or,
-// when that step is in doubt, only visible: a loss of power then takes it back, unless its directory was synced since.
+// when that step is in doubt, only visible: a loss of power then takes it back, unless its directory was synced since. It may take
+// back deletions too, up to that sync. As in checkpoint.DirectoryStorage, a file gets its name behind its content: one that is torn is seen only when
+// its writer says that all went well.
 type disk struct {
 	durable func(name string, content []byte) // told of every file that becomes durable
 	deleted func(name string)
+	room    atomic.Int64 // bytes of each file that can be written; 0: all
+	torn    atomic.Int64 // files for which that was not enough
+	back    int          // deletions that were taken back
 
 	mu    sync.Mutex // guards what follows; a leaf
 	files map[string]*file
 	fresh []string // durable since the last look
 	gone  []string // deleted since the last look
+
+	unsynced map[string][]deletion // by directory, in their order
+}
+
+type deletion struct {
+	name string
+	file *file
 }
 
 type file struct {
@@ -56,21 +71,28 @@ func told(name string) bool { return strings.HasPrefix(name, "history/") }
 
 // Create implements checkpoint.Storage.
 func (m *mount) Create(_ context.Context, name string, write func(io.Writer) error) error {
-	var content bytes.Buffer
-	if err := write(&content); err != nil {
+	content := &draft{}
+	if !told(name) {
+		content.room = int(m.disk.room.Load())
+	}
+	if err := write(content); err != nil {
+		if content.torn {
+			m.disk.torn.Add(1)
+			m.hold("torn", name) // it fails whatever is said
+		}
 		return fmt.Errorf("create %s: %w", name, err)
 	}
 	if told(name) {
 		if m.process.dead.Load() {
 			return errDied
 		}
-		if !m.disk.add(name, content.Bytes(), true) {
+		if !m.disk.add(name, content.bytes, true) {
 			return checkpoint.ErrExists
 		}
 		return nil
 	}
 	said := m.process.world.scheduler.holdLate(m.process, storage, m.lane("create", name), func() {
-		m.disk.add(name, content.Bytes(), true)
+		m.disk.add(name, content.bytes, true)
 	})
 	switch said {
 	case died:
@@ -78,7 +100,7 @@ func (m *mount) Create(_ context.Context, name string, write func(io.Writer) err
 	case refuse:
 		return fmt.Errorf("create %s: %w", name, syscall.ENOSPC)
 	}
-	if !m.disk.add(name, content.Bytes(), said != doubt) {
+	if !m.disk.add(name, content.bytes, said != doubt) {
 		return checkpoint.ErrExists
 	}
 	if said == doubt {
@@ -91,6 +113,22 @@ func (m *mount) Create(_ context.Context, name string, write func(io.Writer) err
 		return fmt.Errorf("sync %s: %w", name, syscall.EIO)
 	}
 	return nil
+}
+
+// draft is a file that has no name yet.
+type draft struct {
+	bytes []byte
+	room  int // 0: for all
+	torn  bool
+}
+
+func (d *draft) Write(p []byte) (int, error) {
+	if left := d.room - len(d.bytes); d.room > 0 && len(p) > left {
+		d.bytes, d.torn = append(d.bytes, p[:left]...), true
+		return left, syscall.ENOSPC
+	}
+	d.bytes = append(d.bytes, p...)
+	return len(p), nil
 }
 
 // add makes a file, unless its name is taken.
@@ -109,9 +147,10 @@ func (d *disk) add(name string, content []byte, durable bool) bool {
 
 // syncDir makes all names in a directory durable, and tells of them in their order.
 func (d *disk) syncDir(dir string) {
+	delete(d.unsynced, dir)
 	var names []string
 	for name, f := range d.files {
-		if path.Dir(name) == dir && !f.told {
+		if !f.told && path.Dir(name) == dir {
 			f.durable, f.told = true, true
 			names = append(names, name)
 		}
@@ -181,8 +220,9 @@ func (m *mount) Delete(_ context.Context, name string) error {
 	d := m.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.files[name] != nil {
+	if f := d.files[name]; f != nil {
 		delete(d.files, name)
+		d.unsynced[path.Dir(name)] = append(d.unsynced[path.Dir(name)], deletion{name, f})
 		d.gone = append(d.gone, name)
 	}
 	return nil
@@ -205,6 +245,23 @@ func (d *disk) crash() {
 			delete(d.files, name)
 		}
 	}
+}
+
+// undelete follows a crash: of the deletions in each directory that were not synced, those from some point on are taken back. A file system
+// with a journal keeps them in their order.
+func (d *disk) undelete(random *rand.Rand) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, dir := range slices.Sorted(maps.Keys(d.unsynced)) {
+		deletions := d.unsynced[dir]
+		for _, gone := range deletions[random.IntN(len(deletions)):] {
+			if gone.file.durable && d.files[gone.name] == nil {
+				d.files[gone.name] = gone.file
+				d.back++
+			}
+		}
+	}
+	clear(d.unsynced)
 }
 
 // isDurable says whether a file would be there after a crash.

@@ -105,7 +105,6 @@ func TestAProducerThatWasReplacedStaysFenced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKafka(t, 1)
 		defer k.close()
-		k.Calm()
 		c := k.client()
 		defer c.Close()
 		id := "lane"

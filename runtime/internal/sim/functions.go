@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/internal/e2e/workload"
@@ -10,7 +11,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// States of a source and a counter, by index.
+// States of a source, a counter and a clerk, by index.
 const (
 	count = 0
 	sent  = 1
@@ -34,10 +35,14 @@ func module(effects ...string) runtimetest.Module {
 
 // module is what the job of the run deploys.
 func (w *world) module() runtimetest.Module {
+	m := proof
 	if w.plan.copies {
-		return copying
+		m = copying
 	}
-	return proof
+	if w.plan.orders > 0 {
+		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: clerk})
+	}
+	return m
 }
 
 func source(c *runtimetest.Call) error {

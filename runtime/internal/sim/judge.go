@@ -6,7 +6,6 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/e2e/history"
 	"github.com/weir-run/weir/internal/e2e/workload"
 )
@@ -21,7 +20,11 @@ func (w *world) judge() {
 	if verdict := history.Check(h); !verdict.Good() {
 		w.violate("history", "lost %d, doubled %d, out of order %d, %v: %v", verdict.Lost, verdict.Doubled, verdict.OutOfOrder, &verdict, verdict.Details)
 	}
+	if a := w.audit(); a.Check != "" {
+		w.violate(a.Check, "%s", a.Violation)
+	}
 	w.judgeCopies()
+	w.judgeCheckpoints()
 	w.judgeEvents()
 }
 
@@ -60,14 +63,12 @@ func (w *world) finalState(h *history.History) error {
 	if err != nil {
 		return err
 	}
-	var dictionary functions.Dictionary
-	dictionary = dictionary.Extend(w.job(1, 1))
 	for k, value := range values {
-		if int(k.state) >= len(dictionary.States) || len(value) != 8 {
-			continue // answers that are kept
+		if int(k.state) >= len(w.states) || len(value) != 8 {
+			continue // answers that are kept, and delayed messages
 		}
 		n := int64(binary.LittleEndian.Uint64(value))
-		name := dictionary.States[k.state].State
+		name := w.states[k.state].State
 		if id, err := workload.ParseKey(k.key, 's'); err == nil {
 			s := h.Sources[id]
 			*map[string]*int64{"count": &s.Count, "sent": &s.Sent, "seq": &s.Seq}[name] = n
@@ -84,8 +85,10 @@ func (w *world) finalState(h *history.History) error {
 // result sums a run up.
 func (w *world) result(seed uint64) *Result {
 	r := &Result{
-		Seed: seed, Workload: w.options.Workload, Generation: w.options.Generation, Plan: w.plan.String(), Steps: w.scheduler.steps, Trace: w.scheduler.trace.Sum64(), Last: w.last,
+		Seed: seed, Options: w.options, Plan: w.plan.String(), Steps: w.scheduler.steps, Trace: w.scheduler.trace.Sum64(), Last: w.last,
 		Epochs: w.epochs, Folds: w.folds, Stale: w.lateFrames,
+		Rings: w.audit().rings, Letters: w.count(Dead), Reads: w.reads, Torn: int(w.disk.torn.Load()), Back: w.disk.back,
+		Elections: w.elections, Rivals: w.rivals,
 	}
 	w.mu.Lock()
 	r.Check, r.Violation = w.check, w.found

@@ -47,19 +47,19 @@ type kafka struct {
 // newKafka makes a cluster with the topics of the workload.
 func newKafka(t testing.TB, seed uint64) *kafka {
 	k := &kafka{t: t, random: rand.New(rand.NewPCG(seed, 0x4b41)), pipes: map[string]chan net.Conn{}, records: map[string][][]sim.Record{}}
-	for _, topic := range []string{workload.Effects, workload.Acks, sim.Copies} {
+	outputs := []string{workload.Effects, workload.Acks, sim.Copies, sim.Journal, sim.Dead}
+	for _, topic := range outputs {
 		k.records[topic] = make([][]sim.Record, sim.MaxPartitions)
 	}
-	k.perMille = k.random.IntN(2) * k.random.IntN(30)
 	var err error
 	k.cluster, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(k.listen),
-		kfake.SeedTopics(sim.MaxPartitions, workload.Inputs, workload.Effects, workload.Acks, sim.Copies, "dead"))
+		kfake.SeedTopics(sim.MaxPartitions, append(outputs, workload.Inputs, sim.Orders)...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	k.writer = k.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	(&fence{cluster: k.cluster, client: k.writer}).begin()
-	k.reader = k.client(kgo.ConsumeTopics(workload.Effects, workload.Acks, sim.Copies), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	k.reader = k.client(kgo.ConsumeTopics(outputs...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ctx, stop := context.WithCancel(context.Background())
 	k.stop = stop
@@ -178,10 +178,10 @@ func (k *kafka) breaks() bool {
 	return k.perMille > 0 && k.random.IntN(1000) < k.perMille
 }
 
-func (k *kafka) Calm() {
+func (k *kafka) Break(perMille int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.perMille = 0
+	k.perMille = perMille
 }
 
 func (k *kafka) Address() string { return k.cluster.ListenAddrs()[0] }
@@ -225,30 +225,64 @@ func (k *kafka) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	return e, nil
 }
 
-var scenariosFlag = flag.Uint64("scenarios", 3, "how many runs over Kafka's own protocol")
+var (
+	scenariosFlag = flag.Uint64("scenarios", 3, "how many runs over Kafka's own protocol")
+	kafkaFlag     = flag.Bool("kafka", false, "with seed: over Kafka's own protocol, where it does not make the same steps each time")
+)
 
-// TestNothingIsLostOrDoubledOverKafka runs the product's own adapter over kfake. Its goroutines are the library's, so that a run
-// does not replay exactly; a failure tells its history.
+// simulateOverKafka is simulate with the product's own adapter, over kfake.
+func simulateOverKafka(t *testing.T, seed uint64, options sim.Options) (result *sim.Result) {
+	t.Helper()
+	t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		cryptotest.SetGlobalRandom(t, seed)
+		synctest.Test(t, func(t *testing.T) {
+			k := newKafka(t, seed+options.Schedule<<32)
+			options.Broker = k
+			result = sim.Run(seed, options)
+			k.close()
+		})
+	})
+	return result
+}
+
+// TestNothingIsLostOrDoubledOverKafka has goroutines of the library, so that a run does not replay exactly. A failure tells its
+// history, and the first is reduced.
 func TestNothingIsLostOrDoubledOverKafka(t *testing.T) {
 	if *seedFlag != 0 {
 		return
 	}
 	for seed := uint64(1) + *shardFlag; seed <= *scenariosFlag; seed += *shardsFlag {
-		var r *sim.Result
 		var told bytes.Buffer
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) {
-				k := newKafka(t, seed)
-				r = sim.Run(seed, sim.Options{Broker: k, Log: &told})
-				k.close()
-			})
-		})
-		if !r.Good() {
-			report(t, r)
-			t.Logf("its history is in %s", keep(t, seed, &told, r))
+		r := simulateOverKafka(t, seed, sim.Options{Log: &told})
+		if r.Good() {
+			continue
+		}
+		first := !t.Failed()
+		report(t, r)
+		t.Logf("its history is in %s", keep(t, seed, &told, r))
+		if first {
+			_, words := reduce(t, r, reduceSchedules)
+			t.Log(words)
 		}
 	}
+}
+
+// reduceSchedules is under how many a plan is run before it counts as harmless: some seconds for each part that it takes.
+const reduceSchedules = 100
+
+// reduce makes of a run over kfake that has failed the least one of the simulation's own broker that fails alike, which replays exactly. A bug of the
+// adapter is not there: then it is the least one over kfake. Nil when none fails again.
+func reduce(t *testing.T, failed *sim.Result, schedules uint64) (least *sim.Result, words string) {
+	t.Helper()
+	quiet := *failed
+	quiet.Options.Log, quiet.Options.Broker = nil, nil
+	if r := sim.Reduce(&quiet, schedules, func(o sim.Options) *sim.Result { return simulate(t, failed.Seed, o) }); r != nil {
+		return r, fmt.Sprintf("reduced to a seed of %d steps: %s\nreplay with: %s", r.Steps, r.Violation, replay(r))
+	}
+	if r := sim.Reduce(&quiet, schedules, func(o sim.Options) *sim.Result { return simulateOverKafka(t, failed.Seed, o) }); r != nil {
+		return r, fmt.Sprintf("it takes router/kafkaio, and is reduced to %d steps: %s\ntry again with: %s", r.Steps, r.Violation, replay(r))
+	}
+	return nil, "no other run of its plan fails"
 }
 
 // keep leaves what happened in a failed run where a person finds it: every step, and what came in and out.

@@ -7,13 +7,15 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // manifests is the log of the run's job as it has become durable, with what must hold of it.
 type manifests struct {
-	world *world
+	world   *world
+	counted map[uint16]int // by each source, in the latest
 
 	mu     sync.Mutex // guards what follows; a leaf
 	number map[uint64]*checkpoint.Manifest
@@ -48,6 +50,7 @@ func (l *manifests) get(number uint64) *checkpoint.Manifest {
 // what it names is a consistent cut.
 func (l *manifests) written(name string, content []byte) {
 	w := l.world
+	w.mentions(name, content)
 	if strings.HasSuffix(name, "/savepoint") {
 		w.completed(name)
 		return
@@ -94,10 +97,28 @@ func (l *manifests) written(name string, content []byte) {
 			return
 		}
 	}
-	if m.Epoch || m.Final {
-		if err := w.consistent(m); err != nil {
-			w.violate("cut", "manifest %d: %v", m.Number, err)
+	l.holds(m, last)
+}
+
+// holds checks the state of a manifest that follows another one, or none.
+func (l *manifests) holds(m, last *checkpoint.Manifest) {
+	w := l.world
+	if !m.Epoch && last != nil {
+		w.custody.repeats(m, last)
+		if !m.Final {
+			return
 		}
+	}
+	values, err := w.state(m)
+	if err == nil {
+		err = w.consistent(m, values)
+	}
+	if err != nil {
+		w.violate("cut", "manifest %d: %v", m.Number, err)
+	}
+	if m.Epoch || last == nil {
+		w.custody.commits(m, values)
+		l.counted = w.counts(values).sources
 	}
 }
 
@@ -183,7 +204,10 @@ func (w *world) state(m *checkpoint.Manifest) (map[stateKey][]byte, error) {
 		refs []checkpoint.FileRef
 	}{{checkpoint.KindBase, m.Bases}, {checkpoint.KindDelta, m.Deltas}} {
 		for _, ref := range part.refs {
-			if err := w.sections(m, ref, part.kind, func(_ *checkpoint.Snapshot, body []byte) error { return apply(values, body) }); err != nil {
+			err := w.sections(m, ref, part.kind, func(_ *checkpoint.Snapshot, group functions.KeyGroup, body []byte) error {
+				return apply(values, group, body)
+			})
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -192,7 +216,7 @@ func (w *world) state(m *checkpoint.Manifest) (map[stateKey][]byte, error) {
 }
 
 // sections calls do with every section of a kind in a file that a manifest names.
-func (w *world) sections(m *checkpoint.Manifest, ref checkpoint.FileRef, kind checkpoint.SectionKind, do func(*checkpoint.Snapshot, []byte) error) error {
+func (w *world) sections(m *checkpoint.Manifest, ref checkpoint.FileRef, kind checkpoint.SectionKind, do func(*checkpoint.Snapshot, functions.KeyGroup, []byte) error) error {
 	file, err := checkpoint.OpenSnapshot(context.Background(), m.Over(w.disk), ref)
 	if err != nil {
 		return err
@@ -203,7 +227,7 @@ func (w *world) sections(m *checkpoint.Manifest, ref checkpoint.FileRef, kind ch
 		}
 		body, err := file.Read(section)
 		if err == nil {
-			err = do(file, body)
+			err = do(file, section.Group, body)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", ref.Name, err)

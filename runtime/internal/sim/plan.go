@@ -11,7 +11,6 @@ import (
 type plan struct {
 	taskManagers int
 	parallelism  int
-	groups       int // key groups
 	partitions   int
 	interval     time.Duration // of epochs; 0 is auto
 	poll         int           // records per fetch
@@ -46,6 +45,16 @@ type plan struct {
 	// Of the sixth generation.
 	losses int // of one TaskManager of several, which then have a process each
 
+	// Of the seventh generation.
+	orders   int  // for clerks, which set timers and fail
+	attempts int  // of a message that fails
+	misfits  int  // deployments that have to be refused
+	reads    int  // of state
+	tears    int  // times when files are written in part; then a loss of power takes deletions back too
+	elects   bool // takeovers are not chosen by the seed: things go wrong with a lease instead
+	// pondering makes it a step when a JobManager sees that another one leads. One that lives on would else look a thousand times in a second that passes.
+	pondering bool
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -57,16 +66,38 @@ type plan struct {
 // sizes of runs: small enough that thousands take a minute, large enough that epochs, folds and sweeps come several times.
 const (
 	maxInputs  = 24
+	maxOrders  = 16
 	maxCalls   = 6
 	maxSources = 5
+	keyGroups  = 8
 	// MaxPartitions is how many partitions the topics of a Broker have.
 	MaxPartitions = 4
 )
 
+// newRandom makes the numbers of a seed: first those of its plan, then those of its steps.
+func newRandom(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x5157)) }
+
+// draw makes the plan of a seed.
+func draw(seed uint64, options Options, r *rand.Rand) plan {
+	p := newPlan(r)
+	for _, later := range []struct {
+		generation int
+		stream     uint64
+		draw       func(*rand.Rand)
+	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}} {
+		if options.Generation == 0 || options.Generation >= later.generation {
+			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
+		}
+	}
+	p.omit(options.Without)
+	p.elects = p.elects && p.takeovers > 0
+	return p
+}
+
 func newPlan(r *rand.Rand) plan {
 	p := plan{
-		taskManagers: 1 + r.IntN(2), parallelism: 1 + r.IntN(4), groups: 8, partitions: 1 + r.IntN(MaxPartitions),
-		poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
+		taskManagers: 1 + r.IntN(2), parallelism: 1 + r.IntN(4), partitions: 1 + r.IntN(MaxPartitions),
+		attempts: 1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
 		inputs: 4 + r.IntN(maxInputs-3), calls: r.IntN(maxCalls + 1), sources: 1 + r.IntN(maxSources),
 		kills: r.IntN(4), powerOff: r.IntN(101), pauses: r.IntN(3), behind: 1 << r.IntN(7), deploys: r.IntN(4), blinks: r.IntN(2) * r.IntN(2), full: r.IntN(2) * r.IntN(3),
 		events: 6 + r.IntN(30), time: 10 + r.IntN(60),
@@ -126,6 +157,20 @@ func (p *plan) sixth(r *rand.Rand) {
 	if r.IntN(4) == 0 {
 		p.losses, p.taskManagers = 1+r.IntN(4), 2+r.IntN(2)
 	}
+}
+
+// seventh draws what the seventh generation has more than the sixth, as those do. Orders take the place of half of the inputs.
+func (p *plan) seventh(r *rand.Rand) {
+	if r.IntN(5) == 0 {
+		p.orders, p.attempts, p.inputs = 2+r.IntN(maxOrders-1), 2+r.IntN(2), p.inputs/2
+	}
+	if r.IntN(8) == 0 {
+		p.misfits, p.reads = 1+r.IntN(2), 1+r.IntN(6)
+	}
+	if r.IntN(8) == 0 {
+		p.tears, p.kills, p.powerOff = 1+r.IntN(3), max(p.kills, 1), 100
+	}
+	p.elects, p.pondering = r.IntN(4) == 0, true
 }
 
 // String tells everything that the seed has drawn ahead of the run.

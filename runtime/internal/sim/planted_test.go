@@ -85,6 +85,25 @@ func TestEverySeedThatFoundABugFindsItAgain(t *testing.T) {
 	}
 }
 
+// TestARunOverKafkaThatFailsIsReducedToASeedThatReplays plants a bug that every call meets, so that it does not matter how kfake's goroutines go.
+func TestARunOverKafkaThatFailsIsReducedToASeedThatReplays(t *testing.T) {
+	planted.Plant(planted.ReplyBeforeCommit)
+	defer planted.Plant(planted.None)
+	const seed = 1
+	failed := simulateOverKafka(t, seed, sim.Options{Generation: 7})
+	if failed.Check != "commit" {
+		t.Fatalf("check %q: %s", failed.Check, failed.Violation)
+	}
+	least, words := reduce(t, failed, 2)
+	t.Log(words)
+	if least == nil || least.Options.Broker != nil || !slices.Contains(least.Options.Without, "inputs") || slices.Contains(least.Options.Without, "calls") {
+		t.Fatalf("reduced to %+v; want a seed with calls, and without inputs", least)
+	}
+	if again := simulate(t, seed, least.Options); again.Trace != least.Trace || again.Check != failed.Check {
+		t.Errorf("trace %x, check %q; again: trace %x, check %q", least.Trace, least.Check, again.Trace, again.Check)
+	}
+}
+
 var searchFlag = flag.Bool("search", false, "look for a seed, among those that are asked for, for each bug of testdata/found.json that its own does not find any more")
 
 // search tells the first seed, of those that this process has a part in, that finds a bug by the check that is known to.

@@ -18,28 +18,30 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
-	"github.com/weir-run/weir/statestore/memory"
 )
 
 // process is one life of the platform: its roles, and the network between them. In runs with takeovers JobManagers are processes of
 // their own, which come and go in the network of this one.
 type process struct {
-	world   *world
-	number  int
-	network *wire.Network
-	leader  atomic.Pointer[process] // that has the JobManager who leads: itself, in runs without takeovers
-	leaders []*process              // those of JobManagers that live, when they have processes of their own; the oldest first
-	ends    []*wire.Endpoint        // of a JobManager's process
-	jobs    *jobmanager.Manager
-	tasks   []*taskmanager.Manager
-	hosts   []*process // of each of tasks: this one, in runs that lose none alone
-	joined  int        // TaskManagers that there were
-	ctx     context.Context
-	kill    context.CancelFunc
-	done    sync.WaitGroup
-	dead    atomic.Bool
-	blind   atomic.Bool // reads of the disk fail
-	behind  bool        // it has been replaced, and does not know
+	world    *world
+	number   int
+	network  *wire.Network
+	leader   atomic.Pointer[process] // that has the JobManager who leads: itself, in runs without takeovers
+	leaders  []*process              // those of JobManagers that live, when they have processes of their own; the oldest first
+	ends     []*wire.Endpoint        // of a JobManager's process
+	jobs     *jobmanager.Manager
+	tasks    []*taskmanager.Manager
+	hosts    []*process // of each of tasks: this one, in runs that lose none alone
+	joined   int        // TaskManagers that there were
+	ctx      context.Context
+	kill     context.CancelFunc
+	done     sync.WaitGroup
+	dead     atomic.Bool
+	blind    atomic.Bool // reads of the disk fail
+	behind   bool        // it has been replaced, and does not know
+	outvoted atomic.Bool // it has seen in the storage that another one leads
+	lease    lease       // of its network, in runs with an election
+	tenure   tenure      // of a JobManager's process
 
 	mu       sync.Mutex // guards what follows; a leaf
 	inboxes  map[place]*wire.Inbox[[]byte]
@@ -94,7 +96,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	t := taskmanager.New(end, taskmanager.Config{
 		Storage: &mount{w.disk, host}, Log: p.log(), Ingress: host.ingress, Egress: host.egress, Link: p.link,
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
-			return memory.New(memory.Config{From: r.From, To: r.To, Undo: true}), nil
+			return w.custody.open(end.Name(), r), nil
 		},
 		Modules: func(context.Context, *functions.Module) (taskmanager.Module, error) {
 			return gated{w.module(), host}, nil
@@ -134,6 +136,7 @@ func (w *world) newLeader(p *process) (own *process, number uint64) {
 	own = w.newProcess()
 	own.network, own.tasks = p.network, p.tasks
 	p.leaders = append(p.leaders, own)
+	p.grant(own)
 	return own, w.leaderships
 }
 
@@ -149,7 +152,14 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 		Letters: func(context.Context, *functions.Job, jobmanager.Selection) ([]jobmanager.Letter, error) {
 			return nil, errors.ErrUnsupported
 		},
-		Superseded: func(context.Context) (bool, error) { return in.leader.Load() != p || w.front.Load() != in, nil },
+		Superseded: func(context.Context) (bool, error) {
+			over := in.leader.Load() != p || w.front.Load() != in
+			if over && w.plan.pondering {
+				p.outvoted.Store(true)
+				return true, p.comes("superseded")
+			}
+			return over, nil
+		},
 	})
 	in.leader.Store(p)
 	return func() {
@@ -160,13 +170,18 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 
 // succeed has another JobManager lead in the network of p. The one before ends, or lives on and does not know.
 func (w *world) succeed(p *process, livesOn bool) {
-	for _, older := range slices.Clone(p.leaders[:len(p.leaders)-1]) {
-		w.depose(p, older)
+	for _, older := range slices.Clone(p.leaders) {
+		if !livesOn || older != p.leader.Load() {
+			w.depose(p, older)
+		}
 	}
-	if last := p.leaders[len(p.leaders)-1]; livesOn {
-		last.behind = true
-	} else {
-		w.depose(p, last)
+	w.appoint(p)
+}
+
+// appoint has another JobManager lead in the network of p, whoever else does.
+func (w *world) appoint(p *process) {
+	for _, older := range p.leaders {
+		older.behind = true
 	}
 	own, number := w.newLeader(p)
 	own.lead(p, number)()
@@ -216,7 +231,7 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		p.world.manifests.completes(m)
 	}
 	p.world.scheduler.add(&pending{
-		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p,
+		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to},
 		happen: func(v verdict) {
 			if v != died {
 				deliver()
@@ -312,6 +327,9 @@ func (w *world) end(p *process, power bool) {
 	p.drain()
 	if power {
 		w.disk.crash()
+		if w.plan.tears > 0 {
+			w.disk.undelete(w.random)
+		}
 	} else {
 		w.disk.flush()
 	}

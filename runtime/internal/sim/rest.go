@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/e2e/workload"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -53,11 +52,9 @@ func (w *world) atRest() {
 		w.violate("rest", "manifest %d: %v", last.Number, err)
 		return
 	}
-	var dictionary functions.Dictionary
-	dictionary = dictionary.Extend(w.job(1, 1))
 	counted := map[byte]int{}
 	for k, value := range values {
-		if int(k.state) < len(dictionary.States) && dictionary.States[k.state].State == "count" && len(value) == 8 {
+		if int(k.state) < len(w.states) && w.states[k.state].State == "count" && len(value) == 8 {
 			counted[k.key[0]] += int(binary.LittleEndian.Uint64(value))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/e2e/history"
 	"github.com/weir-run/weir/internal/e2e/workload"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -14,39 +15,35 @@ import (
 
 // Run makes the run of a seed. It is called in a bubble of testing/synctest, whose clock it moves.
 func Run(seed uint64, options Options) *Result {
-	random := rand.New(rand.NewPCG(seed, 0x5157))
+	random := newRandom(seed)
+	drawn := draw(seed, options, random)
+	if options.Schedule != 0 {
+		random = rand.New(rand.NewPCG(seed, options.Schedule<<16))
+	}
 	if options.Log != nil {
 		options.Log = &teller{to: options.Log}
 	}
 	w := &world{
-		options: options, random: random, plan: newPlan(random), scheduler: newScheduler(random), started: time.Now(),
+		options: options, random: random, plan: drawn, scheduler: newScheduler(random), started: time.Now(),
 		seqs: map[uint16]uint32{}, deployed: map[wire.Attempt]string{},
 	}
-	w.drawn = random
+	w.drawn, w.custody = random, newCustody(w)
 	if options.Workload != 0 {
 		w.drawn = rand.New(rand.NewPCG(options.Workload, 0x494e))
 		w.plan.inputs, w.plan.sources, w.plan.calls = 1+w.drawn.IntN(maxInputs), 1+w.drawn.IntN(maxSources), 0
 	}
-	if options.Generation != 1 {
-		w.plan.second(rand.New(rand.NewPCG(seed, 0x324e)))
-	}
-	if options.Generation == 0 || options.Generation >= 3 {
-		w.plan.third(rand.New(rand.NewPCG(seed, 0x3352)))
-	}
-	if options.Generation == 0 || options.Generation >= 4 {
-		w.plan.fourth(rand.New(rand.NewPCG(seed, 0x3453)))
-	}
-	if options.Generation == 0 || options.Generation >= 5 {
-		w.plan.fifth(rand.New(rand.NewPCG(seed, 0x3554)))
-	}
-	if options.Generation == 0 || options.Generation >= 6 {
-		w.plan.sixth(rand.New(rand.NewPCG(seed, 0x3655)))
+	if options.Broker != nil {
+		options.Broker.Break(w.plan.brokerFaults / readsPerRequest)
 	}
 	w.scheduler.weights, w.scheduler.behind, w.scheduler.say = w.plan.weights, w.plan.behind, w.say
+	if w.plan.elects {
+		w.scheduler.stands = w.stands
+	}
+	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
 	w.byPart = make([][]history.Input, MaxPartitions)
-	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, "dead")
+	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead)
 	w.logs.published = w.leaves
-	w.disk = &disk{files: map[string]*file{}}
+	w.disk = &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}}
 	w.manifests.world = w
 	w.disk.durable, w.disk.deleted = w.manifests.written, w.manifests.deleted
 	w.begin()
@@ -59,6 +56,9 @@ func Run(seed uint64, options Options) *Result {
 	return result
 }
 
+// readsPerRequest is about how often a client reads or writes its connection for one request.
+const readsPerRequest = 5
+
 // trouble is the part of a run with faults: it ends when everything planned has happened.
 func (w *world) trouble() {
 	left := w.plan
@@ -69,6 +69,9 @@ func (w *world) trouble() {
 			return
 		}
 		w.scheduler.settle()
+		if w.plan.elects {
+			w.elect(&left)
+		}
 		w.look()
 		if w.cancels && !w.moving && (!w.owes || w.owing()) && w.idle() {
 			w.cancels = false
@@ -100,6 +103,10 @@ func (w *world) look() {
 	w.scheduler.settle()
 	w.disk.look()
 	w.atRest()
+	w.judgeReadings()
+	if w.scheduler.steps > w.tearsTill {
+		w.disk.room.Store(0)
+	}
 	if w.blind && w.scheduler.steps > w.faultsTill {
 		w.blind = false
 		for _, p := range w.processes {
@@ -164,13 +171,7 @@ func (w *world) event(left *plan) bool {
 		{&left.inputs, w.produceInput},
 		{&left.inputs, w.produceInput}, // inputs come with the calls, not before or behind everything
 		{&left.calls, func() { w.request(left.calls) }},
-		{&left.kills, func() {
-			power := w.random.IntN(100) < w.plan.powerOff && len(w.processes) == 1 // another one keeps the machine up
-			w.scheduler.note("kill, power off %v", power)
-			w.end(w.front.Load(), power)
-			w.wish = nil
-			w.begin()
-		}},
+		{&left.kills, w.kill},
 		{&left.pauses, func() {
 			if w.epochs == 0 { // two that both make the job are what an election prevents
 				left.pauses++
@@ -198,6 +199,10 @@ func (w *world) event(left *plan) bool {
 		{&left.saves, w.save},
 		{&left.moves, w.beginMove},
 		{&left.cancels, func() { w.cancels, w.owes = true, w.random.IntN(2) == 0 }},
+		{&left.orders, w.produceOrder},
+		{&left.misfits, w.deployMisfit},
+		{&left.reads, w.read},
+		{&left.tears, w.tear},
 	}
 	total := 0
 	for _, c := range choices {
@@ -223,6 +228,23 @@ func (w *world) event(left *plan) bool {
 	return true
 }
 
+// kill ends the process, and another one begins.
+func (w *world) kill() {
+	power := w.random.IntN(100) < w.plan.powerOff && len(w.processes) == 1 // another one keeps the machine up
+	w.scheduler.note("kill, power off %v", power)
+	w.end(w.front.Load(), power)
+	w.wish = nil
+	w.begin()
+}
+
+// tear has the disk take only the beginning of every file, for a while.
+func (w *world) tear() {
+	room := 1 + w.random.Int64N(4<<10)>>w.random.IntN(6)
+	w.scheduler.note("disk takes %d bytes of a file", room)
+	w.disk.room.Store(room)
+	w.tearsTill = w.scheduler.steps + faultSteps
+}
+
 // scale gives the job one task, and several in turn.
 func (w *world) scale(left *plan) {
 	if !w.idle() || w.moving {
@@ -234,6 +256,10 @@ func (w *world) scale(left *plan) {
 
 // takeover has another JobManager lead, while tasks run.
 func (w *world) takeover(left *plan) {
+	if w.plan.elects {
+		w.lapse()
+		return
+	}
 	if w.epochs == 0 { // as with a pause
 		left.takeovers++
 		return
@@ -247,7 +273,7 @@ func (w *world) takeover(left *plan) {
 func (w *world) quiet() {
 	w.calm = true
 	if w.options.Broker != nil {
-		w.options.Broker.Calm()
+		w.options.Broker.Break(0)
 	}
 	w.scheduler.note("calm")
 	if older := w.older(); len(older) > 0 {
@@ -256,10 +282,13 @@ func (w *world) quiet() {
 		}
 		w.restart()
 	}
-	w.blind, w.faultsTill = false, 0
+	w.blind, w.faultsTill, w.tearsTill = false, 0, 0
 	w.front.Load().blind.Store(false)
-	if front := w.front.Load(); len(front.leaders) > 1 {
+	if front := w.front.Load(); len(front.leaders) > 1 || front.leader.Load().dead.Load() {
 		w.succeed(front, false)
+	}
+	if w.plan.orders > 0 && w.options.Broker == nil && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
+		w.poisonOne()
 	}
 	if !w.until(w.complete) {
 		w.liveness("inputs and calls")
@@ -324,8 +353,8 @@ func (w *world) liveness(what string) {
 	}
 	effects, acks := w.owed()
 	waiting, answered := w.callCounts()
-	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v", what,
-		w.count(workload.Effects), effects+answered, w.count(workload.Acks), acks, waiting, w.copied())
+	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v, owed to clerks: %v", what,
+		w.count(workload.Effects), effects+answered, w.count(workload.Acks), acks, waiting, w.copied(), w.audit().Owed)
 }
 
 // settleDown brings the job to rest behind a final epoch, so that what comes twice has come.

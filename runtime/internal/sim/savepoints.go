@@ -22,8 +22,12 @@ func (w *world) completed(name string) {
 	if err == nil {
 		err = s.Verify(context.Background(), w.disk)
 	}
+	var values map[stateKey][]byte
 	if err == nil {
-		err = w.consistent(s.Manifest())
+		values, err = w.state(s.Manifest())
+	}
+	if err == nil {
+		err = w.consistent(s.Manifest(), values)
 	}
 	if err != nil {
 		w.violate("savepoint", "%s: %v", savepoint, err)

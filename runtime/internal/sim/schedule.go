@@ -42,7 +42,8 @@ type pending struct {
 	lane    string // those of one lane happen in the order in which they came
 	what    string // for the trace
 	kind    kind
-	process *process // nil: of the world outside
+	process *process  // nil: of the world outside
+	between [2]string // the ends of a control message
 	happen  func(verdict)
 	late    func() // what may still happen of it when its process is gone: a request that was on its way; nil is nothing
 }
@@ -54,6 +55,7 @@ type scheduler struct {
 	behind  int // how much more often a process moves that has not been replaced
 	trace   hash.Hash64
 	say     func(format string, args ...any) // nil: nobody listens
+	stands  func(*pending) bool              // it cannot happen now; nil: all can
 	steps   int
 	over    atomic.Bool // nothing is held any more
 
@@ -112,6 +114,15 @@ func (s *scheduler) heads(yield func(*pending)) {
 	}
 }
 
+// held is how many things wait, when nothing moves.
+func (s *scheduler) held() (n int) {
+	s.settle()
+	for _, lane := range s.lanes {
+		n += len(lane)
+	}
+	return n
+}
+
 // take removes the head of a lane.
 func (s *scheduler) take(lane string) *pending {
 	queue := s.lanes[lane]
@@ -145,6 +156,9 @@ func (s *scheduler) choose() *pending {
 }
 
 func (s *scheduler) weight(p *pending) int {
+	if s.stands != nil && s.stands(p) {
+		return 0
+	}
 	if p.process != nil && p.process.behind {
 		return s.weights[p.kind]
 	}

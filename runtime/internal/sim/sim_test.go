@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -18,6 +19,8 @@ var (
 	seedFlag       = flag.Uint64("seed", 0, "replay this seed, with every step told")
 	generationFlag = flag.Int("generation", 0, "with seed: of this generation; 0 is the latest")
 	workloadFlag   = flag.Uint64("workload", 0, "with seed: the inputs are those of this workload")
+	withoutFlag    = flag.String("without", "", "with seed: parts of its plan that are left out, with commas between them")
+	scheduleFlag   = flag.Uint64("schedule", 0, "with seed: other steps of its plan")
 	fromFlag       = flag.Uint64("from", 1, "first seed")
 	seedsFlag      = flag.Uint64("seeds", 200, "how many seeds")
 	inputsFlag     = flag.Uint64("inputs", 5, "how many inputs are each run in several ways")
@@ -55,16 +58,17 @@ func simulate(t *testing.T, seed uint64, options sim.Options) (result *sim.Resul
 
 // replay is the command that makes the same run again, with the limits of this build.
 func replay(r *sim.Result) string {
-	if planted.Limit(1, 0) == 1 {
-		return fmt.Sprintf("go test -v ./runtime/internal/sim -run '^TestSeed$' -args -seed %d -workload %d -generation %d", r.Seed, r.Workload, r.Generation)
+	o, without := r.Options, strings.Join(r.Options.Without, ",")
+	if o.Broker != nil || !planted.Built {
+		tags := ""
+		if planted.Built {
+			tags = " -tags planted"
+		}
+		return fmt.Sprintf("go test -v%s ./runtime/internal/sim -run '^TestSeed$' -args -seed %d -workload %d -generation %d -schedule %d -without=%s -kafka=%v",
+			tags, r.Seed, o.Workload, o.Generation, o.Schedule, without, o.Broker != nil)
 	}
-	if r.Generation != 0 {
-		return fmt.Sprintf("make sim SEED=%d GENERATION=%d", r.Seed, r.Generation)
-	}
-	if r.Workload != 0 {
-		return fmt.Sprintf("make sim SEED=%d WORKLOAD=%d", r.Seed, r.Workload)
-	}
-	return fmt.Sprintf("make sim SEED=%d", r.Seed)
+	words := strings.Fields(fmt.Sprintf("make sim SEED=%d GENERATION=%d WORKLOAD=%d SCHEDULE=%d WITHOUT=%s", r.Seed, o.Generation, o.Workload, o.Schedule, without))
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return strings.HasSuffix(w, "=0") || strings.HasSuffix(w, "=") }), " ")
 }
 
 func report(t *testing.T, r *sim.Result) {
@@ -76,7 +80,13 @@ func TestSeed(t *testing.T) {
 	if *seedFlag == 0 {
 		return // others run the seeds
 	}
-	if r := simulate(t, *seedFlag, sim.Options{Log: t.Output(), Workload: *workloadFlag, Generation: *generationFlag}); !r.Good() {
+	run := simulate
+	if *kafkaFlag {
+		run = simulateOverKafka
+	}
+	without := strings.FieldsFunc(*withoutFlag, func(r rune) bool { return r == ',' })
+	options := sim.Options{Log: t.Output(), Workload: *workloadFlag, Generation: *generationFlag, Without: without, Schedule: *scheduleFlag}
+	if r := run(t, *seedFlag, options); !r.Good() {
 		report(t, r)
 	}
 }
@@ -85,7 +95,7 @@ func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 	if *seedFlag != 0 {
 		return
 	}
-	var runs, steps, epochs, folds, stale int
+	var runs, steps, epochs, folds, stale, rings, letters, reads, torn, back, elections, rivals int
 	for seed := range seeds {
 		r := simulate(t, seed, sim.Options{})
 		if !r.Good() {
@@ -93,8 +103,12 @@ func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 		}
 		runs++
 		steps, epochs, folds, stale = steps+r.Steps, epochs+r.Epochs, folds+r.Folds, stale+r.Stale
+		rings, letters, reads, torn, back = rings+r.Rings, letters+r.Letters, reads+r.Reads, torn+r.Torn, back+r.Back
+		elections, rivals = elections+r.Elections, rivals+r.Rivals
 	}
 	t.Logf("%d seeds, %d steps, %d epochs, %d folds, %d late frames", runs, steps, epochs, folds, stale)
+	t.Logf("%d delayed messages, %d dead letters, %d reads, %d torn files, %d deleted files back", rings, letters, reads, torn, back)
+	t.Logf("%d elections, %d of a second leader ahead of the first epoch", elections, rivals)
 }
 
 func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {

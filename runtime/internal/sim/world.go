@@ -27,6 +27,8 @@ const (
 	calmSteps    = 20_000
 	// calmTime bounds the second part in virtual time.
 	calmTime = 10 * time.Minute
+	// retained is how many checkpoints the job keeps.
+	retained = 3
 	// keptLines of the trace are told with a violation.
 	keptLines = 40
 )
@@ -38,9 +40,12 @@ type Options struct {
 	Workload uint64
 	// Broker, when there is one, is where inputs come from and outputs go, instead of the run's own model.
 	Broker Broker
-	// Generation is which runs seeds make: 1 to 4 are those of before there was more to draw, 5 and 0 those of today. Seeds that
+	// Generation is which runs seeds make: 1 to 6 are those of before there was more to draw, 7 and 0 those of today. Seeds that
 	// are kept stay what they were.
 	Generation int
+	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
+	Without  []string
+	Schedule uint64
 }
 
 // Broker is a broker that is not the run's own, and outlives processes. Its requests do not wait for the scheduler.
@@ -52,8 +57,8 @@ type Broker interface {
 	Produce(topic string, partition int, key, value string)
 	// Records are those that a reader of committed records sees, by partition.
 	Records(topic string) [][]Record
-	// Calm ends what the broker does to its clients.
-	Calm()
+	// Break says how many of a thousand reads and writes find their connection broken, from now on.
+	Break(perMille int)
 }
 
 // Record is a record of a topic.
@@ -61,21 +66,27 @@ type Record struct{ Key, Value string }
 
 // Result is what became of a run.
 type Result struct {
-	Seed       uint64
-	Workload   uint64
-	Generation int
-	Plan       string
-	Steps      int
-	Trace      uint64 // of every step: equal for two runs that went alike
-	Check      string // that found something; empty when none did
-	Violation  string
-	Last       []string // steps before it
-	History    *history.History
-	State      uint64 // hash of the state at the end
-	Output     uint64 // hash of the output per key at the end
-	Epochs     int
-	Folds      int
-	Stale      int // frames of ended attempts that came late
+	Seed      uint64
+	Options   Options
+	Plan      string
+	Steps     int
+	Trace     uint64 // of every step: equal for two runs that went alike
+	Check     string // that found something; empty when none did
+	Violation string
+	Last      []string // steps before it
+	History   *history.History
+	State     uint64 // hash of the state at the end
+	Output    uint64 // hash of the output per key at the end
+	Epochs    int
+	Folds     int
+	Stale     int // frames of ended attempts that came late
+	Rings     int // delayed messages that came
+	Letters   int // dead ones
+	Reads     int // that were answered
+	Torn      int // files that were written in part
+	Back      int // deleted files that a loss of power brought back
+	Elections int // behind a lease that ran out
+	Rivals    int // of those, ahead of the first epoch and beside one that believes that it leads
 }
 
 // Good says that nothing was found.
@@ -87,10 +98,12 @@ type world struct {
 	random    *rand.Rand
 	drawn     *rand.Rand // of the inputs
 	plan      plan
+	states    []functions.StateKey // of the job, by number
 	scheduler *scheduler
 	disk      *disk
 	logs      *logs
 	manifests manifests
+	custody   *custody
 
 	lives       int
 	leaderships uint64
@@ -99,13 +112,20 @@ type world struct {
 	started     time.Time
 	calm        bool
 	faultsTill  int // step up to which the disk is full, or cannot be read
+	tearsTill   int // and up to which it tears files
 	blind       bool
 	lateFrames  int
 	epochs      int
 	folds       int
+	reads       int
+	elections   int
+	rivals      int
 
 	inputs    []history.Input
 	byPart    [][]history.Input // as produced, by partition
+	orders    []Record
+	audited   *Audit // the last one,
+	auditedAt int    // and of how many records
 	seqs      map[uint16]uint32
 	clients   sync.WaitGroup
 	wish      chan error              // of the operator: what has come of the last one
@@ -121,13 +141,14 @@ type world struct {
 	looked  *checkpoint.Manifest // the last of which it is known that it has not consumed all
 	resting bool                 // it is told to have come to rest, and nobody has wished otherwise
 
-	mu    sync.Mutex // guards what follows; a leaf
-	calls []*callRecord
-	check string
-	found string
-	last  []string
-	moved int    // the last move that was seen to be over
-	told  ending // what the operator was told last
+	mu       sync.Mutex // guards what follows; a leaf
+	calls    []*callRecord
+	readings []reading // that are not judged yet
+	check    string
+	found    string
+	last     []string
+	moved    int    // the last move that was seen to be over
+	told     ending // what the operator was told last
 }
 
 // violate notes what contradicts the platform's promises; the first counts.
@@ -183,28 +204,32 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		egresses = append(egresses, egress(Copies))
 		egresses[2].Delivery = functions.AtLeastOnce
 	}
-	target, err := functions.ParseTypeName(workload.Source)
-	if err != nil {
-		panic(fmt.Sprintf("sim: %v", err))
+	topics := []functions.IngressTopic{{Topic: workload.Inputs, Targets: []functions.TypeName{typeName(workload.Source)}}}
+	retry := functions.Retry{Attempts: w.plan.attempts}
+	if w.plan.orders > 0 {
+		egresses = append(egresses, egress(Journal))
+		topics = append(topics, functions.IngressTopic{Topic: Orders, Targets: []functions.TypeName{typeName(clerkType)}})
+		retry.Backoff, retry.MaxBackoff = backoff, backoff
 	}
 	digest := fmt.Sprintf("proof-%d", version)
 	return &functions.Job{
-		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: w.plan.groups, Delivery: functions.ExactlyOnce,
-		Checkpoints: functions.Checkpoints{Retain: 3, Interval: w.plan.interval},
+		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: keyGroups, Delivery: functions.ExactlyOnce,
+		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
 		Modules: []functions.Module{{
-			File: digest, Digest: digest, Description: w.module().Description(), DeadLetter: "dead", Retry: functions.Retry{Attempts: 1},
+			File: digest, Digest: digest, Description: w.module().Description(), DeadLetter: Dead, Retry: retry,
 		}},
 		Egresses: egresses,
 		Ingresses: []functions.Ingress{{
-			ID: "in", Cluster: cluster, Topics: []functions.IngressTopic{{Topic: workload.Inputs, Targets: []functions.TypeName{target}}},
-			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: "dead"},
+			ID: "in", Cluster: cluster, Topics: topics,
+			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: Dead},
 		}},
 	}
 }
 
 // noteDeploy checks that an attempt belongs to one process, and is in the log before anything of it runs.
 func (w *world) noteDeploy(by string, d *wire.Deploy) {
+	w.custody.planned(d)
 	w.mu.Lock()
 	owner, taken := w.deployed[d.Attempt]
 	w.deployed[d.Attempt] = by
@@ -240,13 +265,19 @@ func (w *world) produceInput() {
 		Seq: w.seqs[source], Fanout: uint8(w.drawn.IntN(workload.MaxFanout + 1)), Hops: uint8(w.drawn.IntN(workload.MaxHops + 1)),
 	}}
 	key, value := workload.SourceKey(source), string(in.Input.Append(nil))
-	partition := w.logs.produce(workload.Inputs, key, value)
-	if b := w.options.Broker; b != nil {
-		b.Produce(workload.Inputs, partition, key, value)
-	}
+	partition := w.produce(workload.Inputs, key, value)
 	w.inputs = append(w.inputs, in)
 	w.byPart[partition] = append(w.byPart[partition], in)
 	w.scheduler.note("produce %d/%d", source, in.Seq)
+}
+
+// produce appends a record to a topic that the job reads, and says in which partition.
+func (w *world) produce(topic, key, value string) int {
+	partition := w.logs.produce(topic, key, value)
+	if b := w.options.Broker; b != nil {
+		b.Produce(topic, partition, key, value)
+	}
+	return partition
 }
 
 // owed is how many effects and acknowledgements the inputs so far cause.
@@ -276,7 +307,8 @@ func (w *world) callCounts() (unanswered, answered int) {
 func (w *world) complete() bool {
 	waiting, answered := w.callCounts()
 	effects, acks := w.owed()
-	return !w.moving && waiting == 0 && w.count(workload.Effects) >= effects+answered && w.count(workload.Acks) >= acks && w.copied() && w.consumed()
+	return !w.moving && waiting == 0 && w.count(workload.Effects) >= effects+answered && w.count(workload.Acks) >= acks && w.copied() &&
+		len(w.audit().Owed) == 0 && w.consumed()
 }
 
 // records are the outputs of a topic, by partition.
