@@ -57,6 +57,7 @@ const (
 	BarrierAheadOfItsTrigger
 	TermWithoutClaim
 	NewJobsRecordDeleted
+	OldClaimCounts
 )
 
 // Names says in words what each bug is, in the order of the constants.
@@ -80,6 +81,7 @@ var Names = []string{
 	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
+	"a claim counts that is older than the log",
 }
 
 func (b Bug) String() string { return Names[b] }

@@ -107,3 +107,11 @@ func (j *master) claim(ctx context.Context) error {
 	}
 	return err
 }
+
+// doubtClaim follows a reading of the log. A claim may be older than that, as of a deployment that came while the last attempt ended: it
+// counts for nothing when the latest manifest is of a term that began with a later record.
+func (j *master) doubtClaim(latest *checkpoint.Manifest) {
+	if latest != nil && latest.Claim > j.record.Sequence && !planted.Is(planted.OldClaimCounts) {
+		j.claimed = false
+	}
+}

@@ -201,6 +201,7 @@ func (j *master) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.doubtClaim(latest)
 	if latest == nil && j.record.From != nil {
 		latest, err = j.firstManifest(ctx)
 	}
