@@ -3,10 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/weir-run/weir/internal/bench/feed"
 	"github.com/weir-run/weir/internal/bench/machine"
 	"github.com/weir-run/weir/internal/binary"
 )
@@ -16,6 +16,8 @@ const (
 	// long enough for a fold of the gigabyte to be under way.
 	busyRate           = 300_000
 	busyWarm, busyTime = 3 * time.Second, 20 * time.Second
+	// busySpare is for how much longer there are updates: a quota begins with a second's worth, and the job runs on while it is set.
+	busySpare = 5 * time.Second
 	// busyEpochs is fixed, since nothing waits for these epochs: auto would cut one a second.
 	busyEpochs = "10ms"
 	// keptUp is the rate of a job that ends half a second further behind than it began. The goals say nothing of a slower one.
@@ -51,7 +53,8 @@ func goalIf(stated bool, goal string) string {
 	return goal
 }
 
-// press gives a job that keeps its counts to itself a record of each key, updates them at random on a schedule, and then asks for counts.
+// press gives a job that keeps its counts to itself a record of each key, updates them at random, and then asks for counts. The topic
+// is full beforehand, and a quota sets the pace: to write it meanwhile would take half of the machine, and the disk whenever the broker's pages are flushed.
 func (b *bench) press(ctx context.Context, keys int64) (paced, error) {
 	k, err := dial(b.kafka)
 	if err != nil {
@@ -64,46 +67,44 @@ func (b *bench) press(ctx context.Context, keys int64) (paced, error) {
 		return paced{}, err
 	}
 	defer b.end(s)
-	if err := b.deploy(ctx, s, j); err != nil {
+	records := keys + busyRate*int64((busyWarm+busyTime+busySpare)/time.Second)
+	if err := k.Fill(ctx, j.in(), records, held(keys)); err != nil {
 		return paced{}, err
 	}
-	next := held(keys)
-	if err := k.Fill(ctx, j.in(), keys, next); err != nil {
+	machine.Quiet(ctx)
+	if err := b.deploy(ctx, s, j); err != nil {
 		return paced{}, err
 	}
 	if _, err := watch(ctx, s.PID(), keys, recordsIn(s)); err != nil {
 		return paced{}, err
 	}
-	machine.Quiet(ctx)
-	l := newLoad(demand{rate: busyRate, warm: busyWarm, measured: busyTime, next: next}, s, k, j.in(), j.out())
-	p, err := l.unanswered(ctx)
+	p, err := b.throttle(ctx, s, j)
 	if err != nil {
 		return paced{}, err
 	}
 	if err := k.ask(ctx, j.in()); err != nil {
 		return paced{}, err
 	}
-	return p, k.verifyTally(ctx, j.out(), held(keys), keys+l.schedule.total, paceKeys)
+	return p, k.verifyTally(ctx, j.out(), held(keys), records, paceKeys)
 }
 
-// unanswered sends a load to which nothing comes back, and tells what epochs took behind its warm-up.
-func (l *load) unanswered(ctx context.Context) (paced, error) {
-	var looks [2]series
-	var at [2]time.Time
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return l.send(ctx) })
-	for i, after := range []time.Duration{l.warm, l.warm + l.measured} {
-		group.Go(func() (err error) {
-			pause(ctx, time.Until(time.Unix(0, l.schedule.start).Add(after)))
-			looks[i], err = scrape(ctx, l.server)
-			at[i] = time.Now()
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
+// throttle lets a job take busyRate records a second of those that wait, and tells what epochs took behind busyWarm.
+func (b *bench) throttle(ctx context.Context, s *binary.Server, j job) (paced, error) {
+	if _, err := s.Command(ctx, b.dir, "quota", "set", j.name, "--ingress", strconv.Itoa(busyRate*(1+keyDigits+feed.ValueBytes))); err != nil {
 		return paced{}, err
 	}
-	return between(looks[0], looks[1], at[1].Sub(at[0])), nil
+	pause(ctx, busyWarm)
+	before, err := scrape(ctx, s)
+	if err != nil {
+		return paced{}, err
+	}
+	from := time.Now()
+	pause(ctx, busyTime)
+	after, err := scrape(ctx, s)
+	if err != nil {
+		return paced{}, err
+	}
+	return between(before, after, time.Since(from)), nil
 }
 
 // recordsIn is the progress of a job without output.
