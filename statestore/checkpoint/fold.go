@@ -28,18 +28,27 @@ const (
 	// mergeShare is how much larger than all later ones together a delta may be to be joined with them. So every entry
 	// is copied once per factor of its delta's size, not once per join.
 	mergeShare = 2
+	// joinedParts of the bases are as much as a join takes earlier deltas along for. Those that are left stay few until the next fold, and a larger
+	// join takes so long that hundreds come meanwhile (scenario updates).
+	joinedParts = 16
 	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
 	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
 	restShare = 15
 	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
+	// pileShare is restShare of a join of more than pileDeltas: these have come while the last one ran, and with as much rest the next pile would be larger still.
+	pileShare  = 1
+	pileDeltas = 2 * maxDeltas
 )
 
 // restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
 // manifests repeat what it joins.
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
-	if kind == KindDelta || blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes {
+	switch {
+	case kind == KindDelta && len(deltas) > pileDeltas:
+		return pileShare
+	case kind == KindDelta, blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes:
 		return hurryShare
 	}
 	return restShare
@@ -63,6 +72,18 @@ func FoldNeeded(m *Manifest) bool {
 	return blocks(m.Deltas...) > max(base/2, foldFloorBytes) || len(m.Deltas) > deltasLimit() && base <= int64(planted.Limit(smallBaseBytes, 1<<10))
 }
 
+// ToFold returns the deltas that a fold takes: all, or the oldest epochs of a pile, such as a long join leaves. Every manifest names them until the fold is
+// done, which takes a minute for a gigabyte, while the rest are joined. With a pile of 800 a manifest had 95 KB (scenario updates).
+func ToFold(m *Manifest) []FileRef {
+	n := len(m.Deltas)
+	if n > pileDeltas {
+		for n = maxDeltas; n < len(m.Deltas) && m.Deltas[n].Number == m.Deltas[n-1].Number; n++ {
+			// A base has all of an epoch or nothing.
+		}
+	}
+	return m.Deltas[:n]
+}
+
 // MergeNeeded returns the latest of m's deltas, in their order, to be joined into one by MergeFiles; nil while a
 // manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
 // everything else. The first folding deltas are in a fold that is under way, and are left alone.
@@ -80,8 +101,8 @@ func MergeNeeded(m *Manifest, folding int) []FileRef {
 	if from == len(deltas) {
 		return nil
 	}
-	sum := blocks(deltas[from:]...)
-	for from > 0 && blocks(deltas[from-1]) <= mergeShare*sum {
+	sum, most := blocks(deltas[from:]...), max(foldFloorBytes, blocks(m.Bases...)/joinedParts)
+	for from > 0 && blocks(deltas[from-1]) <= min(mergeShare*sum, most-sum) {
 		from--
 		sum += blocks(deltas[from])
 	}
