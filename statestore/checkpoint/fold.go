@@ -28,9 +28,9 @@ const (
 	// mergeShare is how much larger than all later ones together a delta may be to be joined with them. So every entry
 	// is copied once per factor of its delta's size, not once per join.
 	mergeShare = 2
-	// joinedParts of the bases are as much as a join takes earlier deltas along for. Those that are left stay few until the next fold, and a larger
-	// join takes so long that hundreds come meanwhile (scenario updates).
-	joinedParts = 16
+	// largeParts is which part of the bases a delta has that no join takes along: there are few such until the next fold, and to join them takes so
+	// long that hundreds come meanwhile (scenario updates).
+	largeParts = 16
 	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
 	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
 	restShare = 15
@@ -101,8 +101,8 @@ func MergeNeeded(m *Manifest, folding int) []FileRef {
 	if from == len(deltas) {
 		return nil
 	}
-	sum, most := blocks(deltas[from:]...), max(foldFloorBytes, blocks(m.Bases...)/joinedParts)
-	for from > 0 && blocks(deltas[from-1]) <= min(mergeShare*sum, most-sum) {
+	sum, large := blocks(deltas[from:]...), max(foldFloorBytes, blocks(m.Bases...)/largeParts)
+	for from > 0 && blocks(deltas[from-1]) <= min(mergeShare*sum, large) {
 		from--
 		sum += blocks(deltas[from])
 	}

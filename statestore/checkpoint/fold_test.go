@@ -236,7 +236,8 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		{"half of a base with its output, and not without", refs(1, 100<<20), with(10<<20, refs(10, 1<<20)), false, 0},
 		{"too much output", nil, append(refs(1, 4<<20), with(10<<20, refs(26, 10_000))...), false, 26},
 		{"much output with more state", refs(1, 1<<30), with(10<<20, refs(30, 12<<20)), false, 0},
-		{"a comparable merged one stays where the join would be long", refs(1, 1<<30), append(refs(1, 40<<20), refs(64, 512<<10)...), false, 64},
+		{"a comparable merged one stays where the join would be long", refs(1, 1<<30), append(refs(1, 70<<20), refs(64, 1<<20)...), false, 64},
+		{"all of a pile", refs(1, 1<<30), refs(300, 1<<20), false, 300},
 		{"a comparable merged one joins", refs(1, 1<<30), append(refs(1, 100_000), refs(64, 1000)...), false, 65},
 	} {
 		m := &checkpoint.Manifest{Bases: test.bases, Deltas: test.deltas}
