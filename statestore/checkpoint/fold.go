@@ -37,7 +37,7 @@ const (
 	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
-	// pileShare is restShare of a join of more than pileDeltas: these have come while the last one ran, and with as much rest the next pile would be larger still.
+	// pileShare is restShare of a join of pileDeltas, the most that one takes: these have come while the last one ran, and with as much rest ever more would wait.
 	pileShare  = 1
 	pileDeltas = 2 * maxDeltas
 )
@@ -46,7 +46,7 @@ const (
 // manifests repeat what it joins.
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
 	switch {
-	case kind == KindDelta && len(deltas) > pileDeltas:
+	case kind == KindDelta && len(deltas) >= pileDeltas:
 		return pileShare
 	case kind == KindDelta, blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes:
 		return hurryShare
@@ -84,7 +84,7 @@ func ToFold(m *Manifest) []FileRef {
 	return m.Deltas[:n]
 }
 
-// MergeNeeded returns the latest of m's deltas, in their order, to be joined into one by MergeFiles; nil while a
+// MergeNeeded returns some of m's deltas in a row, the latest unless there is a pile, to be joined into one by MergeFiles; nil while a
 // manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
 // everything else. The first folding deltas are in a fold that is under way, and are left alone.
 func MergeNeeded(m *Manifest, folding int) []FileRef {
@@ -106,7 +106,20 @@ func MergeNeeded(m *Manifest, folding int) []FileRef {
 		from--
 		sum += blocks(deltas[from])
 	}
-	return deltas[from:]
+	return lightest(deltas[from:], pileDeltas)
+}
+
+// lightest are the n deltas in a row that have the fewest bytes, or all when there are no more. A join reads all of its files at once, and they are
+// deleted at once: hundreds hold up the disk that epochs wait for.
+func lightest(deltas []FileRef, n int) []FileRef {
+	n = min(n, len(deltas))
+	from, least := 0, blocks(deltas[:n]...)
+	for i, sum := 1, least; i+n <= len(deltas); i++ {
+		if sum += blocks(deltas[i+n-1]) - blocks(deltas[i-1]); sum < least {
+			from, least = i, sum
+		}
+	}
+	return deltas[from : from+n]
 }
 
 // laden is the first of deltas with more of other kind than of state, when such hold more than maxRest of it, and else their

@@ -237,7 +237,6 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		{"too much output", nil, append(refs(1, 4<<20), with(10<<20, refs(26, 10_000))...), false, 26},
 		{"much output with more state", refs(1, 1<<30), with(10<<20, refs(30, 12<<20)), false, 0},
 		{"a comparable merged one stays where the join would be long", refs(1, 1<<30), append(refs(1, 70<<20), refs(64, 1<<20)...), false, 64},
-		{"all of a pile", refs(1, 1<<30), refs(300, 1<<20), false, 300},
 		{"a comparable merged one joins", refs(1, 1<<30), append(refs(1, 100_000), refs(64, 1000)...), false, 65},
 	} {
 		m := &checkpoint.Manifest{Bases: test.bases, Deltas: test.deltas}
@@ -259,5 +258,16 @@ func TestAFoldTakesWholeEpochsOffAPile(t *testing.T) {
 		if got := checkpoint.ToFold(m); !slices.Equal(got, m.Deltas[:test.want]) {
 			t.Errorf("%d of %d deltas, %d for each epoch; want the first %d", len(got), test.deltas, test.perEpoch, test.want)
 		}
+	}
+}
+
+func TestAJoinTakesTheLightestPartOfAPile(t *testing.T) {
+	m := &checkpoint.Manifest{Bases: []checkpoint.FileRef{{Length: 1 << 30}}}
+	for i := range 300 {
+		m.Deltas = append(m.Deltas, checkpoint.FileRef{Name: fmt.Sprint(i), Length: 1 << 20})
+	}
+	m.Deltas[20].Length, m.Deltas[200].Length = 30<<20, 30<<20
+	if got := checkpoint.MergeNeeded(m, 0); !slices.Equal(got, m.Deltas[21:21+128]) {
+		t.Errorf("%d deltas from %s on, want 128 from 21 on", len(got), got[0].Name)
 	}
 }
