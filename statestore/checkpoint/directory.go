@@ -365,6 +365,21 @@ func (d *DirectoryStorage) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
+// SyncDeletes syncs the directory; see Storage.
+func (d *DirectoryStorage) SyncDeletes(ctx context.Context, directory string) error {
+	path, err := d.path(directory)
+	if err != nil {
+		return err
+	}
+	if err = ctx.Err(); err == nil {
+		err = ignoreMissing(d.syncDir(path))
+	}
+	if err != nil {
+		return fmt.Errorf("sync %s: %w", directory, err)
+	}
+	return nil
+}
+
 // Refresh opens the directory; see Storage. A client of NFS remembers for a while that a file is not there, unless the directory has changed when it is
 // opened (nfs(5), close-to-open cache consistency).
 func (d *DirectoryStorage) Refresh(_ context.Context, directory string) error {

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -181,6 +182,11 @@ func (s *MemoryStorage) change(name string, f func([]byte) []byte) {
 	file.content = f(bytes.Clone(file.content))
 	s.bytes += int64(len(file.content))
 	s.files[name] = file
+}
+
+// SyncDeletes has nothing to do; see Storage.
+func (s *MemoryStorage) SyncDeletes(ctx context.Context, directory string) error {
+	return errors.Join(CheckName(directory), ctx.Err())
 }
 
 // Refresh has nothing to do; see Storage.

@@ -20,6 +20,7 @@ import (
 type platter struct {
 	t      *testing.T
 	random *rand.Rand
+	root   uint64
 	open   map[uint64]*os.File          // by inode, so that no number is used again
 	bytes  map[uint64][]byte            // of files, as synced
 	names  map[uint64]map[string]uint64 // of directories, as synced
@@ -86,6 +87,14 @@ func (p *platter) torn(synced, now []byte) []byte {
 	return slices.Concat(now[:cut], synced[min(cut, len(synced)):])
 }
 
+// newPlatter takes the place of the syncs of a directory that is empty; look comes ahead of each.
+func newPlatter(t *testing.T, d *DirectoryStorage, look func()) *platter {
+	p := &platter{t: t, random: rand.New(rand.NewPCG(1, 2)), open: map[uint64]*os.File{}, bytes: map[uint64][]byte{}, names: map[uint64]map[string]uint64{}}
+	p.root = p.inode(d.root)
+	d.syncs = func(f *os.File) error { look(); p.sync(f); return nil }
+	return p
+}
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -95,8 +104,7 @@ func must[T any](v T, err error) T {
 
 // outage writes and deletes files of a DirectoryStorage, and looks at every sync, and in the middle of every file, at what a loss of power would leave.
 type outage struct {
-	platter
-	root  uint64
+	*platter
 	whole map[string][]byte // every file that was begun
 	owed  map[string]bool   // those that were acknowledged, and not deleted
 	tears int               // torn files that were left, under names that are the storage's own
@@ -155,11 +163,8 @@ func TestALossOfPowerAtAnyMomentTearsNoFileThatHasItsNameAndLosesNoneThatWasAckn
 		t.Run(way, func(t *testing.T) {
 			root := t.TempDir()
 			d := must(Directory(root))
-			o := &outage{whole: map[string][]byte{}, owed: map[string]bool{}, platter: platter{
-				t: t, random: rand.New(rand.NewPCG(1, 2)), open: map[uint64]*os.File{}, bytes: map[uint64][]byte{}, names: map[uint64]map[string]uint64{},
-			}}
-			o.root = o.inode(root)
-			d.syncs = func(f *os.File) error { o.look(); o.sync(f); return nil }
+			o := &outage{whole: map[string][]byte{}, owed: map[string]bool{}}
+			o.platter = newPlatter(t, d, o.look)
 			if way == "recycled" {
 				if err := d.Recycle(); err != nil {
 					t.Fatal(err)
@@ -186,5 +191,35 @@ func TestALossOfPowerAtAnyMomentTearsNoFileThatHasItsNameAndLosesNoneThatWasAckn
 				t.Error("nothing was torn")
 			}
 		})
+	}
+}
+
+func TestALossOfPowerBringsBackNoManifestWhoseFilesWereSwept(t *testing.T) {
+	d := must(Directory(t.TempDir()))
+	data := func(number uint64) string { return fmt.Sprint("jobs/ab12/data/", number) }
+	var p *platter
+	look := func() {
+		for range 20 {
+			files := map[string][]byte{}
+			p.fail(p.root, "", files)
+			for name := range files {
+				if number, is := manifestNumber("jobs/ab12/", name); is && files[data(number)] == nil {
+					t.Fatalf("%s is there, and %s is not", name, data(number))
+				}
+			}
+		}
+	}
+	p = newPlatter(t, d, look)
+	log := OpenLog(d, "jobs/ab12")
+	must(log.Latest(t.Context()))
+	for number := uint64(1); number <= 3; number++ {
+		err := errors.Join(
+			d.Create(t.Context(), data(number), func(w io.Writer) error { _, err := io.WriteString(w, "state"); return err }),
+			log.Append(t.Context(), &Manifest{Number: number, Deltas: []FileRef{{Name: data(number)}}}),
+			log.Sweep(t.Context(), number, func(string) bool { return false }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		look()
 	}
 }

@@ -169,16 +169,19 @@ func (o *owner) digest() (d digest) {
 
 func (o *owner) same(a, b digest) bool { return slices.Equal(a[o.from:o.to], b[o.from:o.to]) }
 
-// judgeCheckpoints restores the checkpoints that are retained of a job at rest. Older ones are listed too until the next sweep, and
-// one that a loss of power has brought back may lack its files.
+// judgeCheckpoints restores every checkpoint that is listed of a job at rest, but for what a JobManager that was left behind has written under a number
+// that was swept: that was never committed, and is listed until the next sweep when it adjoins the oldest that is retained.
 func (w *world) judgeCheckpoints() {
 	leader := w.front.Load().leader.Load()
 	listed, err := leader.jobs.Checkpoints(leader.ctx, jobName)
 	if err != nil {
 		w.violate("restore", "list checkpoints: %v", err)
 	}
-	for _, view := range listed[max(len(listed)-retained, 0):] {
+	for i, view := range listed {
 		m := w.manifests.get(view.Number)
+		if i < len(listed)-retained && (view.Term != m.Term || view.Attempt != m.Attempt || !view.Time.Equal(m.Time)) {
+			continue
+		}
 		var mu sync.Mutex // key groups come at once
 		values := map[stateKey][]byte{}
 		err := checkpoint.Restore(context.Background(), w.disk, m, 0, keyGroups, func(group functions.KeyGroup, block []byte) error {
@@ -187,7 +190,7 @@ func (w *world) judgeCheckpoints() {
 			return apply(values, group, block)
 		})
 		if want, known := w.custody.held(m); err != nil || known && digestOf(values) != want {
-			w.violate("restore", "checkpoint %d is retained, and does not restore to what was committed: %v", m.Number, err)
+			w.violate("restore", "checkpoint %d is listed, and does not restore to what was committed: %v", m.Number, err)
 		}
 	}
 }
