@@ -109,8 +109,8 @@ func (m *Manager) vacant(ctx context.Context, job *functions.Job) error {
 		if r == nil || r.Name == job.Name {
 			continue
 		}
-		if err := m.config.Storage.Refresh(ctx, registryPrefix); err != nil {
-			return fmt.Errorf("look for records of job %s: %w", r.Name, err)
+		if err := m.registry.refresh(ctx, r.Name); err != nil {
+			return err
 		}
 		newest, err := m.registry.newest(ctx, r.Name)
 		if err != nil {

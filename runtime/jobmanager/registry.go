@@ -343,6 +343,14 @@ func (g *registry) load(ctx context.Context) ([]*record, error) {
 	return records, nil
 }
 
+// refresh has newest find what other processes have written of a job.
+func (g *registry) refresh(ctx context.Context, job string) error {
+	if err := g.storage.Refresh(ctx, registryPrefix+job); err != nil {
+		return fmt.Errorf("look for records of job %s: %w", job, err)
+	}
+	return nil
+}
+
 // newest reads the newest record of a job, nil when there is none.
 func (g *registry) newest(ctx context.Context, job string) (*record, error) {
 	names, err := g.storage.List(ctx, registryPrefix+job+"/")

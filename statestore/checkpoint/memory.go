@@ -190,4 +190,6 @@ func (s *MemoryStorage) SyncDeletes(ctx context.Context, directory string) error
 }
 
 // Refresh has nothing to do; see Storage.
-func (s *MemoryStorage) Refresh(ctx context.Context, _ string) error { return ctx.Err() }
+func (s *MemoryStorage) Refresh(ctx context.Context, directory string) error {
+	return errors.Join(CheckName(directory), ctx.Err())
+}
