@@ -233,3 +233,56 @@ func TestWhoDeploysLearnsWhatBecameOfAVersionWhoseJobFailsWhileItIsPrepared(t *t
 		})
 	}
 }
+
+// The number of its first manifest is free all the same: the log is gone, or was final, so that the successor had nothing to add.
+func TestAJobManagerThatWasPausedBehindItsClaimDoesNotRunAJobThatWasEnded(t *testing.T) {
+	for _, end := range []string{"deleted", "canceled"} {
+		t.Run(end, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, counter)
+				job := c.Job("job", "v1", 1, "t/counter")
+				job.Restart.Delay = time.Hour
+				begin := func() { _, _ = c.Jobs.Deploy(limited(t), job, jobmanager.DeployOptions{}) }
+				if end == "canceled" {
+					c.Deploy(job)
+					if _, err := c.Jobs.Pause(t.Context(), "job"); err != nil {
+						t.Fatal(err)
+					}
+					begin = func() { _, _ = c.Jobs.Resume(limited(t), "job") }
+				}
+				paused := make(chan struct{})
+				release := closer(t, paused)
+				var manifests atomic.Int64
+				c.Fault(func(step, name string) error {
+					if step != "create" || !strings.Contains(name, "/manifest-") {
+						return nil
+					}
+					switch n := manifests.Add(1); {
+					case n == 1:
+						<-paused
+					case n == 2 && end == "canceled":
+						return syscall.EIO
+					}
+					return nil
+				})
+				go begin()
+				synctest.Wait()
+				successor := leads(t, runtime.Local().Join("jobmanager/1"), jobmanager.Config{Storage: c.Storage})
+				synctest.Wait()
+				_, err := successor.Cancel(t.Context(), "job")
+				if err == nil && end == "deleted" {
+					err = successor.Delete(t.Context(), "job")
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				c.Broker.Produce("in", "ann", []byte("1"))
+				release()
+				time.Sleep(time.Minute)
+				if n := c.Broker.Count("out"); n != 0 {
+					t.Errorf("the job was %s, and has put out %d records since", end, n)
+				}
+			})
+		})
+	}
+}

@@ -108,6 +108,22 @@ func (j *master) claim(ctx context.Context) error {
 	return err
 }
 
+// confirmClaim follows the first manifest of a term, and one behind a final one, ahead of all that comes of it. That its number was free says nothing of a
+// successor that has deleted the job with its log, or has brought it to rest behind a manifest that was final already: only the records tell of these.
+func (j *master) confirmClaim(ctx context.Context) error {
+	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
+		return nil
+	}
+	if err := j.manager.registry.refresh(ctx, j.name); err != nil {
+		return err
+	}
+	newest, err := j.manager.registry.newest(ctx, j.name)
+	if err == nil && (newest == nil || newest.UID != j.record.UID || newest.Sequence > j.record.Sequence) {
+		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, j.name)
+	}
+	return err
+}
+
 // doubtClaim follows a reading of the log. A claim may be older than that, as of a deployment that came while the last attempt ended: it
 // counts for nothing when the latest manifest is of a term that began with a later record.
 func (j *master) doubtClaim(latest *checkpoint.Manifest) {

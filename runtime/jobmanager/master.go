@@ -224,14 +224,19 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
-	if j.claimedBy == 0 {
+	first := j.claimedBy == 0
+	if first {
 		j.claimedBy = j.record.Sequence
 	}
 	next.Term, next.Claim, next.Attempt = j.term, j.claimedBy, j.attempt.Attempt
 	if len(next.Snapshots) > 0 {
 		j.offered.Store(next.Snapshots[0].Number)
 	}
-	if err := j.manifests.Append(ctx, next); err != nil {
+	err := j.manifests.Append(ctx, next)
+	if err == nil && (first || j.manifest.Final) {
+		err = j.confirmClaim(ctx)
+	}
+	if err != nil {
 		j.change.doubt(j.record, next)
 		j.doLater()
 		return j.outrun(ctx, fmt.Errorf("write manifest %d, so that what is committed is unclear: %w", next.Number, err))
