@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs SEEDS seeds of the simulation, from FROM on, and SCENARIOS over Kafka's own protocol, one process per processor; or
-# replays SEED, of GENERATION, under SCHEDULE and WITHOUT parts of its plan, with every step told. SEARCH looks among the same seeds for others that find the bugs of
-# testdata/found.json, for those whose own seed does not any more.
+# replays SEED, of GENERATION, under SCHEDULE and WITHOUT parts of its plan, with every step told.
+# SEARCH looks among the same seeds for others that find the bugs of testdata/found.json, for those whose own seed does not any more.
 # Seeds are dealt in turn; a failure names the one command that makes it again.
 set -eu
 

@@ -16,7 +16,7 @@ const idleWait = time.Hour
 // address does not stop its neighbours. Times are those of task.steady, so that a clock that is set back holds nobody up.
 type retries struct {
 	blocked map[string]*blockedAddress
-	order   []*blockedAddress // the same, as they have failed: in a map's order no seed of the simulation would replay
+	order   []*blockedAddress // the same, in the order in which they failed: in a map's no seed of the simulation would replay
 	due     int64             // of the earliest; 0 is none
 	next    int64             // when they are looked through again at the earliest
 	bytes   int               // of all that is held, with blockedBytes for each address

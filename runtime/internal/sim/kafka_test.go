@@ -280,7 +280,7 @@ func reduce(t *testing.T, failed *sim.Result, schedules uint64) (least *sim.Resu
 		return r, fmt.Sprintf("reduced to a seed of %d steps: %s\nreplay with: %s", r.Steps, r.Violation, replay(r))
 	}
 	if r := sim.Reduce(&quiet, schedules, func(o sim.Options) *sim.Result { return simulateOverKafka(t, failed.Seed, o) }); r != nil {
-		return r, fmt.Sprintf("it takes router/kafkaio, and is reduced to %d steps: %s\ntry again with: %s", r.Steps, r.Violation, replay(r))
+		return r, fmt.Sprintf("no seed fails alike, so it may take router/kafkaio; reduced to %d steps: %s\ntry again with: %s", r.Steps, r.Violation, replay(r))
 	}
 	return nil, "no other run of its plan fails"
 }
