@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -183,5 +184,12 @@ func (s *MemoryStorage) change(name string, f func([]byte) []byte) {
 	s.files[name] = file
 }
 
+// SyncDeletes has nothing to do; see Storage.
+func (s *MemoryStorage) SyncDeletes(ctx context.Context, directory string) error {
+	return errors.Join(CheckName(directory), ctx.Err())
+}
+
 // Refresh has nothing to do; see Storage.
-func (s *MemoryStorage) Refresh(ctx context.Context, _ string) error { return ctx.Err() }
+func (s *MemoryStorage) Refresh(ctx context.Context, directory string) error {
+	return errors.Join(CheckName(directory), ctx.Err())
+}
