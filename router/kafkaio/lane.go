@@ -91,7 +91,7 @@ func (e *Egress) Lane(id string) (router.Lane, error) {
 // Adopt implements router.Egress. A producer keeps the time-out that it was initialised with.
 func (e *Egress) Adopt(lane router.Lane) bool {
 	l, ours := lane.(*Lane)
-	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Library != e.cfg.Library {
+	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout {
 		return false
 	}
 	if e.cfg.Embedded { // what is torn is told by where the log of each topic ended, which recovery has looked up for its topics alone
@@ -102,6 +102,7 @@ func (e *Egress) Adopt(lane router.Lane) bool {
 		}
 	}
 	e.want(markerTopic)
+	l.library.close() // it has the codec and the limits of the other egress
 	l.e = e
 	return true
 }
@@ -332,7 +333,7 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 		switch {
 		case fenced(err) && time.Since(l.began) > l.timeout():
 			return fmt.Errorf("%w; unless somebody else has the job, it was not written within the %v that a transaction may take: see transactionTimeout in the egress's deliverySemantic", err, l.timeout())
-		case ctx.Err() != nil, isAuth(err) && !errors.Is(err, router.ErrRefused), fenced(err), try == transactTries:
+		case ctx.Err() != nil, isAuth(err) && !errors.Is(err, router.ErrRefused), fenced(err), try == transactTries+len(l.library.dated): // each such topic has cost a try
 			return err
 		case errors.Is(err, router.ErrRefused):
 			if record := (*router.Refused)(nil); errors.As(err, &record) {
@@ -361,12 +362,7 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 // outbox is out already.
 func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool, error) {
 	for range l.hands {
-		// With its own id and epoch, a lane that somebody else has taken over is refused and does not take it back.
-		err := l.giveUp(ctx)
-		if errors.Is(err, kerr.InvalidProducerIDMapping) { // the broker forgot an idle lane
-			err = l.initialise(ctx, nobody)
-		}
-		if err != nil {
+		if err := l.renew(ctx); err != nil {
 			return false, err
 		}
 		l.change()
@@ -392,6 +388,15 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 		return false, err
 	}
 	return found && marker == number && !l.torn(number), nil
+}
+
+// renew gives the hand a new epoch. With its own id and epoch, a lane that somebody else has taken over is refused and does not take it back.
+func (l *Lane) renew(ctx context.Context) error {
+	err := l.giveUp(ctx)
+	if errors.Is(err, kerr.InvalidProducerIDMapping) { // the broker forgot an idle lane
+		return l.initialise(ctx, nobody)
+	}
+	return err
 }
 
 // settle notes that an outbox is published.

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +24,10 @@ const (
 	leastBatchLimit, mostBatchLimit = 512, 64 << 20
 	// runPieces is how many runs a refused one is cut into: one record of millions is found within transactTries.
 	runPieces = 16
+	// cutTime is how long runs stay short after one was too large. They cost a round trip each, and by then the egress may know the topic's limit.
+	cutTime = time.Minute
+	// stuckTime is how long a run is waited for before that is said: as long as stuckTries take.
+	stuckTime = 4 * time.Second
 )
 
 // errRunRefused reports records that are refused as they were written, and are to be written otherwise.
@@ -83,29 +89,31 @@ func libraryRecord(r *router.EgressRecord, partition int32) *kgo.Record {
 // libraryWriter is the client library's producer, for as long as nothing goes wrong: after an error there is a new one, which knows
 // nothing that may be out of date.
 type libraryWriter struct {
-	cl *kgo.Client // nil: there is none
+	cl       *kgo.Client // nil: there is none
+	log      *slog.Logger
+	runBytes int       // of a run, for cutTime after one was too large
+	cut      time.Time // when that was
 	caution
 }
 
 // caution is what earlier tries of the same records have taught. The library neither splits a batch that is refused, nor says for which
 // record it is: so they are written in runs, which get shorter from the refused one on, until they are taken or one record is left.
 type caution struct {
-	runs  []int // lengths of the first
-	step  int   // length of the others; 0: all that is left
-	dated bool  // they get the present time: see batch.answer
+	runs  []int    // lengths of the first
+	step  int      // length of the others; 0: all that is left
+	dated []string // topics whose records get the present time: see batch.answer
 }
 
 // write returns when all records are acknowledged, or with the first error. With an error comes the record, when that one is refused for
 // good. The client is closed then, and reads none of them any more.
 func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.Record, error) {
-	defer context.AfterFunc(ctx, w.cl.Close)() // nothing else ends the wait for a batch that may be in the log
 	for n := 0; len(records) > 0; n++ {
 		if n == len(w.runs) {
-			w.runs = append(w.runs, cmp.Or(w.step, len(records)))
+			w.runs = append(w.runs, w.nextRun(records))
 		}
 		run := records[:min(w.runs[n], len(records))]
 		records = records[len(run):]
-		err := w.flush(ctx, run)
+		topic, err := w.flush(ctx, run)
 		if err == nil {
 			continue
 		}
@@ -116,10 +124,15 @@ func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.
 		case refused(err) && len(run) == 1 && w.step > 0: // else it may have been the client's old limit
 			return run[0], err
 		case refused(err):
+			if tooLarge(err) && len(run) > 1 {
+				w.runBytes, w.cut = payloadBytes(run...)/runPieces, time.Now()
+			}
 			w.runs, w.step = w.runs[:n], (len(run)+runPieces-1)/runPieces
 			return nil, fmt.Errorf("%w: %v", errRunRefused, err) // not wrapped: no caller may take it for the last word
 		case errors.Is(err, kerr.InvalidTimestamp):
-			w.dated = true
+			if !slices.Contains(w.dated, topic) {
+				w.dated = append(w.dated, topic)
+			}
 			return nil, fmt.Errorf("%w: %v", errRunRefused, err)
 		}
 		return nil, fmt.Errorf("produce: %w", err)
@@ -127,13 +140,48 @@ func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.
 	return nil, nil
 }
 
-// flush is one run, and nil when every record of it is acknowledged. The library is told to send when it has put all of them into
-// batches: with a batch that fails it gives up those that it has behind it, but a record that comes later would overtake them.
-func (w *libraryWriter) flush(ctx context.Context, run []*kgo.Record) error {
-	var batched, over sync.WaitGroup
-	failures := make(chan error, len(run))
-	for _, k := range run {
-		if w.dated {
+// nextRun is how many of the records are written together: one at least.
+func (w *libraryWriter) nextRun(records []*kgo.Record) int {
+	most := min(cmp.Or(w.step, len(records)), len(records))
+	if time.Since(w.cut) > cutTime {
+		return most
+	}
+	size := 0
+	for n, k := range records[:most] {
+		if size += payloadBytes(k); size > w.runBytes {
+			return max(n, 1)
+		}
+	}
+	return most
+}
+
+// payloadBytes is the size of the keys, values and headers of records.
+func payloadBytes(records ...*kgo.Record) int {
+	size := 0
+	for _, k := range records {
+		size += len(k.Key) + len(k.Value)
+		for _, h := range k.Headers {
+			size += len(h.Key) + len(h.Value)
+		}
+	}
+	return size
+}
+
+// flush is one run, and nil when every record of it is acknowledged; else the first failure, and the topic if it is a record's. The library is
+// told to send when it has put all of them into batches: with a batch that fails it gives up those that it has behind it, but a record that
+// comes later would overtake them.
+func (w *libraryWriter) flush(ctx context.Context, run []*kgo.Record) (string, error) {
+	type failure struct {
+		topic string
+		err   error
+	}
+	var batched, over, attending sync.WaitGroup
+	failures, answered, returned := make(chan failure, len(run)), make([]atomic.Bool, len(run)), make(chan struct{})
+	attending.Go(func() { w.attend(ctx, run, answered, returned) })
+	defer attending.Wait()
+	defer close(returned)
+	for n, k := range run {
+		if slices.Contains(w.dated, k.Topic) {
 			k.Timestamp = time.Now()
 		}
 		batched.Add(1)
@@ -141,22 +189,46 @@ func (w *libraryWriter) flush(ctx context.Context, run []*kgo.Record) error {
 		inBatch := sync.OnceFunc(batched.Done)
 		w.cl.Produce(context.WithValue(ctx, batching{}, inBatch), k, func(_ *kgo.Record, err error) {
 			if err != nil {
-				failures <- err
+				failures <- failure{k.Topic, err}
 			}
+			answered[n].Store(true)
 			inBatch()
 			over.Done()
 		})
 	}
 	if batched.Wait(); len(failures) == 0 {
 		if err := w.cl.Flush(ctx); err != nil {
-			return err
+			return "", err
 		}
 		over.Wait()
 	}
 	if len(failures) > 0 {
-		return <-failures
+		first := <-failures
+		return first.topic, first.err
 	}
-	return nil
+	return "", nil
+}
+
+// attend stays beside flush until that has returned, since the library tries again for ever, and tells neither that nor why.
+func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered []atomic.Bool, returned <-chan struct{}) {
+	stuck := time.After(stuckTime)
+	for {
+		select {
+		case <-stuck:
+			for n, k := range run {
+				if !answered[n].Load() {
+					w.log.Warn("records wait for a partition", "topic", k.Topic)
+					defer w.log.Info("records wait no longer", "topic", k.Topic)
+					break
+				}
+			}
+		case <-ctx.Done():
+			w.cl.Close() // nothing else ends the wait for a batch that may be in the log
+			return
+		case <-returned:
+			return
+		}
+	}
 }
 
 // batching is the key, in the context of a record, of what is called when the record is in a batch.

@@ -15,8 +15,13 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-// libraryFetchWait is Kafka's default, and far below fetchWait: the library cuts no fetch short for a partition that is read again after an error.
-const libraryFetchWait = 500 * time.Millisecond
+const (
+	// libraryFetchWait is Kafka's default, and far below fetchWait: the library cuts no fetch short for a partition that is read again after an error.
+	libraryFetchWait = 500 * time.Millisecond
+	// libraryFetchBytes bounds one fetch, and libraryFetches those that are under way or not polled yet: the library decompresses a fetch whole, as
+	// soon as it comes. A task that reads from more brokers than that has them take turns, and an idle one keeps its turn for libraryFetchWait.
+	libraryFetchBytes, libraryFetches = fetchPartitionBytes, 8
+)
 
 // libraryConsumer reads the sources of an ingress with the client library's consumer, in place of fetchers and the reader. It alone moves
 // them on.
@@ -49,7 +54,8 @@ func (i *Ingress) libraryClient() (*kgo.Client, error) {
 	return kgo.NewClient(slices.Concat(opts, libraryOptions(), []kgo.Opt{
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // so that a position moves past them, and is not left behind when they expire
-		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(fetchPartitionBytes), kgo.MaxDecompressBatchBytes(maxPlainBytes),
+		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(libraryFetchBytes), kgo.MaxConcurrentFetches(libraryFetches),
+		kgo.MaxDecompressBatchBytes(maxPlainBytes),
 	})...)
 }
 

@@ -15,9 +15,8 @@ import (
 // errRenewed reports a transaction during which the library took a new epoch without a word: that aborts what was written before.
 var errRenewed = errors.New("the producer was initialised anew within a transaction")
 
-// handOver gives the first hand to a new producer of the client library, if that is what the lane writes with. That one takes the
-// transactional id from whoever has it. So the steps are those of a recovery, in their order: the first hand, the other, with which a
-// lane that builds its own batches may be writing, and then the marker, which the caller reads before anything is written.
+// handOver gives the first hand to a new producer of the client library, if that is what the lane writes with. The caller reads the marker
+// before anything is written.
 func (l *Lane) handOver(ctx context.Context) error {
 	if !l.e.cfg.Library {
 		return nil
@@ -28,19 +27,43 @@ func (l *Lane) handOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	who, err := identity(ctx, cl)
-	if err == nil {
-		l.become(who)
-	}
-	for l.change(); err == nil && l.hand != l.hands[0]; l.change() {
-		err = l.initialise(ctx, nobody)
-	}
-	if err != nil {
+	if err := l.seize(ctx, cl); err != nil {
 		cl.Close()
 		return err
 	}
-	l.library.cl = cl
+	l.library.cl, l.library.log = cl, l.e.cfg.Log.With("lane", l.id)
 	return nil
+}
+
+// seize has a new producer take the first hand, which it does from whoever has it. The other hand tells whether the lane is still this one's:
+// before each try, so that one which was taken over in an outage leaves its successor alone, and afterwards, so that one which was taken over
+// during the try publishes nothing.
+func (l *Lane) seize(ctx context.Context, cl *kgo.Client) error {
+	for n := 1; ; n++ {
+		if err := l.renewOther(ctx); err != nil {
+			return err
+		}
+		try, cancel := context.WithTimeout(ctx, requestTimeout)
+		id, epoch, err := cl.ProducerID(try)
+		cancel()
+		if err == nil {
+			l.become(producer{id, epoch})
+			return l.renewOther(ctx)
+		}
+		if err := retry(ctx, n, err); err != nil {
+			return fmt.Errorf("initialise the producer: %w", err)
+		}
+	}
+}
+
+// renewOther is renew for the hand whose turn it is not, if there is one.
+func (l *Lane) renewOther(ctx context.Context) error {
+	if len(l.hands) == 1 {
+		return nil
+	}
+	l.change()
+	defer l.change()
+	return l.renew(ctx)
 }
 
 // identity is that of the library's producer, which is initialised if it has to be.
@@ -60,6 +83,9 @@ func identity(ctx context.Context, cl *kgo.Client) (producer, error) {
 func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]byte) error {
 	if l.library.cl == nil {
 		l.began = time.Now()
+		if _, err := l.e.topic(ctx, []byte(markerTopic)); err != nil { // an egress that has adopted the lane may know no topic yet
+			return fmt.Errorf("topic %s: %w", markerTopic, err)
+		}
 		if published, err := l.again(ctx, number, outbox); published || err != nil {
 			return err
 		}
@@ -80,9 +106,10 @@ func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]
 	l.library.close()
 	if culprit != nil || errors.Is(err, errRunRefused) {
 		// The library answers a refusal with a new epoch, which the lane does not know: it would take itself for fenced, in every attempt.
-		if err := l.initialise(ctx, nobody); err != nil {
+		if err := l.handOver(ctx); err != nil {
 			return err
 		}
+		l.library.close() // no marker is read for it
 	}
 	if at := slices.Index(all, culprit); at >= 0 { // a marker is none of the outbox's records
 		return &router.Refused{Record: at, Topic: culprit.Topic, Err: err}

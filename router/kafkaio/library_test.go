@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/router/routertest"
 )
 
 // Its name has these tests open ingresses and egresses with Library.
@@ -160,16 +162,39 @@ func recovered(t *testing.T, k *kafka, last uint64) router.Lane {
 	return l
 }
 
+// fencing makes a cluster refuse to initialise a producer as one that was there before the last newcomer, as Apache Kafka does and kfake does not.
+func fencing(c *kfake.Cluster) {
+	given, least := map[string]int16{}, map[string]int16{} // epochs; those that commits have used up are not counted
+	c.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		ask, ok := req.(*kmsg.InitProducerIDRequest)
+		if !ok || ask.TransactionalID == nil {
+			return nil, nil, false
+		}
+		id := *ask.TransactionalID
+		if ask.ProducerID < 0 {
+			least[id] = given[id]
+		} else if ask.ProducerEpoch < least[id] {
+			resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
+			resp.ErrorCode = kerr.ProducerFenced.Code
+			return resp, nil, true
+		}
+		given[id]++
+		return nil, nil, false
+	})
+}
+
 // A lane that stood still in its recovery, just before the library takes the first hand, is overtaken by one that goes on with the other.
-func TestALaneThatIsOvertakenFencesBothHandsByTheClientLibrary(t *testing.T) {
+func TestALaneThatIsOvertakenPublishesNothingByTheClientLibrary(t *testing.T) {
 	c, k := fake(t)
+	fencing(c)
 	k.Create(t, "out", 1)
 	own := *k
 	own.library = false
 	var inits atomic.Int32
 	reached, overtaken := make(chan struct{}), make(chan struct{})
-	c.ControlKey(int16(kmsg.InitProducerID), func(kmsg.Request) (kmsg.Response, error, bool) {
-		if inits.Add(1) == 3 {
+	c.ControlKey(int16(kmsg.InitProducerID), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		if req.(*kmsg.InitProducerIDRequest).ProducerID < 0 && inits.Add(1) == 3 {
 			close(reached)
 			c.SleepControl(func() { <-overtaken })
 		}
@@ -185,14 +210,92 @@ func TestALaneThatIsOvertakenFencesBothHandsByTheClientLibrary(t *testing.T) {
 	<-reached
 	fast := recovered(t, &own, 1) // writes marker 0 with the first hand
 	close(overtaken)
-	if err := <-ended; err != nil {
-		t.Fatal(err)
+	if err := <-ended; !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("the lane that was overtaken: %v, want %v", err, kerr.ProducerFenced)
 	}
-	if err := fast.Publish(t.Context(), 1, faultBox("out", 0)); err == nil {
-		t.Error("a lane that was taken over published")
-	}
+	within(t, "publish", func(ctx context.Context) error { return fast.Publish(ctx, 1, faultBox("out", 0)) })
 	if got := k.Read(t, "out"); len(got) != 10 {
 		t.Errorf("%d records are there, want 10", len(got))
+	}
+}
+
+// The library refuses a record for what the metadata says of its topic, and no broker gets to tell the lane that it is fenced.
+func TestARefusalGivesNoLaneBackByTheClientLibrary(t *testing.T) {
+	c, k := fake(t)
+	fencing(c)
+	k.Create(t, "out", 1)
+	old, successor := recovered(t, k, 0), recovered(t, k, 0)
+	hidden := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "out", Err: kerr.TopicAuthorizationFailed, Count: -1})
+	if err := old.Publish(t.Context(), 1, faultBox("out", 0)); !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("the lane that was taken over: %v, want %v", err, kerr.ProducerFenced)
+	}
+	hidden.Remove()
+	within(t, "publish", func(ctx context.Context) error { return successor.Publish(ctx, 1, faultBox("out", 0)) })
+}
+
+// More topics refuse a time than an outbox has tries.
+func TestOnlyTopicsThatRefuseATimeGetAnotherByTheClientLibrary(t *testing.T) {
+	c, k := fake(t, older()) // requests name their topics
+	then := time.Now().Add(-time.Hour).UnixMilli()
+	var box []byte
+	for n := range 10 {
+		name := fmt.Sprint("t", n)
+		k.Create(t, name, 1)
+		box = router.AppendEgress(box, &router.EgressRecord{Topic: []byte(name), Time: then})
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: name, Err: kerr.InvalidTimestamp, Count: -1, When: func(req kmsg.Request) bool {
+			return n > 0 && batchTo(req, name).FirstTimestamp == then
+		}})
+	}
+	l := recovered(t, k, 0)
+	within(t, "publish", func(ctx context.Context) error { return l.Publish(ctx, 1, [][]byte{box}) })
+	for topic, kept := range map[string]bool{"t0": true, "t9": false} {
+		if got := k.Read(t, topic); len(got) != 1 || (got[0].Time == then) != kept {
+			t.Errorf("%s has %+v of a record of time %d", topic, got, then)
+		}
+	}
+}
+
+// batchTo is the first batch for a topic in a produce request, or an empty one.
+func batchTo(req kmsg.Request, topic string) (b kmsg.RecordBatch) {
+	for _, t := range req.(*kmsg.ProduceRequest).Topics {
+		if t.Topic == topic {
+			_ = b.ReadFrom(t.Partitions[0].Records) // the broker refuses one that is damaged
+		}
+	}
+	return b
+}
+
+func TestAnAdoptedLaneHasTheCodecOfItsEgressByTheClientLibrary(t *testing.T) {
+	for _, embedded := range []bool{false, true} {
+		c, k := fake(t, older()) // requests name their topics
+		k.Create(t, "out", 1)
+		open := func(codec string) router.Egress {
+			e, err := k.egress(embedded)(routertest.EgressTopic{Name: "out", Compression: codec})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { e.Close() }) // it never fails
+			return e
+		}
+		l, err := open("none").Lane("lane")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		within(t, "recover", func(ctx context.Context) error { return l.Recover(ctx, false, 0, nil, nil) })
+		if !open("gzip").Adopt(l) {
+			t.Fatal("the lane is not adopted")
+		}
+		gzipped := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Observe: true, Count: -1, When: func(req kmsg.Request) bool {
+			return batchTo(req, "out").Attributes&7 == 1
+		}})
+		box := router.AppendEgress(nil, &router.EgressRecord{Topic: []byte("out"), Value: make([]byte, 1000)})
+		within(t, "publish", func(ctx context.Context) error {
+			return errors.Join(l.Publish(ctx, 1, nil), l.Publish(ctx, 2, [][]byte{box}))
+		})
+		if gzipped.Hits() == 0 {
+			t.Errorf("embedded %v: nothing is compressed", embedded)
+		}
 	}
 }
 
