@@ -42,8 +42,12 @@ func run(t *testing.T, in *kafkaio.Ingress) (context.CancelFunc, chan error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	done := make(chan error, 1)
-	go func() { done <- in.Run(ctx) }()
-	t.Cleanup(cancel)
+	var running sync.WaitGroup // it logs to the test until its client is closed
+	running.Go(func() { done <- in.Run(ctx) })
+	t.Cleanup(func() {
+		cancel()
+		running.Wait()
+	})
 	return cancel, done
 }
 

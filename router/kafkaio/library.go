@@ -122,6 +122,7 @@ func (w *libraryWriter) write(ctx context.Context, records []*kgo.Record) (*kgo.
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case refused(err) && len(run) == 1 && w.step > 0: // else it may have been the client's old limit
+			w.cut = time.Time{} // it was this record, and says nothing of batches
 			return run[0], err
 		case refused(err):
 			if tooLarge(err) && len(run) > 1 {
