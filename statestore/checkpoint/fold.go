@@ -37,9 +37,11 @@ const (
 	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
-	// pileShare is restShare of a join of pileDeltas, the most that one takes: these have come while the last one ran, and with as much rest ever more would wait.
+	// pileShare is restShare of a join of pileDeltas, at which one stops taking more: these have come while the last one ran, and with as much rest ever more would wait.
 	pileShare  = 1
 	pileDeltas = 2 * maxDeltas
+	// pileParts is which part of a pile a join takes at least, so that one which outgrows joins makes them larger, and is not without a bound.
+	pileParts = 4
 )
 
 // restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
@@ -72,18 +74,6 @@ func FoldNeeded(m *Manifest) bool {
 	return blocks(m.Deltas...) > max(base/2, foldFloorBytes) || len(m.Deltas) > deltasLimit() && base <= int64(planted.Limit(smallBaseBytes, 1<<10))
 }
 
-// ToFold returns the deltas that a fold takes: all, or the oldest epochs of a pile, such as a long join leaves. Every manifest names them until the fold is
-// done, which takes a minute for a gigabyte, while the rest are joined. With a pile of 800 a manifest had 95 KB (scenario updates).
-func ToFold(m *Manifest) []FileRef {
-	n := len(m.Deltas)
-	if n > pileDeltas {
-		for n = maxDeltas; n < len(m.Deltas) && m.Deltas[n].Number == m.Deltas[n-1].Number; n++ {
-			// A base has all of an epoch or nothing.
-		}
-	}
-	return m.Deltas[:n]
-}
-
 // MergeNeeded returns some of m's deltas in a row, the latest unless there is a pile, to be joined into one by MergeFiles; nil while a
 // manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
 // everything else. The first folding deltas are in a fold that is under way, and are left alone.
@@ -106,7 +96,7 @@ func MergeNeeded(m *Manifest, folding int) []FileRef {
 		from--
 		sum += blocks(deltas[from])
 	}
-	return lightest(deltas[from:], pileDeltas)
+	return lightest(deltas[from:], max(pileDeltas, len(deltas)/pileParts))
 }
 
 // lightest are the n deltas in a row that have the fewest bytes, or all when there are no more. A join reads all of its files at once, and they are

@@ -237,6 +237,7 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		{"too much output", nil, append(refs(1, 4<<20), with(10<<20, refs(26, 10_000))...), false, 26},
 		{"much output with more state", refs(1, 1<<30), with(10<<20, refs(30, 12<<20)), false, 0},
 		{"a comparable merged one stays where the join would be long", refs(1, 1<<30), append(refs(1, 70<<20), refs(64, 1<<20)...), false, 64},
+		{"a fourth of a high pile", refs(1, 1<<30), refs(2000, 1000), false, 500},
 		{"a comparable merged one joins", refs(1, 1<<30), append(refs(1, 100_000), refs(64, 1000)...), false, 65},
 	} {
 		m := &checkpoint.Manifest{Bases: test.bases, Deltas: test.deltas}
@@ -245,18 +246,6 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		}
 		if got := checkpoint.MergeNeeded(m, 0); len(got) != test.merge {
 			t.Errorf("%s: %d deltas to merge, want %d", test.what, len(got), test.merge)
-		}
-	}
-}
-
-func TestAFoldTakesWholeEpochsOffAPile(t *testing.T) {
-	for _, test := range []struct{ deltas, perEpoch, want int }{{10, 1, 10}, {128, 1, 128}, {129, 1, 64}, {600, 3, 66}, {200, 200, 200}} {
-		m := &checkpoint.Manifest{}
-		for i := range test.deltas {
-			m.Deltas = append(m.Deltas, checkpoint.FileRef{Name: fmt.Sprint(i), Number: uint64(1 + i/test.perEpoch)})
-		}
-		if got := checkpoint.ToFold(m); !slices.Equal(got, m.Deltas[:test.want]) {
-			t.Errorf("%d of %d deltas, %d for each epoch; want the first %d", len(got), test.deltas, test.perEpoch, test.want)
 		}
 	}
 }
