@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math/bits"
-	"runtime"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -16,9 +15,6 @@ const (
 	offsetBits = 40
 	// minVoidBytes keeps a small result from being closed up ahead of its end, which would save little.
 	minVoidBytes = 64 << 10
-	// yieldEntries take about half a millisecond. A key group takes tens, and Go lets a goroutine run for ten: beside a fold and a join each step of
-	// an epoch would wait that long (scenario updates).
-	yieldEntries = 4096
 )
 
 // Fold merges the blocks of one key group, oldest first, into one base block: the newest entry of a state and key wins;
@@ -44,7 +40,6 @@ type Folder struct {
 	void   int      // bytes of result
 	plain  bool     // no entry of result is void, deleted, or expires
 	seed   maphash.Seed
-	walked int // entries, see yieldEntries
 }
 
 // Pick is Fold of those entries alone that wanted picks by state and key, which takes a fraction of the time; nil picks all.
@@ -115,9 +110,6 @@ func (f *Folder) add(block []byte, wanted func(*Entry) bool) error {
 		}
 		if wanted == nil || wanted(&walk.entry) {
 			f.put(&walk.entry, block[walk.at:walk.end])
-		}
-		if f.walked++; f.walked%yieldEntries == 0 && wanted == nil { // who picks is waited for
-			runtime.Gosched()
 		}
 	}
 }

@@ -28,29 +28,18 @@ const (
 	// mergeShare is how much larger than all later ones together a delta may be to be joined with them. So every entry
 	// is copied once per factor of its delta's size, not once per join.
 	mergeShare = 2
-	// largeParts is which part of the bases a delta has that no join takes along: there are few such until the next fold, and to join them takes so
-	// long that hundreds come meanwhile (scenario updates).
-	largeParts = 16
 	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
 	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
 	restShare = 15
 	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
-	// pileShare is restShare of a join of pileDeltas, at which one stops taking more: these have come while the last one ran, and with as much rest ever more would wait.
-	pileShare  = 1
-	pileDeltas = 2 * maxDeltas
-	// pileParts is which part of a pile a join takes at least, so that one which outgrows joins makes them larger, and is not without a bound.
-	pileParts = 4
 )
 
 // restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
 // manifests repeat what it joins.
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
-	switch {
-	case kind == KindDelta && len(deltas) >= pileDeltas:
-		return pileShare
-	case kind == KindDelta, blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes:
+	if kind == KindDelta || blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes {
 		return hurryShare
 	}
 	return restShare
@@ -74,7 +63,7 @@ func FoldNeeded(m *Manifest) bool {
 	return blocks(m.Deltas...) > max(base/2, foldFloorBytes) || len(m.Deltas) > deltasLimit() && base <= int64(planted.Limit(smallBaseBytes, 1<<10))
 }
 
-// MergeNeeded returns some of m's deltas in a row, the latest unless there is a pile, to be joined into one by MergeFiles; nil while a
+// MergeNeeded returns the latest of m's deltas, in their order, to be joined into one by MergeFiles; nil while a
 // manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
 // everything else. The first folding deltas are in a fold that is under way, and are left alone.
 func MergeNeeded(m *Manifest, folding int) []FileRef {
@@ -91,25 +80,12 @@ func MergeNeeded(m *Manifest, folding int) []FileRef {
 	if from == len(deltas) {
 		return nil
 	}
-	sum, large := blocks(deltas[from:]...), max(foldFloorBytes, blocks(m.Bases...)/largeParts)
-	for from > 0 && blocks(deltas[from-1]) <= min(mergeShare*sum, large) {
+	sum := blocks(deltas[from:]...)
+	for from > 0 && blocks(deltas[from-1]) <= mergeShare*sum {
 		from--
 		sum += blocks(deltas[from])
 	}
-	return lightest(deltas[from:], max(pileDeltas, len(deltas)/pileParts))
-}
-
-// lightest are the n deltas in a row that have the fewest bytes, or all when there are no more. A join reads all of its files at once, and they are
-// deleted at once: hundreds hold up the disk that epochs wait for.
-func lightest(deltas []FileRef, n int) []FileRef {
-	n = min(n, len(deltas))
-	from, least := 0, blocks(deltas[:n]...)
-	for i, sum := 1, least; i+n <= len(deltas); i++ {
-		if sum += blocks(deltas[i+n-1]) - blocks(deltas[i-1]); sum < least {
-			from, least = i, sum
-		}
-	}
-	return deltas[from : from+n]
+	return deltas[from:]
 }
 
 // laden is the first of deltas with more of other kind than of state, when such hold more than maxRest of it, and else their

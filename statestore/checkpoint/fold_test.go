@@ -236,8 +236,6 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		{"half of a base with its output, and not without", refs(1, 100<<20), with(10<<20, refs(10, 1<<20)), false, 0},
 		{"too much output", nil, append(refs(1, 4<<20), with(10<<20, refs(26, 10_000))...), false, 26},
 		{"much output with more state", refs(1, 1<<30), with(10<<20, refs(30, 12<<20)), false, 0},
-		{"a comparable merged one stays where the join would be long", refs(1, 1<<30), append(refs(1, 70<<20), refs(64, 1<<20)...), false, 64},
-		{"a fourth of a high pile", refs(1, 1<<30), refs(2000, 1000), false, 500},
 		{"a comparable merged one joins", refs(1, 1<<30), append(refs(1, 100_000), refs(64, 1000)...), false, 65},
 	} {
 		m := &checkpoint.Manifest{Bases: test.bases, Deltas: test.deltas}
@@ -247,16 +245,5 @@ func TestFoldsAndMergesAreDueBySizeAndNumber(t *testing.T) {
 		if got := checkpoint.MergeNeeded(m, 0); len(got) != test.merge {
 			t.Errorf("%s: %d deltas to merge, want %d", test.what, len(got), test.merge)
 		}
-	}
-}
-
-func TestAJoinTakesTheLightestPartOfAPile(t *testing.T) {
-	m := &checkpoint.Manifest{Bases: []checkpoint.FileRef{{Length: 1 << 30}}}
-	for i := range 300 {
-		m.Deltas = append(m.Deltas, checkpoint.FileRef{Name: fmt.Sprint(i), Length: 1 << 20})
-	}
-	m.Deltas[20].Length, m.Deltas[200].Length = 30<<20, 30<<20
-	if got := checkpoint.MergeNeeded(m, 0); !slices.Equal(got, m.Deltas[21:21+128]) {
-		t.Errorf("%d deltas from %s on, want 128 from 21 on", len(got), got[0].Name)
 	}
 }
