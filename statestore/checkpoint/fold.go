@@ -135,9 +135,8 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)
 	}
 	err = storage.Create(ctx, name, func(out io.Writer) error {
-		w := NewWriter(out)
+		w := NewWriter(paced(ctx, out, share))
 		for group := int(from); group < int(to); group++ {
-			started := time.Now()
 			block, err := source.join(ctx, functions.KeyGroup(group), join)
 			if err != nil {
 				return err
@@ -148,9 +147,6 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 			if err := w.Section(kind, 0, functions.KeyGroup(group), "", block); err != nil {
 				return err
 			}
-			if err := rest(ctx, share*time.Since(started)); err != nil {
-				return err
-			}
 		}
 		return w.Close(&ref)
 	})
@@ -158,21 +154,6 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)
 	}
 	return ref, nil
-}
-
-// rest pauses between key groups, so that a fold stays in the background.
-func rest(ctx context.Context, d time.Duration) error {
-	if d == 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // blockFiles are open files and where the blocks of each key group are in them, in the order to be applied.
