@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"os"
 	"runtime"
+	"runtime/metrics"
 	"syscall"
 	"time"
 )
@@ -23,8 +24,9 @@ const (
 type yielder struct {
 	from, to *os.File // nil until the first yield
 	polled   syscall.RawConn
-	next     time.Time // of a yield
-	handed   bool      // over, since the last one
+	next     time.Time         // of a yield
+	handed   bool              // over, since the last one
+	counts   [3]metrics.Sample // room for crowded
 }
 
 // resume notes that the task works again, after others had so long. It has as long then: beside goroutines that never wait, such as a
@@ -45,14 +47,25 @@ func (y *yielder) handOver() {
 	y.handed = true
 }
 
-// pace yields if it was time for that when a turn began.
+// pace yields if it was time for that when a turn began, and others may be waiting.
 func (y *yielder) pace(turn time.Time) {
 	if turn.Before(y.next) {
 		return
 	}
 	began := time.Now()
-	y.yield()
+	if y.crowded() {
+		y.yield()
+	}
 	y.resume(time.Since(began))
+}
+
+// crowded says that Go has no processor to spare. One that is idle looks at sockets itself. It would also be woken for the task that
+// yields: without that one task on two cores made 8 and 25 % more in scenario throughput (decision 059).
+func (y *yielder) crowded() bool {
+	running, runnable, processors := &y.counts[0], &y.counts[1], &y.counts[2]
+	running.Name, runnable.Name, processors.Name = "/sched/goroutines/running:goroutines", "/sched/goroutines/runnable:goroutines", "/sched/gomaxprocs:threads"
+	metrics.Read(y.counts[:])
+	return running.Value.Uint64()+runnable.Value.Uint64() >= processors.Value.Uint64()
 }
 
 func (y *yielder) yield() {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 func TestWhoWaitsForASocketRunsWhenATaskYields(t *testing.T) {
@@ -67,5 +68,18 @@ func TestWhoIsAnsweredRunsBeforeTheTaskGoesOn(t *testing.T) {
 	}
 	if atOnce < answers/2 { // now and then Go prefers who has just yielded
 		t.Errorf("%d of %d answers were heard at once", atOnce, answers)
+	}
+}
+
+func TestATaskYieldsOnlyWhereNoProcessorIsIdle(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for processors, want := range map[int]bool{1: true, 256: false} {
+		runtime.GOMAXPROCS(processors)
+		var y yielder
+		y.pace(time.Now())
+		if yielded := y.from != nil; yielded != want {
+			t.Errorf("alone on %d processors: yielded %v", processors, yielded)
+		}
+		y.close()
 	}
 }
