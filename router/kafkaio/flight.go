@@ -13,11 +13,20 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
+const (
+	// floodRecords in one request are a flood, which goes on while 50 000 records come in a second: so many come in floodLinger.
+	floodRecords = 256
+	// floodLinger is how long after such a request the next one to its leader leaves, unless a batch is full: linger.ms of Kafka's own
+	// producer. With a request for each answer of a broker nearby, scenario throughput has some 4 % less.
+	floodLinger = 5 * time.Millisecond
+)
+
 // flight is one produce request of the sender: the next batch of some partitions, to the leader of all of them.
 type flight struct {
-	leader int32
-	bytes  int
-	cargo  []cargo
+	leader  int32
+	bytes   int
+	records int
+	cargo   []cargo
 }
 
 // cargo is one batch of a flight. Nobody else touches the batch until the flight is settled.
@@ -94,6 +103,11 @@ func (s *sender) plan(now time.Time) plan {
 	for _, t := range s.topics {
 		s.refresh(t) // makes more partitions ready
 	}
+	for _, part := range s.ready {
+		if len(part.queue) > 1 {
+			delete(s.lingers, part.leader())
+		}
+	}
 	left := s.ready[:0]
 	for _, part := range s.ready {
 		leader := part.leader()
@@ -108,7 +122,10 @@ func (s *sender) plan(now time.Time) plan {
 			later(part.after)
 		case part.who == nobody && s.who == nobody:
 			p.identify = true
-		case !s.busy[leader] && p.load(part, leader, s.who):
+		case s.busy[leader]:
+		case now.Before(s.lingers[leader]):
+			later(s.lingers[leader])
+		case p.load(part, leader, s.who):
 			part.queued, part.flying = false, true
 			continue
 		}
@@ -118,6 +135,9 @@ func (s *sender) plan(now time.Time) plan {
 	s.ready = left
 	for _, f := range p.flights {
 		s.busy[f.leader] = true
+		if delete(s.lingers, f.leader); f.records >= floodRecords {
+			s.lingers[f.leader] = now.Add(floodLinger)
+		}
 	}
 	switch {
 	case !s.stale || s.looking:
@@ -149,6 +169,7 @@ func (p *plan) load(part *sendPart, leader int32, who producer) bool {
 	}
 	b.tried = true
 	f.bytes += len(b.plain)
+	f.records += int(b.count)
 	f.cargo = append(f.cargo, cargo{part, b, part.topic.seen, part.who, part.sequence})
 	return true
 }

@@ -19,7 +19,7 @@ func (e *Egress) Send(encoded []byte, done func(error)) { e.sender.accept(encode
 
 // sender is the at-least-once output of an egress. A record is appended to the batch of its partition when it is sent.
 // Each leader has one request under way at most, with the next batch of every partition that it leads; what comes
-// meanwhile makes the next request. So a lone record leaves at once and a flood leaves in large batches, and no batch
+// meanwhile makes the next request, which lingers behind a large one. So a lone record leaves at once and a flood leaves in large batches, and no batch
 // overtakes another of its partition: producer id, epoch and sequence only keep a broker from taking one twice or late.
 // More requests under way would gain little: a broker handles those of a connection one by one.
 type sender struct {
@@ -30,11 +30,12 @@ type sender struct {
 	mu        sync.Mutex // guards what follows, and all that topics and partitions hold
 	who       producer   // of partitions that begin; nobody has to be asked for
 	topics    map[string]*sendTopic
-	ready     []*sendPart    // have a batch and no request under way
-	busy      map[int32]bool // leaders with a request under way
-	stale     bool           // leaders or topics have to be asked for
-	looking   bool           // they are being asked for
-	looks     int            // in a row that left something unknown
+	ready     []*sendPart         // have a batch and no request under way
+	busy      map[int32]bool      // leaders with a request under way
+	lingers   map[int32]time.Time // leaders whose last request was one of a flood, and until when the next gathers
+	stale     bool                // leaders or topics have to be asked for
+	looking   bool                // they are being asked for
+	looks     int                 // in a row that left something unknown
 	lookAfter time.Time
 	over      []*outgoing // to be told by unlock
 	closed    bool
@@ -84,7 +85,7 @@ type outgoing struct {
 }
 
 func newSender(e *Egress) *sender {
-	return &sender{e: e, wake: make(chan struct{}, 1), who: nobody, topics: map[string]*sendTopic{}, busy: map[int32]bool{}}
+	return &sender{e: e, wake: make(chan struct{}, 1), who: nobody, topics: map[string]*sendTopic{}, busy: map[int32]bool{}, lingers: map[int32]time.Time{}}
 }
 
 // unlock releases the lock and tells every Send that is over.
@@ -214,6 +215,9 @@ func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index in
 		b = s.parcel()
 		b.add(r, index, t.limit)
 		p.queue = append(p.queue, b)
+		if len(p.queue) > 1 && !p.flying {
+			token(s.wake) // a full batch does not linger
+		}
 	}
 	b.share(out)
 	s.enqueue(p)
