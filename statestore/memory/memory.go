@@ -296,6 +296,9 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 		}
 	}
 	seen := b.seen
+	if len(entries) > 1 {
+		b.warmRecords(seen)
+	}
 	for len(entries) > 0 {
 		e := &entries[0]
 		for len(seen) > 0 && !seen[0].is(e) {
