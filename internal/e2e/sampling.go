@@ -18,22 +18,17 @@ import (
 )
 
 const (
-	// sampleEvery is the time between two samples of a long run; a short one has leastSamples all the same.
-	sampleEvery  = 5 * time.Second
-	leastSamples = 120
-	// restSamples is how many samples fit between two blows, in peace.
-	restSamples = 2
+	// sampleEvery is the time between two samples: a stretch of a slope in an hour has a hundred, and its level is that of ten.
+	sampleEvery = time.Second
 	// sampleLimit is how long a server may take to tell its metrics; one that is stopped or killed tells none.
 	sampleLimit = 2 * time.Second
 	// maxMetricsBytes bounds the page of metrics.
 	maxMetricsBytes = 4 << 20
 )
 
-func (w *world) sampleEvery() time.Duration { return min(sampleEvery, w.soak/leastSamples) }
-
 // sample samples the server until settled is closed, and fails when nothing comes through for soakStall.
 func (w *world) sample(ctx context.Context, begun time.Time, a *audit, s *soaked, settled <-chan struct{}) error {
-	tick := time.NewTicker(w.sampleEvery())
+	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
 	last, since := totals{}, time.Now()
 	for {

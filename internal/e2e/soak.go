@@ -25,6 +25,8 @@ const (
 	soakPause = time.Second
 	// peaceSeconds is how many seconds of input may be under way in peace: an epoch and a look of the audit take less than one.
 	peaceSeconds = 2
+	// longestPeace is how long peace is sampled between two blows at least; a short run has one part in peaceShare of its time for that.
+	longestPeace, peaceShare = 10 * time.Second, 60
 	// soakStall is how long nothing may come through: the longest stop, and a recovery after it.
 	soakStall = longStop + stall
 	// segmentBytes and the retentions keep the broker's disk small: at 300 inputs a second a partition's outputs reach back
@@ -171,7 +173,7 @@ func (w *world) dealAll(ctx context.Context, begun time.Time, a *audit, s *soake
 // awaitPeace waits until the server has done its usual work for as long as some samples take.
 func (w *world) awaitPeace(ctx context.Context, a *audit, s *soaked) error {
 	begun := time.Now()
-	for since := begun; time.Since(since) < restSamples*w.sampleEvery(); {
+	for since := begun; time.Since(since) < min(longestPeace, w.soak/peaceShare); {
 		if !w.steady(a, s) {
 			since = time.Now()
 		}

@@ -77,7 +77,7 @@ soak is. %s
 	for _, kind := range slices.Concat(killers, mild) {
 		fmt.Fprintf(&b, "| %s | %d |\n", kind, s.blows[kind])
 	}
-	b.WriteString("\nMedians and slopes are of the last process for memory, goroutines, files and latency, and of the whole run for disk.\n\n")
+	b.WriteString("\nLevels, which a tenth of the samples stay below, and their slopes are of the last process for memory, goroutines, files and latency, and of the whole run for disk.\n\n")
 	err := growth.Write(&b, findings, s.samples)
 	return b.Bytes(), err
 }

@@ -1,7 +1,7 @@
 // Package growth judges whether a server that does the same work for a long time takes more and more for it.
 //
 // It hides the rules: a slope that is above its limit beyond doubt, and for runs that cannot tell, a ratio. Its invariant: both are
-// of medians of stretches of the same run, so that one sample proves nothing and a slow machine changes nothing. It takes no
+// of levels of stretches of the same run, so that one sample proves nothing and a slow machine changes nothing. It takes no
 // samples, and knows nothing of where they come from.
 package growth
 
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// maxRatio is what the median of the last fifth may be of that of the second: medians of steady work differ by less, whatever
+// maxRatio is what the level of the last fifth may be of that of the second: levels of steady work differ by less, whatever
 // the phase of a collection or a fold, and what leaks in an hour at all is beyond it in a few. The first fifth is warming up.
 const maxRatio = 1.2
 
@@ -61,8 +61,8 @@ var figures = []figure{
 type Finding struct {
 	Figure  string
 	Samples int
-	Early   float64 // median of the second fifth, in the figure's unit
-	Late    float64 // median of the last fifth
+	Early   float64 // level of the second fifth, in the figure's unit
+	Late    float64 // level of the last fifth
 	Slope   Slope   // behind the first fifth
 	Verdict Verdict
 }
@@ -80,7 +80,7 @@ func Judge(samples []Sample) ([]Finding, error) {
 			return nil, fmt.Errorf("judge %s: %d samples of steady work are too few, %d are needed", f.name, len(part), least)
 		}
 		n := len(part)
-		early, late := f.median(part[n/5:2*n/5]), f.median(part[4*n/5:])
+		early, late := f.level(part[n/5:2*n/5]), f.level(part[4*n/5:])
 		found := Finding{Figure: f.name, Samples: n, Early: early / float64(f.unit), Late: late / float64(f.unit), Slope: f.fit(part[n/5:])}
 		found.Verdict = found.Slope.verdict()
 		if late > maxRatio*max(early, float64(f.floor)) {
@@ -109,16 +109,15 @@ func steady(samples []Sample) (kept []Sample) {
 	return kept
 }
 
-func (f *figure) median(samples []Sample) float64 { return median(samples, f.value) }
-
-func median(samples []Sample, value func(*Sample) int64) float64 {
+// level is the value that a tenth of the samples stay below. What leaks raises it as it does all values; garbage, calls under way, deltas
+// ahead of a fold and neighbours on the disk come and go above it.
+func (f *figure) level(samples []Sample) float64 {
 	values := make([]int64, len(samples))
 	for i := range samples {
-		values[i] = value(&samples[i])
+		values[i] = f.value(&samples[i])
 	}
 	slices.Sort(values)
-	n := len(values)
-	return float64(values[(n-1)/2]+values[n/2]) / 2
+	return float64(values[len(values)/10])
 }
 
 // maxRows bounds the table: it is read by people.

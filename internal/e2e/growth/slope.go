@@ -9,13 +9,13 @@ import (
 const (
 	// maxSlope is what counts as flat, in percent per hour.
 	maxSlope = 1.0
-	// stretches is how many medians a line is fitted to. Samples that follow one another are alike, by the phase of a collection or
-	// a fold, and a fit to them would claim too small an error; medians of a minute and more hardly are, and no peak moves them.
+	// stretches is how many levels a line is fitted to. Samples that follow one another are alike, by the phase of a collection or
+	// a fold, and a fit to them would claim too small an error; levels of a minute and more hardly are, and no peak moves them.
 	stretches = 10
 	// doubt is how many standard errors a slope has to be away from maxSlope: Student's t with stretches-2 degrees of freedom is
 	// beyond it once in a thousand, so that one run in two hundred fails whose five figures all grow by just maxSlope.
 	doubt = 4.5
-	// leastScatter is what medians are taken to be off their line at least: figures are whole numbers, and one file more is no trend.
+	// leastScatter is what levels are taken to be off their line at least: figures are whole numbers, and one file more is no trend.
 	leastScatter = 0.5
 	// leastSpan is how long the samples of a slope have to last for a verdict: a younger process still warms up.
 	leastSpan = 10 * time.Minute
@@ -58,7 +58,7 @@ func (s Slope) verdict() Verdict {
 	return TooNoisy
 }
 
-// fit lays a line through the medians of stretches of the samples, by least squares.
+// fit lays a line through the levels of stretches of the samples, by least squares.
 func (f *figure) fit(samples []Sample) Slope {
 	n := len(samples)
 	if n < stretches {
@@ -68,7 +68,7 @@ func (f *figure) fit(samples []Sample) Slope {
 	var middle, mean float64
 	for i := range stretches {
 		stretch := samples[i*n/stretches : (i+1)*n/stretches]
-		hours[i], values[i] = median(stretch, func(s *Sample) int64 { return int64(s.At) })/float64(time.Hour), f.median(stretch)
+		hours[i], values[i] = stretch[len(stretch)/2].At.Hours(), f.level(stretch)
 		middle, mean = middle+hours[i]/stretches, mean+values[i]/stretches
 	}
 	var spread, together, off float64

@@ -47,6 +47,7 @@ func TestASlopeIsJudgedOnlyWhereARunCanTell(t *testing.T) {
 		"it warms up":              {360, func(_ int, h float64) float64 { return 500 * min(h, 0.09) }, growth.Flat},
 		"it has peaks":             {360, func(i int, h float64) float64 { return 900 * h * float64(i%7/6) }, growth.Flat},
 		"a leak below a sawtooth":  {360, func(i int, h float64) float64 { return 15*h + float64(i%6) }, growth.Grows},
+		"work that comes and goes": {360, func(i int, _ float64) float64 { return float64(i % 4 * (i / 50 % 2) * 10) }, growth.Flat},
 		"slow waves":               {360, func(i int, _ float64) float64 { return float64(i / 50 % 2 * 10) }, growth.TooNoisy},
 		"five minutes":             {60, func(_ int, h float64) float64 { return 15 * h }, growth.TooShort},
 		"too few for a line":       {10, func(int, float64) float64 { return 0 }, growth.TooShort},
