@@ -135,9 +135,13 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)
 	}
 	err = storage.Create(ctx, name, func(out io.Writer) error {
-		w := NewWriter(paced(ctx, out, share))
+		p := pacer{share: share, since: time.Now()}
+		w := NewWriter(p.over(ctx, out))
 		for group := int(from); group < int(to); group++ {
 			block, err := source.join(ctx, functions.KeyGroup(group), join)
+			if err == nil {
+				err = p.pace(ctx)
+			}
 			if err != nil {
 				return err
 			}

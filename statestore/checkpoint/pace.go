@@ -10,26 +10,38 @@ import (
 // enough for the timer to cost little.
 const leastWork = 250 * time.Microsecond
 
-type writerFunc func([]byte) (int, error)
+// pacer keeps a fold in the background: it rests for share times as long as it has worked since its last rest.
+type pacer struct {
+	share time.Duration
+	since time.Time
+}
 
-func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+// pace rests, if enough work was done.
+func (p *pacer) pace(ctx context.Context) error {
+	worked := time.Since(p.since)
+	if worked < leastWork {
+		return nil
+	}
+	err := rest(ctx, p.share*worked)
+	p.since = time.Now()
+	return err
+}
 
-// paced keeps who writes to out in the background: behind a write it rests for share times as long as it has worked since its last rest,
-// on whatever. So a key group of many megabytes goes to a disk piece by piece: the sync of an epoch waits for all that the disk was given
-// before it (scenario updates).
-func paced(ctx context.Context, out io.Writer, share time.Duration) io.Writer {
-	since := time.Now()
-	return writerFunc(func(p []byte) (int, error) {
-		n, err := out.Write(p)
-		worked := time.Since(since)
-		if err != nil || worked < leastWork {
+// over paces behind each write to out. So a key group of many megabytes goes to a disk piece by piece: the sync of an epoch waits for all
+// that the disk was given before it (scenario updates).
+func (p *pacer) over(ctx context.Context, out io.Writer) io.Writer {
+	return writerFunc(func(b []byte) (int, error) {
+		n, err := out.Write(b)
+		if err != nil {
 			return n, err
 		}
-		err = rest(ctx, share*worked)
-		since = time.Now()
-		return n, err
+		return n, p.pace(ctx)
 	})
 }
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // rest pauses, unless ctx is done first.
 func rest(ctx context.Context, d time.Duration) error {
