@@ -14,6 +14,8 @@ const (
 	yieldAfter = time.Millisecond
 	// yieldBy is how long it does at most: twice what Go lets a goroutine run before others.
 	yieldBy = 20 * time.Millisecond
+	// sparedYields in a row are left out at most: a processor that is held by a call of the system, such as a sync, counts as idle and looks at nothing.
+	sparedYields = 4
 )
 
 // yielder lets the rest of the process run beside a task that always has work. Go takes a processor from a goroutine after 10 ms, and looks at
@@ -26,6 +28,7 @@ type yielder struct {
 	polled   syscall.RawConn
 	next     time.Time         // of a yield
 	handed   bool              // over, since the last one
+	spared   int               // yields, in a row
 	counts   [3]metrics.Sample // room for crowded
 }
 
@@ -53,7 +56,8 @@ func (y *yielder) pace(turn time.Time) {
 		return
 	}
 	began := time.Now()
-	if y.crowded() {
+	if y.spared++; y.spared > sparedYields || y.crowded() {
+		y.spared = 0
 		y.yield()
 	}
 	y.resume(time.Since(began))

@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 func TestWhoWaitsForASocketRunsWhenATaskYields(t *testing.T) {
@@ -71,15 +70,17 @@ func TestWhoIsAnsweredRunsBeforeTheTaskGoesOn(t *testing.T) {
 	}
 }
 
-func TestATaskYieldsOnlyWhereNoProcessorIsIdle(t *testing.T) {
+func TestATaskYieldsSeldomWhereAProcessorIsIdle(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for processors, want := range map[int]bool{1: true, 256: false} {
+	for processors, want := range map[int]int{1: 1, 256: sparedYields + 1} {
 		runtime.GOMAXPROCS(processors)
 		var y yielder
-		y.pace(time.Now())
-		if yielded := y.from != nil; yielded != want {
-			t.Errorf("alone on %d processors: yielded %v", processors, yielded)
+		times := 0
+		for ; y.from == nil && times <= want; times++ {
+			y.pace(y.next)
 		}
-		y.close()
+		if y.close(); times != want {
+			t.Errorf("alone on %d processors: a yield when it was time for %d, want %d", processors, times, want)
+		}
 	}
 }
