@@ -117,7 +117,7 @@ func (f *figure) level(samples []Sample) float64 {
 		values[i] = f.value(&samples[i])
 	}
 	slices.Sort(values)
-	return float64(values[len(values)/10])
+	return float64(values[max(len(values)/10, min(2, len(values)/2))]) // of a few, not the lowest two
 }
 
 // maxRows bounds the table: it is read by people.

@@ -51,7 +51,12 @@ func TestGrowthOfAShortRunIsFoundAndOnlyGrowth(t *testing.T) {
 		"a process was small once": {func(i, n int, s *growth.Sample) { s.Memory >>= 3 * (1 - i*2/n) }, ""},
 		"memory has peaks":         {func(i, _ int, s *growth.Sample) { s.Memory <<= 2 * max(0, i%4-2) }, ""},
 		"one last sample is high":  {func(i, n int, s *growth.Sample) { s.Memory <<= 4 * ((i + 1) / n) }, ""},
-		"little becomes more":      {func(i, _ int, s *growth.Sample) { s.Memory, s.Files, s.Disk = int64(i)<<20, int64(i)/2, int64(i)<<18 }, ""},
+		"one early sample is low": {func(i, n int, s *growth.Sample) {
+			if s.Steady = i%2 == 1; i == n*13/20 {
+				s.Memory /= 2
+			}
+		}, ""},
+		"little becomes more": {func(i, _ int, s *growth.Sample) { s.Memory, s.Files, s.Disk = int64(i)<<20, int64(i)/2, int64(i)<<18 }, ""},
 		"a backlog takes more": {func(i, n int, s *growth.Sample) {
 			if i > n*6/10 && i%10 > 2 {
 				s.Steady, s.Memory, s.Disk = false, 4*s.Memory, 4*s.Disk
