@@ -114,10 +114,7 @@ func (j *master) confirmClaim(ctx context.Context) error {
 	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
 		return nil
 	}
-	if err := j.manager.registry.refresh(ctx, j.name); err != nil {
-		return err
-	}
-	newest, err := j.manager.registry.newest(ctx, j.name)
+	newest, err := j.manager.registry.fresh(ctx, j.name)
 	if err == nil && (newest == nil || newest.UID != j.record.UID || newest.Sequence > j.record.Sequence) {
 		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, j.name)
 	}

@@ -109,10 +109,7 @@ func (m *Manager) vacant(ctx context.Context, job *functions.Job) error {
 		if r == nil || r.Name == job.Name {
 			continue
 		}
-		if err := m.registry.refresh(ctx, r.Name); err != nil {
-			return err
-		}
-		newest, err := m.registry.newest(ctx, r.Name)
+		newest, err := m.registry.fresh(ctx, r.Name)
 		if err != nil {
 			return err
 		}

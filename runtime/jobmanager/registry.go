@@ -343,12 +343,12 @@ func (g *registry) load(ctx context.Context) ([]*record, error) {
 	return records, nil
 }
 
-// refresh has newest find what other processes have written of a job.
-func (g *registry) refresh(ctx context.Context, job string) error {
+// fresh is newest, also of what other processes have just written.
+func (g *registry) fresh(ctx context.Context, job string) (*record, error) {
 	if err := g.storage.Refresh(ctx, registryPrefix+job); err != nil {
-		return fmt.Errorf("look for records of job %s: %w", job, err)
+		return nil, fmt.Errorf("look for records of job %s: %w", job, err)
 	}
-	return nil
+	return g.newest(ctx, job)
 }
 
 // newest reads the newest record of a job, nil when there is none.
