@@ -216,7 +216,7 @@ func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index in
 		b.add(r, index, t.limit)
 		p.queue = append(p.queue, b)
 		if len(p.queue) > 1 && !p.flying {
-			token(s.wake) // a full batch does not linger
+			token(s.wake) // nothing lingers behind a full batch
 		}
 	}
 	b.share(out)

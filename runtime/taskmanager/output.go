@@ -55,7 +55,7 @@ func nextChunk(chunks [][]byte) int {
 	return min(2*cap(chunks[len(chunks)-1]), chunkBytes)
 }
 
-// unacked is at-least-once output: sent at once, and kept until the broker has it, so that a snapshot can hold what is
+// unacked is at-least-once output: sent without waiting for an epoch, and kept until the broker has it, so that a snapshot can hold what is
 // still on its way.
 type unacked struct {
 	open  []*sending // per cluster, being filled

@@ -179,7 +179,7 @@ func (t *table) seal() statestore.Block {
 	return statestore.Block{Group: t.group, Bytes: sealed}
 }
 
-// warmRecords loads the places in deltas that changes of these entries go to, all at once: the record that one has in this epoch, else the end of
+// warmRecords loads the places in deltas that changes of the first window of these entries go to, all at once: the record that one has in this epoch, else the end of
 // its block. Writes that miss the cache wait for one another: in scenario throughput Write takes 10 % of the time with it, and 12 without.
 func (b *Backend) warmRecords(seen []candidate) {
 	var cold [window]*byte
