@@ -62,7 +62,8 @@ type Ingress interface {
 	// Run fetches until ctx is done, and joins what it started. An error ends the attempt (ErrTopicGone, ErrTruncated,
 	// ErrAuth are named); a broker that cannot be reached is waited for, with a warning in the log.
 	Run(ctx context.Context) error
-	// Ready has a token when Poll may have something.
+	// Ready has a token when Poll may have something again, after it has returned nil. Who got a fetch polls on without one: a token for each
+	// would wake another processor two thousand times a second.
 	Ready() <-chan struct{}
 	// Poll returns the next fetch of up to about max records, or nil. The last one is given back by this call.
 	Poll(max int) *Fetch

@@ -220,7 +220,6 @@ func (c *libraryConsumer) poll(limit int) *router.Fetch {
 			f.Records = append(f.Records, c.record(k))
 		}
 	}
-	token(c.in.ready)
 	return f
 }
 

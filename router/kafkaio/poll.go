@@ -67,7 +67,6 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 			i.giveBack()
 		}
 	}
-	token(i.ready)
 	return &r.fetch
 }
 
