@@ -38,10 +38,10 @@ func (y *yielder) resume(after time.Duration) {
 	y.next, y.handed = time.Now().Add(min(max(after, yieldAfter), yieldBy)), false
 }
 
-// handOver lets those run whom the task has just answered. Go queues them at the task's processor, where an answer would wait for the next yield: as long again
+// handOver lets those run whom the task has just answered, unless an idle processor takes them. Go queues them at the task's processor, where an answer would wait for the next yield: as long again
 // as its question has (scenario reads). Once between two yields, and the task has its time back.
 func (y *yielder) handOver() {
-	if y.handed {
+	if y.handed || !y.crowded() {
 		return
 	}
 	began := time.Now()
