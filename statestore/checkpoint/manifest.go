@@ -78,8 +78,7 @@ func (m *Manifest) Files() []FileRef {
 	return files
 }
 
-// refs yields everything that m names, each once. Every epoch asks, and beside a large join there are hundreds of deltas: room for
-// them is made at once (scenario updates).
+// refs yields everything that m names, each once.
 func (m *Manifest) refs(yield func(FileRef) bool) {
 	seen := make(map[string]bool, len(m.Bases)+len(m.Deltas)+len(m.Snapshots))
 	all := [][]FileRef{m.Bases, m.Deltas, m.Snapshots, m.Segments}
