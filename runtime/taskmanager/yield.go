@@ -64,7 +64,7 @@ func (y *yielder) pace(turn time.Time) {
 }
 
 // crowded says that Go has no processor to spare. One that is idle looks at sockets itself. It would also be woken for the task that
-// yields: without that one task on two cores made 8 and 25 % more in scenario throughput (decision 059).
+// yields, which scenario throughput pays for (decision 059).
 func (y *yielder) crowded() bool {
 	running, runnable, processors := &y.counts[0], &y.counts[1], &y.counts[2]
 	running.Name, runnable.Name, processors.Name = "/sched/goroutines/running:goroutines", "/sched/goroutines/runnable:goroutines", "/sched/gomaxprocs:threads"
