@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// sampleEvery is the time between two samples: a stretch of a slope in an hour has a hundred, and its level is that of ten.
+	// sampleEvery is the time between two samples: a stretch of a slope in an hour has some seventy in peace.
 	sampleEvery = time.Second
 	// sampleLimit is how long a server may take to tell its metrics; one that is stopped or killed tells none.
 	sampleLimit = 2 * time.Second

@@ -25,7 +25,7 @@ const (
 	soakPause = time.Second
 	// peaceSeconds is how many seconds of input may be under way in peace: an epoch and a look of the audit take less than one.
 	peaceSeconds = 2
-	// longestPeace is how long peace is sampled between two blows at least; a short run has one part in peaceShare of its time for that.
+	// longestPeace is how much peace a blow waits for, and in a short run one part in peaceShare of its time.
 	longestPeace, peaceShare = 10 * time.Second, 60
 	// soakStall is how long nothing may come through: the longest stop, and a recovery after it.
 	soakStall = longStop + stall

@@ -17,7 +17,7 @@ const (
 	// floodRecords in one request are a flood, which goes on while 50 000 records come in a second: so many come in floodLinger.
 	floodRecords = 256
 	// floodLinger is how long after such a request the next one to its leader leaves, unless a partition has a second batch: linger.ms of Kafka's own
-	// producer. With a request for each answer of a broker nearby, scenario throughput has some 4 % less.
+	// producer. It spares requests to a broker nearby; what scenario throughput gains by it was less than its noise.
 	floodLinger = 5 * time.Millisecond
 )
 
