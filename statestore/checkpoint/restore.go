@@ -14,8 +14,12 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 )
 
+// readsAhead is how many key groups more than there are processors a restore works on: while all of these load, the storage has one to bring
+// and the next to begin with.
+const readsAhead = 2
+
 // Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and
-// then its deltas, and for as many groups at once as there are processors. A block is valid until load returns. The first
+// then its deltas, and for some more groups at once than there are processors. A block is valid until load returns. The first
 // error ends it.
 func Restore(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	load func(group functions.KeyGroup, block []byte) error) error {
@@ -35,7 +39,7 @@ func Resume(ctx context.Context, storage Storage, m *Manifest, from, to function
 		return fmt.Errorf("restore checkpoint %d: %w", m.Number, err)
 	}
 	groups, ctx := errgroup.WithContext(ctx)
-	groups.SetLimit(runtime.GOMAXPROCS(0))
+	groups.SetLimit(runtime.GOMAXPROCS(0) + readsAhead)
 	var memory sync.Pool // of *[]byte: a block's, used again for the next, as a gigabyte of garbage costs more than reading it (BenchmarkRestore)
 	for at := int(from); at < int(to); at++ {
 		group := functions.KeyGroup(at)
@@ -64,20 +68,20 @@ func (f *blockFiles) since(group functions.KeyGroup, number uint64) []blockPlace
 
 func restoreGroup(ctx context.Context, group functions.KeyGroup, places []blockPlace, memory *sync.Pool,
 	load func(functions.KeyGroup, []byte) error) error {
-	block, ok := memory.Get().(*[]byte)
+	room, ok := memory.Get().(*[]byte)
 	if !ok {
-		block = new([]byte)
+		room = new([]byte)
 	}
-	defer memory.Put(block)
+	defer memory.Put(room)
 	for _, p := range places {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		var err error
-		if *block, err = p.file.readInto(*block, p.section); err != nil {
+		block, err := p.file.readOnce(room, p.section)
+		if err != nil {
 			return err
 		}
-		if err := load(group, *block); err != nil {
+		if err := load(group, block); err != nil {
 			return fmt.Errorf("key group %d from %s: %w", group, p.file.name, err)
 		}
 	}
