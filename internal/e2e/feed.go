@@ -159,7 +159,11 @@ func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.In
 	d, begun, tick := drawer{random: random}, time.Now(), time.NewTicker(feedTick)
 	defer tick.Stop()
 	for given := 0; ; {
-		for due := w.due(time.Since(begun)); given < due; given++ {
+		due := w.due(time.Since(begun))
+		if w.lull.Load() {
+			given = due // they never come
+		}
+		for ; given < due; given++ {
 			f.give(ctx, d.draw())
 			fed.Add(1)
 		}

@@ -38,35 +38,65 @@ type client struct {
 	pause  time.Duration            // between two requests
 	asks   func(history.Call) error // is told of a request before it is sent
 	heard  func(history.Call)       // is told of it with its answers
+
+	recalls int      // earlier requests that are sent again between two new ones
+	answers []uint32 // of all so far
 }
 
 func (c *client) run(ctx context.Context, enough <-chan struct{}) error {
-	for seq := uint32(1); ; seq++ {
+	for turn := 0; ; turn++ {
 		select {
 		case <-enough:
 			return nil
 		default:
 		}
-		call := history.Call{Client: c.id, Seq: seq}
-		if err := c.asks(call); err != nil {
-			return err
+		var err error
+		switch {
+		case c.world.lull.Load():
+		case turn%(c.recalls+1) == 0 || len(c.answers) == 0:
+			err = c.request(ctx)
+		default:
+			err = c.recall(ctx)
 		}
-		times := 1
-		if c.random.IntN(againOneIn) == 0 {
-			times = 2
+		if err == nil {
+			err = pause(ctx, c.pause)
 		}
-		for range times {
-			answer, err := c.ask(ctx, seq)
-			if err != nil {
-				return err
-			}
-			call.Answers = append(call.Answers, answer)
-		}
-		c.heard(call)
-		if err := pause(ctx, c.pause); err != nil {
+		if err != nil {
 			return err
 		}
 	}
+}
+
+// request makes the next one.
+func (c *client) request(ctx context.Context) error {
+	call := history.Call{Client: c.id, Seq: uint32(len(c.answers) + 1)}
+	if err := c.asks(call); err != nil {
+		return err
+	}
+	times := 1
+	if c.random.IntN(againOneIn) == 0 {
+		times = 2
+	}
+	for range times {
+		answer, err := c.ask(ctx, call.Seq)
+		if err != nil {
+			return err
+		}
+		call.Answers = append(call.Answers, answer)
+	}
+	c.answers = append(c.answers, call.Answers[0])
+	c.heard(call)
+	return nil
+}
+
+// recall sends any earlier request again, which must have the answer that it had.
+func (c *client) recall(ctx context.Context) error {
+	at := c.random.IntN(len(c.answers))
+	answer, err := c.ask(ctx, uint32(at+1))
+	if err == nil && answer != c.answers[at] {
+		return fmt.Errorf("request %d of client %d was answered with %d, and now with %d", at+1, c.id, c.answers[at], answer)
+	}
+	return err
 }
 
 // askAgain are answers after which a request is sent again. 408 is of a connection that was given up before the request was on it.

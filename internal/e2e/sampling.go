@@ -32,11 +32,14 @@ func (w *world) sample(ctx context.Context, begun time.Time, a *audit, s *soaked
 	defer tick.Stop()
 	last, since := totals{}, time.Now()
 	for {
+		rested := false
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-settled:
 			return nil
+		case <-s.rested:
+			rested = true
 		case <-tick.C:
 		}
 		life := s.life.Load()
@@ -59,7 +62,7 @@ func (w *world) sample(ctx context.Context, begun time.Time, a *audit, s *soaked
 			return err
 		}
 		s.samples = append(s.samples, growth.Sample{
-			At: at, Life: 1 + int(life), Steady: steady,
+			At: at, Life: 1 + int(life), Steady: steady, Rested: rested,
 			Memory: metrics["process_memory_usage_bytes"], Goroutines: metrics["go_goroutine_count"], Files: metrics["process_unix_file_descriptor_count"],
 			Disk: disk, Latency: delay, Inputs: seen.inputs, Outputs: seen.outputs, Backlog: s.backlog(a),
 		})

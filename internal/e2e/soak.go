@@ -20,9 +20,10 @@ import (
 const (
 	// shortestSoak is room for every kind of blow once.
 	shortestSoak = 2 * time.Minute
-	// soakPause is the pause of a client: answers with an Idempotency-Key are kept for a day, so that requests of all the run
-	// are in the state, and must be few beside what is judged.
-	soakPause = time.Second
+	// soakPause is the pause of a client, and soakRecalls how many of its earlier requests it sends again between two new ones: answers with an
+	// Idempotency-Key are kept for a day, so that new requests of all the run are in the state. With all of them new that grew by 4 % of the memory in an hour.
+	soakPause   = time.Second
+	soakRecalls = 9
 	// peaceSeconds is how many seconds of input may be under way in peace: an epoch and a look of the audit take less than one.
 	peaceSeconds = 2
 	// longestPeace is how much peace a blow waits for, and in a short run one part in peaceShare of its time.
@@ -46,6 +47,8 @@ type soaked struct {
 	life   atomic.Int64 // of the server's process
 	fed    atomic.Int64 // inputs that were given
 	struck atomic.Bool  // a blow is under way
+
+	rested chan struct{} // asks for the sample of a lull
 }
 
 // backlog is how many inputs and requests were given and have effects still to come.
@@ -83,7 +86,7 @@ func (w *world) createTopics(ctx context.Context) error {
 // endure feeds, asks, strikes, samples and audits until the plan is done and the time is over, and then lets all come to rest.
 // What it has seen is there also when it fails.
 func (w *world) endure(ctx context.Context) (*soaked, error) {
-	s := &soaked{tally: tally{hits: map[string]int{}}, blows: map[string]int{}}
+	s := &soaked{tally: tally{hits: map[string]int{}}, blows: map[string]int{}, rested: make(chan struct{})}
 	for range 2 { // what is kept of both versions is there before anything is measured
 		if err := w.upgrade(ctx); err != nil {
 			return s, err
@@ -130,6 +133,9 @@ func (w *world) burden(ctx context.Context, a *audit, fed *atomic.Int64, deal fu
 			world: w, id: uint16(i), random: rand.New(rand.NewPCG(w.seed, uint64(100+i))), pause: soakPause,
 			asks: a.asks, heard: a.heard,
 		}
+		if w.soak > 0 {
+			c.recalls = soakRecalls
+		}
 		group.Go(func() error { return c.run(ctx, enough) })
 	}
 	group.Go(func() error {
@@ -156,7 +162,7 @@ func (w *world) dealAll(ctx context.Context, begun time.Time, a *audit, s *soake
 			continue
 		}
 		s.struck.Store(true)
-		err := w.deal(ctx, b, &s.tally)
+		err := w.deal(ctx, b, s)
 		s.struck.Store(false)
 		if err != nil {
 			return fmt.Errorf("blow %d of %d, %s: %w", i+1, len(blows), b.kind, err)

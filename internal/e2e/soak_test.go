@@ -33,6 +33,9 @@ func TestASoakDealsEveryBlowAndLeavesTheServerAliveInTheSecondHalf(t *testing.T)
 			if err := s.enough(); err != nil {
 				t.Errorf("%v, seed %d: %v", d, seed, err)
 			}
+			if lulls := map[bool]int{true: 15}[d == time.Hour]; s.blows[lull] != lulls {
+				t.Errorf("%v, seed %d: %d lulls, want %d", d, seed, s.blows[lull], lulls)
+			}
 			if long := d >= longStopFrom; long != (longest == longStop) {
 				t.Errorf("%v, seed %d: the longest stop is %v", d, seed, longest)
 			}

@@ -26,6 +26,10 @@ const (
 	longStopOneIn = 4
 	firstLongStop = 2
 	longStopFrom  = 10 * time.Minute
+	// lullFor is how long a lull lasts. A server looks for tasks at rest every 5 s: the second look finds them, and the third gives their memory back.
+	lullFor = 20 * time.Second
+	// lullsFrom is the shortest run that has lulls: its second half has room for five, which can be judged.
+	lullsFrom = 20 * time.Minute
 )
 
 // The blows that a soak deals.
@@ -38,6 +42,8 @@ const (
 	stopBroker   = "stop the broker and let it go on"
 	otherWidth   = "change the parallelism, and back"
 	otherVersion = "deploy another version"
+	// lull is no harm: what the server still holds at its end is not the work's of the moment.
+	lull = "no input and no request"
 )
 
 // killers end the process of the server, which everything else leaves alive.
@@ -59,7 +65,7 @@ type blow struct {
 
 // soakRounds are the times and kinds of the blows: a kill in the first quarter of each round, and in every second round something else
 // in the second quarter. The server is killed in the first half of the run, and the broker in the second: there the server lives long
-// enough for a leak to show, also one of its recoveries.
+// enough for a leak to show, also one of its recoveries, and the other rounds have a lull.
 func soakRounds(duration time.Duration, random *rand.Rand) (blows []blow) {
 	rounds := max(leastRounds, int(duration/betweenKills))
 	quarter := duration / time.Duration(4*rounds)
@@ -75,6 +81,8 @@ func soakRounds(duration time.Duration, random *rand.Rand) (blows []blow) {
 		blows = append(blows, blow{at: within(4 * i), kind: kind})
 		if i%2 == 0 {
 			blows = append(blows, blow{at: within(4*i + 1), kind: other.draw()})
+		} else if i >= rounds/2 && duration >= lullsFrom {
+			blows = append(blows, blow{at: within(4*i + 1), kind: lull})
 		}
 	}
 	return blows
@@ -126,8 +134,10 @@ func (b *bag) draw() string {
 }
 
 // deal makes one blow.
-func (w *world) deal(ctx context.Context, b *blow, t *tally) error {
+func (w *world) deal(ctx context.Context, b *blow, s *soaked) error {
 	switch b.kind {
+	case lull:
+		return w.rest(ctx, s)
 	case stopServer:
 		return w.interrupt(ctx, b.stop, func(s syscall.Signal) error { return syscall.Kill(w.server.PID(), s) })
 	case stopBroker:
@@ -138,7 +148,7 @@ func (w *world) deal(ctx context.Context, b *blow, t *tally) error {
 			return w.broker.Resume()
 		})
 	case otherWidth:
-		t.rescales++
+		s.rescales++
 		if err := w.rescale(ctx, b.width); err != nil {
 			return err
 		}
@@ -149,7 +159,22 @@ func (w *world) deal(ctx context.Context, b *blow, t *tally) error {
 	case otherVersion:
 		return w.upgrade(ctx)
 	}
-	return w.strikeOnce(ctx, &b.fault, t)
+	return w.strikeOnce(ctx, &b.fault, &s.tally)
+}
+
+// rest makes a lull, and has a sample taken at its end.
+func (w *world) rest(ctx context.Context, s *soaked) error {
+	w.lull.Store(true)
+	defer w.lull.Store(false)
+	if err := pause(ctx, lullFor); err != nil {
+		return err
+	}
+	select {
+	case s.rested <- struct{}{}: // it is taken now
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return pause(ctx, sampleEvery)
 }
 
 // interrupt stops a process for a while.

@@ -74,10 +74,10 @@ soak is. %s
 | blow | times |
 |---|---|
 `, w.soak, w.seed, w.rate, burstTimes, w.kafka, outcome, lastLine(&s.tally, &s.verdict))
-	for _, kind := range slices.Concat(killers, mild) {
+	for _, kind := range slices.Concat(killers, mild, []string{lull}) {
 		fmt.Fprintf(&b, "| %s | %d |\n", kind, s.blows[kind])
 	}
-	b.WriteString("\nLevels, which a tenth of the samples stay below, and their slopes are of the last process for memory, goroutines, files and latency, and of the whole run for disk.\n\n")
+	b.WriteString("\nLevels, which a tenth of the samples stay below, and their slopes are of the last process for memory, goroutines, files and latency, and of the whole run for disk. A figure at rest has one sample of each lull.\n\n")
 	err := growth.Write(&b, findings, s.samples)
 	return b.Bytes(), err
 }

@@ -51,6 +51,7 @@ type world struct {
 	store       *redisserver.Server // nil where state is not there
 	replicated  replicated          // in its place, with a replica
 	came        atomic.Int64        // outputs that were seen so far
+	lull        atomic.Bool         // no input and no request is given
 	parallelism int
 	version     int // which build of the guest is deployed
 }

@@ -24,6 +24,7 @@ type Sample struct {
 	At         time.Duration // since the run began
 	Life       int           // of the server's process: another number is another process
 	Steady     bool          // the work was the usual one: only such samples are judged
+	Rested     bool          // there has been no work for a while: such are judged apart
 	Memory     int64         // resident, in bytes
 	Goroutines int64
 	Files      int64         // open, sockets included
@@ -57,6 +58,9 @@ var figures = []figure{
 	{"latency, ms", int64(time.Millisecond), false, int64(100 * time.Millisecond), func(s *Sample) int64 { return int64(s.Latency) }},
 }
 
+// atRest is how many of the first figures are judged once more, of a server that has no work: then they have none of its garbage and buffers.
+const atRest = 3
+
 // Finding is the judgement of one figure.
 type Finding struct {
 	Figure  string
@@ -67,7 +71,7 @@ type Finding struct {
 	Verdict Verdict
 }
 
-// Judge judges every figure, or says that there are too few samples for one.
+// Judge judges every figure, or says that there are too few samples for one. Those at rest it leaves out then.
 func Judge(samples []Sample) ([]Finding, error) {
 	var findings []Finding
 	for _, f := range figures {
@@ -75,20 +79,30 @@ func Judge(samples []Sample) ([]Finding, error) {
 		if !f.whole {
 			part = lastLife(samples)
 		}
-		part = steady(part)
+		part = those(part, func(s *Sample) bool { return s.Steady })
 		if len(part) < least {
 			return nil, fmt.Errorf("judge %s: %d samples of steady work are too few, %d are needed", f.name, len(part), least)
 		}
-		n := len(part)
-		early, late := f.level(part[n/5:2*n/5]), f.level(part[4*n/5:])
-		found := Finding{Figure: f.name, Samples: n, Early: early / float64(f.unit), Late: late / float64(f.unit), Slope: f.fit(part[n/5:])}
-		found.Verdict = found.Slope.verdict()
-		if late > maxRatio*max(early, float64(f.floor)) {
-			found.Verdict = Grows
+		findings = append(findings, f.judge(part))
+	}
+	if rested := those(lastLife(samples), func(s *Sample) bool { return s.Rested }); len(rested) >= least {
+		for _, f := range figures[:atRest] {
+			f.name += ", at rest"
+			findings = append(findings, f.judge(rested))
 		}
-		findings = append(findings, found)
 	}
 	return findings, nil
+}
+
+func (f *figure) judge(samples []Sample) Finding {
+	n := len(samples)
+	early, late := f.level(samples[n/5:2*n/5]), f.level(samples[4*n/5:])
+	found := Finding{Figure: f.name, Samples: n, Early: early / float64(f.unit), Late: late / float64(f.unit), Slope: f.fit(samples[n/5:])}
+	found.Verdict = found.Slope.verdict()
+	if late > maxRatio*max(early, float64(f.floor)) {
+		found.Verdict = Grows
+	}
+	return found
 }
 
 // lastLife are the samples of the process that lived last.
@@ -100,9 +114,9 @@ func lastLife(samples []Sample) []Sample {
 	return samples[from:]
 }
 
-func steady(samples []Sample) (kept []Sample) {
+func those(samples []Sample, wanted func(*Sample) bool) (kept []Sample) {
 	for _, s := range samples {
-		if s.Steady {
+		if wanted(&s) {
 			kept = append(kept, s)
 		}
 	}

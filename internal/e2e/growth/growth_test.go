@@ -116,3 +116,19 @@ func TestTheTableHasTheFirstAndTheLastSampleAndIsShort(t *testing.T) {
 		}
 	}
 }
+
+func TestALeakThatWorkHidesShowsAtRest(t *testing.T) {
+	for leak, want := range map[int64]string{0: "", 4 << 10: "memory, MB, at rest"} {
+		samples := steady(720)
+		for i := range samples {
+			s := &samples[i]
+			s.Memory += int64(i/36*7%5) << 23 // buffers, which come and go
+			if i%24 == 23 {
+				s.Steady, s.Rested, s.Memory = false, true, 90<<20+int64(i)*leak
+			}
+		}
+		if got := grown(t, samples); got != want {
+			t.Errorf("with a leak of %d bytes in a sample %q grows, want %q", leak, got, want)
+		}
+	}
+}
