@@ -61,8 +61,32 @@ func recordBound(r *router.EgressRecord) int {
 }
 
 // add appends r, which is record number index of its outbox, and returns true: unless the batch would then have more than
-// limit bytes. Its first record a batch takes at any size.
+// limit bytes. Its first record a batch takes at any size. A later one with key and value, without headers, and whose numbers are all
+// short is written here, in half the instructions (BenchmarkOutboxIntoBatches); any other by addAny.
 func (b *batch) add(r *router.EgressRecord, index int32, limit int) bool {
+	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.count), uint(len(r.Key)), uint(len(r.Value))
+	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value // with attributes and the number of headers
+	from := len(b.plain)
+	whole := from + int(shortSize(2*size)+size)
+	if time|count|2*size >= shortLimit || count == 0 || r.Key == nil || r.Value == nil || len(r.Ext) > 0 || whole > limit || whole+len(shortHead{}) > cap(b.plain) {
+		return b.addAny(r, index, limit)
+	}
+	b.plain = b.plain[:whole]
+	p := b.plain[from:cap(b.plain)]
+	h := (*shortHead)(p)
+	at := h.put(h.put(0, 2*size), 0)
+	at = h.put(h.put(h.put(at, time), count), 2*key)
+	copy(p[at:at+key], r.Key)
+	p = p[at+key:]
+	p = p[(*shortHead)(p).put(0, 2*value):]
+	p[value] = 0
+	copy(p[:value], r.Value)
+	b.took(r.Time, index)
+	return true
+}
+
+// addAny is add for a record of any kind.
+func (b *batch) addAny(r *router.EgressRecord, index int32, limit int) bool {
 	if b.count == 0 {
 		b.first, b.latest = r.Time, r.Time
 	}

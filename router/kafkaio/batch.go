@@ -129,8 +129,38 @@ func (w *walker) start(v *batchView, plain []byte) {
 }
 
 // next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
-// follows.
+// follows. One with key and value whose numbers are all short is read here, in a third of the instructions (BenchmarkPoll); any other, and
+// what is damaged, by nextAny.
 func (w *walker) next(r *router.Record) (headers []byte, err error) {
+	b := w.all[w.at:]
+	if len(b) < len(shortHead{}) {
+		return w.nextAny(r)
+	}
+	h := (*shortHead)(b)
+	size, at := h.take(0)
+	end := at + size>>1
+	time, at := h.take(at + 1)
+	delta, at := h.take(at)
+	keyBytes, key := h.take(at)
+	at = key + keyBytes>>1
+	if end > uint(len(b)) || at+2 > end {
+		return w.nextAny(r)
+	}
+	valueBytes, value := takeShort(b[at], b[at+1], at)
+	last, offset := value+valueBytes>>1, int64(delta>>1)
+	if all := size | delta | keyBytes | valueBytes; all|time >= shortLimit || all&1 != 0 || last >= end || offset < w.least || offset > w.most || w.left == 1 {
+		return w.nextAny(r)
+	}
+	if r.Time = w.time; !w.fixed {
+		r.Time += int64(time>>1) ^ -int64(time&1)
+	}
+	r.Offset, r.Key, r.Value = w.base+offset, b[key:at:at], b[value:last:last]
+	w.at, w.least, w.left = w.at+int(end), offset+1, w.left-1
+	return b[last:end], nil
+}
+
+// nextAny is next for a record of any kind.
+func (w *walker) nextAny(r *router.Record) (headers []byte, err error) {
 	size, at := varintAt(w.all, w.at, 32)
 	if at < 0 || size < 1 || size > int64(len(w.all)-at) {
 		return nil, errBatch

@@ -1,0 +1,102 @@
+package kafkaio
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
+
+// nearShort draws a record whose numbers are near where a varint gets another byte.
+func nearShort(random *rand.Rand) *router.EgressRecord {
+	near := func() int { return max([]int{0, 20, 20, 50, 64, 64, 8100, 8192}[random.IntN(8)]+random.IntN(9)-4, -1) }
+	some := func(fill byte) []byte {
+		if n := near(); n >= 0 {
+			return bytes.Repeat([]byte{fill}, n)
+		}
+		return nil
+	}
+	r := &router.EgressRecord{Key: some(0x81), Value: some(0xfe), Time: 1e6 + int64(near()*(1-2*random.IntN(2)))}
+	if random.IntN(10) == 0 {
+		r.Ext = functions.AppendHeader(nil, []byte("name"), some(3))
+	}
+	return r
+}
+
+func TestShortNumbersAreWrittenAsAllOthers(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var got, want batch
+	for round := range 300 {
+		got.reset()
+		want.reset()
+		limit := random.IntN(200_000)
+		for n, fits := int32(0), true; fits; n++ {
+			r := nearShort(random)
+			switch {
+			case n == 0:
+				r.Time = 1e6
+			case round%10 == 0 && n < 8185: // up to where the number of a record is long
+				r, limit = &router.EgressRecord{Key: []byte("k"), Value: []byte{}, Time: 1e6}, 400_000
+			}
+			if fits = want.addAny(r, n, limit); got.add(r, n, limit) != fits {
+				t.Fatalf("record %d fits into %d bytes behind %d: %v", n, limit, len(got.plain), !fits)
+			}
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Fatalf("round %d: the batches of %d records differ", round, want.count)
+		}
+	}
+}
+
+// readAlike walks records in both ways, up to the first that is damaged.
+func readAlike(t *testing.T, records []byte, count uint8, fixed bool) {
+	got := walker{all: records, left: int32(count), base: 1000, most: int64(count) + 60, time: 77, fixed: fixed}
+	for want := got; want.left > 0; {
+		var is, should router.Record
+		headers, err := got.next(&is)
+		wanted, damaged := want.nextAny(&should)
+		if (err == nil) != (damaged == nil) {
+			t.Fatalf("%d of %x are left with %v, want %v", want.left, records, err, damaged)
+		}
+		if err != nil {
+			return
+		}
+		if !reflect.DeepEqual(is, should) || !bytes.Equal(headers, wanted) || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%d of %x are left behind %+v %q, want %+v %q", want.left, records, is, headers, should, wanted)
+		}
+	}
+}
+
+func someRecords(random *rand.Rand, count uint8, most int) []byte {
+	var b batch
+	for b.reset(); b.count < int32(count); {
+		if r := nearShort(random); r.Size() < most {
+			b.addAny(r, 0, batchBytes)
+		}
+	}
+	return b.plain[batchHeader:]
+}
+
+func TestShortNumbersAreReadAsAllOthersAlsoWhenTheyAreDamaged(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for round := range 100 {
+		readAlike(t, someRecords(random, 70, batchBytes/70), 70, round%2 == 0)
+		good := someRecords(random, 3, 120)
+		for at := range good {
+			readAlike(t, good[:at], 3, false)
+			records := bytes.Clone(good)
+			for _, records[at] = range []byte{0, 1, 2, 0x7e, 0x80, 0xff, good[at] - 2, good[at] + 1, good[at] + 2} {
+				readAlike(t, records, 3, false)
+			}
+		}
+		readAlike(t, good, 2, false)
+	}
+}
+
+func FuzzShortNumbers(f *testing.F) {
+	f.Add(someRecords(rand.New(rand.NewPCG(1, 2)), 4, 200), uint8(4), false)
+	f.Fuzz(readAlike)
+}
