@@ -149,6 +149,9 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 		found := b.look(entries[:n])
 		for i := range entries[:n] {
 			e, c := &entries[i], &found[i]
+			if c.entry != nil && readPlain(c.entry, now, e) {
+				continue
+			}
 			e.Present, e.Expires, e.Value = false, 0, nil
 			t := c.table
 			if t == nil {
@@ -308,8 +311,10 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 			b.seen = b.seen[:0]
 			seen = b.look(entries[:min(window, len(entries))])
 		}
-		if err := b.write(e, &seen[0]); err != nil {
-			return fmt.Errorf("write state %d of key group %d: %w", e.State, e.Group, err)
+		if c := &seen[0]; c.entry == nil || c.frees != c.table.frees || !c.table.writePlain(c.entry, e) {
+			if err := b.write(e, c); err != nil {
+				return fmt.Errorf("write state %d of key group %d: %w", e.State, e.Group, err)
+			}
 		}
 		entries, seen = entries[1:], seen[1:]
 	}
