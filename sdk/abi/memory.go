@@ -8,6 +8,11 @@ import "unsafe"
 
 func load64(p unsafe.Pointer, at int) uint64 { return *(*uint64)(unsafe.Add(p, at)) }
 
+// load32 and load16 are wide enough for sums of lengths that nobody has checked yet.
+func load32(p unsafe.Pointer, at int) uint64 { return uint64(*(*uint32)(unsafe.Add(p, at))) }
+
+func load16(p unsafe.Pointer, at int) uint64 { return uint64(*(*uint16)(unsafe.Add(p, at))) }
+
 func store64(p unsafe.Pointer, at int, v uint64) { *(*uint64)(unsafe.Add(p, at)) = v }
 
 // storeBytes copies b to a place, and returns where it ends.

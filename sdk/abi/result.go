@@ -1,11 +1,13 @@
 package abi
 
 // Result decodes the effects of a batch. Open checks everything once, so that walking it cannot fail: groups with Next,
-// and in each group its state writes and its ops, in any interleaving. All it hands out are views of the opened bytes.
+// and in each group its state writes and its ops, in any interleaving. All it hands out are views of the opened bytes, which
+// must stay as they are.
 type Result struct {
 	out    []byte
-	groups int // not yet visited
-	next   int // where the next group starts
+	groups int    // not yet visited
+	next   int    // where the next group starts
+	single uint64 // a bit for each of the next groups, from the lowest on: it is a Single
 
 	done  int
 	code  uint16
@@ -37,8 +39,12 @@ func (r *Result) Open(out []byte, groups int, counts []int) error {
 		return &Error{true, faultShort, 12}
 	}
 	first := resultHeader + pad8(int(ext))
-	at := first
+	at, single := first, uint64(0)
 	for i := range groups {
+		if n := checkSingle(out, at); n > 0 && counts[i] == 1 {
+			at, single = at+n, single|1<<i
+			continue
+		}
 		n, err := checkGroup(out, at, counts[i])
 		if err != nil {
 			return err
@@ -48,7 +54,7 @@ func (r *Result) Open(out []byte, groups int, counts []int) error {
 	if at != len(out) {
 		return &Error{true, faultLength, at}
 	}
-	r.out, r.groups, r.next = out, groups, first
+	r.out, r.groups, r.next, r.single = out, groups, first, single
 	return nil
 }
 
@@ -150,7 +156,7 @@ func (r *Result) Next() bool {
 	if r.groups == 0 {
 		return false
 	}
-	r.groups--
+	r.groups, r.single = r.groups-1, r.single>>1
 	r.group = r.next
 	r.next += int(le.Uint32(r.header()[:]))
 	r.Rewind()

@@ -1,0 +1,112 @@
+package abi
+
+import (
+	"bytes"
+	"testing"
+)
+
+// singles are results of one group each: with an op and a write, with one of them, and with neither.
+func singles() (all [][]byte) {
+	for shape := range 6 {
+		var w Writer
+		out := make([]byte, 256)
+		w.Reset(out)
+		w.Group()
+		if kind := OpKind(shape % 3); kind != 0 {
+			w.Op(&Op{Kind: kind, Target: []byte("a/b"), Key: []byte("key"), Value: []byte("a value")})
+		}
+		if w.Commit(); shape >= 3 {
+			w.State(2, []byte("state"), false)
+		}
+		all = append(all, out[:w.Finish()])
+	}
+	return all
+}
+
+// agrees holds a group that passes for a Single against what reads all groups, and says whether it has passed.
+func agrees(t *testing.T, out []byte) bool {
+	n := checkSingle(out, resultHeader)
+	if n == 0 {
+		return false
+	}
+	if want, err := checkGroup(out, resultHeader, 1); n != want || err != nil {
+		t.Fatalf("%x is a Single of %d bytes, and a group of %d: %v", out, n, want, err)
+	}
+	r := Result{out: out, groups: 1, next: resultHeader, single: 1}
+	s, _ := r.Single()
+	r.Next()
+	var write StateWrite
+	if r.NextState(&write) != s.Sets() || r.NextState(&write) || r.Done() != 1 || r.code != 0 {
+		t.Fatalf("%x is no Single that sets a state, or none: %v", out, s.Sets())
+	}
+	if s.Sets() {
+		if index, value := s.State(); index != write.Index || write.Delete || len(value) == 0 || !bytes.Equal(value, write.Value) {
+			t.Fatalf("%x sets %d to %q, want %+v", out, index, value, write)
+		}
+	}
+	var op Op
+	if r.NextOp(&op); op.Kind != s.Kind() || op.Kind > Egress || r.Ops() != 0 || op.NoKey || op.NoValue || len(op.Topic)+len(op.Type)+len(op.Ext) > 0 {
+		t.Fatalf("%x has an op of kind %d, want %+v", out, s.Kind(), op)
+	}
+	if op.Kind != 0 && (len(op.Value) == 0 || !bytes.Equal(s.Target(), op.Target) || !bytes.Equal(s.Key(), op.Key) || !bytes.Equal(s.Value(), op.Value)) {
+		t.Fatalf("%x has %q %q %q, want %+v", out, s.Target(), s.Key(), s.Value(), op)
+	}
+	return true
+}
+
+func TestASingleIsWhatAnyGroupWouldBeWhicheverByteChanges(t *testing.T) {
+	for _, good := range singles() {
+		if !agrees(t, good) {
+			t.Errorf("%x is no Single", good)
+		}
+		for at := range good {
+			agrees(t, good[:at:at])
+			out := bytes.Clone(good)
+			for value := range 256 {
+				out[at] = byte(value)
+				agrees(t, out)
+			}
+		}
+	}
+}
+
+func TestSinglesAndOtherGroupsAreVisitedInTheirOrder(t *testing.T) {
+	var w Writer
+	out, counts := make([]byte, 8192), make([]int, 70)
+	w.Reset(out)
+	for i := range counts {
+		w.Group()
+		for counts[i] < 1+i%3/2 {
+			w.Commit()
+			counts[i]++
+		}
+		w.State(i, []byte("x"), false)
+	}
+	var r Result
+	if err := r.Open(out[:w.Finish()], len(counts), counts); err != nil {
+		t.Fatal(err)
+	}
+	for i := range counts {
+		var write StateWrite
+		s, single := r.Single()
+		if single && i%2 == 0 {
+			write.Index, _ = s.State()
+			r.Pass(s)
+		} else if r.Next() {
+			r.NextState(&write)
+		}
+		if write.Index != i || single != (counts[i] == 1 && i < 64) {
+			t.Fatalf("group %d sets state %d; a Single: %v", i, write.Index, single)
+		}
+	}
+	if counts[0]++; r.Next() || r.Open(r.out, len(counts), counts) == nil {
+		t.Error("there is one more group, or one of two messages may be done alone")
+	}
+}
+
+func FuzzSingle(f *testing.F) {
+	for _, out := range singles() {
+		f.Add(out)
+	}
+	f.Fuzz(func(t *testing.T, out []byte) { agrees(t, out) })
+}
