@@ -60,10 +60,16 @@ func (b *batch) full() bool { return b.n == batchMessages || b.bytes >= batchByt
 // add puts a message into the group of its address. It copies field by field, as the loops around it write their structs in place: a
 // copy in wide moves of what was written a moment ago waits for those writes, which takes a twentieth of BenchmarkEngine.
 func (b *batch) add(m *functions.Message, hash uint64) {
-	i := int16(b.n)
-	to := &b.messages[i]
+	to := &b.messages[b.n]
 	to.Target, to.Sender, to.Kind, to.Attempts, to.Time = m.Target, m.Sender, m.Kind, m.Attempts, m.Time
 	to.Key, to.SenderKey, to.Value, to.Ext = m.Key, m.SenderKey, m.Value, m.Ext
+	b.join(hash)
+}
+
+// join is add for a message that has been written to its place, behind the others.
+func (b *batch) join(hash uint64) {
+	i := int16(b.n)
+	m := &b.messages[i]
 	b.next[i] = -1
 	b.n++
 	b.bytes += len(m.Key) + len(m.Value) + len(m.Ext)
@@ -279,10 +285,8 @@ func (t *task) call(module int, b *batch) error {
 		t.maps.resolve()
 	}
 	t.writes, t.written, t.named = t.writes[:0], t.written[:0], named{}
-	for i := 0; b.result.Next(); i++ {
-		if err := t.applyGroup(b, i); err != nil {
-			return err
-		}
+	if err := t.applyAll(b); err != nil {
+		return err
 	}
 	if cap(t.effects) > manyEffects {
 		t.effects = nil

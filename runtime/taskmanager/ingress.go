@@ -89,50 +89,97 @@ func (t *task) poll(in *ingress) error {
 // take makes messages of records, and brings each on its way.
 func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	route := &in.routes[fetch.Topic]
-	message := functions.Message{Sender: functions.NoSender, Kind: functions.KindIngress}
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
-	for i := range fetch.Records {
-		record := &fetch.Records[i]
-		if in.alone && t.overlaps(in, record) {
-			t.stats.skipped.Add(1)
+	module := -1 // of usual records
+	if straight && !in.alone && route.keyHeader == "" && len(route.targets) == 1 {
+		module = t.program.functions[route.targets[0]].module
+	}
+	for records := fetch.Records; len(records) > 0; {
+		n := 0
+		if module >= 0 && len(t.retries.blocked) == 0 && usual(&records[0]) {
+			n = t.takeUsual(in, fetch, records[:t.spans.unsampled(len(records))], &t.batches[module])
+		}
+		var err error
+		if n > 0 {
+			t.spans.passed(n)
+			err = t.callFull(module)
+		} else {
+			n, err = 1, t.takeAny(in, fetch, &records[0], straight)
+		}
+		if err != nil {
+			return err
+		}
+		records = records[n:]
+	}
+	return nil
+}
+
+// usual says that a record has no headers, and nothing that an ingress would object to.
+func usual(r *router.Record) bool {
+	return len(r.Headers) == 0 && !r.Oversized && len(r.Key) > 0 && len(r.Key) <= maxKeyBytes && r.Value != nil
+}
+
+// takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
+// holds them back, and none is sampled. It takes a twentieth of the instructions off BenchmarkEngine.
+func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
+	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), len(in.origin)-len(fetch.Partition.Topic)-8
+	first, last := functions.Range(t.id, t.groups, t.tasks)
+	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
+		r, from := &records[n], len(in.ext)
+		in.ext = append(in.ext, in.origin...)
+		ext := in.ext[from:][:size:size]
+		binary.LittleEndian.PutUint64(ext[offset:], uint64(r.Offset))
+		hash := functions.Hash(r.Key)
+		m := &b.messages[b.n]
+		m.Target, m.Sender, m.Kind, m.Attempts, m.Time = target, functions.NoSender, functions.KindIngress, 0, r.Time
+		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
+		t.account.spent[ingressBytes] += int64(len(r.Key) + len(r.Value))
+		if group := functions.GroupOf(hash, t.groups); int(group) < first || int(group) >= last {
+			t.send(functions.Owner(group, t.groups, t.tasks), m)
 			continue
 		}
-		t.account.spent[ingressBytes] += int64(len(record.Key) + len(record.Value))
-		key, bad, policy := admit(in.spec, route, record)
-		if bad != "" {
-			if err := t.reject(in, fetch, record, bad, policy); err != nil {
+		b.join(hash)
+	}
+	return n
+}
+
+// takeAny makes the messages of a record, one for each target.
+func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, straight bool) error {
+	if in.alone && t.overlaps(in, record) {
+		t.stats.skipped.Add(1)
+		return nil
+	}
+	t.account.spent[ingressBytes] += int64(len(record.Key) + len(record.Value))
+	route := &in.routes[fetch.Topic]
+	key, bad, policy := admit(in.spec, route, record)
+	if bad != "" {
+		return t.reject(in, fetch, record, bad, policy)
+	}
+	from := len(in.ext) // what a batch holds of it stays, also when it grows
+	if t.spans != nil {
+		in.ext = t.spans.arrive(in.ext, record)
+	}
+	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
+	var message functions.Message // its fields one by one, as in batch.add
+	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time
+	message.Key, message.Value, message.Ext = key, record.Value, in.ext[from:len(in.ext):len(in.ext)]
+	// To the limit of the ingress headers without name and value are nothing, and here they have 10 bytes each.
+	if len(record.Headers) > 0 && message.Size() > functions.MaxMessageBytes {
+		bad := fmt.Sprintf("record makes a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
+		return t.reject(in, fetch, record, bad, in.spec.Invalid.Oversize)
+	}
+	hash := functions.Hash(key)
+	owner := functions.Owner(functions.GroupOf(hash, t.groups), t.groups, t.tasks)
+	for _, target := range route.targets {
+		message.Target = target
+		switch {
+		case owner != t.id:
+			t.send(owner, &message)
+		case !straight:
+			t.mailbox.append(&message)
+		default:
+			if err := t.place(&message, hash); err != nil {
 				return err
-			}
-			continue
-		}
-		from := len(in.ext) // what a batch holds of it stays, also when it grows
-		if t.spans != nil {
-			in.ext = t.spans.arrive(in.ext, record)
-		}
-		in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
-		message.Attempts, message.Time = 0, record.Time
-		message.Key, message.Value, message.Ext = key, record.Value, in.ext[from:len(in.ext):len(in.ext)]
-		// To the limit of the ingress headers without name and value are nothing, and here they have 10 bytes each.
-		if len(record.Headers) > 0 && message.Size() > functions.MaxMessageBytes {
-			bad := fmt.Sprintf("record makes a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
-			if err := t.reject(in, fetch, record, bad, in.spec.Invalid.Oversize); err != nil {
-				return err
-			}
-			continue
-		}
-		hash := functions.Hash(key)
-		owner := functions.Owner(functions.GroupOf(hash, t.groups), t.groups, t.tasks)
-		for _, target := range route.targets {
-			message.Target = target
-			switch {
-			case owner != t.id:
-				t.send(owner, &message)
-			case !straight:
-				t.mailbox.append(&message)
-			default:
-				if err := t.place(&message, hash); err != nil {
-					return err
-				}
 			}
 		}
 	}
@@ -148,8 +195,13 @@ func (t *task) place(m *functions.Message, hash uint64) error {
 	if module < 0 {
 		return t.fail(m, noModule)
 	}
+	t.batches[module].add(m, hash)
+	return t.callFull(module)
+}
+
+// callFull runs the batch of a module if it is full.
+func (t *task) callFull(module int) error {
 	b := &t.batches[module]
-	b.add(m, hash)
 	if !b.full() {
 		return nil
 	}

@@ -105,6 +105,21 @@ func (s *spans) arrive(ext []byte, record *router.Record) []byte {
 	return functions.AppendTrace(ext, &parent, time.Now().UnixMicro())
 }
 
+// unsampled is how many of the next n records arrive would leave as they are, if they have no headers.
+func (s *spans) unsampled(n int) int {
+	if s == nil {
+		return n
+	}
+	return min(max(s.gap, 0), n)
+}
+
+// passed takes the place of arrive for so many of these.
+func (s *spans) passed(n int) {
+	if s != nil {
+		s.gap -= n
+	}
+}
+
 // begin opens the spans of a batch that is about to be called.
 func (s *spans) begin(t *task, b *batch) {
 	for i := range b.n {
@@ -162,7 +177,7 @@ func (s *spans) end() {
 
 // of is the span of a message of the batch, or nil.
 func (s *spans) of(m *functions.Message) *invocationSpan {
-	if s == nil || len(s.open) == 0 || len(m.Ext) == 0 {
+	if !s.any() || len(m.Ext) == 0 {
 		return nil
 	}
 	for i := range s.open {
@@ -172,6 +187,9 @@ func (s *spans) of(m *functions.Message) *invocationSpan {
 	}
 	return nil
 }
+
+// any says that an invocation of the batch at hand has a span.
+func (s *spans) any() bool { return s != nil && len(s.open) > 0 }
 
 // failed marks the span of a message whose invocation failed, or is to be made again alone.
 func (s *spans) failed(m *functions.Message, cause string) {
