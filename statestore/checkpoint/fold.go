@@ -37,9 +37,14 @@ const (
 )
 
 // restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
-// manifests repeat what it joins.
+// manifests repeat what it joins. A fold that takes away more of other kind than it reads, and half of maxRest, is short too, and as much is
+// about to come: beside a slow one that would be joined, and each change be read twice (scenario throughput).
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
-	if kind == KindDelta || blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes {
+	base, delta, other := blocks(bases...), blocks(deltas...), int64(0)
+	for _, ref := range deltas {
+		other += ref.Rest
+	}
+	if kind == KindDelta || delta > hurryDeltas*base+foldFloorBytes || other > max(base+delta, maxRest/2) {
 		return hurryShare
 	}
 	return restShare
