@@ -455,3 +455,22 @@ func TestASealedEpochIsWhatWasWrittenHoweverOftenItChanged(t *testing.T) {
 		t.Errorf("%d bytes sealed for two keys", total)
 	}
 }
+
+func TestKeysWithOneHashAreToldApartInABatch(t *testing.T) {
+	b := open(t, memory.Config{})
+	alike := func(values ...string) (entries []statestore.Entry) {
+		for i, key := range []string{"ann", "bob", "cyd"}[:len(values)] {
+			e := entry(key, values[i])
+			e.Hash, e.Group = 7<<40, 0
+			entries = append(entries, e)
+		}
+		return entries
+	}
+	for _, values := range [][]string{{"1", "2"}, {"3", "4"}} {
+		write(t, b, alike(values...)...)
+		read := alike("", "", "")
+		if err := b.Read(1, read); err != nil || string(read[0].Value) != values[0] || string(read[1].Value) != values[1] || read[2].Present {
+			t.Fatalf("%q are read as %+v, error %v", values, read, err)
+		}
+	}
+}
