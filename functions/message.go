@@ -145,9 +145,6 @@ func Ext(b []byte, tag Tag) []byte {
 		if Tag(b[0]) == tag {
 			return b[8:end:end]
 		}
-		if end == uint64(len(b)) { // most have one
-			break
-		}
 		b = b[end:]
 	}
 	return nil

@@ -28,6 +28,8 @@ const (
 	impatientOneIn = 10
 	againOneIn     = 7
 	maxPatience    = 30 * time.Millisecond
+	// recalled is how many of its last requests a client may send again: those of some hours of a soak, where answers are kept for a day.
+	recalled = 1000
 )
 
 // client makes requests until enough is closed, each until it is answered.
@@ -89,9 +91,9 @@ func (c *client) request(ctx context.Context) error {
 	return nil
 }
 
-// recall sends any earlier request again, which must have the answer that it had.
+// recall sends an earlier request again, which must have the answer that it had.
 func (c *client) recall(ctx context.Context) error {
-	at := c.random.IntN(len(c.answers))
+	at := len(c.answers) - 1 - c.random.IntN(min(len(c.answers), recalled))
 	answer, err := c.ask(ctx, uint32(at+1))
 	if err == nil && answer != c.answers[at] {
 		return fmt.Errorf("request %d of client %d was answered with %d, and now with %d", at+1, c.id, c.answers[at], answer)

@@ -22,6 +22,7 @@ func TestASoakDealsEveryBlowAndLeavesTheServerAliveInTheSecondHalf(t *testing.T)
 			last, longest := time.Duration(0), time.Duration(0)
 			for _, b := range soakPlan(d, rand.New(rand.NewPCG(seed, 2))) {
 				s.blows[b.kind]++
+				s.samples = append(s.samples, growth.Sample{Rested: b.kind == lull})
 				if b.at < last || b.at > d {
 					t.Errorf("%v, seed %d: a blow at %v after one at %v", d, seed, b.at, last)
 				}
@@ -112,6 +113,16 @@ func TestASoakWithoutAKindOfBlowProvesNothing(t *testing.T) {
 		if err := s.enough(); err == nil || !strings.Contains(err.Error(), missing) {
 			t.Errorf("without %s: %v", missing, err)
 		}
+	}
+}
+
+func TestASoakWithLullsThatWereNotSampledProvesNothing(t *testing.T) {
+	s := &soaked{blows: map[string]int{lull: 15}, samples: slices.Repeat([]growth.Sample{{Rested: true}, {}}, growth.LeastRests-1)}
+	for _, kind := range slices.Concat(killers, mild) {
+		s.blows[kind] = 1
+	}
+	if err := s.enough(); err == nil {
+		t.Error("it is enough")
 	}
 }
 

@@ -28,8 +28,8 @@ const (
 	longStopFrom  = 10 * time.Minute
 	// lullFor is how long a lull lasts. A server looks for tasks at rest every 5 s: the second look finds them, and the third gives their memory back.
 	lullFor = 20 * time.Second
-	// lullsFrom is the shortest run that has lulls: its second half has room for five, which can be judged.
-	lullsFrom = 20 * time.Minute
+	// lullsFrom is the shortest run that has lulls: its second half has 14, and growth.LeastRests have to be sampled.
+	lullsFrom = 56 * time.Minute
 )
 
 // The blows that a soak deals.

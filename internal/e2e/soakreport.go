@@ -52,6 +52,15 @@ func (s *soaked) enough() error {
 			return fmt.Errorf("there was no blow of the kind: %s", kind)
 		}
 	}
+	rests := 0
+	for i := range s.samples {
+		if s.samples[i].Rested {
+			rests++
+		}
+	}
+	if s.blows[lull] > 0 && rests < growth.LeastRests {
+		return fmt.Errorf("%d samples at rest are too few, %d are needed", rests, growth.LeastRests)
+	}
 	return nil
 }
 

@@ -33,14 +33,11 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 	l.staged = l.staged[:0]
 	there, index := l.there[number], int32(0)
 	var to *target
-	r := new(router.EgressRecord)
 	for _, b := range outbox {
-		for len(b) > 0 {
-			n, err := router.ParseEgress(b, r)
+		for r, err := range router.EgressRecords(b) {
 			if err != nil {
 				return err
 			}
-			b = b[n:]
 			if to == nil || to.t.name != string(r.Topic) {
 				t, err := l.e.destination(ctx, r, int(index))
 				if err != nil {

@@ -19,12 +19,15 @@ const maxRatio = 1.2
 // least is how many samples can be judged: one in each fifth.
 const least = 5
 
+// LeastRests is how many samples at rest can be judged: one for each stretch of a slope, behind a fifth that warms up.
+const LeastRests = 12
+
 // Sample is what was seen at one moment.
 type Sample struct {
 	At         time.Duration // since the run began
 	Life       int           // of the server's process: another number is another process
-	Steady     bool          // the work was the usual one: only such samples are judged
-	Rested     bool          // there has been no work for a while: such are judged apart
+	Steady     bool          // the work was the usual one: such samples are judged
+	Rested     bool          // there has been no work for a while: such are too, apart
 	Memory     int64         // resident, in bytes
 	Goroutines int64
 	Files      int64         // open, sockets included
@@ -58,7 +61,7 @@ var figures = []figure{
 	{"latency, ms", int64(time.Millisecond), false, int64(100 * time.Millisecond), func(s *Sample) int64 { return int64(s.Latency) }},
 }
 
-// atRest is how many of the first figures are judged once more, of a server that has no work: then they have none of its garbage and buffers.
+// atRest is how many of the first figures are judged once more, of a server that has no work: then they have none of its garbage and buffers, and half the floor.
 const atRest = 3
 
 // Finding is the judgement of one figure.
@@ -85,9 +88,9 @@ func Judge(samples []Sample) ([]Finding, error) {
 		}
 		findings = append(findings, f.judge(part))
 	}
-	if rested := those(lastLife(samples), func(s *Sample) bool { return s.Rested }); len(rested) >= least {
+	if rested := those(lastLife(samples), func(s *Sample) bool { return s.Rested }); len(rested) >= LeastRests {
 		for _, f := range figures[:atRest] {
-			f.name += ", at rest"
+			f.name, f.floor = f.name+", at rest", f.floor/2
 			findings = append(findings, f.judge(rested))
 		}
 	}

@@ -13,7 +13,7 @@ const (
 	// a fold, and a fit to them would claim too small an error; levels of a minute and more hardly are, and no peak moves them.
 	stretches = 10
 	// doubt is how many standard errors a slope has to be away from maxSlope: Student's t with stretches-2 degrees of freedom is
-	// beyond it once in a thousand, so that one run in two hundred fails whose five figures all grow by just maxSlope.
+	// beyond it once in a thousand, so that one run in 125 fails whose eight figures all grow by just maxSlope.
 	doubt = 4.5
 	// leastScatter is what levels are taken to be off their line at least: figures are whole numbers, and one file more is no trend.
 	leastScatter = 0.5
