@@ -194,7 +194,9 @@ func sameKey(a, b []byte) bool {
 }
 
 // keyAt is where the key of an entry with this header begins.
-func keyAt(header uint64) uint64 { return entryHeaderBytes + header>>32&markExpires/markExpires*expiresBytes }
+func keyAt(header uint64) uint64 {
+	return entryHeaderBytes + header>>32&markExpires/markExpires*expiresBytes
+}
 
 // reindex makes an index of the result with room for so many states and keys.
 func (f *Folder) reindex(entries int) {

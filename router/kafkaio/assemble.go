@@ -62,7 +62,7 @@ func recordBound(r *router.EgressRecord) int {
 
 // add appends r, which is record number index of its outbox, and returns true: unless the batch would then have more than
 // limit bytes. Its first record a batch takes at any size. A later one with key and value, without headers, and whose numbers are all
-// short is written here, in half the instructions (BenchmarkOutboxIntoBatches); any other by addAny.
+// short is written here, in two thirds of the instructions (BenchmarkOutboxIntoBatches); any other by addAny.
 func (b *batch) add(r *router.EgressRecord, index int32, limit int) bool {
 	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.count), uint(len(r.Key)), uint(len(r.Value))
 	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value // with attributes and the number of headers

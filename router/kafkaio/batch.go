@@ -129,7 +129,7 @@ func (w *walker) start(v *batchView, plain []byte) {
 }
 
 // next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
-// follows. One with key and value whose numbers are all short is read here, in a third of the instructions (BenchmarkPoll); any other, and
+// follows. One with key and value whose numbers are all short is read here, in half the instructions (BenchmarkPoll); any other, and
 // what is damaged, by nextAny.
 func (w *walker) next(r *router.Record) (headers []byte, err error) {
 	b := w.all[w.at:]

@@ -120,7 +120,7 @@ func usual(r *router.Record) bool {
 }
 
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
-// holds them back, and none is sampled. It takes a twentieth of the instructions off BenchmarkEngine.
+// holds them back, and none is sampled. It takes a twenty-fifth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), len(in.origin)-len(fetch.Partition.Topic)-8
 	first, last := functions.Range(t.id, t.groups, t.tasks)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -33,7 +34,7 @@ func (d *drawing) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 		seldom := func(usual, other []byte) []byte { return [][]byte{other, usual}[min(random.IntN(12), 1)] }
 		for d.reader.NextMessage() {
 			seen := fmt.Appendf(nil, "%d %d %q %q", d.reader.Kind(), d.reader.Time(), d.reader.Value, d.reader.Ext())
-			switch key := seldom(seldom([]byte("ann"), nil), []byte("bert")); random.IntN(3) {
+			switch key := seldom(seldom(fmt.Append(nil, 100+random.IntN(900)), nil), []byte("bert")); random.IntN(3) {
 			case 0:
 				d.writer.Op(&abi.Op{Kind: abi.Egress, Target: seldom(benchEgress, []byte("off")), Key: key, Value: []byte("the same")})
 			case 1:
@@ -50,7 +51,7 @@ func (d *drawing) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 
 // drawnRecords have keys of their own; some have a header, or lack what a record has to have.
 func drawnRecords() []router.Record {
-	records := make([]router.Record, pollRecords)
+	records := make([]router.Record, 4*pollRecords)
 	for i := range records {
 		r := &records[i]
 		r.Key, r.Value, r.Time, r.Offset = fmt.Append(nil, "key ", i), fmt.Append(nil, i), int64(1000+i), int64(2*i)
@@ -83,13 +84,26 @@ func done(t *testing.T, task *task) map[string]any {
 		}
 	}
 	slices.Sort(state)
-	var output []string // a record that is refused does not wait for the batch of those before it
+	output := map[bool][]string{}
 	for r, err := range router.EgressRecords(bytes.Join(task.outboxes.take()[0], nil)) {
-		output = append(output, fmt.Sprint(*r, err))
+		letter := len(r.Ext) > 0
+		output[letter] = append(output[letter], fmt.Sprint(*r, err))
 	}
-	slices.Sort(output)
+	slices.Sort(output[true]) // a record that is refused does not wait for the batch of those before it
+	task.closeFrame(&task.out[1])
+	away := map[functions.Kind][]string{} // nor does one for the other task
+	for _, frame := range task.out[1].queue {
+		var m functions.Message
+		for rest := frame[wire.FrameHeader:]; len(rest) > 0; rest = rest[m.Size():] {
+			if _, err := functions.ParseMessage(rest, &m); err != nil {
+				t.Fatal(err)
+			}
+			away[m.Kind] = append(away[m.Kind], fmt.Sprint(m))
+		}
+	}
 	return map[string]any{
-		"state": state, "output": output, "messages": bytes.Join(task.mailbox.chunks, nil),
+		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
+		"messages": bytes.Join(task.mailbox.chunks, nil),
 		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.spent[ingressBytes],
 	}
 }
@@ -100,6 +114,7 @@ func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 		task := benchTaskOf(t, functions.ExactlyOnce, &endless{}, drawingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 			{Type: benchCounter, States: []functions.StateSpec{{Name: "a"}, {Name: "b", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 5000}}}},
 		}})
+		task.tasks, task.out = 2, make([]outbound, 2) // without credit
 		task.now, task.program.clusters[0].egress = 1e6, &shortKeys{}
 		if err := take(task, &task.ingresses[0]); err != nil {
 			t.Fatal(err)

@@ -3,7 +3,7 @@ package abi
 import "unsafe"
 
 // Single is the commonest kind of group in a result, as a view: one message that has succeeded, has set at most one state, and has at most one op, a Send or an
-// Egress of nothing but a target, a key and a value. No value is empty. It tells what NextState and NextOp do, in a third of their instructions
+// Egress of nothing but a target, a key and a value. No value is empty. It tells what NextState and NextOp do, in less than half their instructions
 // (BenchmarkEngine of runtime/taskmanager).
 type Single struct{ group unsafe.Pointer }
 
@@ -82,7 +82,9 @@ func (s Single) Kind() OpKind {
 }
 
 // Target is that of an op that there is.
-func (s Single) Target() []byte { return within(s.group, groupResult+opHeader, load16(s.group, groupResult+6)) }
+func (s Single) Target() []byte {
+	return within(s.group, groupResult+opHeader, load16(s.group, groupResult+6))
+}
 
 // Key is that of the op.
 func (s Single) Key() []byte {

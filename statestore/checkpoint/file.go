@@ -24,7 +24,7 @@ type directoryFile struct {
 func (f *directoryFile) Size() int64 { return f.size }
 
 // readDirect reads n bytes past the page cache (O_DIRECT, open(2)), into memory that it replaces when there is too little. Nil where that cannot
-// be done or the cache has them, and after any error: ReadAt then does it, or says what is wrong. It is for who reads much, and once: a restore
+// be done or the cache is known to have them, and after any error: ReadAt then does it, or says what is wrong. It is for who reads much, and once: a restore
 // through the page cache takes fresh memory for its state twice over (scenario state).
 func (f *directoryFile) readDirect(memory *[]byte, at int64, n int) []byte {
 	if n < directReadBytes || cached(f.File, at, n) {

@@ -31,7 +31,7 @@ const (
 	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
 	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
 	restShare = 15
-	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
+	// hurryShare is restShare of a join, of a fold that takes much output away, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
 )

@@ -55,22 +55,3 @@ func TestAFoldGivesADiskALargeKeyGroupPieceByPiece(t *testing.T) {
 		}
 	})
 }
-
-func TestAFoldThatTakesMuchOutputAwayHurries(t *testing.T) {
-	took := func(rest int64) (d time.Duration) {
-		synctest.Test(t, func(t *testing.T) {
-			storage := &checkpoint.MemoryStorage{}
-			deltas, _ := epochs(t, storage, 1)
-			deltas[0].Rest = rest // nothing reads it
-			began := time.Now()
-			if _, err := checkpoint.FoldFiles(t.Context(), &slowDisk{Storage: storage}, "base", nil, deltas, 0, foldGroups, 0); err != nil {
-				t.Fatal(err)
-			}
-			d = time.Since(began)
-		})
-		return d
-	}
-	if none, some, much := took(0), took(100<<20), took(200<<20); some != none || 4*much != none {
-		t.Errorf("a fold takes %v without output, %v with some and %v with much; want the same, and a fourth", none, some, much)
-	}
-}

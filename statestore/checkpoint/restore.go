@@ -15,7 +15,7 @@ import (
 )
 
 // readsAhead is how many key groups more than there are processors a restore works on: while all of these load, the storage has one to bring
-// and the next to begin with.
+// and the next to begin with. Each takes the memory of a block.
 const readsAhead = 2
 
 // Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and

@@ -7,9 +7,9 @@ import (
 )
 
 // An entry is plain when it is present, and has its own key and its value in the slab, as nearly all have. Reading one, and giving it another value of the
-// same size, decodes its head once: that takes a tenth of the instructions off BenchmarkEngine of runtime/taskmanager.
+// same size, decodes its head once: that takes a thirtieth of the instructions off BenchmarkEngine of runtime/taskmanager.
 
-// plainValue is the value of p, and whether an expiry stands ahead of it, if p is plain and the entry of e's state and key.
+// plainValue is where the value of p stands, and whether an expiry is ahead of it, if p is plain, of e's state, and has a key as long as e's.
 func plainValue(p []byte, e *statestore.Entry) (from, to int, expires, ok bool) {
 	h := binary.LittleEndian.Uint64(p[4:entryBytes])
 	if uint64(uint32(h)) != uint64(e.State)|uint64(len(e.Key))<<16 || uint16(h>>32)&^(flagExpires|flagShared) != 0 {
@@ -22,16 +22,17 @@ func plainValue(p []byte, e *statestore.Entry) (from, to int, expires, ok bool) 
 // readPlain fills e if p is its entry, plain, and alive at now.
 func readPlain(p []byte, now int64, e *statestore.Entry) bool {
 	from, to, expires, ok := plainValue(p, e)
-	if !ok {
+	if !ok || string(p[entryBytes:entryBytes+len(e.Key)]) != string(e.Key) {
 		return false
 	}
-	if e.Expires = 0; expires {
-		if e.Expires = int64(binary.LittleEndian.Uint64(p[from-expiresBytes:])); e.Expires <= now {
+	var expiry int64
+	if expires {
+		if expiry = int64(binary.LittleEndian.Uint64(p[from-expiresBytes:])); expiry <= now {
 			return false
 		}
 	}
-	e.Present, e.Value = true, p[from:to:to]
-	return string(p[entryBytes:entryBytes+len(e.Key)]) == string(e.Key)
+	e.Present, e.Expires, e.Value = true, expiry, p[from:to:to]
+	return true
 }
 
 // writePlain is Backend.write where p is plain and e's entry, the value keeps its size, and the delta has room. False when it has done nothing.
