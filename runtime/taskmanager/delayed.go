@@ -135,14 +135,15 @@ func (p *parts) uint16() uint16 {
 
 func (p *parts) uvarint() uint64 {
 	v, n := binary.Uvarint(p.b)
-	p.take(uint64(max(n, 0)))
-	p.bad = p.bad || n <= 0
+	if n <= 0 {
+		p.bad = true
+		return 0
+	}
+	p.b = p.b[n:]
 	return v
 }
 
 func (p *parts) varint() int64 {
-	v, n := binary.Varint(p.b)
-	p.take(uint64(max(n, 0)))
-	p.bad = p.bad || n <= 0
-	return v
+	u := p.uvarint()
+	return int64(u>>1) ^ -int64(u&1)
 }

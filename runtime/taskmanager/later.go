@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -147,8 +148,8 @@ func (t *task) sendRung(alarms []rung) (rang bool, err error) {
 		}
 		if b == nil {
 			t.deliver(&d.message)
-		} else if err := t.ring(b, &d.message, hash); err != nil {
-			return false, err
+		} else {
+			t.ring(b, &d.message, hash)
 		}
 		rang = rang || b != nil
 		e.Present, e.Value = false, nil
@@ -185,17 +186,34 @@ func (b *batch) takesTimer(m *functions.Message, hash uint64) bool {
 
 // ring puts a timer into the batch that is being made, ahead of the mailbox. So whatever ran before it was in time to take it back.
 // Only behind a failed message that is tried again it waits as others do.
-func (t *task) ring(b *batch, m *functions.Message, hash uint64) error {
+func (t *task) ring(b *batch, m *functions.Message, hash uint64) {
 	if t.retries.holds(m) {
-		return nil
+		return
 	}
-	t.timers.append(m)
-	if _, err := t.timers.next(m); err != nil { // m is a view that outlives the entry from here on
-		return err
-	}
+	m.Key, m.Value, m.Ext = t.timers.keep(m.Key), t.timers.keep(m.Value), t.timers.keep(m.Ext) // views that outlive the entry
+	m.SenderKey = m.Key
 	t.awaitOpenEpoch()
 	b.add(m, hash)
-	return nil
+}
+
+// scratch is memory for bytes that are needed until batches have run. What was cut from it before it grew stays as it is.
+type scratch []byte
+
+func (c *scratch) keep(b []byte) []byte {
+	if len(b) == 0 {
+		return []byte{}
+	}
+	at := len(*c)
+	*c = append(*c, b...)
+	return (*c)[at:len(*c):len(*c)]
+}
+
+// recycle ends all views, and keeps no more room than usual batches take.
+func (c *scratch) recycle() {
+	buffers.Spoil(*c)
+	if *c = (*c)[:0]; cap(*c) > 4*batchBytes {
+		*c = nil
+	}
 }
 
 // contains finds an entry that was sent already: a message that was delayed twice to the same time has two alarms.

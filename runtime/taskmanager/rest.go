@@ -86,7 +86,7 @@ func (t *task) rest() {
 	t.mailbox.rest()
 	t.alarms.rest()
 	t.yielder.close()
-	t.timers.rest()
+	t.timers = nil
 	t.ahead.entries = nil
 	t.due, t.writes, t.written, t.effects, t.ext, t.maps = dueEntries{}, nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)

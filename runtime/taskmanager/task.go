@@ -78,7 +78,7 @@ type task struct {
 	ext       []byte   // of the message that is being sent
 	alarms    alarms
 	due       dueEntries
-	timers    mailbox // see ring; empty between batches
+	timers    scratch // see ring; empty between batches
 	sequence  uint64
 	emitted   uint64 // records that stats.out does not have yet
 	share     int64  // fuel that each message of the last guest call spent, in the mean

@@ -62,18 +62,17 @@ func formOf(p []byte) uint16     { return binary.LittleEndian.Uint16(p[8:]) }
 func setForm(p []byte, f uint16) { binary.LittleEndian.PutUint16(p[8:], f) }
 func moldOf(p []byte) int        { return int(formOf(p) >> moldShift) }
 
-// places tells where key and value of a timer begin, and where it ends.
+// places tells where key and value of a timer begin, and where it ends. It is small enough to be inlined.
 func places(p []byte) (key, value, end int) {
 	form := int(formOf(p))
-	if k := form >> keyShift & longKey; k != longKey {
-		return timerBytes, timerBytes + k, timerBytes + k + form&shortValue
+	key, k, v := timerBytes, form>>keyShift&longKey, form&shortValue
+	if k == longKey {
+		lengths := binary.LittleEndian.Uint32(p[timerBytes:])
+		if key, k, v = timerBytes+lengthsBytes, int(uint16(lengths)), int(lengths>>16); v == largeValue {
+			v = largeIDBytes
+		}
 	}
-	key = timerBytes + lengthsBytes
-	value = key + int(binary.LittleEndian.Uint16(p[timerBytes:]))
-	if isLarge(p) {
-		return key, value, value + largeIDBytes
-	}
-	return key, value, value + int(binary.LittleEndian.Uint16(p[timerBytes+2:]))
+	return key, key + k, key + k + v
 }
 
 func isLarge(p []byte) bool {
