@@ -3,6 +3,7 @@ package memory
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -17,6 +18,8 @@ const (
 	askedMillis = 10_000
 	// maxSearched bounds what is looked through for one entry, while the task waits: a millisecond or two.
 	maxSearched = 16 << 20
+	// filterBits are a sixteenth of a whole chunk, and records of 30 bytes set a fifteenth of them.
+	filterBits = maxUndoChunk / 2
 )
 
 // undo is what entries were before the epoch changed them, those of all tables in the order of the changes: a task that ends between
@@ -29,12 +32,22 @@ const (
 //
 // in place of the mark, and with key and value in it wherever they are. An entry that was not there is flagged as absent.
 type undo struct {
-	chunks  [][]byte // each as long as what it holds, but for the last
-	written int      // of the last
-	bytes   int      // of all
-	always  bool     // also when nobody asks
-	until   int64    // unix ms: so long epochs have one because somebody has asked
-	lost    bool     // there is none of this epoch
+	chunks  [][]byte  // each as long as what it holds, but for the last
+	filters []*filter // by chunk; nil for one that is small, or was begun while nobody asked
+	written int       // of the last
+	bytes   int       // of all
+	always  bool      // also when nobody asks
+	until   int64     // unix ms: so long epochs have one because somebody has asked
+	asked   bool      // in this epoch, or it is one of these
+	lost    bool      // there is none of this epoch
+}
+
+// filter has a bit set for the hash of each record of a chunk: a Bloom filter with one function. Without it a read of what a busy job has just changed looks
+// through megabytes, and the task waits four times as long (BenchmarkBefore).
+type filter [filterBits / 64]uint64
+
+func (f *filter) place(hash uint64) (word *uint64, bit uint64) {
+	return &f[hash>>38%uint64(len(f))], 1 << (hash >> 32 % 64)
 }
 
 func newUndo(always bool) undo { return undo{always: always, lost: !always} }
@@ -53,7 +66,7 @@ func (t *table) note(e *statestore.Entry, p []byte) {
 	}
 	if p != nil && flagsOf(p)&(flagKeyRef|flagLarge) == 0 {
 		size := sizeOf(p)
-		if to := t.undo.take(t.arena, size); to != nil {
+		if to := t.undo.take(t.arena, size, e.Hash); to != nil {
 			copy(to, p[:size])
 			binary.LittleEndian.PutUint32(to, uint32(t.group))
 		}
@@ -72,7 +85,7 @@ func (t *table) noteValue(e *statestore.Entry, flags uint16, expires int64, valu
 	if expires != 0 {
 		size += expiresBytes
 	}
-	to := t.undo.take(t.arena, size)
+	to := t.undo.take(t.arena, size, e.Hash)
 	if to == nil {
 		return
 	}
@@ -89,8 +102,8 @@ func (t *table) noteValue(e *statestore.Entry, flags uint16, expires int64, valu
 	copy(to[size-len(value):], value)
 }
 
-// take returns room for a record; nil when there is none.
-func (u *undo) take(a *arena, size int) []byte {
+// take returns room for the record of a key with this hash; nil when there is none.
+func (u *undo) take(a *arena, size int, hash uint64) []byte {
 	last := len(u.chunks) - 1
 	if last < 0 || u.written+size > len(u.chunks[last]) {
 		next := size
@@ -110,6 +123,13 @@ func (u *undo) take(a *arena, size int) []byte {
 		}
 		u.chunks, u.bytes = append(u.chunks, chunk), u.bytes+len(chunk)
 		last++
+		if u.filters = append(u.filters, nil); u.asked && len(chunk) == maxUndoChunk {
+			u.filters[last] = new(filter)
+		}
+	}
+	if f := u.filters[last]; f != nil {
+		word, bit := f.place(hash)
+		*word |= bit
 	}
 	u.written += size
 	return u.chunks[last][u.written-size : u.written]
@@ -119,7 +139,7 @@ func (u *undo) free(a *arena) {
 	for _, chunk := range u.chunks {
 		a.put(chunk)
 	}
-	u.chunks = nil
+	u.chunks, u.filters = nil, nil
 }
 
 // close cuts the last chunk to what it holds.
@@ -134,13 +154,13 @@ func (u *undo) close() {
 func (u *undo) seal(now int64) undo {
 	u.close()
 	sealed := *u
-	*u = undo{always: u.always, until: u.until, lost: !u.always && now >= u.until}
+	*u = undo{always: u.always, until: u.until, asked: now < u.until, lost: !u.always && now >= u.until}
 	return sealed
 }
 
 // ask has the epochs to come have an undo for a while, and the open one when nothing has changed in it yet.
 func (u *undo) ask(now int64, unchanged bool) {
-	u.until = now + askedMillis
+	u.until, u.asked = now+askedMillis, true
 	u.lost = u.lost && !unchanged
 }
 
@@ -149,19 +169,27 @@ func (u *undo) before(e *statestore.Entry) bool {
 	if u.lost || u.bytes > maxSearched {
 		return false
 	}
-	for r := range u.records {
-		if r.group() == e.Group && stateOf(r) == e.State && bytes.Equal(r.key(), e.Key) {
-			was := r.entry()
-			e.Present, e.Expires, e.Value = was.Present, was.Expires, was.Value
-			return true
+	for i, f := range u.filters {
+		if f != nil {
+			if word, bit := f.place(e.Hash); *word&bit == 0 {
+				continue
+			}
+		}
+		for r := range u.records(i) {
+			if r.group() == e.Group && stateOf(r) == e.State && bytes.Equal(r.key(), e.Key) {
+				was := r.entry()
+				e.Present, e.Expires, e.Value = was.Present, was.Expires, was.Value
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// records yields what there is, in the order of the changes.
-func (u *undo) records(yield func(record) bool) {
-	for i, chunk := range u.chunks {
+// records yields those of a chunk, in the order of the changes.
+func (u *undo) records(i int) iter.Seq[record] {
+	return func(yield func(record) bool) {
+		chunk := u.chunks[i]
 		if i == len(u.chunks)-1 && u.written > 0 {
 			chunk = chunk[:u.written]
 		}
@@ -197,13 +225,15 @@ func (r record) entry() statestore.Entry {
 // blocks are the records as blocks of their key groups.
 func (u *undo) blocks() (blocks []statestore.Block) {
 	groups := map[functions.KeyGroup]*statestore.BlockWriter{}
-	for r := range u.records {
-		group := r.group()
-		if groups[group] == nil {
-			groups[group] = statestore.NewBlockWriter(group, nil)
+	for i := range u.chunks {
+		for r := range u.records(i) {
+			group := r.group()
+			if groups[group] == nil {
+				groups[group] = statestore.NewBlockWriter(group, nil)
+			}
+			e := r.entry()
+			groups[group].Add(&e)
 		}
-		e := r.entry()
-		groups[group].Add(&e)
 	}
 	for group, block := range groups {
 		blocks = append(blocks, statestore.Block{Group: group, Bytes: block.Bytes()})
