@@ -2,6 +2,7 @@ package memory
 
 import (
 	"fmt"
+	"unsafe"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -32,12 +33,44 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 		}
 		t.hand = 0 // which was in the index before
 	}
+	if err := t.loadBlock(block); err != nil {
+		return fmt.Errorf("load key group %d: %w", group, err)
+	}
+	return nil
+}
+
+// loadBlock applies entries window by window, whose slots are waited for together: one by one, that was two fifths of the user time of a restore with ten
+// million keys (scenario state).
+func (t *table) loadBlock(block []byte) error {
+	var room [window]statestore.Entry
+	n := 0
 	for e, err := range statestore.Entries(block) {
-		if err == nil {
-			err = t.load(&e)
-		}
 		if err != nil {
-			return fmt.Errorf("load key group %d: %w", group, err)
+			return err
+		}
+		room[n] = e
+		if n++; n < window {
+			continue
+		}
+		if err := t.loadWindow(room[:]); err != nil {
+			return err
+		}
+		n = 0
+	}
+	return t.loadWindow(room[:n])
+}
+
+func (t *table) loadWindow(entries []statestore.Entry) error {
+	if t.seed == nil && len(t.slots) > 0 {
+		var cold [window]*byte
+		for i := range entries {
+			cold[i] = (*byte)(unsafe.Pointer(&t.slots[t.home(uint32(entries[i].Hash>>32))]))
+		}
+		t.sink += load(cold[:len(entries)])
+	}
+	for i := range entries {
+		if err := t.load(&entries[i]); err != nil {
+			return err
 		}
 	}
 	return nil
