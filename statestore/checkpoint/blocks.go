@@ -14,7 +14,7 @@ const (
 	// smallBytes is the memory that a file begins with, so that one of a few kilobytes, as a lone request makes, costs no
 	// more: with whole blocks an idle server collects garbage for every few requests.
 	smallBytes = 32 << 10
-	// directAlign is what offset, length and memory of a direct write or read are multiples of: the largest that devices ask for.
+	// directAlign is what offset, length and memory of a direct write are multiples of: the largest that devices ask for.
 	directAlign = 4 << 10
 )
 
@@ -36,16 +36,11 @@ func newBlockWriter(blocks *sync.Pool) *blockWriter {
 	return &blockWriter{blocks: blocks, small: aligned(smallBytes)}
 }
 
-// aligned is memory for direct writes and reads.
+// aligned is memory for direct writes.
 func aligned(size int) []byte {
 	room := make([]byte, size+directAlign)
-	skip := misaligned(room)
+	skip := -int(uintptr(unsafe.Pointer(unsafe.SliceData(room)))) & (directAlign - 1)
 	return room[skip : skip+size : skip+size]
-}
-
-// misaligned is how many bytes of memory lie ahead of the first that is aligned.
-func misaligned(memory []byte) int {
-	return -int(uintptr(unsafe.Pointer(unsafe.SliceData(memory)))) & (directAlign - 1)
 }
 
 // reset begins a file, or, with nil, gives back what the last one took.

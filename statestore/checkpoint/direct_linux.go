@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"os"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,16 +29,4 @@ func setDirect(f *os.File, on bool) error {
 		return err
 	}
 	return failed
-}
-
-// openDirect opens a file again, also one that has lost its name, for reads that pass the page cache by.
-func openDirect(f *os.File) (*os.File, error) {
-	return os.OpenFile("/proc/self/fd/"+strconv.Itoa(int(f.Fd())), os.O_RDONLY|unix.O_DIRECT, 0)
-}
-
-// cached says that the page cache has most of n bytes of a file. A kernel older than 6.5 does not tell (cachestat(2)).
-func cached(f *os.File, at int64, n int) bool {
-	var stat unix.Cachestat_t
-	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(at), Len: uint64(n)}, &stat, 0)
-	return err == nil && int(stat.Cache)*os.Getpagesize() > n/2
 }

@@ -298,6 +298,24 @@ func (d *DirectoryStorage) open(path string) (File, error) {
 	return file, nil
 }
 
+type directoryFile struct {
+	*os.File
+	path   string
+	size   int64
+	spares *spares
+}
+
+func (f *directoryFile) Size() int64 { return f.size }
+
+// Close ends reading, the first time.
+func (f *directoryFile) Close() error {
+	err := f.File.Close()
+	if !errors.Is(err, os.ErrClosed) {
+		f.spares.closed(f.path)
+	}
+	return err
+}
+
 // List walks the part of the tree that the prefix names; see Storage.
 func (d *DirectoryStorage) List(ctx context.Context, prefix string) ([]string, error) {
 	dir := "."

@@ -139,29 +139,10 @@ func (s *Snapshot) readInto(memory []byte, section Section) ([]byte, error) {
 	if err := readAt(s.file, b, section.offset); err != nil {
 		return nil, fmt.Errorf("snapshot %s: %s: %w", s.name, &section, err)
 	}
-	if err := s.check(section, b); err != nil {
-		return nil, err
+	if crc := crc32.Checksum(b, castagnoli); crc != section.crc {
+		return nil, fmt.Errorf("snapshot %s: %s: %w: checksum %08x, want %08x", s.name, &section, ErrDamaged, crc, section.crc)
 	}
 	return b, nil
-}
-
-// readOnce is readInto for a section that nobody reads again soon. What it returns is a view of memory.
-func (s *Snapshot) readOnce(memory *[]byte, section Section) (b []byte, err error) {
-	if file, ok := s.file.(*directoryFile); ok {
-		if b = file.readDirect(memory, section.offset, int(section.Length)); b != nil {
-			return b, s.check(section, b)
-		}
-	}
-	*memory, err = s.readInto(*memory, section)
-	return *memory, err
-}
-
-// check compares what was read of a section with its checksum.
-func (s *Snapshot) check(section Section, b []byte) error {
-	if crc := crc32.Checksum(b, castagnoli); crc != section.crc {
-		return fmt.Errorf("snapshot %s: %s: %w: checksum %08x, want %08x", s.name, &section, ErrDamaged, crc, section.crc)
-	}
-	return nil
 }
 
 // Close ends reading.

@@ -14,12 +14,8 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 )
 
-// readsAhead is how many key groups more than there are processors a restore works on: while all of these load, the storage has one to bring
-// and the next to begin with. Each takes the memory of a block.
-const readsAhead = 2
-
 // Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and
-// then its deltas, and for some more groups at once than there are processors. A block is valid until load returns. The first
+// then its deltas, and for as many groups at once as there are processors. A block is valid until load returns. The first
 // error ends it.
 func Restore(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	load func(group functions.KeyGroup, block []byte) error) error {
@@ -39,7 +35,7 @@ func Resume(ctx context.Context, storage Storage, m *Manifest, from, to function
 		return fmt.Errorf("restore checkpoint %d: %w", m.Number, err)
 	}
 	groups, ctx := errgroup.WithContext(ctx)
-	groups.SetLimit(runtime.GOMAXPROCS(0) + readsAhead)
+	groups.SetLimit(runtime.GOMAXPROCS(0))
 	var memory sync.Pool // of *[]byte: a block's, used again for the next, as a gigabyte of garbage costs more than reading it (BenchmarkRestore)
 	for at := int(from); at < int(to); at++ {
 		group := functions.KeyGroup(at)
@@ -68,20 +64,20 @@ func (f *blockFiles) since(group functions.KeyGroup, number uint64) []blockPlace
 
 func restoreGroup(ctx context.Context, group functions.KeyGroup, places []blockPlace, memory *sync.Pool,
 	load func(functions.KeyGroup, []byte) error) error {
-	room, ok := memory.Get().(*[]byte)
+	block, ok := memory.Get().(*[]byte)
 	if !ok {
-		room = new([]byte)
+		block = new([]byte)
 	}
-	defer memory.Put(room)
+	defer memory.Put(block)
 	for _, p := range places {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		block, err := p.file.readOnce(room, p.section)
-		if err != nil {
+		var err error
+		if *block, err = p.file.readInto(*block, p.section); err != nil {
 			return err
 		}
-		if err := load(group, block); err != nil {
+		if err := load(group, *block); err != nil {
 			return fmt.Errorf("key group %d from %s: %w", group, p.file.name, err)
 		}
 	}

@@ -40,7 +40,7 @@ func BenchmarkRestore(b *testing.B) {
 }
 
 // writeBlocks writes a file with a block of every key group.
-func writeBlocks(b testing.TB, storage checkpoint.Storage, kind checkpoint.SectionKind, name string, groups functions.KeyGroup,
+func writeBlocks(b *testing.B, storage checkpoint.Storage, kind checkpoint.SectionKind, name string, groups functions.KeyGroup,
 	content func(functions.KeyGroup) []byte) checkpoint.FileRef {
 	ref := checkpoint.FileRef{Name: name}
 	err := storage.Create(b.Context(), name, func(out io.Writer) error {
