@@ -15,8 +15,6 @@ const (
 	offsetBits = 40
 	// minVoidBytes keeps a small result from being closed up ahead of its end, which would save little.
 	minVoidBytes = 64 << 10
-	// foldWindow is how many entries are looked up together: more than the loads that a processor has under way.
-	foldWindow = 32
 )
 
 // Fold merges the blocks of one key group, oldest first, into one base block: the newest entry of a state and key wins;
@@ -42,7 +40,6 @@ type Folder struct {
 	void   int      // bytes of result
 	plain  bool     // no entry of result is void, deleted, or expires
 	seed   maphash.Seed
-	sink   byte // keeps the loads of warm
 }
 
 // Pick is Fold of those entries alone that wanted picks by state and key, which takes a fraction of the time; nil picks all.
@@ -101,52 +98,26 @@ func largest(blocks [][]byte) (group functions.KeyGroup, entries, size int, err 
 	return group, entries, size, nil
 }
 
-// met is an entry on its way into the result: where it stands in its block, and its hash.
-type met struct {
-	at, end int
-	hash    uint64
-}
-
 func (f *Folder) add(block []byte, wanted func(*Entry) bool) error {
 	walk, err := openBlock(block)
-	var some [foldWindow]met
-	for more := err == nil; more; {
-		n := 0
-		for n < len(some) {
-			if more, err = walk.next(); !more {
-				break
-			}
-			if e := &walk.entry; wanted == nil || wanted(e) {
-				f.plain = f.plain && e.Present && e.Expires == 0
-				some[n] = met{walk.at, walk.end, f.hash(e)}
-				n++
-			}
+	if err != nil {
+		return err
+	}
+	for {
+		more, err := walk.next()
+		if !more {
+			return err
 		}
-		f.warm(some[:n])
-		for i := range some[:n] {
-			f.put(block[some[i].at:some[i].end], some[i].hash)
+		if wanted == nil || wanted(&walk.entry) {
+			f.put(&walk.entry, block[walk.at:walk.end])
 		}
 	}
-	return err
-}
-
-// warm loads the slots of some entries, and then what these name, so that the processor waits for all at once. In a drain the index of a key group does not stay in
-// the nearest caches, and find waited for seven tenths of its time (scenario throughput).
-func (f *Folder) warm(some []met) {
-	var slots [foldWindow]uint64
-	index, result, sum := f.index, f.result, f.sink
-	for i := range some {
-		slots[i] = index[some[i].hash&uint64(len(index)-1)]
-	}
-	for _, slot := range slots[:len(some)] {
-		sum += result[slot&(1<<offsetBits-1)]
-	}
-	f.sink = sum
 }
 
 // put makes an entry the newest of its state and key.
-func (f *Folder) put(encoded []byte, hash uint64) {
-	slot, tag := f.find(encoded, hash)
+func (f *Folder) put(e *Entry, encoded []byte) {
+	f.plain = f.plain && e.Present && e.Expires == 0
+	slot, tag := f.find(e)
 	if *slot == 0 {
 		f.count++
 	} else if older := f.at(*slot); EntryLen(older) == len(encoded) {
@@ -171,31 +142,26 @@ func (f *Folder) put(encoded []byte, hash uint64) {
 
 func (f *Folder) at(slot uint64) []byte { return f.result[slot&(1<<offsetBits-1):] }
 
-func (f *Folder) hash(e *Entry) uint64 {
-	return maphash.Bytes(f.seed, e.Key) + uint64(e.State)*0x9E3779B97F4A7C15
-}
-
-// find returns the slot of an entry's state and key, which is 0 when it has none yet, and what of its hash belongs there.
-func (f *Folder) find(encoded []byte, hash uint64) (slot *uint64, tag uint64) {
+// find returns the slot of e's state and key, which is 0 when it has none yet, and what of its hash belongs there.
+func (f *Folder) find(e *Entry) (slot *uint64, tag uint64) {
+	hash := maphash.Bytes(f.seed, e.Key) + uint64(e.State)*0x9E3779B97F4A7C15
 	tag, mask := hash>>offsetBits<<offsetBits, uint64(len(f.index)-1)
 	for at := hash; ; at++ {
 		slot = &f.index[at&mask]
-		if *slot == 0 || (*slot^tag)>>offsetBits == 0 && sameKey(f.at(*slot), encoded) {
+		if *slot == 0 || (*slot^tag)>>offsetBits == 0 && encodes(f.at(*slot), e) {
 			return slot, tag
 		}
 	}
 }
 
-// sameKey tells that the entries at the start of a and b, which have been read before, are of one state and key.
-func sameKey(a, b []byte) bool {
-	x, y := binary.LittleEndian.Uint64(a), binary.LittleEndian.Uint64(b)
-	size := uint64(uint16(x >> 16))
-	return uint32(x) == uint32(y) && string(a[keyAt(x):keyAt(x)+size]) == string(b[keyAt(y):keyAt(y)+size])
-}
-
-// keyAt is where the key of an entry with this header begins.
-func keyAt(header uint64) uint64 {
-	return entryHeaderBytes + header>>32&markExpires/markExpires*expiresBytes
+// encodes tells that the entry at the start of b, which has been read before, is of e's state and key.
+func encodes(b []byte, e *Entry) bool {
+	head := binary.LittleEndian.Uint64(b)
+	key := b[entryHeaderBytes:]
+	if head>>32&markExpires != 0 {
+		key = key[expiresBytes:]
+	}
+	return uint32(head) == uint32(e.State)|uint32(len(e.Key))<<16 && string(key[:len(e.Key)]) == string(e.Key)
 }
 
 // reindex makes an index of the result with room for so many states and keys.
@@ -204,7 +170,7 @@ func (f *Folder) reindex(entries int) {
 	f.index = slices.Grow(f.index[:0], slots)[:slots]
 	clear(f.index)
 	f.each(func(e *Entry, at, _ int) {
-		slot, tag := f.find(f.result[at:], f.hash(e))
+		slot, tag := f.find(e)
 		*slot = tag | uint64(at)
 	})
 }

@@ -31,20 +31,15 @@ const (
 	// restShare is how long a fold rests per time it works: it takes a sixteenth of a core at most. When changes come faster
 	// than that, deltas grow longer, and a fold of longer deltas costs less per change.
 	restShare = 15
-	// hurryShare is restShare of a join, of a fold that takes much output away, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
+	// hurryShare is restShare of a join, and when deltas are longer than hurryDeltas times the bases: a restore reads them all.
 	hurryShare  = 3
 	hurryDeltas = 2
 )
 
 // restFor is how long a fold of these files into one of a kind rests per time it works. A join is short, and until it is done
-// manifests repeat what it joins. A fold that takes away more of other kind than it reads, and half of maxRest, is short too, and as much is
-// about to come: beside a slow one that would be joined, and each change be read twice (scenario throughput).
+// manifests repeat what it joins.
 func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
-	base, delta, other := blocks(bases...), blocks(deltas...), int64(0)
-	for _, ref := range deltas {
-		other += ref.Rest
-	}
-	if kind == KindDelta || delta > hurryDeltas*base+foldFloorBytes || other > max(base+delta, maxRest/2) {
+	if kind == KindDelta || blocks(deltas...) > hurryDeltas*blocks(bases...)+foldFloorBytes {
 		return hurryShare
 	}
 	return restShare
