@@ -21,7 +21,7 @@ const (
 	// shortestSoak is room for every kind of blow once.
 	shortestSoak = 2 * time.Minute
 	// soakPause is the pause of a client, and soakRecalls how many of its earlier requests it sends again between two new ones: answers with an
-	// Idempotency-Key are kept for a day, so that new requests of all the run are in the state. With all of them new that grew by 4 % of the memory in an hour.
+	// Idempotency-Key are kept for a day, so that new requests of all the run are in the state. They must be few beside what is judged.
 	soakPause   = time.Second
 	soakRecalls = 9
 	// peaceSeconds is how many seconds of input may be under way in peace: an epoch and a look of the audit take less than one.

@@ -122,17 +122,15 @@ func usual(r *router.Record) bool {
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
 // holds them back, and none is sampled. It takes a twenty-fifth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
-	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), len(in.origin)-len(fetch.Partition.Topic)-8
+	target := in.routes[fetch.Topic].targets[0]
 	first, last := functions.Range(t.id, t.groups, t.tasks)
 	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
 		r, from := &records[n], len(in.ext)
-		in.ext = append(in.ext, in.origin...)
-		ext := in.ext[from:][:size:size]
-		binary.LittleEndian.PutUint64(ext[offset:], uint64(r.Offset))
+		in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), r)
 		hash := functions.Hash(r.Key)
 		m := &b.messages[b.n]
 		m.Target, m.Sender, m.Kind, m.Attempts, m.Time = target, functions.NoSender, functions.KindIngress, 0, r.Time
-		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
+		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, in.ext[from:len(in.ext):len(in.ext)]
 		t.account.spent[ingressBytes] += int64(len(r.Key) + len(r.Value))
 		if group := functions.GroupOf(hash, t.groups); int(group) < first || int(group) >= last {
 			t.send(functions.Owner(group, t.groups, t.tasks), m)

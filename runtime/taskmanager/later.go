@@ -200,9 +200,6 @@ func (t *task) ring(b *batch, m *functions.Message, hash uint64) {
 type scratch []byte
 
 func (c *scratch) keep(b []byte) []byte {
-	if len(b) == 0 {
-		return []byte{}
-	}
 	at := len(*c)
 	*c = append(*c, b...)
 	return (*c)[at:len(*c):len(*c)]

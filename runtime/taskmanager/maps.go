@@ -30,7 +30,7 @@ type Maps struct {
 	writes  []mapWrite // group by group
 	latest  []int32    // by bucket: the last of writes in it, counted from 1. A Go map takes a tenth of BenchmarkKinds
 	shift   uint8      // see bucket
-	memory  []byte     // of names and values; what was cut from it before it grew stays as it is
+	memory  scratch    // of names and values
 	size    int        // of all writes
 	settled int        // writes of groups whose results have been looked at
 	keys    mapKeys
@@ -295,7 +295,7 @@ func (m *Maps) put(w *mapWrite) int {
 		m.size += size
 	}
 	if again {
-		last.value, last.present, last.expires = m.keep(w.value), w.present, w.expires
+		last.value, last.present, last.expires = m.memory.keep(w.value), w.present, w.expires
 		m.keys.add(last)
 		return 0
 	}
@@ -305,7 +305,7 @@ func (m *Maps) put(w *mapWrite) int {
 	bucket := m.bucket(w.hash)
 	to := extend(&m.writes) // field by field, as in batch.add
 	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
-	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.keep(w.name), m.keep(w.value)
+	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.memory.keep(w.name), m.memory.keep(w.value)
 	*bucket = int32(len(m.writes))
 	if 2*len(m.writes) > len(m.latest) {
 		m.spread(64 - m.shift + 2)
@@ -318,12 +318,6 @@ func (m *Maps) put(w *mapWrite) int {
 func (m *Maps) overflow() int {
 	m.full = true
 	return abi.MapFull
-}
-
-func (m *Maps) keep(b []byte) []byte {
-	at := len(m.memory)
-	m.memory = append(m.memory, b...)
-	return m.memory[at:len(m.memory):len(m.memory)]
 }
 
 // resolve finds out which of the entries that were written are new, ahead of settle: together, so that the backend waits for them once.
@@ -377,7 +371,7 @@ func (m *Maps) settle(group, done int) error {
 	if len(m.finals) == 0 {
 		return nil
 	}
-	writes, err := m.changes.make(m.task, m.address(group), m.finals, m.existed, &m.memory)
+	writes, err := m.changes.make(m.task, m.address(group), m.finals, m.existed, (*[]byte)(&m.memory))
 	if err != nil && !errors.Is(err, errMapKeys) {
 		m.err = err
 	}
