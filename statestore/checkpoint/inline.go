@@ -19,12 +19,19 @@ const (
 	maxInlineDeltas = 64 << 10
 	// crowdedInline is how many they may be while a join is under way, or waits for a fold to end.
 	crowdedInline = 4 * maxInlineDeltas
+	// trailerRoom is more than the last line of a manifest takes, which comes behind its files.
+	trailerRoom = 64
 )
 
 // AppendFiles appends files as bytes, in the order of their names: for each the length of its name (uvarint), the name, the
 // length of its content (uvarint), the content. In JSON they would be base64, which at 100 epochs a second took a sixth of
 // all CPU time.
 func AppendFiles(b []byte, files map[string][]byte) []byte {
+	room := trailerRoom
+	for name, content := range files {
+		room += len(name) + len(content) + 2*binary.MaxVarintLen32
+	}
+	b = slices.Grow(b, room) // to grow file by file made two thirds of all garbage in scenario latency
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		b = binary.AppendUvarint(b, uint64(len(name)))
 		b = append(b, name...)
