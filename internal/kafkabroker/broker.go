@@ -65,6 +65,8 @@ type Config struct {
 	Password string
 	// Authority, when set, opens listeners with TLS as well, and is the one whose client certificates are trusted.
 	Authority *Authority
+	// Settings are more lines of server.properties.
+	Settings []string
 }
 
 // Broker is one broker process.

@@ -181,8 +181,11 @@ func (b *Broker) properties() string {
 	controller := b.address(b.cfg.Port + 1)
 	var listening, protocols []string
 	settings := ""
+	for _, line := range b.cfg.Settings {
+		settings += line + "\n"
+	}
 	if b.cfg.Username != "" {
-		settings = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512\n"
+		settings += "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512\n"
 	}
 	for _, l := range b.listeners() {
 		listening = append(listening, l.name+"://"+l.address)

@@ -31,14 +31,14 @@ var generations = []struct {
 	port    int
 }{{kafkabroker.Version, 23192}, {kafkabroker.Older, 23202}}
 
-func broker(t *testing.T, version string, port int) *kafkabroker.Broker {
+func broker(t *testing.T, version string, port int, settings ...string) *kafkabroker.Broker {
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
 	b, err := kafkabroker.Start(t.Context(), kafkabroker.Config{
-		Version: version, Dir: t.TempDir(), Port: port, Cache: filepath.Join(cache, "weir-kafka"), Username: "weir", Password: "right",
+		Version: version, Dir: t.TempDir(), Port: port, Cache: filepath.Join(cache, "weir-kafka"), Username: "weir", Password: "right", Settings: settings,
 	})
 	if err != nil {
 		t.Fatal(err)
