@@ -34,7 +34,7 @@ const (
 )
 
 // coordinator decides the epochs of one attempt: when one is triggered, and whether it is committed. At most one is
-// undecided, and none is cut while a lane owes more than maxUnpublished outboxes. Pure: time is an argument.
+// undecided, and none is cut while a lane owes more than maxUnpublished outboxes, or any that its worker wants drained. Pure: time is an argument.
 type coordinator struct {
 	interval time.Duration // 0 is auto
 	cores    int
@@ -42,13 +42,15 @@ type coordinator struct {
 
 	next        uint64 // the next trigger
 	open        *openEpoch
-	unpublished map[string][]debt // by lane, the oldest first; lanes that owe nothing are not in it
-	newest      map[string]uint64 // by lane, the last outbox that a manifest of this attempt names
-	unsettled   bool              // publications not yet recorded in a manifest
+	unpublished map[string][]debt     // by lane, the oldest first; lanes that owe nothing are not in it
+	newest      map[string]uint64     // by lane, the last outbox that a manifest of this attempt names
+	drains      map[string]wire.Drain // by lane, what the last epoch has asked
+	unsettled   bool                  // publications not yet recorded in a manifest
 
 	wantSince time.Time // zero: nothing changed
 	urgent    bool
 	lone      bool
+	awaited   bool
 	asked     []ask
 	last      time.Time // the last trigger
 	floor     time.Duration
@@ -91,7 +93,7 @@ type ask struct {
 type event any
 
 type (
-	wanted struct{ urgent, lone bool }
+	wanted struct{ urgent, lone, awaited bool }
 	asked  struct{ ask }
 	acked  struct {
 		worker string
@@ -127,7 +129,7 @@ type (
 )
 
 func newCoordinator(interval time.Duration, cores int, workers []string) *coordinator {
-	return &coordinator{interval: interval, cores: cores, workers: workers, next: 1, unpublished: map[string][]debt{}, newest: map[string]uint64{}}
+	return &coordinator{interval: interval, cores: cores, workers: workers, next: 1, unpublished: map[string][]debt{}, newest: map[string]uint64{}, drains: map[string]wire.Drain{}}
 }
 
 // resume goes on where the coordinator of another leader was: behind the last trigger that any task knows, and with what the
@@ -158,7 +160,7 @@ func (c *coordinator) step(now time.Time, e event) []action {
 		if c.wantSince.IsZero() {
 			c.wantSince = now
 		}
-		c.urgent = c.urgent || e.urgent
+		c.urgent, c.awaited = c.urgent || e.urgent, c.awaited || e.awaited
 		c.lone = e.lone
 	case asked:
 		c.asked = append(c.asked, e.ask)
@@ -222,7 +224,7 @@ func (c *coordinator) decline(now time.Time, reason string) []action {
 	if failed.ask.version != 0 || failed.ask.save { // tasks have switched already, which only a commit makes last
 		c.asked = append([]ask{failed.ask}, c.asked...)
 	}
-	c.wantSince, c.urgent, c.lone = now, true, false
+	c.wantSince, c.urgent, c.lone, c.awaited = now, true, false, true // it may have held answers
 	return []action{abort{trigger: failed.trigger, reason: reason}}
 }
 
@@ -250,12 +252,18 @@ func (c *coordinator) owedSince(lane string, number uint64) (time.Time, bool) {
 
 // backlog says that some lane owes too much for another epoch.
 func (c *coordinator) backlog() bool {
-	for _, owed := range c.unpublished {
-		if len(owed) > maxUnpublished {
+	for lane, owed := range c.unpublished {
+		if len(owed) > maxUnpublished || c.drainsFirst(lane) {
 			return true
 		}
 	}
 	return false
+}
+
+// drainsFirst says that the next epoch waits until a lane owes nothing.
+func (c *coordinator) drainsFirst(lane string) bool {
+	drain := c.drains[lane]
+	return len(c.asked) == 0 && (drain == wire.DrainFirst || drain == wire.DrainUnlessAwaited && !c.awaited)
 }
 
 // saves says that an epoch may still be cut for a savepoint, or is.
@@ -268,6 +276,7 @@ func (c *coordinator) commit(now time.Time, number uint64) {
 	for _, ack := range c.open.acks {
 		cost += ack.Cost
 		for _, lane := range ack.Lanes {
+			c.drains[lane.ID] = ack.Drain
 			if lane.Published < c.newest[lane.ID] && len(c.unpublished[lane.ID]) == 0 { // out since it acknowledged
 				c.unsettled = true
 			}
@@ -307,7 +316,7 @@ func (c *coordinator) cut(now time.Time) []action {
 		c.asked = c.asked[1:]
 	}
 	c.last = now
-	c.wantSince, c.urgent, c.lone = time.Time{}, false, false
+	c.wantSince, c.urgent, c.lone, c.awaited = time.Time{}, false, false, false
 	return []action{trigger{trigger: c.open.trigger, ask: c.open.ask}}
 }
 

@@ -60,6 +60,11 @@ func ack(worker string, n uint64, lanes ...string) acked {
 	return acked{worker: worker, ack: a}
 }
 
+func draining(drain wire.Drain, a acked) acked {
+	a.ack.Drain = drain
+	return a
+}
+
 func refuse(worker string, n uint64) acked {
 	return acked{worker: worker, ack: &wire.Acknowledge{Trigger: n, Error: "disk full"}}
 }
@@ -111,6 +116,31 @@ var scripts = map[string]struct {
 		{5, published{lane: "x", number: 9}, ""},
 		{6, published{lane: "y", number: 8}, ""},
 		{7, published{lane: "y", number: 9}, "trigger:3"},
+	}},
+	"an epoch waits for the lanes that are to be drained, and for no others": {0, []string{"a", "b"}, []line{
+		{0, wanted{urgent: true}, "trigger:1"},
+		{1, wanted{urgent: true, awaited: true}, ""},
+		{2, draining(wire.DrainFirst, ack("a", 1, "x")), ""},
+		{2, ack("b", 1, "y"), "commit:1"},
+		{2, committed{number: 9}, "complete:1"},
+		{3, published{lane: "x", number: 9}, "trigger:2"},
+		{4, wanted{urgent: true}, ""},
+		{5, ack("a", 2, "x"), ""},
+		{5, ack("b", 2), "commit:2"},
+		{5, committed{number: 10}, "complete:2 trigger:3"},
+	}},
+	"an answer does not wait for little output": {0, []string{"a"}, []line{
+		{0, wanted{urgent: true, awaited: true}, "trigger:1"},
+		{1, draining(wire.DrainUnlessAwaited, ack("a", 1, "x")), "commit:1"},
+		{1, committed{number: 9}, "complete:1"},
+		{2, wanted{urgent: true}, ""},
+		{3, wanted{urgent: true, awaited: true}, "trigger:2"},
+	}},
+	"an epoch that is asked for waits for no drain": {0, []string{"a"}, []line{
+		{0, wanted{urgent: true}, "trigger:1"},
+		{1, draining(wire.DrainFirst, ack("a", 1, "x")), "commit:1"},
+		{1, committed{number: 9}, "complete:1"},
+		{2, asked{ask{final: true}}, "trigger:2"},
 	}},
 	"a publication that the next manifest does not know of is settled": {0, []string{"a"}, []line{
 		{0, wanted{urgent: true}, "trigger:1"},

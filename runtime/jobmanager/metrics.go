@@ -35,7 +35,7 @@ func Metrics() []telemetry.Metric {
 		{Name: "weir.checkpoint.lastCheckpointDuration", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time from the trigger of the last epoch to its commit.", Known: "Flink's lastCheckpointDuration, in seconds"},
 		{Name: "weir.checkpoint.age", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the last commit of this process; nothing is committed while nothing changes."},
 		{Name: "weir.checkpoint.duration", Kind: telemetry.Histogram, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Phase)),
-			Help:   "Time of an epoch by phase: seal (the longest pause of a task), write (a worker's file), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
+			Help:   "Time of an epoch by phase: seal (the longest pause of a task), write (a worker's files), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
 			Bounds: phaseBounds},
 		{Name: "weir.jobmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages of another attempt that were dropped."},
 	}

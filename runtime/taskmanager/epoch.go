@@ -35,6 +35,7 @@ type epoch struct {
 	written   bool             // its file is, or was tried to be
 	ordered   bool             // the trigger has come, and with it what became of the epochs before
 	final     bool             // it is the last one
+	shared    bool             // the lanes of the first task take all its output
 	inline    int              // bytes that the manifest would hold
 	file      string           // that it is in
 }
@@ -72,7 +73,8 @@ func (w *worker) acknowledge(ctx context.Context, e *epoch) error {
 
 // persist writes an epoch's file, and tells the JobManager.
 func (w *worker) persist(ctx context.Context, e *epoch) {
-	ack := &wire.Acknowledge{Attempt: w.attempt, Trigger: e.trigger, Lanes: w.laneOutputs(e), Idle: e.idle(), Segments: e.segments()}
+	drain := w.chooseLanes(e)
+	ack := &wire.Acknowledge{Attempt: w.attempt, Trigger: e.trigger, Lanes: w.laneOutputs(e), Drain: drain, Idle: e.idle(), Segments: e.segments()}
 	for _, p := range w.publishers {
 		if outbox := w.outbox(e, p); len(outbox) > 0 {
 			p.prepare(e, outbox)
@@ -112,35 +114,45 @@ func (w *worker) epoch(trigger uint64) *epoch {
 // each with its scheduling.
 const publishCost = 200 * time.Microsecond
 
-// write makes the epoch's file durable, or hands it to the manifest when it is small. Cost is the CPU time it took: waiting
+// write makes the epoch's files durable, or hands them to the manifest when they are small. Cost is the CPU time it took: waiting
 // for the disk costs none.
 func (w *worker) write(ctx context.Context, e *epoch, ack *wire.Acknowledge) error {
-	name := fmt.Sprintf("%sdata/%d-%d-%d-%s", w.prefix, w.term.Load(), w.attempt.Attempt, e.trigger, w.manager.endpoint.Name())
-	e.file = name
-	if w.writeInline(e, name, ack) {
+	e.file = w.fileName(e, "")
+	if w.writeInline(e, ack) {
 		return nil
 	}
-	ack.File.Name = name
-	err := w.config.Storage.Create(ctx, name, func(out io.Writer) error {
-		started := time.Now()
-		defer func() { ack.Cost = time.Since(started) }()
-		file := checkpoint.NewWriter(out)
-		deltas, err := writeDeltas(file, e)
-		if err == nil {
-			err = w.writeRest(file, e)
-		}
-		if err != nil {
+	apart, parts := w.apart(e), []filePart{writeDeltas, w.writeRest}
+	if apart {
+		parts = []filePart{w.writeRest}
+		ack.Delta.Name = w.fileName(e, ".delta")
+		if err := w.create(ctx, ack.Delta.Name, &ack.Cost, func(out io.Writer) error { return fill(out, e, &ack.Delta, writeDeltas) }); err != nil {
 			return err
 		}
-		err = file.Close(&ack.File)
-		if deltas {
+	}
+	ack.File.Name = e.file
+	return w.create(ctx, e.file, &ack.Cost, func(out io.Writer) error {
+		err := fill(out, e, &ack.File, parts...)
+		if e.changes() && !apart {
 			ack.Delta = ack.File
 		}
-		if planted.Is(planted.AcknowledgeBeforeSync) {
+		if err == nil && planted.Is(planted.AcknowledgeBeforeSync) {
 			early := *ack
 			w.send(&early)
 		}
 		return err
+	})
+}
+
+func (w *worker) fileName(e *epoch, suffix string) string {
+	return fmt.Sprintf("%sdata/%d-%d-%d%s-%s", w.prefix, w.term.Load(), w.attempt.Attempt, e.trigger, suffix, w.manager.endpoint.Name())
+}
+
+// create makes a file durable, and adds the time that write takes to cost.
+func (w *worker) create(ctx context.Context, name string, cost *time.Duration, write func(io.Writer) error) error {
+	err := w.config.Storage.Create(ctx, name, func(out io.Writer) error {
+		started := time.Now()
+		defer func() { *cost += time.Since(started) }()
+		return write(out)
 	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -148,56 +160,67 @@ func (w *worker) write(ctx context.Context, e *epoch, ack *wire.Acknowledge) err
 	return nil
 }
 
+// filePart writes some sections of an epoch.
+type filePart func(*checkpoint.Writer, *epoch) error
+
+// fill writes a whole snapshot file of these parts, and notes in ref what it says of it.
+func fill(out io.Writer, e *epoch, ref *checkpoint.FileRef, parts ...filePart) error {
+	file := checkpoint.NewWriter(out)
+	for _, write := range parts {
+		if err := write(file, e); err != nil {
+			return err
+		}
+	}
+	return file.Close(ref)
+}
+
 // writeInline makes an epoch's files for its manifest to hold: one of changes, which later manifests repeat until they are
 // joined, and one of the rest, which is over with the next epoch. False when they are too large.
-func (w *worker) writeInline(e *epoch, name string, ack *wire.Acknowledge) bool {
+func (w *worker) writeInline(e *epoch, ack *wire.Acknowledge) bool {
 	started := time.Now()
-	delta, rest := checkpoint.LimitedBuffer{Limit: e.inline}, checkpoint.LimitedBuffer{}
-	file := checkpoint.NewWriter(&delta)
-	deltas, err := writeDeltas(file, e)
-	if err != nil {
+	delta := checkpoint.LimitedBuffer{Limit: e.inline}
+	ref := checkpoint.FileRef{Name: e.file + "/delta"} // no TaskManager's name holds a slash
+	if fill(&delta, e, &ref, writeDeltas) != nil {
 		return false
 	}
-	ref := checkpoint.FileRef{Name: name + "/delta"} // no TaskManager's name holds a slash
-	if err = file.Close(&ref); err != nil {
+	rest := checkpoint.LimitedBuffer{Limit: e.inline - len(delta.Bytes())}
+	if fill(&rest, e, &ack.File, w.writeRest) != nil {
 		return false
 	}
-	rest.Limit = e.inline - len(delta.Bytes())
-	file = checkpoint.NewWriter(&rest)
-	if w.writeRest(file, e) != nil {
-		return false
-	}
-	ack.File.Name = name
-	if err = file.Close(&ack.File); err != nil {
-		return false
-	}
-	ack.Inline = map[string][]byte{name: rest.Bytes()}
-	if deltas {
+	ack.File.Name, ack.Inline = e.file, map[string][]byte{e.file: rest.Bytes()}
+	if e.changes() {
 		ack.Delta, ack.Inline[ref.Name] = ref, delta.Bytes()
 	}
 	ack.Cost = time.Since(started)
 	return true
 }
 
+// changes says that something has changed in the state.
+func (e *epoch) changes() bool {
+	for s := range e.all {
+		if len(s.delta.Blocks) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // writeDeltas writes what has changed in the state, that of failed epochs first.
-func writeDeltas(file *checkpoint.Writer, e *epoch) (any bool, err error) {
+func writeDeltas(file *checkpoint.Writer, e *epoch) error {
 	for s := range e.all {
 		for _, block := range s.delta.Blocks {
-			any = true
 			if err := file.Section(checkpoint.KindDelta, s.task, block.Group, "", block.Bytes); err != nil {
-				return any, err
+				return err
 			}
 		}
 	}
-	return any, nil
+	return nil
 }
 
 // writeRest writes what an epoch holds beside changes: output, positions and messages.
 func (w *worker) writeRest(file *checkpoint.Writer, e *epoch) error {
-	for s := range e.all {
-		if err := w.writeOutboxes(file, s); err != nil {
-			return err
-		}
+	if err := w.writeOutboxes(file, e); err != nil {
+		return err
 	}
 	for _, s := range e.snapshots {
 		if err := w.writeTask(file, s); err != nil {
@@ -216,18 +239,6 @@ func (e *epoch) all(yield func(*snapshot) bool) {
 			}
 		}
 	}
-}
-
-func (w *worker) writeOutboxes(file *checkpoint.Writer, s *snapshot) error {
-	for cluster, chunks := range s.outboxes {
-		if len(chunks) == 0 {
-			continue
-		}
-		if err := file.Section(checkpoint.KindOutbox, s.task, 0, w.laneID(w.program.clusters[cluster], s.task), chunks...); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
@@ -307,49 +318,6 @@ func writeQueue(file *checkpoint.Writer, task int, kind checkpoint.SectionKind, 
 	return nil
 }
 
-// laneID is the transactional id and marker key of a task's lane in a cluster. It holds the job's uid, so that a job made
-// again under the same name never meets the markers of its predecessor.
-func (w *worker) laneID(c *cluster, task int) string {
-	return fmt.Sprintf("weir-%s-%s-%d", w.attempt.Job, c.key, task)
-}
-
-func (w *worker) laneOutputs(e *epoch) []wire.LaneOutput {
-	outputs := make([]wire.LaneOutput, 0, len(w.publishers))
-	for _, p := range w.publishers {
-		published := p.through() // before the cookie, which may then know of more outboxes but not of fewer
-		outputs = append(outputs, wire.LaneOutput{
-			ID: p.id, Cluster: p.cluster.key, Task: p.task, Cookie: p.lane.Cookie(), Output: len(w.outbox(e, p)) > 0, Published: published,
-		})
-	}
-	return outputs
-}
-
-// outbox is what an epoch holds for a lane, failed epochs before it included.
-func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
-	var outbox [][]byte
-	for s := range e.all {
-		if s.task != p.task {
-			continue
-		}
-		for cluster, chunks := range s.outboxes {
-			if w.program.clusters[cluster] == p.cluster {
-				outbox = append(outbox, chunks...)
-			}
-		}
-	}
-	return outbox
-}
-
-// links are the sampled invocations that wrote to the outboxes of a task.
-func (e *epoch) links(task int) (links []functions.Trace) {
-	for s := range e.all {
-		if s.task == task {
-			links = append(links, s.links...)
-		}
-	}
-	return links[:min(len(links), maxLinks)]
-}
-
 // complete lets the effects of a committed epoch out: replies, outboxes, consumer group offsets.
 func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	e := w.epoch(c.Trigger)
@@ -366,7 +334,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	for _, p := range w.publishers {
 		if outbox := w.outbox(e, p); len(outbox) > 0 {
 			w.unpublished++
-			p.put(&publication{epoch: e.trigger, number: c.Number, outbox: outbox, trace: e.trace, links: e.links(p.task)})
+			p.put(&publication{epoch: e.trigger, number: c.Number, outbox: outbox, trace: e.trace, links: w.links(e, p)})
 		}
 	}
 	for s := range e.all {

@@ -48,6 +48,8 @@ type Config struct {
 	Tracing *telemetry.Tracing // nil traces nothing, at no cost
 	Spill   SpillConfig        // who has little memory, or little disk, changes it
 	Rested  func()             // is called when every task has given its instances back; it may take a while
+	// LittleBytes is up to how many bytes an epoch's output shares one lane; 0 is the default. Below 0 its size decides nothing. For simulation.
+	LittleBytes int
 	// Hung ends the process at once. It is called when an attempt cannot end since its storage does not answer; nil leaves that to people.
 	Hung func()
 	// Host connects this process with those of other tasks; nil when all tasks run here. Calls for jobs without a task here

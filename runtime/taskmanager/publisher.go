@@ -71,12 +71,8 @@ func (p *publisher) prepare(e *epoch, outbox [][]byte) {
 func (p *publisher) discard(trigger uint64) { p.inbox.Put(publication{todo: discard, epoch: trigger}) }
 
 func (p *publisher) put(next *publication) {
-	size := 0
-	for _, chunk := range next.outbox {
-		size += len(chunk)
-	}
 	p.mu.Lock()
-	p.owed = append(p.owed, owed{next.number, int64(size)})
+	p.owed = append(p.owed, owed{next.number, int64(sizeOfChunks(next.outbox))})
 	p.mu.Unlock()
 	p.inbox.Put(*next)
 }

@@ -65,7 +65,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.observe()
 	t.replies, t.replied = nil, 0
 	t.lastTrigger = barrier.Trigger
-	t.wanted, t.urgent, t.dirty, t.waiting = false, false, false, false
+	t.wanted, t.urgent, t.pressing, t.dirty, t.waiting = false, false, false, false, false
 	for i := range t.in {
 		if i == t.id {
 			continue

@@ -97,6 +97,7 @@ type task struct {
 	awaited     uint64 // no read overtakes until this trigger, or a later one, is committed; see awaitOpenEpoch
 	wanted      bool   // the JobManager knows that something changed
 	urgent      bool   // and that something waits
+	pressing    bool   // and that this is an answer
 	dirty       bool   // something changed since the last seal
 	account     account
 	reclaiming  reclaiming
@@ -314,15 +315,15 @@ func (t *task) obey() {
 // changed notes that this epoch is not empty.
 func (t *task) changed() { t.dirty = true }
 
-// tell lets the JobManager know, at most twice per epoch, that there is something to commit.
+// tell lets the JobManager know, at most three times per epoch, that there is something to commit.
 func (t *task) tell() {
-	switch {
-	case t.waiting && !t.urgent:
-		t.urgent, t.wanted = true, true
-		t.worker.want(true, t.abreast())
+	switch awaited := len(t.replies) > 0 && t.worker.drainsLittle(t.program); {
+	case t.waiting && !t.urgent, awaited && !t.pressing:
+		t.urgent, t.wanted, t.pressing = true, true, awaited
+		t.worker.want(wire.Want{Urgent: true, Lone: t.abreast(), Awaited: awaited})
 	case t.dirty && !t.wanted:
 		t.wanted = true
-		t.worker.want(false, false)
+		t.worker.want(wire.Want{})
 	}
 }
 

@@ -74,6 +74,7 @@ type worker struct {
 	limits      spillLimits
 	tenant      *tenant
 	unpublished int
+	shares      bool         // the last output went through the lanes of the first task, see chooseLanes
 	final       bool         // the final epoch is committed
 	last        cut          // the last epoch that is known to be committed
 	loaded      bool         // the tasks have their state
@@ -290,8 +291,9 @@ func (w *worker) fail(err error) {
 func (w *worker) send(m wire.Message) { w.manager.toJobManager(m) }
 
 // want is called by tasks.
-func (w *worker) want(urgent, lone bool) {
-	w.send(&wire.Want{Attempt: w.attempt, Urgent: urgent, Lone: lone})
+func (w *worker) want(want wire.Want) {
+	want.Attempt = w.attempt
+	w.send(&want)
 }
 
 // enqueue puts a message into the mailbox of the task that owns its key; false before Start and in another TaskManager.

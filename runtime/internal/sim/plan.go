@@ -55,6 +55,9 @@ type plan struct {
 	// pondering makes it a step when a JobManager sees that another one leads. One that lives on would else look a thousand times in a second that passes.
 	pondering bool
 
+	// Of the eighth generation.
+	little int // bytes of an epoch's output that share one lane
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -84,7 +87,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 		generation int
 		stream     uint64
 		draw       func(*rand.Rand)
-	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}} {
+	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}} {
 		if options.Generation == 0 || options.Generation >= later.generation {
 			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
 		}
@@ -97,7 +100,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 func newPlan(r *rand.Rand) plan {
 	p := plan{
 		taskManagers: 1 + r.IntN(2), parallelism: 1 + r.IntN(4), partitions: 1 + r.IntN(MaxPartitions),
-		attempts: 1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
+		attempts: 1, little: -1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
 		inputs: 4 + r.IntN(maxInputs-3), calls: r.IntN(maxCalls + 1), sources: 1 + r.IntN(maxSources),
 		kills: r.IntN(4), powerOff: r.IntN(101), pauses: r.IntN(3), behind: 1 << r.IntN(7), deploys: r.IntN(4), blinks: r.IntN(2) * r.IntN(2), full: r.IntN(2) * r.IntN(3),
 		events: 6 + r.IntN(30), time: 10 + r.IntN(60),
@@ -171,6 +174,21 @@ func (p *plan) seventh(r *rand.Rand) {
 		p.tears, p.kills, p.powerOff = 1+r.IntN(3), max(p.kills, 1), 100
 	}
 	p.elects, p.pondering = r.IntN(4) == 0, true
+}
+
+// eighth draws what the eighth generation has more than the seventh: all output shares a lane, or that of some epochs does. Lanes
+// are slow then, so that one owes something when the next epoch wants another.
+func (p *plan) eighth(r *rand.Rand) {
+	switch r.IntN(4) {
+	case 0:
+		p.little = 0
+	case 1:
+		for k := range p.weights {
+			p.weights[k] *= 8
+		}
+		p.little, p.weights[broker] = 80+r.IntN(200), 1
+		p.parallelism, p.interval, p.inputs = max(p.parallelism, 3), max(p.interval, time.Millisecond), max(p.inputs, maxInputs/2)
+	}
 }
 
 // String tells everything that the seed has drawn ahead of the run.

@@ -177,6 +177,8 @@ type (
 		Attempt
 		Urgent bool `json:"urgent"`
 		Lone   bool `json:"lone"` // nothing else is queued: the floor of auto epochs does not bind
+		// Awaited says that somebody waits for the answer to a call or a read. It is told where there may be a DrainUnlessAwaited.
+		Awaited bool `json:"awaited,omitempty"`
 	}
 	// Acknowledge tells that a trigger's file is durable. Error instead declines the trigger.
 	Acknowledge struct {
@@ -190,6 +192,7 @@ type (
 		Write   time.Duration      `json:"write"`          // until the file was durable
 		Idle    bool               `json:"idle,omitempty"` // every ingress of these tasks is done, and the file holds no message
 		Error   string             `json:"error,omitempty"`
+		Drain   Drain              `json:"drain,omitempty"` // of Lanes
 		// Inline holds File and Delta when they are small: the manifest is to hold them.
 		Inline map[string][]byte `json:"-"`
 		// Segments are files beside File that it refers to.
@@ -408,3 +411,12 @@ func Decode(b []byte) (Message, error) {
 	*h.files() = files
 	return m, nil
 }
+
+// Drain says whether the next epoch is to be cut only when some lanes owe nothing. One that is asked for, as a final one, never waits for that.
+type Drain uint8
+
+const (
+	DrainNot           Drain = iota
+	DrainUnlessAwaited       // its output would only queue at these lanes
+	DrainFirst               // its output is to take other lanes than theirs has
+)

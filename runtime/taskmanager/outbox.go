@@ -1,0 +1,136 @@
+package taskmanager
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// littleBytes is up to how many bytes of an epoch's output one lane takes for all tasks of a worker: in proportion to a larger
+	// outbox a transaction of its own costs little, and lanes write side by side (decision 071).
+	littleBytes = 512 << 10
+	// apartShare times as much is the output from which on an epoch's changes have a file of their own. It costs two syncs more, and spares the
+	// join that would have to part them from the output to free its room: a twentieth of scenario throughput (decision 072).
+	apartShare = 4
+)
+
+// chooseLanes decides whether the output of an epoch shares the lanes of the first task, and what the next epoch is to wait for. Lanes do not wait for
+// one another, so a task's output changes its lane only while none owes anything: its order rests on that alone, whatever the JobManager makes of the answer.
+func (w *worker) chooseLanes(e *epoch) wire.Drain {
+	size := e.outputBytes()
+	if size == 0 {
+		return wire.DrainNot
+	}
+	little := size <= w.littleBytes()
+	if w.unpublished == 0 || planted.Is(planted.LaneChangedWhileOwing) {
+		w.shares = little
+	}
+	e.shared = w.shares
+	switch {
+	case little != w.shares && len(w.local) > 1:
+		return wire.DrainFirst
+	case little && w.drainsLittle(w.program):
+		return wire.DrainUnlessAwaited
+	}
+	return wire.DrainNot
+}
+
+func (w *worker) littleBytes() int { return cmp.Or(w.config.LittleBytes, littleBytes) }
+
+// drainsLittle says that epochs of a version wait for little output before them: those with a fixed interval keep to that.
+func (w *worker) drainsLittle(p *program) bool {
+	return p.job.Checkpoints.Interval == 0 && w.littleBytes() > 0
+}
+
+// apart says that an epoch's changes and its output are not to share a file.
+func (w *worker) apart(e *epoch) bool {
+	return w.littleBytes() > 0 && e.outputBytes() > apartShare*w.littleBytes() && e.changes()
+}
+
+// outputBytes is the size of an epoch's exactly-once output.
+func (e *epoch) outputBytes() (size int) {
+	for s := range e.all {
+		for _, chunks := range s.outboxes {
+			size += sizeOfChunks(chunks)
+		}
+	}
+	return size
+}
+
+func sizeOfChunks(chunks [][]byte) (size int) {
+	for _, chunk := range chunks {
+		size += len(chunk)
+	}
+	return size
+}
+
+// carrier is the task whose lanes take the output of a snapshot in an epoch.
+func (w *worker) carrier(e *epoch, s *snapshot) int {
+	if e.shared {
+		return w.local[0].id
+	}
+	return s.task
+}
+
+// laneID is the transactional id and marker key of a task's lane in a cluster. It holds the job's uid, so that a job made
+// again under the same name never meets the markers of its predecessor.
+func (w *worker) laneID(c *cluster, task int) string {
+	return fmt.Sprintf("weir-%s-%s-%d", w.attempt.Job, c.key, task)
+}
+
+func (w *worker) laneOutputs(e *epoch) []wire.LaneOutput {
+	outputs := make([]wire.LaneOutput, 0, len(w.publishers))
+	for _, p := range w.publishers {
+		published := p.through() // before the cookie, which may then know of more outboxes but not of fewer
+		outputs = append(outputs, wire.LaneOutput{
+			ID: p.id, Cluster: p.cluster.key, Task: p.task, Cookie: p.lane.Cookie(), Output: len(w.outbox(e, p)) > 0, Published: published,
+		})
+	}
+	return outputs
+}
+
+// outbox is what an epoch holds for a lane, failed epochs before it included, in the order in which writeOutboxes has it.
+func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
+	var outbox [][]byte
+	for s := range e.all {
+		if w.carrier(e, s) != p.task {
+			continue
+		}
+		for cluster, chunks := range s.outboxes {
+			if w.program.clusters[cluster] == p.cluster {
+				outbox = append(outbox, chunks...)
+			}
+		}
+	}
+	return outbox
+}
+
+func (w *worker) writeOutboxes(file *checkpoint.Writer, e *epoch) error {
+	for s := range e.all {
+		for cluster, chunks := range s.outboxes {
+			if len(chunks) == 0 {
+				continue
+			}
+			task := w.carrier(e, s)
+			if err := file.Section(checkpoint.KindOutbox, task, 0, w.laneID(w.program.clusters[cluster], task), chunks...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// links are the sampled invocations that wrote to an epoch's outbox for a lane.
+func (w *worker) links(e *epoch, p *publisher) (links []functions.Trace) {
+	for s := range e.all {
+		if w.carrier(e, s) == p.task {
+			links = append(links, s.links...)
+		}
+	}
+	return links[:min(len(links), maxLinks)]
+}
