@@ -83,6 +83,8 @@ public final class KeyedCounter {
       c.setString("taskmanager.memory.managed.size", given.getOrDefault("large", "512m")); // 512m is what Weir has by default
       c.setString("state.backend.rocksdb.localdir", given.get("dir") + "/rocksdb");
       c.setString("state.backend.rocksdb.use-bloom-filter", "" + given.containsKey("large")); // so that a read looks into one file
+      // The filter of a whole file may be larger than a shard of the cache, and would then be loaded again for each read.
+      c.setString("state.backend.rocksdb.memory.partitioned-index-filters", "" + given.containsKey("large"));
     }
     c.setString("pipeline.object-reuse", "true");
     c.setString("pipeline.generic-types", "false");
