@@ -125,6 +125,9 @@ type Manager struct {
 
 // New makes a Manager on its endpoint; nothing runs before Run.
 func New(endpoint *wire.Endpoint, config Config) *Manager {
+	if config.LittleBytes == 0 {
+		config.LittleBytes = littleBytes
+	}
 	if config.Slots == 0 {
 		config.Slots = DefaultSlots
 	}

@@ -1,7 +1,6 @@
 package taskmanager
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
@@ -26,7 +25,7 @@ func (w *worker) chooseLanes(e *epoch) wire.Drain {
 	if size == 0 {
 		return wire.DrainNot
 	}
-	little := size <= w.littleBytes()
+	little := size <= w.config.LittleBytes
 	if w.unpublished == 0 || planted.Is(planted.LaneChangedWhileOwing) {
 		w.shares = little
 	}
@@ -40,16 +39,14 @@ func (w *worker) chooseLanes(e *epoch) wire.Drain {
 	return wire.DrainNot
 }
 
-func (w *worker) littleBytes() int { return cmp.Or(w.config.LittleBytes, littleBytes) }
-
 // drainsLittle says that epochs of a version wait for little output before them: those with a fixed interval keep to that.
 func (w *worker) drainsLittle(p *program) bool {
-	return p.job.Checkpoints.Interval == 0 && w.littleBytes() > 0
+	return p.job.Checkpoints.Interval == 0 && w.config.LittleBytes > 0
 }
 
 // apart says that an epoch's changes and its output are not to share a file.
 func (w *worker) apart(e *epoch) bool {
-	return w.littleBytes() > 0 && e.outputBytes() > apartShare*w.littleBytes() && e.changes()
+	return w.config.LittleBytes > 0 && e.outputBytes() > apartShare*w.config.LittleBytes && e.changes()
 }
 
 // outputBytes is the size of an epoch's exactly-once output.

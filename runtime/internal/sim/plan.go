@@ -176,8 +176,8 @@ func (p *plan) seventh(r *rand.Rand) {
 	p.elects, p.pondering = r.IntN(4) == 0, true
 }
 
-// eighth draws what the eighth generation has more than the seventh: all output shares a lane, or that of some epochs does. Lanes
-// are slow then, so that one owes something when the next epoch wants another.
+// eighth draws what the eighth generation has more than the seventh. In a fourth of the runs all output shares a lane, as by default. In another that of some
+// epochs does, and lanes are slow, so that one owes something when the next epoch wants another. In the rest none does.
 func (p *plan) eighth(r *rand.Rand) {
 	switch r.IntN(4) {
 	case 0:
