@@ -2,6 +2,7 @@ package kafkaio_test
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -113,12 +114,14 @@ func TestPartitionsBeginTogetherWhereTheJobSaysWhere(t *testing.T) {
 			k.Write(t, "in", numberedValues(40, 4)...)
 			away := headless(c, "in", 3)
 			of.ID, of.Cluster, of.Topics = "in", k.cluster(), []functions.IngressTopic{{Topic: "in"}}
-			in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{Tasks: 1, Ingress: of})
+			log := &journal{}
+			in, err := kafkaio.OpenIngress(kafkaio.IngressConfig{Tasks: 1, Ingress: of, Log: slog.New(slog.NewTextHandler(log, nil))})
 			if err != nil {
 				t.Fatal(err)
 			}
 			_, done := run(t, in)
-			within(t, "look for it", func(ctx context.Context) error { return away.Wait(ctx, 2) }) // the second look comes when the first is over
+			// Requests do not tell that a look is over: within one the client library asks for topics too.
+			until(t, "hear that looks have failed", func(context.Context) bool { return log.count("topics are not found out") > 0 })
 			want := 0
 			if name == "Earliest" {
 				want = 3
