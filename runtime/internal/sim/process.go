@@ -231,13 +231,32 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		p.world.manifests.completes(m)
 	}
 	p.world.scheduler.add(&pending{
-		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to},
+		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to}, rank: rankOf(message),
 		happen: func(v verdict) {
 			if v != died {
 				deliver()
 			}
 		},
 	})
+}
+
+// rankOf orders messages that several goroutines send on one way at the same time. What tasks want goes ahead of what their worker tells, and
+// as each of them says it, the less pressing first; what readers ask goes behind the orders of the job.
+func rankOf(message wire.Message) (rank int) {
+	switch m := message.(type) {
+	case *wire.Want:
+		for bit, set := range []bool{m.Lone, m.Urgent, m.Awaited} {
+			if !set {
+				rank -= 1 << bit
+			}
+		}
+		return rank - 1
+	case *wire.Query:
+		if m.Key != nil {
+			return 1 + int(uint16(functions.Hash(m.Key)))
+		}
+	}
+	return 0
 }
 
 // link is where frames from a task to another go: they wait to be delivered.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"hash"
 	"hash/fnv"
@@ -44,6 +45,7 @@ type pending struct {
 	kind    kind
 	process *process  // nil: of the world outside
 	between [2]string // the ends of a control message
+	rank    int       // among those that come at the same time
 	happen  func(verdict)
 	late    func() // what may still happen of it when its process is gone: a request that was on its way; nil is nothing
 }
@@ -90,7 +92,7 @@ func (s *scheduler) holdLate(p *process, k kind, lane string, late func()) verdi
 	return <-answer
 }
 
-// settle waits until nothing moves, and sorts what has come into its lanes: by name, because the order in which goroutines
+// settle waits until nothing moves, and sorts what has come into its lanes: by name and rank, because the order in which goroutines
 // came is Go's and not the seed's.
 func (s *scheduler) settle() {
 	synctest.Wait()
@@ -98,6 +100,7 @@ func (s *scheduler) settle() {
 	arrived := s.arrived
 	s.arrived = nil
 	s.mu.Unlock()
+	slices.SortStableFunc(arrived, func(a, b *pending) int { return cmp.Compare(a.rank, b.rank) })
 	for _, p := range arrived {
 		if len(s.lanes[p.lane]) == 0 {
 			at := sort.SearchStrings(s.names, p.lane)
