@@ -128,8 +128,8 @@ func (w *worker) run(ctx context.Context, d *wire.Deploy) error {
 			return w.cause(ctx.Err())
 		case <-w.wake:
 		}
-		if ctx.Err() != nil { // as in spiller.runWrites
-			return w.cause(ctx.Err())
+		if err := w.cause(ctx.Err()); err != nil { // as in spiller.runWrites
+			return err
 		}
 		if err := w.turn(ctx, group); err != nil {
 			return err
