@@ -27,15 +27,23 @@ type yielder struct {
 	from, to *os.File // nil until the first yield
 	polled   syscall.RawConn
 	next     time.Time         // of a yield
+	waited   time.Duration     // for others, the last time
 	handed   bool              // over, since the last one
 	spared   int               // yields, in a row
 	counts   [3]metrics.Sample // room for crowded
 }
 
-// resume notes that the task works again, after others had so long. It has as long then: beside goroutines that never wait, such as a
-// compiler's, it would get a millisecond in twenty.
-func (y *yielder) resume(after time.Duration) {
-	y.next, y.handed = time.Now().Add(min(max(after, yieldAfter), yieldBy)), false
+// resume notes that the task works again, and for how long at least.
+func (y *yielder) resume(turn time.Duration) {
+	y.next, y.handed = time.Now().Add(min(max(turn, yieldAfter), yieldBy)), false
+}
+
+// due is what the task gets back of the time that others had: beside goroutines that never wait, such as a compiler's, it would else have a millisecond in
+// twenty. It takes two long waits in a row. One alone is the kernel's doing, or an outbox's, and whoever has waited through it is not to wait as long again (scenario reads).
+func (y *yielder) due(waited time.Duration) time.Duration {
+	before := y.waited
+	y.waited = waited
+	return min(before, waited)
 }
 
 // handOver lets those run whom the task has just answered, unless an idle processor takes them. Go queues them at the task's processor, where an answer would wait for the next yield: as long again
@@ -46,7 +54,7 @@ func (y *yielder) handOver() {
 	}
 	began := time.Now()
 	runtime.Gosched()
-	y.resume(max(y.next.Sub(began), 0) + time.Since(began))
+	y.resume(max(y.next.Sub(began), 0) + y.due(time.Since(began)))
 	y.handed = true
 }
 
@@ -60,7 +68,7 @@ func (y *yielder) pace(turn time.Time) {
 		y.spared = 0
 		y.yield()
 	}
-	y.resume(time.Since(began))
+	y.resume(y.due(time.Since(began)))
 }
 
 // crowded says that Go has no processor to spare. One that is idle looks at sockets itself. It would also be woken for the task that

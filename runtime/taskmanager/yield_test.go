@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 func TestWhoWaitsForASocketRunsWhenATaskYields(t *testing.T) {
@@ -81,6 +82,15 @@ func TestATaskYieldsSeldomWhereAProcessorIsIdle(t *testing.T) {
 		}
 		if y.close(); times != want {
 			t.Errorf("alone on %d processors: a yield when it was time for %d, want %d", processors, times, want)
+		}
+	}
+}
+
+func TestATaskGetsTimeBackOnlyFromThoseWhoAlwaysTakeIt(t *testing.T) {
+	var y yielder
+	for i, step := range []struct{ waited, due time.Duration }{{10, 0}, {1, 1}, {12, 1}, {15, 12}, {11, 11}} {
+		if due := y.due(step.waited); due != step.due {
+			t.Errorf("wait %d, of %d: it gets %d back, want %d", i, step.waited, due, step.due)
 		}
 	}
 }
