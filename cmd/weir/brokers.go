@@ -107,6 +107,14 @@ func (a *adapters) open(c functions.Cluster) (*kafkaio.Client, error) {
 	return kafkaio.OpenClient(c, a.secrets(c), a.Log)
 }
 
+// watch tells whether a cluster answers, until ctx ends. The embedded broker always does, and what keeps a client from being made ends the attempts that need one.
+func (a *adapters) watch(ctx context.Context, c functions.Cluster, tell func(error)) {
+	c, embedded, err := a.cluster(c)
+	if err == nil && !embedded {
+		_ = kafkaio.Watch(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)}, tell)
+	}
+}
+
 // reach looks for a cluster until it answers, or until ctx ends: then it says what was wrong last.
 func (a *adapters) reach(ctx context.Context, c functions.Cluster) error {
 	client, err := a.open(c)

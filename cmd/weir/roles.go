@@ -113,7 +113,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	a := &adapters{wiring: w, space: space}
 	tasks := taskmanager.New(m.host.Join(w.Config.member.name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Modules: load,
+		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: load,
 		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Offers: w.Config.member.offered(1),
 		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,

@@ -88,7 +88,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	a := &adapters{wiring: w, space: space}
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Modules: load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
 		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})

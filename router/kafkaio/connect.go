@@ -45,8 +45,10 @@ func backoff(n int) time.Duration {
 }
 
 // pause waits before retry n, or ends with ctx.
-func pause(ctx context.Context, n int) error {
-	t := time.NewTimer(backoff(n))
+func pause(ctx context.Context, n int) error { return sleep(ctx, backoff(n)) }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -58,12 +60,7 @@ func pause(ctx context.Context, n int) error {
 
 // options are those that every client of a cluster has. Nothing connects before the first request.
 func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, dial Dial) ([]kgo.Opt, error) {
-	var seeds []string
-	for s := range strings.SplitSeq(c.Address, ",") {
-		if s = strings.TrimSpace(s); s != "" {
-			seeds = append(seeds, s)
-		}
-	}
+	seeds := seedsOf(c)
 	if len(seeds) == 0 {
 		return nil, errors.New("kafka cluster has no address")
 	}
@@ -84,6 +81,15 @@ func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, di
 		opts = append(opts, kgo.SASL(m))
 	}
 	return opts, nil
+}
+
+func seedsOf(c functions.Cluster) (seeds []string) {
+	for s := range strings.SplitSeq(c.Address, ",") {
+		if s = strings.TrimSpace(s); s != "" {
+			seeds = append(seeds, s)
+		}
+	}
+	return seeds
 }
 
 // dialer is how the brokers of a cluster are connected: over TLS when it says so, else by dial, and without that by TCP.

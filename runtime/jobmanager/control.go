@@ -211,11 +211,8 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 // addressesOf are the addresses of a job's clusters, by the key that lanes name them with.
 func addressesOf(job *functions.Job) map[string]string {
 	addresses := map[string]string{}
-	for i := range job.Egresses {
-		addresses[wire.ClusterKey(job.Egresses[i].Cluster)] = job.Egresses[i].Cluster.Address
-	}
-	for i := range job.Ingresses {
-		addresses[wire.ClusterKey(job.Ingresses[i].Cluster)] = job.Ingresses[i].Cluster.Address
+	for key, cluster := range wire.Clusters(job) {
+		addresses[key] = cluster.Address
 	}
 	return addresses
 }

@@ -16,6 +16,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
@@ -27,12 +28,14 @@ import (
 // resourceManager is the role that slots are asked of: in this process its endpoint has the number of leadership that this one has.
 const resourceManager = "resourcemanager"
 
-// Config is what a Manager is made of; all of it but Forget, Dispatch, Resources, Inline, Reconcile, Superseded, Meter and Tracing is required.
+// Config is what a Manager is made of; all of it but Reach, Forget, Dispatch, Resources, Inline, Reconcile, Superseded, Meter and Tracing is required.
 type Config struct {
 	Storage checkpoint.Storage
 	Cores   int // CPUs that epochs of interval auto take their share of
 	// Check looks at what a job needs outside of Weir, such as topics, and says what it found. An error refuses the job.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
+	// Reach is as that of a TaskManager. With it tasks leave one that alone has no answer of a Kafka cluster.
+	Reach func(ctx context.Context, cluster functions.Cluster) error
 	// Forget removes what backends keep outside of Weir of a job that is deleted, by its uid. It is called again until it does, and may be once more.
 	Forget func(ctx context.Context, job string) error
 	// Dispatch brings redriven dead letters to their functions; nil is Manager.Call, for tasks in other processes.
@@ -70,12 +73,13 @@ type Manager struct {
 	calls       *calls
 	quotas      quotas
 	surveys     surveys
-	readers     readers       // of checkpoints
-	resources   string        // endpoint of the ResourceManager
-	leads       bool          // of several JobManagers, or after one: tasks may run that have begun under another
-	stale       atomic.Uint64 // control messages dropped
-	ready       chan struct{} // closed when all jobs of the registry are loaded
-	over        chan struct{} // closed when Run takes no more messages
+	looks       singleflight.Group // for Kafka clusters, by their keys
+	readers     readers            // of checkpoints
+	resources   string             // endpoint of the ResourceManager
+	leads       bool               // of several JobManagers, or after one: tasks may run that have begun under another
+	stale       atomic.Uint64      // control messages dropped
+	ready       chan struct{}      // closed when all jobs of the registry are loaded
+	over        chan struct{}      // closed when Run takes no more messages
 
 	mu         sync.Mutex // guards what follows; a leaf
 	masters    map[string]*master

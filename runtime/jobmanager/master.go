@@ -64,6 +64,7 @@ type master struct {
 	phase       phase
 	state       JobState
 	waitingFor  string
+	outages     map[way]*outage // of this attempt
 	lastError   string
 	attempt     wire.Attempt
 	slotsOf     wire.Attempt     // that has slots, or has asked for some; zero: the job has none
@@ -407,7 +408,7 @@ func (j *master) halt(then func(context.Context) error) {
 
 // halted follows when every task has ended.
 func (j *master) halted(ctx context.Context) error {
-	j.phase = idle
+	j.phase, j.outages = idle, nil
 	j.attemptEnded()
 	j.manager.quotas.place(j.name, nil)
 	if j.outdated { // whatever follows: somebody may have wished for something else meanwhile

@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -149,7 +150,7 @@ func (j *master) settleDown(ctx context.Context) error {
 func (j *master) holdup() string {
 	switch {
 	case j.record.Desired == wantRunning && !j.draining:
-		return j.waitingFor
+		return cmp.Or(j.outage(), j.waitingFor)
 	case j.phase == halting:
 		return "its tasks to end"
 	case j.phase != running || j.coordinator == nil:

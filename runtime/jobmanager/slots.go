@@ -9,7 +9,7 @@ import (
 // request asks for a slot for each task of the attempt.
 func (j *master) request() {
 	job := &j.version().Job
-	request := &wire.Request{Attempt: j.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement}
+	request := &wire.Request{Attempt: j.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: clusterKeys(job)}
 	for _, place := range j.placeOf {
 		request.Before = append(request.Before, place.Endpoint)
 	}
@@ -39,7 +39,7 @@ func (j *master) forsaken() {
 // hold tells of slots that the ResourceManager does not know of: it, or this leadership, has begun after the attempt.
 func (j *master) hold() {
 	job := &j.version().Job
-	j.manager.endpoint.Send(j.manager.resources, &wire.Hold{Attempt: j.slotsOf, Namespace: job.Namespace, Places: j.placeOf, Placement: job.Placement})
+	j.manager.endpoint.Send(j.manager.resources, &wire.Hold{Attempt: j.slotsOf, Namespace: job.Namespace, Places: j.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
 }
 
 // introduce tells a ResourceManager in another process, with which there is a new connection, what the job has and what it waits for.

@@ -43,7 +43,11 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		c.TaskManager = from
 		j.failed(c)
 	case *wire.Waiting:
-		j.waits(c)
+		if c.Cluster != "" {
+			j.unanswered(ctx, way{from, c.Cluster}, c.For)
+		} else {
+			j.waits(c)
+		}
 	case *wire.Folded:
 		j.compacted(c)
 	case *wire.Finished:

@@ -97,3 +97,45 @@ func TestSlotsAreKeptForAJobThatChangesItsSlotGroup(t *testing.T) {
 		t.Errorf("the next attempt gets %q", got)
 	}
 }
+
+func TestATaskManagerThatMissesKafkaGetsItsTasksOnlyWhenOthersHaveNoRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		needs string
+		tasks int
+		want  string
+	}{
+		"there is room elsewhere":   {"near", 2, "grant a [t2 t2]"},
+		"there is none":             {"near", 4, "grant a [t1 t1 t2 t2]"},
+		"the job has other brokers": {"far", 2, "grant a [t1 t2]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSlots(false, "jobmanager")
+			s.step(start, "t1", &wire.Offer{Slots: 2, Unreached: []string{"near"}})
+			s.step(start, "t2", &wire.Offer{Slots: 2})
+			request := ask("a", 1, c.tasks)
+			request.Clusters = []string{c.needs}
+			if got := words(s.step(start, "jm", request)); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestTasksComeBackToATaskManagerThatHasReachedKafkaForAWhile(t *testing.T) {
+	s := newSlots(false, "jobmanager")
+	s.step(start, "jm", &wire.Hold{Attempt: wire.Attempt{Job: "a", Attempt: 1}, Places: []wire.Place{{Endpoint: "t2"}, {Endpoint: "t2"}}, Clusters: []string{"near"}})
+	const flaps, heals = 100, 200 // seconds
+	for second := 0; ; second++ {
+		at, offer := start.Add(time.Duration(second)*time.Second), wire.Offer{Slots: 2}
+		if second < flaps || second < heals && second%20 >= 10 {
+			offer.Unreached = []string{"near"}
+		}
+		got := words(s.step(at, "t1", &offer)) + words(s.step(at, "t2", &wire.Offer{Slots: 2}))
+		if due := second == heals+int(settleAfter.Seconds()); got != "" || due {
+			if got != "rebalance a" || !due {
+				t.Errorf("after %d s: %q", second, got)
+			}
+			return
+		}
+	}
+}

@@ -36,6 +36,23 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	return state.all()
 }
 
+// reaching is the TaskManagers without those that say of one of some Kafka clusters that it does not answer, unless too little room is left then for so many tasks.
+func (t table) reaching(clusters []string, tasks int, p *functions.Placement) table {
+	cut := func(m *taskManager) bool {
+		return slices.ContainsFunc(m.unreached, func(key string) bool { return slices.Contains(clusters, key) })
+	}
+	for _, m := range t {
+		if !cut(m) {
+			continue
+		}
+		if others := t.where(func(m *taskManager) bool { return !cut(m) }); others.roomFor(p) >= tasks {
+			return others
+		}
+		break
+	}
+	return t
+}
+
 // candidate is a TaskManager with room for tasks of a job.
 type candidate struct {
 	name  string

@@ -48,15 +48,16 @@ type slots struct {
 }
 
 type taskManager struct {
-	slots   int
-	tasks   map[string]int // that hold some, by slot group
-	running int            // tasks, as it says itself: more than hold slots here until a takeover has found them
-	groups  []string       // slot groups of those
-	address string
-	labels  functions.Labels
-	apart   []string // TaskManagers that it cannot reach
-	seen    time.Time
-	away    bool // it listens to another JobManager, or cannot be reached from here, and gets no task
+	slots     int
+	tasks     map[string]int // that hold some, by slot group
+	running   int            // tasks, as it says itself: more than hold slots here until a takeover has found them
+	groups    []string       // slot groups of those
+	address   string
+	labels    functions.Labels
+	apart     []string // TaskManagers that it cannot reach
+	unreached []string // Kafka clusters likewise
+	seen      time.Time
+	away      bool // it listens to another JobManager, or cannot be reached from here, and gets no task
 	// resources are what it offers, and reserved what the tasks need that hold its slots.
 	resources, reserved functions.Resources
 	// strangers are TaskManagers that it could not reach, and when it said so last.
@@ -133,6 +134,7 @@ type grant struct {
 	attempt   uint64
 	places    []string // per task
 	placement functions.Placement
+	clusters  []string  // of Kafka, that its tasks need
 	kept      keeping   // for the next attempt beside these
 	spread    time.Time // when it was looked at last
 }
@@ -166,6 +168,9 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		known.resources = m.Resources
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.strange(m.Apart, now)
+		if !slices.Equal(known.unreached, m.Unreached) { // no job follows a way to Kafka that comes and goes
+			known.unreached, s.changed = m.Unreached, now
+		}
 		if s.fixed { // every job has its tasks here, whatever its slot group
 			known.groups = nil
 		}
@@ -259,7 +264,7 @@ func (s *slots) uneven(held *grant) bool {
 	}
 	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
 	without.leave(held.places, p)
-	places := without.choose(len(held.places), p, held.places)
+	places := without.reaching(held.clusters, len(held.places), p).choose(len(held.places), p, held.places)
 	return places != nil && slices.Compare(s.managers.crowding(places, p.SpreadOver), s.managers.crowding(held.places, p.SpreadOver)) < 0
 }
 
@@ -290,7 +295,7 @@ func (s *slots) hold(now time.Time, m *wire.Hold) {
 		return
 	}
 	s.release(m.Job, m.Attempt.Attempt)
-	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement}
+	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: m.Clusters}
 	for _, place := range m.Places {
 		if s.managers[place.Endpoint] == nil {
 			s.manager(place.Endpoint, now).away = s.apart // until it comes itself
@@ -405,9 +410,9 @@ func (s *slots) place(now time.Time) []action {
 			}
 			return answer != nil
 		}
-		if places := s.kept(&r).choose(r.Tasks, &r.Placement, r.Before); places != nil {
+		if places := s.kept(&r).reaching(r.Clusters, r.Tasks, &r.Placement).choose(r.Tasks, &r.Placement, r.Before); places != nil {
 			s.managers.take(places, &r.Placement)
-			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, spread: now}
+			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, spread: now}
 			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})
 			return true
 		}

@@ -46,7 +46,8 @@ type Cluster struct {
 	Settle    time.Duration // resourcemanager.Config's
 	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
 	Check func(*functions.Job)
-	// Forget is jobmanager.Config's.
+	// Reach and Forget are jobmanager.Config's.
+	Reach  func(context.Context, functions.Cluster) error
 	Forget func(ctx context.Context, job string) error
 	// Superseded, when it is set, answers for the JobManager of a leadership whether another one leads. Else each one knows when it asks.
 	Superseded func(leadership uint64) bool
@@ -115,7 +116,7 @@ func (c *Cluster) Start() {
 		c.Configure(&tasks)
 	}
 	jobs := jobmanager.Config{
-		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
+		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Reach: c.Reach, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
 		Check: func(_ context.Context, job *functions.Job) ([]string, error) {
 			if c.Check != nil {
 				c.Check(job)

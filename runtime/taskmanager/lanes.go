@@ -181,7 +181,7 @@ func (w *worker) pendingOutboxes(ctx context.Context, d *wire.Deploy, r *laneRec
 func (w *worker) brokers() string {
 	var addresses []string
 	for _, c := range w.program.clusters {
-		addresses = append(addresses, c.address())
+		addresses = append(addresses, addressOf(c.spec))
 	}
 	return "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
 }

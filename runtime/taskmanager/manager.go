@@ -29,7 +29,7 @@ const (
 	DefaultSlots = 64
 )
 
-// Config is what a Manager is made of. Every field but Slots, Reach, Link, Host, Address, Labels, Offers, Meter, Tracing, Spill,
+// Config is what a Manager is made of. Every field but Slots, Reach, Watch, Link, Host, Address, Labels, Offers, Meter, Tracing, Spill,
 // Rested and Hung is required.
 type Config struct {
 	Slots   int // tasks that may run here; 0 is DefaultSlots
@@ -40,6 +40,9 @@ type Config struct {
 	Modules func(context.Context, *functions.Module) (Module, error)
 	// Reach returns when a Kafka cluster answers, and when ctx ends with why it does not; nil takes all to answer.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
+	// Watch looks for a Kafka cluster until ctx ends, and tells of each look: nil when a broker has answered, else, after some seconds, why none has. It
+	// may return before, when there is nothing to watch.
+	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
 	Log   *slog.Logger
 	// Link is where task from puts its frames for task to, whose inbox is given when it runs here (and to every task its
 	// own); nil is that inbox itself. For simulation.
@@ -109,7 +112,9 @@ type Manager struct {
 	ended       *wire.Inbox[*worker]
 	kept        map[string]*kept // by job: state of tasks that have ended, for the next attempt
 	resting     resting
-	tenants     map[string]*tenant // by namespace: all that had a task here
+	tenants     map[string]*tenant  // by namespace: all that had a task here
+	lookouts    map[string]*lookout // by the keys of their clusters
+	sightings   *wire.Inbox[sighting]
 	group       *errgroup.Group
 
 	leader     atomic.Pointer[leader]  // nil: none was met yet
@@ -134,8 +139,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m := &Manager{
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		workers: map[wire.Attempt]*worker{}, kept: map[string]*kept{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
-		tenants: map[string]*tenant{},
-		leave:   make(chan struct{}, 1), left: make(chan struct{}),
+		tenants: map[string]*tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
+		leave: make(chan struct{}, 1), left: make(chan struct{}),
 	}
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))
@@ -174,6 +179,9 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.endGrace(now)
 			m.expireKept(now)
 			m.endHung()
+			m.keepLookouts(ctx, now)
+		case <-m.sightings.Ready():
+			m.sighted()
 		case <-m.ended.Ready():
 			m.bury()
 		case <-m.leave:
@@ -209,7 +217,7 @@ func (m *Manager) offer() {
 			slots -= w.slots
 		}
 	}
-	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
+	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups, Unreached: m.unreached()}
 	if m.config.Host != nil {
 		offer.Apart = m.config.Host.Apart()
 	}

@@ -3,12 +3,10 @@ package taskmanager
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -94,18 +92,10 @@ func (w *worker) reach(ctx context.Context, p *program) error {
 	for _, c := range p.clusters {
 		group.Go(func() error {
 			if err := w.config.Reach(ctx, c.spec); err != nil {
-				return fmt.Errorf("kafka at %s does not answer %s: %w", c.address(), w.manager.endpoint.Name(), err)
+				return w.manager.noAnswer(c.spec, err)
 			}
 			return nil
 		})
 	}
 	return group.Wait()
-}
-
-// address is that of a cluster as its user knows it.
-func (c *cluster) address() string {
-	if c.spec.Address == functions.EmbeddedCluster {
-		return "the address that weir was started with (--kafka)"
-	}
-	return c.spec.Address
 }

@@ -27,9 +27,10 @@ type worker struct {
 	prefix   string
 	term     atomic.Uint64 // of the JobManager that leads; for file names
 	seed     uint64
-	width    int          // parallelism of the job
-	groups   int          // key groups of the job
-	places   []wire.Place // of each task
+	width    int                          // parallelism of the job
+	groups   int                          // key groups of the job
+	places   []wire.Place                 // of each task
+	needs    map[string]functions.Cluster // by their keys; a version with others begins another attempt
 	cancel   context.CancelFunc
 	storage  watchedStorage
 	over     atomic.Bool // it is to end
@@ -92,7 +93,7 @@ func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
 	wake := make(chan struct{}, 1)
 	w := &worker{
 		config: m.config, manager: m, attempt: d.Attempt, job: d.Version.Job.Name, prefix: d.Prefix, seed: rand.Uint64(),
-		slots: len(d.Tasks), group: d.Version.Job.Placement.Group(), width: d.Version.Job.Parallelism, groups: d.Version.Job.KeyGroups, places: d.Places, cancel: cancel, wake: wake,
+		slots: len(d.Tasks), group: d.Version.Job.Placement.Group(), width: d.Version.Job.Parallelism, groups: d.Version.Job.KeyGroups, places: d.Places, needs: wire.Clusters(&d.Version.Job), cancel: cancel, wake: wake,
 		log:     m.log.With("job", d.Version.Job.Name, "attempt", d.Attempt.Attempt),
 		control: wire.NewInbox[wire.Message](wake), snapshots: wire.NewInbox[*snapshot](wake), events: wire.NewInbox[func() error](wake),
 		ready: lanes{}, began: d.Manifest.Number, last: cutOf(d.Manifest), failure: make(chan error, 1), logs: newLogRing(), limits: newSpillLimits(m.config.Spill), tenant: m.tenant(d.Version.Job.Namespace),

@@ -18,3 +18,15 @@ func ClusterKey(c functions.Cluster) string {
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:4])
 }
+
+// Clusters are those that a job reads or writes, by their keys.
+func Clusters(job *functions.Job) map[string]functions.Cluster {
+	clusters := map[string]functions.Cluster{}
+	for i := range job.Egresses {
+		clusters[ClusterKey(job.Egresses[i].Cluster)] = job.Egresses[i].Cluster
+	}
+	for i := range job.Ingresses {
+		clusters[ClusterKey(job.Ingresses[i].Cluster)] = job.Ingresses[i].Cluster
+	}
+	return clusters
+}

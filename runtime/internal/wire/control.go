@@ -171,6 +171,9 @@ type (
 	Waiting struct {
 		Attempt
 		For string `json:"for"`
+		// Cluster is the key of a Kafka cluster of which no broker answers this TaskManager, whether or not the tasks have started. That is told
+		// after every look, each of some seconds, until one does.
+		Cluster string `json:"cluster,omitempty"`
 	}
 	// Want tells that something changed since the last seal, or (Urgent) that something waits for the commit point.
 	Want struct {

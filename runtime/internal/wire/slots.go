@@ -18,6 +18,8 @@ type (
 		Resources functions.Resources `json:"resources,omitzero"`
 		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
 		Groups []string `json:"groups,omitempty"`
+		// Unreached are the keys of Kafka clusters that do not answer it, of those that its tasks have needed.
+		Unreached []string `json:"unreached,omitempty"`
 	}
 	// Request asks for one slot per task; the answer is Grant or Refuse.
 	Request struct {
@@ -27,6 +29,8 @@ type (
 		Placement functions.Placement `json:"placement,omitzero"`
 		// Before is where each task of the last attempt was, which may have given its slots back long ago: its state is there.
 		Before []string `json:"before,omitempty"`
+		// Clusters are the keys of the Kafka clusters that the tasks need.
+		Clusters []string `json:"clusters,omitempty"`
 	}
 	Grant struct {
 		Attempt
@@ -56,6 +60,7 @@ type (
 		Namespace string              `json:"namespace"`
 		Places    []Place             `json:"places"` // per task
 		Placement functions.Placement `json:"placement,omitzero"`
+		Clusters  []string            `json:"clusters,omitempty"` // as in Request
 	}
 	// Release gives a job's slots back.
 	Release struct{ Attempt }

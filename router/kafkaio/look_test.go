@@ -1,0 +1,62 @@
+package kafkaio
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// hole swallows what is written to a connection, while it says so.
+type hole struct {
+	net.Conn
+	swallows func() bool
+}
+
+func (h hole) Write(b []byte) (int, error) {
+	if h.swallows() {
+		return len(b), nil
+	}
+	return h.Conn.Write(b)
+}
+
+func TestAClusterIsMissedOnlyWhenNoBrokerHasAnsweredForSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, dial := virtual(t, kfake.NumBrokers(2), kfake.Ports(9092, 9093))
+		var silent atomic.Pointer[[]string] // ports
+		silent.Store(new([]string))
+		config := WatchConfig{Cluster: functions.Cluster{Address: virtualAddress}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			_, port, bad := net.SplitHostPort(address)
+			return hole{conn, func() bool { return slices.Contains(*silent.Load(), port) }}, errors.Join(err, bad)
+		}}
+		ctx, end := context.WithCancel(t.Context())
+		defer end()
+		steps := []struct {
+			silent []string
+			missed bool
+		}{{nil, false}, {[]string{"9092"}, false}, {[]string{"9092", "9093"}, true}, {[]string{"9092", "9093"}, true}, {[]string{"9092"}, false}, {nil, false}}
+		last := time.Now()
+		err := Watch(ctx, config, func(err error) {
+			if took := time.Since(last); (err != nil) != steps[0].missed || err != nil && took < lookLimit || took > lookEvery+lookLimit {
+				t.Errorf("with silence at %v: %v, after %v", steps[0].silent, err, took)
+			}
+			if steps, last = steps[1:], time.Now(); len(steps) == 0 {
+				end()
+				return
+			}
+			silent.Store(&steps[0].silent)
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,89 @@
+package runtime_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+)
+
+var errNoRoute = errors.New("no route")
+
+// startWatching runs a job on two TaskManagers of one slot each. tell is what one of those with a task says of a look for Kafka.
+func startWatching(t *testing.T, tasks int, reach func() error) (c *runtimetest.Cluster, tell func(error)) {
+	c = runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
+	c.Modules["v1"], c.Processes = counter, 2
+	c.Reach = func(context.Context, functions.Cluster) error { return reach() }
+	tells := make(chan func(error), c.Processes)
+	c.Configure = func(config *taskmanager.Config) {
+		config.Slots = 1
+		config.Watch = func(_ context.Context, _ functions.Cluster, tell func(error)) { tells <- tell }
+	}
+	c.Start()
+	c.Ready()
+	follow(t, c)
+	c.Deploy(c.Job("job", "v1", tasks))
+	c.Call("t/counter", "ann", "1")
+	return c, <-tells
+}
+
+// viewWhen looks at the job until it is as wanted, and does something before each look.
+func viewWhen(t *testing.T, c *runtimetest.Cluster, do func(), wanted func(*jobmanager.JobView) bool) jobmanager.JobView {
+	t.Helper()
+	for ctx := limited(t); ; {
+		do()
+		view, err := c.Jobs.Job(ctx, "job")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if wanted(&view) {
+			return view
+		}
+	}
+}
+
+func TestTasksLeaveATaskManagerThatAloneCannotReachKafka(t *testing.T) {
+	c, tell := startWatching(t, 1, func() error { return nil })
+	cut := viewWhen(t, c, func() {}, func(*jobmanager.JobView) bool { return true }).TaskStates[0].TaskManager
+	view := viewWhen(t, c, func() { tell(errNoRoute) }, func(v *jobmanager.JobView) bool { return v.Attempt > 1 && v.State == jobmanager.Running })
+	if view.TaskStates[0].TaskManager == cut || view.Waiting != "" || view.Restarts != 1 {
+		t.Errorf("it has left %s: %+v", cut, view)
+	}
+	if got := c.Call("t/counter", "ann", "1"); string(got.Body) != "2" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestAJobThatIsNoBetterElsewhereSaysWhichKafkaItWaitsFor(t *testing.T) {
+	for name, way := range map[string]struct {
+		tasks   int
+		answers func(look int64) bool // the JobManager
+	}{
+		"it is down":                      {1, func(int64) bool { return false }},
+		"it comes and goes":               {1, func(look int64) bool { return look%2 == 0 }},
+		"there is no room for the others": {2, func(int64) bool { return true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var looks atomic.Int64
+			c, tell := startWatching(t, way.tasks, func() error {
+				if !way.answers(looks.Add(1)) {
+					return errNoRoute
+				}
+				return nil
+			})
+			view := viewWhen(t, c, func() { tell(errNoRoute) }, func(v *jobmanager.JobView) bool { return looks.Load() > 10 || v.Restarts > 0 })
+			if view.Restarts > 0 || !strings.Contains(view.Waiting, "does not answer taskmanager-") || !strings.HasSuffix(view.Waiting, ": no route") {
+				t.Fatalf("%+v", view)
+			}
+			if view = viewWhen(t, c, func() { tell(nil) }, func(v *jobmanager.JobView) bool { return v.Waiting == "" }); view.Attempt != 1 {
+				t.Errorf("%+v", view)
+			}
+		})
+	}
+}

@@ -1,0 +1,107 @@
+package taskmanager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// missedFor is for how long a cluster that does not answer is looked for when no task here needs it any more. Tasks come back when that ends, and each
+// trial costs their job an attempt.
+const missedFor = 24 * time.Hour
+
+// lookout watches one Kafka cluster for all tasks here (decision 073). Its fields are of the Manager's goroutine.
+type lookout struct {
+	key     string
+	cluster functions.Cluster
+	end     context.CancelFunc
+	needed  time.Time // last
+	missed  bool      // by the last look
+}
+
+// sighting is what has come of a look.
+type sighting struct {
+	by  *lookout
+	err error
+}
+
+// keepLookouts has one for each cluster that tasks need, or have missed.
+func (m *Manager) keepLookouts(ctx context.Context, now time.Time) {
+	if m.config.Watch == nil {
+		return
+	}
+	for _, w := range m.workers {
+		for key, cluster := range w.needs {
+			if m.lookouts[key] == nil {
+				m.lookouts[key] = m.post(ctx, key, cluster)
+			}
+			m.lookouts[key].needed = now
+		}
+	}
+	for key, l := range m.lookouts {
+		if unneeded := now.Sub(l.needed); unneeded > 0 && !l.missed || unneeded > missedFor {
+			l.end()
+			delete(m.lookouts, key)
+		}
+	}
+}
+
+func (m *Manager) post(ctx context.Context, key string, cluster functions.Cluster) *lookout {
+	ctx, end := context.WithCancel(ctx)
+	l := &lookout{key: key, cluster: cluster, end: end}
+	m.group.Go(func() error {
+		m.config.Watch(ctx, cluster, func(err error) { m.sightings.Put(sighting{l, err}) })
+		return nil
+	})
+	return l
+}
+
+// sighted tells the JobManager of looks without an answer, and of the first with one. The ResourceManager is told before: it is asked where else tasks could be.
+func (m *Manager) sighted() {
+	for _, s := range m.sightings.Take(nil) {
+		l, missed := s.by, s.err != nil
+		if m.lookouts[l.key] != l || !missed && !l.missed {
+			continue
+		}
+		if missed != l.missed {
+			l.missed = missed
+			m.offer()
+		}
+		why := ""
+		if missed {
+			why = m.noAnswer(l.cluster, s.err).Error()
+		}
+		for _, w := range m.workers {
+			if _, needs := w.needs[l.key]; needs {
+				w.send(&wire.Waiting{Attempt: w.attempt, For: why, Cluster: l.key})
+			}
+		}
+	}
+}
+
+// unreached are the keys of the clusters that were missed last.
+func (m *Manager) unreached() (keys []string) {
+	for key, l := range m.lookouts {
+		if l.missed {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func (m *Manager) noAnswer(c functions.Cluster, cause error) error {
+	return fmt.Errorf("kafka at %s does not answer %s: %w", addressOf(c), m.endpoint.Name(), cause)
+}
+
+// addressOf is that of a cluster as its user knows it.
+func addressOf(c functions.Cluster) string {
+	if c.Address == functions.EmbeddedCluster {
+		return "the address that weir was started with (--kafka)"
+	}
+	return c.Address
+}
