@@ -143,3 +143,23 @@ func check(module []byte, digest, file string) error {
 	}
 	return nil
 }
+
+// Evict is Sweep for a process that has copies only. Those in use count as stored now; others go when they were stored before the given time, and the cluster's
+// storage can give them again.
+func (m *Modules) Evict(ctx context.Context, inUse map[string]bool, before time.Time) error {
+	stored, err := m.stored()
+	if err != nil {
+		return fmt.Errorf("sweep module store: %w", err)
+	}
+	keep := map[string]bool{}
+	for digest := range stored {
+		if inUse[digest] {
+			m.renew(digest)
+		} else if file, err := m.shared.Open(ctx, sharedName(digest)); err == nil {
+			_ = file.Close() // it was not even read
+			continue
+		}
+		keep[digest] = true
+	}
+	return m.Sweep(keep, before)
+}

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/router"
@@ -185,6 +186,46 @@ func (c *moduleCache) close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.trim(0)
+}
+
+const (
+	// evictAfter is how long a TaskManager keeps a module that no task there has used, with some 20 MB of its code: a version that is taken back is so within a day.
+	evictAfter = 24 * time.Hour
+	// evictEvery is how often it looks for such.
+	evictEvery = time.Hour
+)
+
+// evictor keeps the data directory of a TaskManager from growing with each deployment.
+type evictor struct {
+	cache   *moduleCache
+	modules *deploy.Modules
+}
+
+// Run evicts until ctx is done. Not at once: tasks of a process that was away for long have not come back yet.
+func (e evictor) Run(ctx context.Context) error {
+	ticker := time.NewTicker(evictEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case now := <-ticker.C:
+			if err := e.modules.Evict(ctx, e.cache.inUse(), now.Add(-evictAfter)); err != nil {
+				e.cache.log.Warn("modules that are not used any more stay on disk", "err", err)
+			}
+		}
+	}
+}
+
+// inUse are the digests of the modules that attempts have.
+func (c *moduleCache) inUse() map[string]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	digests := map[string]bool{}
+	for _, l := range c.loaded {
+		digests[l.key.digest] = digests[l.key.digest] || l.users > 0
+	}
+	return digests
 }
 
 // usedModule is a module in the hands of one attempt.

@@ -2,16 +2,24 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // damage flips a bit in the middle of every file below a folder of a data directory.
@@ -160,4 +168,50 @@ func TestACallThatBreaksALimitNamesItsSetting(t *testing.T) {
 	if got := raise(&wasm.Failure{Kind: wasm.ErrTrap}); got != "" {
 		t.Errorf("a trap: %q", got)
 	}
+}
+
+func TestATaskManagerGivesUpCopiesOfModulesThatItHasNotUsedForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, storage := t.TempDir(), &checkpoint.MemoryStorage{}
+		modules, err := deploy.OpenModules(dir, func(context.Context, []byte) (*functions.Description, error) { return &functions.Description{}, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		cache, names := newModuleCache(nil, false, slog.New(slog.DiscardHandler)), map[string]string{}
+		for _, name := range []string{"alone", "idle", "used"} {
+			stored, err := modules.Put(t.Context(), strings.NewReader("\x00asm"+name))
+			if err == nil {
+				_, err = modules.Describe(t.Context(), stored.Digest) // which dates its file by this clock
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			modules.Share(storage) // not the first
+			names[stored.Digest] = name
+			cache.loaded = append(cache.loaded, &loadedModule{key: moduleKey{digest: stored.Digest}})
+		}
+		var left []string
+		err = modules.AlsoSweep(func(stored map[string]bool, _ time.Time) {
+			left = nil
+			for digest := range stored {
+				left = append(left, names[digest])
+			}
+			slices.Sort(left)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, day := range []struct {
+			users int
+			takes time.Duration
+			want  string
+		}{{1, evictAfter - evictEvery, "alone idle used"}, {1, evictAfter, "alone used"}, {0, evictAfter - evictEvery, "alone used"}, {0, evictAfter, "alone"}} {
+			cache.loaded[2].users = day.users
+			ctx, cancel := context.WithTimeout(t.Context(), day.takes+time.Second)
+			if err := (evictor{cache, modules}).Run(ctx); err != nil || strings.Join(left, " ") != day.want {
+				t.Errorf("left are %v, want %s; error %v", left, day.want, err)
+			}
+			cancel()
+		}
+	})
 }

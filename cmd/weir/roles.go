@@ -119,7 +119,9 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{
-		Run: func(ctx context.Context) error { return runRoles(ctx, tasks, m.host, space) },
+		Run: func(ctx context.Context) error {
+			return runRoles(ctx, tasks, m.host, space, evictor{m.cache, m.modules})
+		},
 		Ready: func(context.Context) error {
 			if _, connected := tasks.Leader(); !connected {
 				return errors.New("there is no connection with a JobManager that leads")
