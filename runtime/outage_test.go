@@ -28,7 +28,9 @@ func startWatching(t *testing.T, tasks int, reach func() error) (c *runtimetest.
 	c.Start()
 	c.Ready()
 	follow(t, c)
-	c.Deploy(c.Job("job", "v1", tasks))
+	job := c.Job("job", "v1", tasks)
+	job.Restart.Strategy = "none" // which is not asked
+	c.Deploy(job)
 	c.Call("t/counter", "ann", "1")
 	return c, <-tells
 }
@@ -52,7 +54,7 @@ func TestTasksLeaveATaskManagerThatAloneCannotReachKafka(t *testing.T) {
 	c, tell := startWatching(t, 1, func() error { return nil })
 	cut := viewWhen(t, c, func() {}, func(*jobmanager.JobView) bool { return true }).TaskStates[0].TaskManager
 	view := viewWhen(t, c, func() { tell(errNoRoute) }, func(v *jobmanager.JobView) bool { return v.Attempt > 1 && v.State == jobmanager.Running })
-	if view.TaskStates[0].TaskManager == cut || view.Waiting != "" || view.Restarts != 1 {
+	if view.TaskStates[0].TaskManager == cut || view.Waiting != "" || view.Attempt != 2 {
 		t.Errorf("it has left %s: %+v", cut, view)
 	}
 	if got := c.Call("t/counter", "ann", "1"); string(got.Body) != "2" {
@@ -77,8 +79,8 @@ func TestAJobThatIsNoBetterElsewhereSaysWhichKafkaItWaitsFor(t *testing.T) {
 				}
 				return nil
 			})
-			view := viewWhen(t, c, func() { tell(errNoRoute) }, func(v *jobmanager.JobView) bool { return looks.Load() > 10 || v.Restarts > 0 })
-			if view.Restarts > 0 || !strings.Contains(view.Waiting, "does not answer taskmanager-") || !strings.HasSuffix(view.Waiting, ": no route") {
+			view := viewWhen(t, c, func() { tell(errNoRoute) }, func(v *jobmanager.JobView) bool { return looks.Load() > 10 || v.Attempt > 1 })
+			if view.Attempt > 1 || !strings.Contains(view.Waiting, "does not answer taskmanager-") || !strings.HasSuffix(view.Waiting, ": no route") {
 				t.Fatalf("%+v", view)
 			}
 			if view = viewWhen(t, c, func() { tell(nil) }, func(v *jobmanager.JobView) bool { return v.Waiting == "" }); view.Attempt != 1 {

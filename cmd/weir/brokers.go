@@ -115,6 +115,15 @@ func (a *adapters) watch(ctx context.Context, c functions.Cluster, tell func(err
 	}
 }
 
+// look is one look of watch.
+func (a *adapters) look(ctx context.Context, c functions.Cluster) error {
+	c, _, err := a.cluster(c)
+	if err != nil {
+		return err
+	}
+	return kafkaio.Look(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)})
+}
+
 // reach looks for a cluster until it answers, or until ctx ends: then it says what was wrong last.
 func (a *adapters) reach(ctx context.Context, c functions.Cluster) error {
 	client, err := a.open(c)

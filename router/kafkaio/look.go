@@ -35,11 +35,10 @@ type WatchConfig struct {
 // Watch looks for a cluster until ctx ends, and tells of each look: nil when some broker has answered, and else, after 5 s, why none has. Brokers that the
 // cluster has named count as those of its address do. It keeps one connection, and fails only by settings with which no client can be made.
 func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
-	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-watch", newWatch(slog.New(slog.DiscardHandler)), cfg.Dial)
+	l, err := newLooker(cfg)
 	if err != nil {
-		return fmt.Errorf("watch kafka: %w", err)
+		return err
 	}
-	l := &looker{opts: opts, seeds: seedsOf(cfg.Cluster)}
 	defer l.forget()
 	for {
 		err := l.look(ctx)
@@ -50,6 +49,24 @@ func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
 			_ = sleep(ctx, lookEvery) // the next look finds that ctx has ended
 		}
 	}
+}
+
+// Look is one look of Watch, which ends with ctx too.
+func Look(ctx context.Context, cfg WatchConfig) error {
+	l, err := newLooker(cfg)
+	if err != nil {
+		return err
+	}
+	defer l.forget()
+	return l.look(ctx)
+}
+
+func newLooker(cfg WatchConfig) (*looker, error) {
+	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-watch", newWatch(slog.New(slog.DiscardHandler)), cfg.Dial)
+	if err != nil {
+		return nil, fmt.Errorf("look for kafka: %w", err)
+	}
+	return &looker{opts: opts, seeds: seedsOf(cfg.Cluster)}, nil
 }
 
 // looker knows whom to ask.

@@ -23,10 +23,7 @@ func (j *master) broken(err error) {
 	j.forgetEnds()
 	if errors.Is(err, errBehind) { // nothing has failed: the strategy is not asked
 		j.finishChange(DeployedView{}, err) // what was read since may lack the version
-		j.halt(func(ctx context.Context) error {
-			j.state = Restarting
-			return j.goOn(ctx)
-		})
+		j.halt(j.restartAtOnce)
 		return
 	}
 	for _, final := range []error{checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrExists, checkpoint.ErrNotExist} {
@@ -46,7 +43,10 @@ func (j *master) broken(err error) {
 }
 
 // failed ends the attempt after an error in a TaskManager.
-func (j *master) failed(f *wire.Failed) {
+func (j *master) failed(f *wire.Failed) { j.failedThen(f, j.restartLater) }
+
+// failedThen is failed with what follows where a restart may help.
+func (j *master) failedThen(f *wire.Failed, again func(context.Context) error) {
 	if t := j.takeover; t != nil && !t.ours {
 		j.abandon()
 		j.manager.dismiss(f.TaskManager, f)
@@ -65,7 +65,7 @@ func (j *master) failed(f *wire.Failed) {
 	if c := j.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.record)) {
 		j.halt(func(ctx context.Context) error {
 			if j.change != c { // answered meanwhile: what it waits for may come yet
-				return j.restartLater(ctx)
+				return again(ctx)
 			}
 			if j.manifest.Version != c.version { // it was the version before, on its way out
 				j.state = Restarting
@@ -88,7 +88,13 @@ func (j *master) failed(f *wire.Failed) {
 		})
 		return
 	}
-	j.halt(j.restartLater)
+	j.halt(again)
+}
+
+// restartAtOnce goes on, once all tasks have ended, behind what is not the job's failure: the strategy is not asked.
+func (j *master) restartAtOnce(ctx context.Context) error {
+	j.state = Restarting
+	return j.goOn(ctx)
 }
 
 // restartLater asks the restart strategy, once all tasks have ended.

@@ -34,7 +34,7 @@ type Config struct {
 	Cores   int // CPUs that epochs of interval auto take their share of
 	// Check looks at what a job needs outside of Weir, such as topics, and says what it found. An error refuses the job.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
-	// Reach is as that of a TaskManager. With it tasks leave one that alone has no answer of a Kafka cluster.
+	// Reach returns when some broker of a Kafka cluster answers, and when ctx ends with why none does. With it tasks leave one that alone misses it.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
 	// Forget removes what backends keep outside of Weir of a job that is deleted, by its uid. It is called again until it does, and may be once more.
 	Forget func(ctx context.Context, job string) error

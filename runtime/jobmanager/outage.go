@@ -24,7 +24,7 @@ type way struct{ taskManager, cluster string }
 type outage struct {
 	why     string // as it was told last
 	looking bool   // the JobManager itself
-	alone   int    // reports in a row behind which that had an answer, and there was room elsewhere
+	alone   int    // reports in a row behind which that had an answer
 }
 
 func clusterKeys(job *functions.Job) []string { return slices.Sorted(maps.Keys(wire.Clusters(job))) }
@@ -45,42 +45,54 @@ func (j *master) unanswered(ctx context.Context, w way, why string) {
 		j.log.Warn("job waits", "for", why)
 	}
 	o.why = why
-	job := &j.version().Job
-	cluster, needed := wire.Clusters(job)[w.cluster]
+	cluster, needed := wire.Clusters(&j.version().Job)[w.cluster]
 	if o.looking || !needed || j.manager.config.Reach == nil {
 		return
 	}
 	o.looking = true
-	question := &wire.Survey{Job: j.record.UID, Tasks: job.Parallelism, Placement: job.Placement}
 	j.manager.background.Go(func() error {
-		better := j.manager.betterElsewhere(ctx, w, cluster, question)
-		j.inbox.Put(func(context.Context) error { j.looked(w, o, better); return nil })
+		_, err, _ := j.manager.looks.Do(w.cluster, func() (any, error) {
+			limited, cancel := context.WithTimeout(ctx, ownLookLimit)
+			defer cancel()
+			return nil, j.manager.config.Reach(limited, cluster)
+		})
+		j.inbox.Put(func(context.Context) error { j.looked(o, err == nil); return nil })
 		return nil
 	})
 }
 
-// betterElsewhere says that a cluster answers here, and that the next attempt of a job would have no task where it does not.
-func (m *Manager) betterElsewhere(ctx context.Context, w way, cluster functions.Cluster, question *wire.Survey) bool {
-	_, err, _ := m.looks.Do(w.cluster, func() (any, error) {
-		limited, cancel := context.WithTimeout(ctx, ownLookLimit)
-		defer cancel()
-		return nil, m.config.Reach(limited, cluster)
-	})
-	if err != nil {
-		return false
-	}
-	found, err := m.survey(ctx, question)
-	return err == nil && found.Places != nil && !slices.Contains(found.Places, w.taskManager)
-}
-
-// looked ends the attempt when a TaskManager is alone with its outage. There is no final epoch, whose output it could not publish. A deployment or a takeover goes first.
-func (j *master) looked(w way, o *outage, better bool) {
-	if o.looking = false; !better {
+// looked asks for slots elsewhere when a TaskManager is alone with its outage.
+func (j *master) looked(o *outage, answered bool) {
+	if o.looking = false; !answered {
 		o.alone = 0
 		return
 	}
-	if o.alone++; o.alone >= aloneAfter && j.outages[w] == o && j.phase != halting && j.change == nil && j.takeover == nil {
-		j.failed(&wire.Failed{Attempt: j.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"})
+	o.alone++
+	if _, alone := j.toLeave(); alone != nil {
+		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt, Evade: true})
+	}
+}
+
+// toLeave is an outage that tasks are to get away from now; nil when there is none. A takeover goes first, and so does a version that has an attempt of its own: a swap would
+// wait for its epoch as long as the outage lasts.
+func (j *master) toLeave() (way, *outage) {
+	if j.phase == halting || j.takeover != nil || j.change != nil && !j.change.swap {
+		return way{}, nil
+	}
+	for w, o := range j.outages {
+		if o.alone >= aloneAfter {
+			return w, o
+		}
+	}
+	return way{}, nil
+}
+
+// evade ends the attempt for which slots are kept elsewhere, without a final epoch, whose output could not be published. When that is no longer wanted it gives them back.
+func (j *master) evade() {
+	if w, o := j.toLeave(); o != nil {
+		j.failedThen(&wire.Failed{Attempt: j.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, j.restartAtOnce)
+	} else if j.phase != halting && (j.change == nil || j.change.swap) { // else the next attempt, or that version, has its own in their place
+		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
 	}
 }
 

@@ -29,7 +29,10 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Refuse:
 		return j.refused(ctx, c.Reason)
 	case *wire.Rebalance:
-		return j.move(ctx, c.Why)
+		if !c.Evade {
+			return j.move(ctx, c.Why)
+		}
+		j.evade()
 	case *wire.Deployed:
 		return j.deployed(ctx, from, c)
 	case *wire.Prepared:

@@ -121,21 +121,51 @@ func TestATaskManagerThatMissesKafkaGetsItsTasksOnlyWhenOthersHaveNoRoom(t *test
 	}
 }
 
-func TestTasksComeBackToATaskManagerThatHasReachedKafkaForAWhile(t *testing.T) {
+// cutOff is a table in which jobs a and b have a task each on t1, which misses their Kafka, and t2 has one slot.
+func cutOff(second wire.Offer) *slots {
+	s := newSlots(false, "jobmanager")
+	s.step(start, "t1", &wire.Offer{Slots: 2, Unreached: []string{"near"}})
+	s.step(start, "t2", &second)
+	for _, job := range []string{"a", "b"} {
+		s.step(start, "jm", &wire.Hold{Attempt: wire.Attempt{Job: job, Attempt: 1}, Places: []wire.Place{{Endpoint: "t1"}}, Clusters: []string{"near"}})
+	}
+	return s
+}
+
+func TestOnlyAJobForWhichSlotsAreKeptLeavesATaskManagerThatMissesKafka(t *testing.T) {
+	evade := func(s *slots, job string) string {
+		return words(s.step(start, "jm", &wire.Reserve{Attempt: wire.Attempt{Job: job, Attempt: 1}, Evade: true}))
+	}
+	if got := evade(cutOff(wire.Offer{Slots: 1, Unreached: []string{"near"}}), "a"); got != "" {
+		t.Errorf("where the other one misses it too: %q", got)
+	}
+	s := cutOff(wire.Offer{Slots: 1})
+	if got := evade(s, "a") + evade(s, "b") + "; " + evade(s, "a"); got != "rebalance a; rebalance a" {
+		t.Errorf("with room for one: %q", got)
+	}
+	s.step(start, "jm", ahead("a", 1, 0, 0))
+	next := ask("b", 2, 1)
+	next.Clusters = []string{"near"}
+	if got := evade(s, "b") + "; " + words(s.step(start, "jm", next)); got != "rebalance b; grant b [t2]" {
+		t.Errorf("when the first has given it back: %q", got)
+	}
+}
+
+func TestNoJobIsSpreadOverATaskManagerThatMissesItsKafka(t *testing.T) {
 	s := newSlots(false, "jobmanager")
 	s.step(start, "jm", &wire.Hold{Attempt: wire.Attempt{Job: "a", Attempt: 1}, Places: []wire.Place{{Endpoint: "t2"}, {Endpoint: "t2"}}, Clusters: []string{"near"}})
-	const flaps, heals = 100, 200 // seconds
-	for second := 0; ; second++ {
+	const heals = 100 // seconds
+	for second := range heals + int(settleAfter.Seconds()) {
 		at, offer := start.Add(time.Duration(second)*time.Second), wire.Offer{Slots: 2}
-		if second < flaps || second < heals && second%20 >= 10 {
+		if second < heals {
 			offer.Unreached = []string{"near"}
 		}
-		got := words(s.step(at, "t1", &offer)) + words(s.step(at, "t2", &wire.Offer{Slots: 2}))
-		if due := second == heals+int(settleAfter.Seconds()); got != "" || due {
-			if got != "rebalance a" || !due {
+		if got := words(s.step(at, "t1", &offer)) + words(s.step(at, "t2", &wire.Offer{Slots: 2})); got != "" {
+			if got != "rebalance a" || second < heals {
 				t.Errorf("after %d s: %q", second, got)
 			}
 			return
 		}
 	}
+	t.Error("it does not come back")
 }

@@ -36,19 +36,24 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	return state.all()
 }
 
-// reaching is the TaskManagers without those that say of one of some Kafka clusters that it does not answer, unless too little room is left then for so many tasks.
-func (t table) reaching(clusters []string, tasks int, p *functions.Placement) table {
-	cut := func(m *taskManager) bool {
-		return slices.ContainsFunc(m.unreached, func(key string) bool { return slices.Contains(clusters, key) })
-	}
+// reaching is the TaskManagers without those that miss one of some Kafka clusters.
+func (t table) reaching(clusters []string) table {
 	for _, m := range t {
-		if !cut(m) {
-			continue
+		if m.misses(clusters) {
+			return t.where(func(m *taskManager) bool { return !m.misses(clusters) })
 		}
-		if others := t.where(func(m *taskManager) bool { return !cut(m) }); others.roomFor(p) >= tasks {
-			return others
-		}
-		break
+	}
+	return t
+}
+
+func (m *taskManager) misses(clusters []string) bool {
+	return slices.ContainsFunc(m.unreached, func(key string) bool { return slices.Contains(clusters, key) })
+}
+
+// preferring is reaching, unless that leaves too little room for so many tasks.
+func (t table) preferring(clusters []string, tasks int, p *functions.Placement) table {
+	if some := t.reaching(clusters); len(some) < len(t) && some.roomFor(p) >= tasks {
+		return some
 	}
 	return t
 }

@@ -36,6 +36,24 @@ func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 	}
 }
 
+// evade keeps slots for all tasks of an attempt where its Kafka clusters are not missed, if there are as many: of several jobs that could leave, only those do that have some.
+func (s *slots) evade(m *wire.Reserve) []action {
+	held, holds := s.grants[m.Job]
+	if !holds || held.attempt != m.Attempt.Attempt {
+		return nil
+	}
+	s.managers.keep(-1, &held.kept)
+	places := s.without(&held).reaching(held.clusters).choose(len(held.places), &held.placement, held.places)
+	if held.kept = (keeping{}); places != nil {
+		held.kept = held.toKeep(places, &held.placement)
+	}
+	s.managers.keep(1, &held.kept)
+	if s.grants[m.Job] = held; places == nil {
+		return nil
+	}
+	return []action{{to: s.jobs, message: &wire.Rebalance{Attempt: m.Attempt, Evade: true}}}
+}
+
 // more is what a job asks for beyond the slots that it has and could have again.
 func (s *slots) more(held *grant, m *wire.Reserve) wire.Request {
 	more := wire.Request{Attempt: m.Attempt, Placement: m.Placement}
@@ -50,7 +68,7 @@ func (s *slots) more(held *grant, m *wire.Reserve) wire.Request {
 func (s *slots) foresee(m *wire.Survey) (places []string, short string) {
 	held := s.grants[m.Job]
 	more := s.more(&held, &wire.Reserve{Tasks: m.Tasks, Placement: m.Placement})
-	if places = s.without(&held).reaching(held.clusters, m.Tasks, &more.Placement).choose(m.Tasks, &more.Placement, held.places); places == nil {
+	if places = s.without(&held).preferring(held.clusters, m.Tasks, &more.Placement).choose(m.Tasks, &more.Placement, held.places); places == nil {
 		short = s.missing(&more, m.Tasks)
 	}
 	return places, short
@@ -75,7 +93,7 @@ func (s *slots) lasting(held *grant, next *functions.Placement) int {
 func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	answer := &wire.Reserved{Attempt: r.Attempt, ID: r.ahead.ID}
 	held := s.grants[r.Job]
-	if places := s.without(&held).reaching(held.clusters, r.ahead.Tasks, &r.Placement).choose(r.ahead.Tasks, &r.Placement, held.places); places != nil {
+	if places := s.without(&held).preferring(held.clusters, r.ahead.Tasks, &r.Placement).choose(r.ahead.Tasks, &r.Placement, held.places); places != nil {
 		held.kept = held.toKeep(places, &r.Placement)
 		s.managers.keep(1, &held.kept)
 		s.grants[r.Job] = held

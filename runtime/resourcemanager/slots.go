@@ -165,12 +165,9 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Offer:
 		known := s.manager(from, now)
 		known.slots, known.running, known.groups, known.address, known.labels, known.apart, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, m.Apart, now
-		known.resources = m.Resources
+		known.resources, known.unreached = m.Resources, m.Unreached
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.strange(m.Apart, now)
-		if !slices.Equal(known.unreached, m.Unreached) { // no job follows a way to Kafka that comes and goes
-			known.unreached, s.changed = m.Unreached, now
-		}
 		if s.fixed { // every job has its tasks here, whatever its slot group
 			known.groups = nil
 		}
@@ -195,7 +192,11 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		}
 		s.waiting = slices.Insert(s.waiting, at, next)
 	case *wire.Reserve:
-		s.reserve(now, m)
+		if m.Evade {
+			actions = s.evade(m)
+		} else {
+			s.reserve(now, m)
+		}
 	case *wire.Hold:
 		s.hold(now, m)
 	case *wire.Survey:
@@ -264,7 +265,7 @@ func (s *slots) uneven(held *grant) bool {
 	}
 	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
 	without.leave(held.places, p)
-	places := without.reaching(held.clusters, len(held.places), p).choose(len(held.places), p, held.places)
+	places := without.preferring(held.clusters, len(held.places), p).choose(len(held.places), p, held.places)
 	return places != nil && slices.Compare(s.managers.crowding(places, p.SpreadOver), s.managers.crowding(held.places, p.SpreadOver)) < 0
 }
 
@@ -410,7 +411,7 @@ func (s *slots) place(now time.Time) []action {
 			}
 			return answer != nil
 		}
-		if places := s.kept(&r).reaching(r.Clusters, r.Tasks, &r.Placement).choose(r.Tasks, &r.Placement, r.Before); places != nil {
+		if places := s.kept(&r).preferring(r.Clusters, r.Tasks, &r.Placement).choose(r.Tasks, &r.Placement, r.Before); places != nil {
 			s.managers.take(places, &r.Placement)
 			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, spread: now}
 			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})

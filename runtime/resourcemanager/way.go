@@ -99,7 +99,7 @@ func (s *slots) emptied(names []string, r *request) (jobs, places []string, ok b
 	}
 	for _, job := range jobs {
 		held := s.grants[job]
-		found := trial.choose(len(held.places), &held.placement, held.places)
+		found := trial.reaching(held.clusters).choose(len(held.places), &held.placement, held.places)
 		if found == nil {
 			return nil, nil, false
 		}

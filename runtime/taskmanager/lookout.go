@@ -10,9 +10,13 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
-// missedFor is for how long a cluster that does not answer is looked for when no task here needs it any more. Tasks come back when that ends, and each
-// trial costs their job an attempt.
-const missedFor = 24 * time.Hour
+const (
+	// missedFor is for how long a cluster that was missed is watched when no task here needs it any more. Tasks come back when that ends, and each
+	// trial costs their job an attempt.
+	missedFor = 24 * time.Hour
+	// healedAfter is for how long it has to answer before tasks are welcome again: no job is to follow a way that comes and goes.
+	healedAfter = 30 * time.Second
+)
 
 // lookout watches one Kafka cluster for all tasks here (decision 073). Its fields are of the Manager's goroutine.
 type lookout struct {
@@ -20,7 +24,8 @@ type lookout struct {
 	cluster functions.Cluster
 	end     context.CancelFunc
 	needed  time.Time // last
-	missed  bool      // by the last look
+	missing bool      // by the last look
+	missed  time.Time // last; zero: never
 }
 
 // sighting is what has come of a look.
@@ -43,7 +48,7 @@ func (m *Manager) keepLookouts(ctx context.Context, now time.Time) {
 		}
 	}
 	for key, l := range m.lookouts {
-		if unneeded := now.Sub(l.needed); unneeded > 0 && !l.missed || unneeded > missedFor {
+		if unneeded := now.Sub(l.needed); unneeded > 0 && now.Sub(l.missed) > missedFor || unneeded > missedFor {
 			l.end()
 			delete(m.lookouts, key)
 		}
@@ -64,16 +69,13 @@ func (m *Manager) post(ctx context.Context, key string, cluster functions.Cluste
 func (m *Manager) sighted() {
 	for _, s := range m.sightings.Take(nil) {
 		l, missed := s.by, s.err != nil
-		if m.lookouts[l.key] != l || !missed && !l.missed {
+		if m.lookouts[l.key] != l || !missed && !l.missing {
 			continue
 		}
-		if missed != l.missed {
-			l.missed = missed
-			m.offer()
-		}
 		why := ""
-		if missed {
-			why = m.noAnswer(l.cluster, s.err).Error()
+		if l.missing = missed; missed {
+			l.missed, why = time.Now(), m.noAnswer(l.cluster, s.err).Error()
+			m.offer()
 		}
 		for _, w := range m.workers {
 			if _, needs := w.needs[l.key]; needs {
@@ -83,10 +85,10 @@ func (m *Manager) sighted() {
 	}
 }
 
-// unreached are the keys of the clusters that were missed last.
+// unreached are the keys of the clusters that are missed, or were a moment ago.
 func (m *Manager) unreached() (keys []string) {
 	for key, l := range m.lookouts {
-		if l.missed {
+		if l.missing || time.Since(l.missed) < healedAfter {
 			keys = append(keys, key)
 		}
 	}

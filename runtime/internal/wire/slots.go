@@ -18,7 +18,7 @@ type (
 		Resources functions.Resources `json:"resources,omitzero"`
 		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
 		Groups []string `json:"groups,omitempty"`
-		// Unreached are the keys of Kafka clusters that do not answer it, of those that its tasks have needed.
+		// Unreached are the keys of Kafka clusters that do not answer it, or have not for long, of those that its tasks have needed.
 		Unreached []string `json:"unreached,omitempty"`
 	}
 	// Request asks for one slot per task; the answer is Grant or Refuse.
@@ -47,6 +47,9 @@ type (
 		ID        uint64              `json:"id"`
 		Tasks     int                 `json:"tasks"`
 		Placement functions.Placement `json:"placement,omitzero"`
+		// Evade asks for this version instead, away from TaskManagers that miss its Kafka clusters. The answer is a Rebalance with Evade when slots
+		// are kept for that, and else there is none.
+		Evade bool `json:"evade,omitempty"`
 	}
 	Reserved struct {
 		Attempt
@@ -67,7 +70,8 @@ type (
 	// Rebalance tells the JobManager that an attempt's tasks are to get other slots.
 	Rebalance struct {
 		Attempt
-		Why string `json:"why"`
+		Why   string `json:"why"`
+		Evade bool   `json:"evade,omitempty"` // see Reserve
 	}
 	// Lost tells the JobManager that a TaskManager no longer answers.
 	Lost struct {
