@@ -129,3 +129,19 @@ func TestNobodyMakesWayWhoWouldNotFindSlotsElsewhere(t *testing.T) {
 		})
 	}
 }
+
+func TestNobodyMakesWayToWhereItsKafkaIsMissed(t *testing.T) {
+	zone := functions.Labels{"zone": "a"}
+	for missed, moves := range map[string]bool{"near": false, "far": true} {
+		c := newCluster(t, "4 zone=a", "4")
+		c.ask("a", 2, functions.Placement{})
+		c.offers["t2"].Unreached = []string{missed}
+		held := c.slots.grants["a"]
+		held.clusters = []string{"near"}
+		c.slots.grants["a"] = held
+		c.ask("bills", 1, functions.Placement{SlotGroup: "bills", Labels: zone})
+		if said := c.until(60); strings.Contains(said, "rebalance a") != moves {
+			t.Errorf("where %s is missed: %q", missed, said)
+		}
+	}
+}
