@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/internal/e2e/history"
@@ -85,6 +86,7 @@ func (w *world) wishFor(what string, do func(context.Context, *jobmanager.Manage
 	w.scheduler.note("wish: %s", what)
 	leader := p.leader.Load()
 	w.clients.Go(func() { done <- do(leader.ctx, leader.jobs) })
+	synctest.Wait() // else Go would choose between this and a step that follows at once
 }
 
 // idle says that no wish is under way, and that there is a JobManager to take one.

@@ -54,6 +54,7 @@ type plan struct {
 	elects   bool // takeovers are not chosen by the seed: things go wrong with a lease instead
 	// pondering makes it a step when a JobManager sees that another one leads. One that lives on would else look a thousand times in a second that passes.
 	pondering bool
+	hesitant  bool // an operator who has looked at the job takes a step to stop it
 
 	// Of the eighth generation.
 	little int // bytes of an epoch's output that share one lane
@@ -179,6 +180,7 @@ func (p *plan) seventh(r *rand.Rand) {
 // eighth draws what the eighth generation has more than the seventh. In a fourth of the runs all output shares a lane, as by default. In another that of some
 // epochs does, and lanes are slow, so that one owes something when the next epoch wants another. In the rest none does.
 func (p *plan) eighth(r *rand.Rand) {
+	p.hesitant = true
 	switch r.IntN(4) {
 	case 0:
 		p.little = 0

@@ -101,12 +101,14 @@ func (w *world) move() {
 		if err != nil {
 			return err
 		}
+		if made != "" || w.plan.hesitant {
+			if err := p.comes("move"); err != nil {
+				return err
+			}
+		}
 		if made == "" {
 			_, err := jobs.StopWithSavepoint(ctx, jobName, name)
 			return err // the next look goes on
-		}
-		if err := p.comes("move"); err != nil {
-			return err
 		}
 		if !gone {
 			w.manifests.goes(view.UID)
