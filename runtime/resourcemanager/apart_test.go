@@ -139,7 +139,7 @@ func TestOnlyAJobForWhichSlotsAreKeptLeavesATaskManagerThatMissesKafka(t *testin
 	if got := evade(cutOff(wire.Offer{Slots: 1, Unreached: []string{"near"}}), "a"); got != "" {
 		t.Errorf("where the other one misses it too: %q", got)
 	}
-	s := cutOff(wire.Offer{Slots: 1})
+	s := cutOff(wire.Offer{Slots: 1, Shaky: []string{"near"}}) // better than none
 	if got := evade(s, "a") + evade(s, "b") + "; " + evade(s, "a"); got != "rebalance a; rebalance a" {
 		t.Errorf("with room for one: %q", got)
 	}
@@ -158,7 +158,7 @@ func TestNoJobIsSpreadOverATaskManagerThatMissesItsKafka(t *testing.T) {
 	for second := range heals + int(settleAfter.Seconds()) {
 		at, offer := start.Add(time.Duration(second)*time.Second), wire.Offer{Slots: 2}
 		if second < heals {
-			offer.Unreached = []string{"near"}
+			offer.Shaky = []string{"near"}
 		}
 		if got := words(s.step(at, "t1", &offer)) + words(s.step(at, "t2", &wire.Offer{Slots: 2})); got != "" {
 			if got != "rebalance a" || second < heals {

@@ -56,6 +56,7 @@ type taskManager struct {
 	labels    functions.Labels
 	apart     []string // TaskManagers that it cannot reach
 	unreached []string // Kafka clusters likewise
+	shaky     []string // those, and such that it has reached for a moment only
 	seen      time.Time
 	away      bool // it listens to another JobManager, or cannot be reached from here, and gets no task
 	// resources are what it offers, and reserved what the tasks need that hold its slots.
@@ -165,7 +166,7 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Offer:
 		known := s.manager(from, now)
 		known.slots, known.running, known.groups, known.address, known.labels, known.apart, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, m.Apart, now
-		known.resources, known.unreached = m.Resources, m.Unreached
+		known.resources, known.unreached, known.shaky = m.Resources, m.Unreached, m.Shaky
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.strange(m.Apart, now)
 		if s.fixed { // every job has its tasks here, whatever its slot group
@@ -261,7 +262,7 @@ func (s *slots) uneven(held *grant) bool {
 	}
 	without := s.managers.copied()
 	for _, m := range without { // a job that runs well is not moved to try them again
-		m.apart = slices.Collect(maps.Keys(m.strangers))
+		m.apart, m.unreached = slices.Collect(maps.Keys(m.strangers)), m.shaky
 	}
 	maps.DeleteFunc(without, func(_ string, m *taskManager) bool { return m.hired && m.used() == 0 })
 	without.leave(held.places, p)

@@ -14,7 +14,7 @@ const (
 	// missedFor is for how long a cluster that was missed is watched when no task here needs it any more. Tasks come back when that ends, and each
 	// trial costs their job an attempt.
 	missedFor = 24 * time.Hour
-	// healedAfter is for how long it has to answer before tasks are welcome again: no job is to follow a way that comes and goes.
+	// healedAfter is for how long it has to answer before jobs that run well are spread to here: no job is to follow a way that comes and goes.
 	healedAfter = 30 * time.Second
 )
 
@@ -85,10 +85,10 @@ func (m *Manager) sighted() {
 	}
 }
 
-// unreached are the keys of the clusters that are missed, or were a moment ago.
-func (m *Manager) unreached() (keys []string) {
+// unreached are the keys of the clusters that are missed, or were within so long.
+func (m *Manager) unreached(within time.Duration) (keys []string) {
 	for key, l := range m.lookouts {
-		if l.missing || time.Since(l.missed) < healedAfter {
+		if l.missing || time.Since(l.missed) < within {
 			keys = append(keys, key)
 		}
 	}

@@ -41,7 +41,7 @@ func TestAWayToKafkaThatComesAndGoesIsWatchedWhenTasksHaveLeft(t *testing.T) {
 			time.Sleep(look.then)
 			m.keepLookouts(t.Context(), time.Now())
 			synctest.Wait()
-			if got := m.unreached(); len(got) != look.unreached {
+			if got := m.unreached(healedAfter); len(got) != look.unreached || look.err == nil && len(m.unreached(0)) > 0 {
 				t.Errorf("%v after look %d it misses %v", look.then, i, got)
 			}
 		}

@@ -217,7 +217,8 @@ func (m *Manager) offer() {
 			slots -= w.slots
 		}
 	}
-	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups, Unreached: m.unreached()}
+	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
+	offer.Unreached, offer.Shaky = m.unreached(0), m.unreached(healedAfter)
 	if m.config.Host != nil {
 		offer.Apart = m.config.Host.Apart()
 	}

@@ -18,8 +18,10 @@ type (
 		Resources functions.Resources `json:"resources,omitzero"`
 		// Groups are the slot groups of its tasks: those that end are there a little longer than their slots are taken.
 		Groups []string `json:"groups,omitempty"`
-		// Unreached are the keys of Kafka clusters that do not answer it, or have not for long, of those that its tasks have needed.
+		// Unreached are the keys of Kafka clusters that do not answer it, of those that its tasks have needed. Shaky are these, and those
+		// that have answered for a moment only.
 		Unreached []string `json:"unreached,omitempty"`
+		Shaky     []string `json:"shaky,omitempty"`
 	}
 	// Request asks for one slot per task; the answer is Grant or Refuse.
 	Request struct {
