@@ -38,12 +38,13 @@ type moduleCache struct {
 
 	mu     sync.Mutex // guards what follows
 	loaded []*loadedModule
+	given  map[string]bool // see inUse; where nobody asks, a hundred bytes for each deployment
 	drafts []*wasm.Draft
 	swept  bool // interpreted code was closed, and its memory not yet given back
 }
 
 func newModuleCache(engine *wasm.Engine, tiered bool, log *slog.Logger) *moduleCache {
-	return &moduleCache{engine: engine, tiered: tiered, limit: prepareLimit, log: log, wake: make(chan struct{}, 1)}
+	return &moduleCache{engine: engine, tiered: tiered, limit: prepareLimit, log: log, given: map[string]bool{}, wake: make(chan struct{}, 1)}
 }
 
 // loadedModule is a module from which instances are made. users and closed are guarded by moduleCache.mu.
@@ -138,6 +139,7 @@ func (c *moduleCache) giveBack(l *loadedModule) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.users--
+	c.given[l.key.digest] = true
 	if l.users == 0 && l.compiled.Load() == nil {
 		// Nobody waits for its compiler, and it is as large as ten that are compiled.
 		if l.interpreted.stop != nil {
@@ -210,18 +212,30 @@ func (e evictor) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case now := <-ticker.C:
-			if err := e.modules.Evict(ctx, e.cache.inUse(), now.Add(-evictAfter)); err != nil {
-				e.cache.log.Warn("modules that are not used any more stay on disk", "err", err)
-			}
+			e.evict(ctx, now)
 		}
 	}
 }
 
-// inUse are the digests of the modules that attempts have.
+// evict ends with ctx, also when a mount hangs that it looks at: the process is about to end then.
+func (e evictor) evict(ctx context.Context, now time.Time) {
+	done := make(chan error, 1)
+	go func() { done <- e.modules.Evict(ctx, e.cache.inUse(), now.Add(-evictAfter)) }()
+	select {
+	case err := <-done:
+		if err != nil {
+			e.cache.log.Warn("modules that are not used any more stay on disk", "err", err)
+		}
+	case <-ctx.Done():
+	}
+}
+
+// inUse are the digests of the modules that attempts have, or have given back since it was last asked.
 func (c *moduleCache) inUse() map[string]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	digests := map[string]bool{}
+	digests := c.given
+	c.given = map[string]bool{}
 	for _, l := range c.loaded {
 		digests[l.key.digest] = digests[l.key.digest] || l.users > 0
 	}

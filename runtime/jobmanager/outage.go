@@ -73,10 +73,13 @@ func (j *master) looked(o *outage, answered bool) {
 	}
 }
 
-// toLeave is an outage that tasks are to get away from now; nil when there is none. A takeover goes first, and so does a version that has an attempt of its own: a swap would
-// wait for its epoch as long as the outage lasts.
+// toLeave is an outage that tasks are to get away from now; nil when there is none. A takeover goes first, and so does a version that is prepared for an attempt of its
+// own, or has that. One that waits for an epoch of this attempt would do so as long as the outage lasts.
 func (j *master) toLeave() (way, *outage) {
-	if j.phase == halting || j.takeover != nil || j.change != nil && !j.change.swap {
+	if j.phase != deploying && j.phase != running || j.takeover != nil {
+		return way{}, nil
+	}
+	if c := j.change; c != nil && !c.swap && (!c.begun(j.record) || j.manifest.Version == c.version) {
 		return way{}, nil
 	}
 	for w, o := range j.outages {

@@ -158,7 +158,7 @@ func (j *master) holdup() string {
 	case len(j.coordinator.unpublished) > 0:
 		return "its output to be taken by " + strings.Join(j.owedTo(), ", ")
 	}
-	return "its final checkpoint"
+	return cmp.Or(j.outage(), "its final checkpoint")
 }
 
 // owedTo are the clusters that are owed output.

@@ -52,7 +52,7 @@ func (m *taskManager) misses(clusters []string) bool {
 
 // preferring is reaching, unless that leaves too little room for so many tasks.
 func (t table) preferring(clusters []string, tasks int, p *functions.Placement) table {
-	if some := t.reaching(clusters); len(some) < len(t) && some.roomFor(p) >= tasks {
+	if some := t.reaching(clusters); len(some) < len(t) && some.company().roomFor(p) >= tasks {
 		return some
 	}
 	return t

@@ -43,7 +43,7 @@ func (s *slots) evade(m *wire.Reserve) []action {
 		return nil
 	}
 	s.managers.keep(-1, &held.kept)
-	places := s.without(&held).reaching(held.clusters).choose(len(held.places), &held.placement, held.places)
+	places := s.without(&held).reaching(held.clusters).company().choose(len(held.places), &held.placement, held.places)
 	if held.kept = (keeping{}); places != nil {
 		held.kept = held.toKeep(places, &held.placement)
 	}
