@@ -279,30 +279,6 @@ func (s *Savepoint) ours(ctx context.Context, storage Storage, file string) erro
 	return err
 }
 
-// Fail says why the savepoint was not completed, and removes what its writer has written of it. Whoever still writes it finds that out
-// by Complete. ErrExists says that it is complete, or another's by now: a copy may have taken its name.
-func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error {
-	if err := s.ours(ctx, storage, begunFile); err != nil {
-		return fmt.Errorf("savepoint %s: %w", s.Name, err)
-	}
-	written := func(file string) bool { return strings.HasSuffix(file, "-"+s.Token) }
-	if err := s.heading(why).create(ctx, storage, describedFile); errors.Is(err, ErrExists) {
-		there, unread := readDescription(ctx, storage, s.Name, describedFile)
-		if unread != nil {
-			return fmt.Errorf("savepoint %s: %w", s.Name, unread)
-		}
-		if there.State != SavepointFailed {
-			if there.Token != s.Token {
-				err = errors.Join(err, s.remove(ctx, storage, func(file string) bool { return written(file) || file == begunFile }))
-			}
-			return err
-		}
-	} else if err != nil {
-		return err
-	}
-	return s.remove(ctx, storage, written)
-}
-
 // remove deletes files of the savepoint.
 func (s *Savepoint) remove(ctx context.Context, storage Storage, which func(file string) bool) error {
 	names, err := storage.List(ctx, s.Directory())

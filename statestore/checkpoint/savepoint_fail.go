@@ -1,0 +1,46 @@
+package checkpoint
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// Fail says why the savepoint was not completed, and removes what its writer has written of it. Whoever still writes it finds that out
+// by Complete. ErrExists says that it is complete, or another's by now: a copy may have taken its name.
+func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error {
+	if err := s.ours(ctx, storage, begunFile); err != nil {
+		return fmt.Errorf("savepoint %s: %w", s.Name, err)
+	}
+	written := func(file string) bool { return strings.HasSuffix(file, "-"+s.Token) }
+	if err := s.heading(why).create(ctx, storage, describedFile); errors.Is(err, ErrExists) {
+		there, unread := readDescription(ctx, storage, s.Name, describedFile)
+		if unread != nil {
+			return fmt.Errorf("savepoint %s: %w", s.Name, unread)
+		}
+		if there.State != SavepointFailed {
+			if there.Token != s.Token {
+				return errors.Join(err, s.remove(ctx, storage, func(file string) bool { return written(file) || file == begunFile }))
+			}
+			return cmp.Or(s.sync(ctx, storage), err)
+		}
+	} else if err != nil {
+		return err
+	}
+	return s.remove(ctx, storage, written)
+}
+
+// sync makes a description durable that is there though its write has failed, by the write of another file beside it: else a loss of power could take it back,
+// and the next leader would remove the files that a job has started from.
+func (s *Savepoint) sync(ctx context.Context, storage Storage) error {
+	name := s.file("sync" + rand.Text())
+	if err := storage.Create(ctx, name, func(io.Writer) error { return nil }); err != nil {
+		return fmt.Errorf("savepoint %s: %w", s.Name, err)
+	}
+	_ = storage.Delete(ctx, name) // nothing names it, and it goes with the savepoint
+	return nil
+}
