@@ -34,7 +34,7 @@ func follow(t testing.TB, c *runtimetest.Cluster) {
 	for known := 0; known < c.Processes && t.Context().Err() == nil; {
 		time.Sleep(time.Millisecond)
 		all, err := c.Jobs.TaskManagers(t.Context())
-		if err != nil {
+		if err != nil && !c.Apart { // the JobManager may be the last to connect with it
 			t.Fatal(err)
 		}
 		known = len(all)

@@ -117,7 +117,7 @@ func newMaster(m *Manager, r *record) *master {
 	j := &master{
 		manager: m, name: r.Name, log: m.config.Log.With("job", r.Name), inbox: wire.NewInbox[func(context.Context) error](nil), record: r,
 		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), questions: newQuestions(), places: map[string]bool{}, answeredFinal: map[string]bool{},
-		over: make(chan struct{}), pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
+		over: make(chan struct{}), outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
 	}
 	j.history, j.manifests = newHistory(m.config.Storage, r, j.log), checkpoint.OpenLog(m.config.Storage, filesPrefix(r.UID)) // both for readers, from the start
 	j.lookups = checkpoint.NewLookups(m.config.Storage)
@@ -408,7 +408,8 @@ func (j *master) halt(then func(context.Context) error) {
 
 // halted follows when every task has ended.
 func (j *master) halted(ctx context.Context) error {
-	j.phase, j.outages = idle, nil
+	j.phase = idle
+	clear(j.outages)
 	j.attemptEnded()
 	j.manager.quotas.place(j.name, nil)
 	if j.outdated { // whatever follows: somebody may have wished for something else meanwhile

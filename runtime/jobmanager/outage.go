@@ -37,9 +37,7 @@ func (j *master) unanswered(ctx context.Context, w way, why string) {
 	}
 	o := j.outages[w]
 	if o == nil {
-		if o = (&outage{}); j.outages == nil {
-			j.outages = map[way]*outage{}
-		}
+		o = &outage{}
 		j.outages[w] = o
 		j.note(eventWaiting, why)
 		j.log.Warn("job waits", "for", why)
