@@ -174,14 +174,7 @@ func (f *fetcher) pace(ctx context.Context) error {
 	if f.full || left <= 0 {
 		return ctx.Err()
 	}
-	t := time.NewTimer(left)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return sleep(ctx, left)
 }
 
 // fetch is one request and its delivery to the task, which it waits for.
