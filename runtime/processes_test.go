@@ -1,6 +1,7 @@
 package runtime_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -34,7 +35,9 @@ func follow(t testing.TB, c *runtimetest.Cluster) {
 	for known := 0; known < c.Processes && t.Context().Err() == nil; {
 		time.Sleep(time.Millisecond)
 		all, err := c.Jobs.TaskManagers(t.Context())
-		if err != nil && !c.Apart { // the JobManager may be the last to connect with it
+		var problem *router.Problem
+		early := c.Apart && errors.As(err, &problem) && problem.Type == "unreachable" // the JobManager may be the last to connect with it
+		if err != nil && !early {
 			t.Fatal(err)
 		}
 		known = len(all)
