@@ -18,25 +18,31 @@ const (
 	opCall         = 0x10
 	opCallIndirect = 0x11
 	opDrop         = 0x1A
+	opSelect       = 0x1B
 	opLocalGet     = 0x20
 	opLocalSet     = 0x21
 	opLocalTee     = 0x22
 	opGlobalGet    = 0x23
 	opGlobalSet    = 0x24
 	opTableSet     = 0x26
+	opI32Load      = 0x28
+	opI32Load8U    = 0x2D
+	opI32Store     = 0x36
+	opI64Store32   = 0x3E
 	opMemoryGrow   = 0x40
 	opI32Const     = 0x41
 	opI64Const     = 0x42
 	opF32Const     = 0x43
 	opF64Const     = 0x44
 	opI32Eqz       = 0x45
-	opI32LtS       = 0x48
 	opI64LtS       = 0x53
 	opI32Add       = 0x6A
 	opI32Sub       = 0x6B
 	opI64Sub       = 0x7D
+	opI64Or        = 0x84
 	opI64ShrU      = 0x88
 	opI32WrapI64   = 0xA7
+	opI64ExtendS   = 0xAC
 	opI64ExtendU   = 0xAD
 	opRefNull      = 0xD0
 	opRefFunc      = 0xD2
@@ -105,10 +111,10 @@ var immediates = func() (t [256]immediate) {
 	set(opReturn, opReturn, immNone)
 	set(opCall, opCall, immIndex)
 	set(opCallIndirect, opCallIndirect, immPair)
-	set(opDrop, 0x1B, immNone)
+	set(opDrop, opSelect, immNone)
 	set(0x1C, 0x1C, immTypes)
 	set(opLocalGet, 0x26, immIndex)
-	set(0x28, 0x3E, immPair)
+	set(opI32Load, opI64Store32, immPair)
 	set(0x3F, opMemoryGrow, immIndex)
 	set(opI32Const, opI32Const, imm32)
 	set(opI64Const, opI64Const, imm64)

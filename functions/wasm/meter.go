@@ -50,6 +50,7 @@ const (
 	editEntry                    // ahead of a br_table; arg: the local that it takes
 	editNarrow                   // arg: place in plan.narrowed, where the result is kept
 	editNarrowed                 // likewise, where it is taken from
+	editProbe                    // ahead of an access; arg: place in plan.probes
 	editBulk                     // the count on top of the stack is charged
 )
 
@@ -71,6 +72,8 @@ type plan struct {
 	edits        []edit
 	pieces       []piece
 	narrowed     []uint32 // locals whose lower half is kept in another one
+	probes       []probe
+	first        int32 // the piece whose check comes ahead of all calls: it looks at the depth too
 	instructions uint32
 	nesting      int
 	calls        bool // it calls: it takes part in recursion, so depth is counted and its entry checks
@@ -115,6 +118,7 @@ type planner struct {
 	last     [2]step  // those ahead of it, in their order
 	head     int      // the place of a loop in blocks behind which nothing but blocks were opened, and perhaps a local read; 0: none
 	dispatch dispatch // the latest
+	run      run
 }
 
 // planFunction walks one function's code. It checks nesting and which instructions are allowed, not types. Pieces are cut
@@ -126,7 +130,9 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 	w.pieces = append(w.pieces, piece{checked: true})
 	w.blocks = append(w.blocks, openBlock{op: opBlock})
 	for !w.c.done() && len(w.blocks) > 0 {
+		at := w.c.at
 		if w.instruction(m); w.c.refusal == nil {
+			w.follow(at)
 			w.passed()
 		}
 	}
@@ -249,7 +255,11 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 		w.spend(1, at)
 		w.table(at)
 	default:
-		return w.c.immediates(op)
+		if effects[op].bytes == 0 {
+			return w.c.immediates(op)
+		}
+		w.c.u32() // the alignment
+		w.now.arg = w.c.u32()
 	}
 	return 0
 }
@@ -320,7 +330,7 @@ func (w *planner) open(op byte, at int) {
 	w.begin(w.c.at, true)
 	w.loops, w.fresh = true, 0
 	if w.linear {
-		w.pieces[0].checked = false
+		w.pieces[0].checked, w.first = false, w.piece
 		w.linear = false
 	}
 }

@@ -17,7 +17,7 @@ const allNarrowed = ^narrowedSet(0)
 
 // narrow plans an i32.wrap_i64.
 func (w *planner) narrow(at int) {
-	if w.last[1].op != opLocalGet {
+	if !w.last[1].leavesLocal() {
 		return
 	}
 	kind, place := editNarrow, slices.Index(w.narrowed, w.last[1].arg)

@@ -68,7 +68,7 @@ func (p *program) statements() {
 }
 
 func (p *program) statement() {
-	switch p.random.IntN(18) {
+	switch p.random.IntN(21) {
 	case 0, 1:
 		p.expression()
 		p.emit(opLocalSet, byte(p.random.IntN(3)))
@@ -107,12 +107,50 @@ func (p *program) statement() {
 		p.emit(opGlobalGet, globalTrace, opI32Const, 5, 0x6C, opLocalGet, p.wide(), opI32WrapI64, opI32Add, opGlobalSet, globalTrace)
 	case 14:
 		p.dispatcher()
+	case 15, 16, 17:
+		p.accesses()
 	default:
 		p.jump()
 	}
 }
 
 func (p *program) wide() byte { return byte(3 + p.random.IntN(2)) }
+
+// memoryEnd is the size of the memory of a random module.
+const memoryEnd = 3 << 16
+
+// accesses loads and stores words through locals 2 to 4, up to the last byte of the memory and never behind it: a probe that reaches further traps.
+func (p *program) accesses() {
+	var room [5]int // by local: the highest offset of a word
+	point := func(local byte, op byte) {
+		room[local] = 4 * p.random.IntN(8)
+		p.number(int64(memoryEnd - 4 - room[local]))
+		if local > 2 {
+			p.emit(opI64ExtendU)
+		}
+		p.emit(op, local)
+	}
+	address := func() (offset byte) {
+		local := byte(2 + p.random.IntN(3))
+		if p.random.IntN(4) == 0 {
+			point(local, opLocalTee)
+		} else {
+			p.emit(opLocalGet, local)
+		}
+		if local > 2 {
+			p.emit(opI32WrapI64)
+		}
+		return byte(p.random.IntN(room[local] + 1))
+	}
+	for local := range byte(3) {
+		point(2+local, opLocalSet)
+	}
+	for range 1 + p.random.IntN(8) {
+		to := address()
+		from := address()
+		p.emit(opI32Load, 0, from, opGlobalGet, globalTrace, opI32Add, opLocalTee, 0, opI32Store, 0, to, opLocalGet, 0, opGlobalSet, globalTrace)
+	}
+}
 
 // maxParts is how many basic blocks a dispatcher has at most.
 const maxParts = 5

@@ -13,11 +13,14 @@ package wasm
 // is 0, passes the br_table by. Any module of this shape does the same as before. BenchmarkCall with JSON pays for it, which takes
 // a fourth less: docs/decisions/057.
 
-// step is an instruction, with the number of an i32.const or the index of a local.
+// step is an instruction, with the number of an i32.const, the index of a local, or the offset of a load or store.
 type step struct {
 	op  byte
 	arg uint32
 }
+
+// leavesLocal says that the top of the stack is the value of local arg behind the instruction.
+func (s step) leavesLocal() bool { return s.op == opLocalGet || s.op == opLocalTee }
 
 // dispatch is a br_table of a local, at the very beginning of a loop but for blocks.
 type dispatch struct {

@@ -23,6 +23,7 @@ func TestShortCutsAreTakenWhereTheyChangeNothing(t *testing.T) {
 		"a table of something else":    {slices.Concat(loop, blocks, pc, []byte{opI32Const, 1, 0x76}, table[:3], []byte{2, 2, opEnd}, rest), nil}, // i32.shr_u
 		"an address that stays":        {slices.Concat(change, add, add), []editKind{editNarrow, editNarrowed}},
 		"one that changes":             {slices.Concat(add, change, add), []editKind{editNarrow, editNarrow}},
+		"one that is set on its way":   {slices.Concat([]byte{opI64Const, 5, opLocalTee, 3, opI32WrapI64, opDrop}, add), []editKind{editNarrow, editNarrowed}},
 		"one that changes in one arm":  {slices.Concat(add, []byte{opLocalGet, 0, opIf, blockEmpty}, change, []byte{opEnd}, add), []editKind{editNarrow, editNarrow}},
 		"one that changes in another round": {
 			slices.Concat(add, []byte{opLoop, blockEmpty}, add, change, []byte{opLocalGet, 0, opI32Const, 0, opLocalSet, 0, opBrIf, 0, opEnd}),
@@ -42,8 +43,8 @@ func TestShortCutsAreTakenWhereTheyChangeNothing(t *testing.T) {
 	}
 }
 
-// shortCuts are those in the last function of a module.
-func shortCuts(t *testing.T, b []byte) (kinds []editKind) {
+// lastPlan is that of the last function of a module.
+func lastPlan(t *testing.T, b []byte) plan {
 	t.Helper()
 	m, refusal := decode(b)
 	if refusal != nil {
@@ -53,7 +54,13 @@ func shortCuts(t *testing.T, b []byte) (kinds []editKind) {
 	if refusal != nil {
 		t.Fatal(refusal)
 	}
-	for _, e := range p.edits {
+	return p
+}
+
+// shortCuts are those in the last function of a module.
+func shortCuts(t *testing.T, b []byte) (kinds []editKind) {
+	t.Helper()
+	for _, e := range lastPlan(t, b).edits {
 		if slices.Contains([]editKind{editBranch, editEntry, editNarrow, editNarrowed}, e.kind) {
 			kinds = append(kinds, e.kind)
 		}
