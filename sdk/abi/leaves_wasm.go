@@ -6,10 +6,4 @@ package abi
 func put(w *Writer, op PutOp, target, key string, value *byte, size int)
 
 //go:noescape
-func group(p *Pass) int
-
-//go:noescape
-func message(p *Pass) bool
-
-//go:noescape
-func lastMessage(p *Pass) bool
+func step(p *Pass) int

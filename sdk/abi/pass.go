@@ -2,9 +2,7 @@ package abi
 
 // Pass is a batch on its way through a module: a Cursor over it, a Writer of its result, and the states of the group at hand.
 // It is for modules what Reader and Writer are elsewhere, in fewer and larger steps, because there a call costs more than the
-// work in most of their methods. After Open the order of calls is Group; NextState once for each state that Group left, Use
-// first when Group asks for it; Message, and after each true one the ops of that message, until it is false; and then,
-// unless the group is Settled, what Settled says.
+// work in most of their methods. After Open, Step is called again and again, and says each time what its caller has to do.
 type Pass struct {
 	Writer
 	Cursor
@@ -14,6 +12,9 @@ type Pass struct {
 	stored   int    // states that were written when the group ended, -1 before
 }
 
+// noFunction is the function of no group.
+const noFunction = -1
+
 // Cell is a state in the hands of a guest.
 type Cell struct {
 	N       int64  // of a Number: its value, 0 when absent
@@ -22,15 +23,19 @@ type Cell struct {
 	Present bool
 }
 
-// What Group returns instead of a number of states.
+// What Step returns instead of a number of states.
 const (
-	GroupEnd   = -1 // there is no further group
-	GroupOther = -2 // the group is of another function than the cells in Use, or has another number of states
+	StepMessage = -1 // a message is at hand: the caller runs it, and adds its ops
+	StepEnd     = -2 // there is no further group
+	StepOther   = -3 // the group is of another function than the cells in use, or has another number of states: see Use
+	// StepUnsettled ends a group: its message at hand is odd, and not committed, or the batch is damaged, or states from Stored on are left to
+	// the caller to write. Settle follows.
+	StepUnsettled = -4
 )
 
 // Open starts on a batch, with a result in out. The error is an *Error, as that of Cursor.Open. No function is in use.
 func (p *Pass) Open(in, out []byte) error {
-	p.function, p.cells = GroupEnd, nil
+	p.function, p.cells, p.stored = noFunction, nil, 0
 	p.Reset(out)
 	return p.Cursor.Open(in)
 }
@@ -41,22 +46,34 @@ func (p *Pass) Turn() uint64 { return p.epoch + uint64(p.body) }
 // First is what turns of the group are not below.
 func (p *Pass) First() uint64 { return p.first }
 
-// Group goes to the next group and opens its result. It reads states into their cells up to the first that is no Number or
-// has not 8 bytes, and returns how many it read: the caller takes the rest with NextState. Or it returns GroupEnd or
-// GroupOther.
-func (p *Pass) Group() int { return group(p) }
+// Step commits the message at hand, if there is one, and goes to the next, from group to group as long as their states are Numbers: those
+// of a group that ends are written, and those of the next are read into their cells. At the first that is no Number or has not 8 bytes it
+// returns how many it read, and the caller takes the rest with NextState. Or it returns one of the constants named after it.
+func (p *Pass) Step() int { return step(p) }
 
-func groupInGo(p *Pass) int {
-	if !p.Cursor.Next() {
-		return GroupEnd
+func stepInGo(p *Pass) int {
+	for {
+		if p.stored == len(p.cells) {
+			if !p.Cursor.Next() {
+				return StepEnd
+			}
+			if p.Cursor.function != p.function || p.states != len(p.cells) {
+				return StepOther
+			}
+			if n := p.begin(); n < len(p.cells) {
+				return n
+			}
+		}
+		if p.message() {
+			return StepMessage
+		}
+		if p.stored != len(p.cells) {
+			return StepUnsettled
+		}
 	}
-	if p.Cursor.function != p.function || p.states != len(p.cells) {
-		return GroupOther
-	}
-	return p.begin()
 }
 
-// Use says which cells the function of the group at hand has, after GroupOther, and goes on as Group does. ok is false when
+// Use says which cells the function of the group at hand has, after StepOther, and reads states as Step does: n of them. ok is false when
 // the group has another number of states. The cells stay in use for the groups that follow.
 func (p *Pass) Use(cells []*Cell) (n int, ok bool) {
 	if len(cells) != p.states {
@@ -66,8 +83,8 @@ func (p *Pass) Use(cells []*Cell) (n int, ok bool) {
 	return p.begin(), true
 }
 
-// Unuse makes the next Group return GroupOther.
-func (p *Pass) Unuse() { p.function = GroupEnd }
+// Unuse makes Step return StepOther at the next group.
+func (p *Pass) Unuse() { p.function = noFunction }
 
 func (p *Pass) begin() int {
 	p.Writer.Group()
@@ -82,12 +99,10 @@ func (p *Pass) begin() int {
 	return len(p.cells)
 }
 
-// Message commits the message at hand, if there is one, and goes to the group's next. It is false when the message at hand is
+// message commits the message at hand, if there is one, and goes to the group's next. It is false when the message at hand is
 // odd, which is then not committed, when the next one is damaged, and after the last message, when it writes the states that
 // are Numbers.
-func (p *Pass) Message() bool { return message(p) }
-
-func messageInGo(p *Pass) bool {
+func (p *Pass) message() bool {
 	if p.odd != 0 {
 		return false
 	}
@@ -96,7 +111,7 @@ func messageInGo(p *Pass) bool {
 	if messages := p.messages; p.done < messages {
 		ok := p.NextMessage()
 		if ok {
-			p.messages = messages // group left it so, and message does
+			p.messages = messages // as step leaves it
 		}
 		return ok
 	}
@@ -120,9 +135,8 @@ func (p *Pass) store() {
 	p.stored = len(p.cells)
 }
 
-// Settled says that the group is done with: its messages are committed and its states written. Otherwise the message at hand
-// failed or is odd, or the batch is damaged, or states from Stored on are left to be written by the caller.
-func (p *Pass) Settled() bool { return p.stored == len(p.cells) }
+// Settle says that the caller has written what was left of the group's states, after StepUnsettled or a message that has failed.
+func (p *Pass) Settle() { p.stored = len(p.cells) }
 
-// Stored is how many states Message has dealt with.
+// Stored is how many states Step has dealt with.
 func (p *Pass) Stored() int { return max(p.stored, 0) }

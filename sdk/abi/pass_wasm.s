@@ -4,16 +4,141 @@
 // reloads each argument at each use, and a copy to a call with spills around it: in these it takes three times the
 // instructions. BenchmarkRecordsOfTheGoSDK in functions/wasm pays for them, and TestAModuleAnswersAsItsTwinInGo there compares.
 //
-// Each does what its twin of the same name with InGo does, and where anything is unusual, before it has changed anything,
+// Each does what its twin of the same name with InGo does, and where anything is unusual, before it has changed anything that the twin would not,
 // goes on in that one, which takes over its arguments and result. The pointers that they store lead into the batch, which its
 // owner keeps, so the collector's barrier need not know; and never to the end of it, where another object may begin.
 
 #include "go_asm.h"
 #include "textflag.h"
 
-// func group(p *Pass) int
-TEXT ·group(SB), NOSPLIT, $0-16
+// func step(p *Pass) int
+//
+// It has three parts, and begins with any: the end of a group, the next group, and a message. The blocks that are passed by are not indented.
+TEXT ·step(SB), NOSPLIT, $0-16
 	MOVD p+0(FP), R0
+	Block
+	Block
+	I64Load Pass_stored(R0)
+	I64Load (Pass_cells+8)(R0)
+	I64Eq
+	BrIf $0
+	I64Load (Pass_Cursor+Cursor_next)(R0)
+	I64Load (Pass_Cursor+Cursor_at)(R0)
+	I64Ne
+	BrIf $1
+
+	// THE END OF A GROUP
+
+	// odd, more or fewer messages than the group promises, R8 what is done
+	I64Load (Pass_Writer+Writer_done)(R0)
+	I64Const $1
+	I64Add
+	Tee R8
+	I64Load (Pass_Cursor+Cursor_messages)(R0)
+	I64Ne
+	I32Load8U (Pass_Writer+Writer_odd)(R0)
+	I32Or
+	If
+		JMP ·stepInGo(SB)
+	End
+	MOVD R8, (Pass_Writer+Writer_done)(R0)
+	MOVD (Pass_Writer+Writer_at)(R0), R2
+	MOVD R2, (Pass_Writer+Writer_mark)(R0)
+
+	// the states: R2 is where the next write goes, R3 the last place with room for it, R4 the next cell's place, R5 the
+	// end of the cells, R7 the group's first turn, R8 the index of the cell
+	I64Load (Pass_Writer+Writer_base)(R0)
+	Tee R1
+	Get R2
+	I64Add
+	Set R2
+	Get R1
+	I64Load (Pass_Writer+Writer_size)(R0)
+	I64Add
+	I64Const $16
+	I64Sub
+	Set R3
+	I64Load Pass_cells(R0)
+	Tee R4
+	I64Load (Pass_cells+8)(R0)
+	I64Const $3
+	I64Shl
+	I64Add
+	Set R5
+	MOVD Pass_first(R0), R7
+	I64Const $0
+	Set R8
+	Block
+		Get R4
+		Get R5
+		I64Eq
+		BrIf $0
+		Loop
+			MOVD 0(R4), R6
+			I64Load Cell_Turn(R6)
+			Get R7
+			I64GeU
+			If
+				I64Load8U Cell_Number(R6)
+				I64Load8U Cell_Present(R6)
+				I64And
+				I64Eqz
+				Get R2
+				Get R3
+				I64GtU
+				I32Or
+				BrIf $2
+				Get R2
+				I32WrapI64
+				Get R8
+				I64Const $0x800000000
+				I64Or
+				I64Store $0
+				Get R2
+				I32WrapI64
+				I64Load Cell_N(R6)
+				I64Store $8
+				Get R2
+				I64Const $16
+				I64Add
+				Set R2
+				Get R0
+				I32WrapI64
+				I64Load (Pass_Writer+Writer_writes)(R0)
+				I64Const $1
+				I64Add
+				I64Store $(Pass_Writer+Writer_writes)
+			End
+			Get R8
+			I64Const $1
+			I64Add
+			Set R8
+			Get R4
+			I64Const $8
+			I64Add
+			Tee R4
+			Get R5
+			I64Ne
+			BrIf $0
+		End
+	End
+	MOVD R8, Pass_stored(R0)
+	Get R0
+	I32WrapI64
+	Get R2
+	Get R1
+	I64Sub
+	I64Store $(Pass_Writer+Writer_at)
+	Get R8
+	I64Load (Pass_cells+8)(R0)
+	I64Ne
+	If
+		MOVD $const_StepUnsettled, ret+8(FP)
+		RET
+	End
+	End
+
+	// THE NEXT GROUP
 	MOVD (Pass_Cursor+Cursor_next)(R0), R1
 	MOVD (Pass_Writer+Writer_at)(R0), R8
 
@@ -41,7 +166,7 @@ TEXT ·group(SB), NOSPLIT, $0-16
 	I64LtS
 	I32Or
 	If
-		JMP ·groupInGo(SB)
+		JMP ·stepInGo(SB)
 	End
 
 	// R3 is the header, R4 the length of the block, R5 that of the key, R6 where the states start in it
@@ -89,7 +214,7 @@ TEXT ·group(SB), NOSPLIT, $0-16
 	I64Ne
 	I32Or
 	If
-		JMP ·groupInGo(SB)
+		JMP ·stepInGo(SB)
 	End
 
 	// the cursor: R2 is the first state
@@ -259,18 +384,22 @@ TEXT ·group(SB), NOSPLIT, $0-16
 	I64Load (Pass_Cursor+Cursor_base)(R0)
 	I64Sub
 	I64Store $(Pass_Cursor+Cursor_at)
-	Get SP
 	Get R4
-	I64Load Pass_cells(R0)
-	I64Sub
-	I64Const $3
-	I64ShrU
-	I64Store ret+8(FP)
-	RET
+	Get R5
+	I64Ne
+	If
+		Get SP
+		Get R4
+		I64Load Pass_cells(R0)
+		I64Sub
+		I64Const $3
+		I64ShrU
+		I64Store ret+8(FP)
+		RET
+	End
+	End
 
-// func message(p *Pass) bool
-TEXT ·message(SB), NOSPLIT, $0-9
-	MOVD p+0(FP), R0
+	// A MESSAGE
 	MOVD (Pass_Cursor+Cursor_at)(R0), R1
 
 	// no room for a message, odd
@@ -283,7 +412,7 @@ TEXT ·message(SB), NOSPLIT, $0-9
 	I32Load8U (Pass_Writer+Writer_odd)(R0)
 	I32Or
 	If
-		JMP ·lastMessage(SB)
+		JMP ·stepInGo(SB)
 	End
 
 	// R3 is the header, R4 the length of the block, R5 that of the value
@@ -315,7 +444,7 @@ TEXT ·message(SB), NOSPLIT, $0-9
 	I64GtU
 	I32Or
 	If
-		JMP ·messageInGo(SB)
+		JMP ·stepInGo(SB)
 	End
 
 	// the message before is committed
@@ -345,122 +474,5 @@ TEXT ·message(SB), NOSPLIT, $0-9
 	I64Store $(Pass_Cursor+Cursor_value)
 	MOVD R5, (Pass_Cursor+Cursor_value+8)(R0)
 	MOVD R5, (Pass_Cursor+Cursor_value+16)(R0)
-	Get SP
-	I64Const $1
-	I64Store8 ret+8(FP)
-	RET
-
-// func lastMessage(p *Pass) bool
-//
-// It is message after the last message of a group.
-TEXT ·lastMessage(SB), NOSPLIT, $0-9
-	MOVD p+0(FP), R0
-
-	// odd, more or fewer messages than the group promises, R8 what is done
-	I64Load (Pass_Writer+Writer_done)(R0)
-	I64Const $1
-	I64Add
-	Tee R8
-	I64Load (Pass_Cursor+Cursor_messages)(R0)
-	I64Ne
-	I64Load (Pass_Cursor+Cursor_at)(R0)
-	I64Load (Pass_Cursor+Cursor_next)(R0)
-	I64Ne
-	I32Or
-	I32Load8U (Pass_Writer+Writer_odd)(R0)
-	I32Or
-	If
-		JMP ·messageInGo(SB)
-	End
-	MOVD R8, (Pass_Writer+Writer_done)(R0)
-	MOVD (Pass_Writer+Writer_at)(R0), R2
-	MOVD R2, (Pass_Writer+Writer_mark)(R0)
-
-	// the states: R2 is where the next write goes, R3 the last place with room for it, R4 the next cell's place, R5 the
-	// end of the cells, R7 the group's first turn, R8 the index of the cell
-	I64Load (Pass_Writer+Writer_base)(R0)
-	Tee R1
-	Get R2
-	I64Add
-	Set R2
-	Get R1
-	I64Load (Pass_Writer+Writer_size)(R0)
-	I64Add
-	I64Const $16
-	I64Sub
-	Set R3
-	I64Load Pass_cells(R0)
-	Tee R4
-	I64Load (Pass_cells+8)(R0)
-	I64Const $3
-	I64Shl
-	I64Add
-	Set R5
-	MOVD Pass_first(R0), R7
-	I64Const $0
-	Set R8
-	Block
-		Get R4
-		Get R5
-		I64Eq
-		BrIf $0
-		Loop
-			MOVD 0(R4), R6
-			I64Load Cell_Turn(R6)
-			Get R7
-			I64GeU
-			If
-				I64Load8U Cell_Number(R6)
-				I64Load8U Cell_Present(R6)
-				I64And
-				I64Eqz
-				Get R2
-				Get R3
-				I64GtU
-				I32Or
-				BrIf $2
-				Get R2
-				I32WrapI64
-				Get R8
-				I64Const $0x800000000
-				I64Or
-				I64Store $0
-				Get R2
-				I32WrapI64
-				I64Load Cell_N(R6)
-				I64Store $8
-				Get R2
-				I64Const $16
-				I64Add
-				Set R2
-				Get R0
-				I32WrapI64
-				I64Load (Pass_Writer+Writer_writes)(R0)
-				I64Const $1
-				I64Add
-				I64Store $(Pass_Writer+Writer_writes)
-			End
-			Get R8
-			I64Const $1
-			I64Add
-			Set R8
-			Get R4
-			I64Const $8
-			I64Add
-			Tee R4
-			Get R5
-			I64Ne
-			BrIf $0
-		End
-	End
-	MOVD R8, Pass_stored(R0)
-	Get R0
-	I32WrapI64
-	Get R2
-	Get R1
-	I64Sub
-	I64Store $(Pass_Writer+Writer_at)
-	Get SP
-	I64Const $0
-	I64Store8 ret+8(FP)
+	MOVD $const_StepMessage, ret+8(FP)
 	RET

@@ -110,42 +110,36 @@ func (c *Call) run() (code int, again bool) {
 func (c *Call) groups() int {
 	p := &c.pass
 	for {
-		n := p.Group()
-		if n < 0 {
-			if n == abi.GroupEnd {
-				return 0
-			}
-			var code int
-			if n, code = c.enter(); code != 0 {
-				return code
-			}
-		}
-		if n < len(c.states) {
-			c.load(n)
-		}
-		handle := c.handle
-		if handle == nil { // never; but said once here, it need not be checked for each message
-			return abi.GuestFunction
-		}
-		for p.Message() {
-			if err := handle(c, p.Value()); err != nil {
+		n := p.Step()
+		for ; n == abi.StepMessage; n = p.Step() {
+			if err := c.handle(c, p.Value()); err != nil {
 				c.refuse(err)
+				n = abi.StepUnsettled
 				break
 			}
 		}
-		if !p.Settled() {
-			if code := c.settle(); code != 0 {
-				return code
-			}
+		code := 0
+		switch n {
+		case abi.StepEnd:
+			return 0
+		case abi.StepOther:
+			code = c.enter()
+		case abi.StepUnsettled:
+			code = c.settle()
+		default:
+			c.load(n)
+		}
+		if code != 0 {
+			return code
 		}
 	}
 }
 
-// enter makes the function of the group the one at hand, and its states usable. code is not 0 when there is no such function.
-func (c *Call) enter() (n, code int) {
+// enter makes the function of the group the one at hand, and loads its states. code is not 0 when there is no such function.
+func (c *Call) enter() (code int) {
 	index := c.pass.Function()
 	if index >= len(registered.functions) {
-		return 0, abi.GuestFunction
+		return abi.GuestFunction
 	}
 	for _, i := range c.states {
 		c.slots[i].usable, c.slots[i].bad = false, false
@@ -170,12 +164,13 @@ func (c *Call) enter() (n, code int) {
 	}
 	n, ok := c.pass.Use(c.cells)
 	if !ok {
-		return 0, abi.GuestBatch
+		return abi.GuestBatch
 	}
-	return n, 0
+	c.load(n)
+	return 0
 }
 
-// settle ends a group that Message did not. code is not 0 when the batch ends there.
+// settle ends a group that Step did not. code is not 0 when the batch ends there.
 func (c *Call) settle() (code int) {
 	p := &c.pass
 	switch {
@@ -219,7 +214,7 @@ func (c *Call) load(from int) {
 	}
 }
 
-// store writes those of the states from index from on that committed invocations of the group touched.
+// store writes those of the states from index from on that committed invocations of the group touched, and so ends the group.
 func (c *Call) store(from int) {
 	for i := from; i < len(c.states); i++ {
 		s := &c.slots[c.states[i]]
@@ -232,4 +227,5 @@ func (c *Call) store(from int) {
 			s.release()
 		}
 	}
+	c.pass.Settle()
 }
