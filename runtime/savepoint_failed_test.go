@@ -59,6 +59,32 @@ func notCompleted(t *testing.T) {
 	}
 }
 
+func TestNoJobStartsFromASavepointThatALossOfPowerMayTakeBack(t *testing.T) {
+	c := start(t, counter)
+	c.Deploy(c.Job("job", "v1", 2))
+	if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "first"); err != nil {
+		t.Fatal(err)
+	}
+	c.Fault(func(step, name string) error {
+		if step == "sync" && strings.HasPrefix(name, "savepoints/") {
+			return syscall.EIO
+		}
+		return nil
+	})
+	options := jobmanager.DeployOptions{Savepoint: "first", DryRun: true}
+	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); err != nil {
+		t.Errorf("a dry run, which writes nothing: %v", err)
+	}
+	options.DryRun = false
+	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); !errors.Is(err, syscall.EIO) {
+		t.Errorf("while its folder cannot be synced: %v", err)
+	}
+	c.Fault(nil)
+	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); err != nil {
+		t.Errorf("when it can: %v", err)
+	}
+}
+
 func TestASavepointWhoseWriterDiesFailsWithTheNextLeader(t *testing.T) {
 	c := start(t, counter)
 	c.Deploy(c.Job("job", "v1", 2))

@@ -402,6 +402,11 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 const createLimit = time.Minute
 
 func (m *Manager) create(ctx context.Context, job *functions.Job, plan *plan, view func(uint64, bool) DeployedView, done chan changed) (DeployedView, error) {
+	if plan.savepoint != nil {
+		if err := plan.savepoint.Sync(ctx, m.config.Storage); err != nil {
+			return DeployedView{}, err
+		}
+	}
 	above, err := m.registry.vacate(ctx, job.Name)
 	if errors.Is(err, checkpoint.ErrExists) && m.leads {
 		return DeployedView{}, m.pickUp(ctx, job.Name, err)

@@ -12,13 +12,15 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // plan is a deployment that has passed every check.
 type plan struct {
-	next *deployedVersion
-	from *origin
-	view DeployedView
+	next      *deployedVersion
+	from      *origin
+	savepoint *checkpoint.Savepoint // that from names
+	view      DeployedView
 	// names are what states were called when it was made: another rollback or drop may have given their numbers away since.
 	names []functions.StateKey
 }
@@ -72,7 +74,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		if err != nil {
 			return nil, err
 		}
-		p.from, dictionary = &origin{Savepoint: s.Name, Versions: s.Versions}, s.Dictionary
+		p.savepoint, p.from, dictionary = s, &origin{Savepoint: s.Name, Versions: s.Versions}, s.Dictionary
 		p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
 	case current != nil:
 		running := current.version(current.Current)

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/weir-run/weir/internal/planted"
 )
 
 // Fail says why the savepoint was not completed, and removes what its writer has written of it. Whoever still writes it finds that out
@@ -26,7 +28,7 @@ func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error
 			if there.Token != s.Token {
 				return errors.Join(err, s.remove(ctx, storage, func(file string) bool { return written(file) || file == begunFile }))
 			}
-			return cmp.Or(s.sync(ctx, storage), err)
+			return cmp.Or(s.Sync(ctx, storage), err)
 		}
 	} else if err != nil {
 		return err
@@ -34,9 +36,12 @@ func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error
 	return s.remove(ctx, storage, written)
 }
 
-// sync makes a description durable that is there though its write has failed, by the write of another file beside it: else a loss of power could take it back,
+// Sync makes a description durable that may be there though its write has failed, by the write of another file beside it: else a loss of power could take it back,
 // and the next leader would remove the files that a job has started from.
-func (s *Savepoint) sync(ctx context.Context, storage Storage) error {
+func (s *Savepoint) Sync(ctx context.Context, storage Storage) error {
+	if planted.Is(planted.SavepointNotSynced) {
+		return nil
+	}
 	name := s.file("sync" + rand.Text())
 	if err := storage.Create(ctx, name, func(io.Writer) error { return nil }); err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
