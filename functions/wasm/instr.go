@@ -19,6 +19,7 @@ const (
 	opCallIndirect = 0x11
 	opDrop         = 0x1A
 	opSelect       = 0x1B
+	opSelectTyped  = 0x1C
 	opLocalGet     = 0x20
 	opLocalSet     = 0x21
 	opLocalTee     = 0x22
@@ -35,14 +36,13 @@ const (
 	opF32Const     = 0x43
 	opF64Const     = 0x44
 	opI32Eqz       = 0x45
+	opI32LtS       = 0x48
 	opI64LtS       = 0x53
 	opI32Add       = 0x6A
 	opI32Sub       = 0x6B
 	opI64Sub       = 0x7D
-	opI64Or        = 0x84
 	opI64ShrU      = 0x88
 	opI32WrapI64   = 0xA7
-	opI64ExtendS   = 0xAC
 	opI64ExtendU   = 0xAD
 	opRefNull      = 0xD0
 	opRefFunc      = 0xD2
@@ -112,7 +112,7 @@ var immediates = func() (t [256]immediate) {
 	set(opCall, opCall, immIndex)
 	set(opCallIndirect, opCallIndirect, immPair)
 	set(opDrop, opSelect, immNone)
-	set(0x1C, 0x1C, immTypes)
+	set(opSelectTyped, opSelectTyped, immTypes)
 	set(opLocalGet, 0x26, immIndex)
 	set(opI32Load, opI64Store32, immPair)
 	set(0x3F, opMemoryGrow, immIndex)
@@ -129,7 +129,7 @@ var immediates = func() (t [256]immediate) {
 	return t
 }()
 
-// immediates skips what follows op, but for calls, branches, blocks and variables, whose operands the planner reads, and for opMisc returns which instruction it is.
+// immediates skips what follows op, where the planner does not read that itself, and for opMisc returns which instruction it is.
 func (c *cursor) immediates(op byte) (misc uint32) {
 	switch immediates[op] {
 	case immNone:

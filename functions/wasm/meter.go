@@ -73,7 +73,6 @@ type plan struct {
 	pieces       []piece
 	narrowed     []uint32 // locals whose lower half is kept in another one
 	probes       []probe
-	first        int32 // the piece whose check comes ahead of all calls: it looks at the depth too
 	instructions uint32
 	nesting      int
 	calls        bool // it calls: it takes part in recursion, so depth is counted and its entry checks
@@ -330,7 +329,7 @@ func (w *planner) open(op byte, at int) {
 	w.begin(w.c.at, true)
 	w.loops, w.fresh = true, 0
 	if w.linear {
-		w.pieces[0].checked, w.first = false, w.piece
+		w.pieces[0].checked = false
 		w.linear = false
 	}
 }

@@ -230,7 +230,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{5: "sha256:e68bba143c345897e84cf6ec8fe55ebeca3f03c79b4208bc843d7f8f1b7bcf3f"}
+	want := map[int]string{6: "sha256:bd35fc83091a1d367f9da121a1b2b12079e464c7245d81c07a2f2f7ae5fcd5b7"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

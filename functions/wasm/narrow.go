@@ -2,7 +2,7 @@ package wasm
 
 import "slices"
 
-// The standard Go toolchain has addresses in locals of 64 bits, and narrows one for each access: local.get, i32.wrap_i64. To wazero every
+// The standard Go toolchain has addresses in locals of 64 bits, and narrows one for each access: local.get or tee, i32.wrap_i64. To wazero every
 // such result is another address, whose bounds it checks anew. So the first is kept in a local of its own, and taken from there wherever
 // it is still the same on every way (available expressions: Cocke, 1970). A batch of the SDK's counter pays for it, which takes a
 // tenth less: docs/decisions/057.

@@ -6,8 +6,8 @@ import "slices"
 // is taken, around 40 bytes that leave the guest. Fields are mostly touched in rising order, so that none is spared. Where several
 // accesses of one address follow each other with no branch or call between, the last byte of the highest is read ahead of the first:
 // that check covers them all, and wazero drops the load (a range check is hoisted: Markstein, Cocke and Markstein, 1982). A guest that
-// traps does so some instructions earlier, which nobody sees: its instance is not used again. BenchmarkRecordsOfTheGoSDK pays for it:
-// docs/decisions/057.
+// would trap in the run does so at its beginning, and so ahead of a division by zero or the end of its fuel there; what it has not stored
+// nobody misses, for its instance is not used again. BenchmarkRecordsOfTheGoSDK pays for it, which takes a sixth less: docs/decisions/057.
 
 const (
 	// maxOperands is how much of the top of the stack is known: compilers leave an address below a handful of values.
@@ -138,7 +138,7 @@ var effects = func() (t [256]effect) {
 	}
 	set(opNop, opNop, 0, false)
 	set(opDrop, opDrop, 1, false)
-	set(opSelect, opSelect+1, 3, true)
+	set(opSelect, opSelectTyped, 3, true)
 	set(opGlobalGet, opGlobalGet, 0, true)
 	set(opGlobalSet, opGlobalSet, 1, false)
 	set(opI32Load, opI32Store-1, 1, true)

@@ -54,8 +54,8 @@ func TestAnAccessBehindAProbeStillTraps(t *testing.T) {
 	}
 }
 
-// TestEffectsAreThoseThatWazeroKnows finds operands with which each instruction leaves the stack as the table says, and runs each load and store at the
-// end of the memory.
+// TestEffectsAreThoseThatWazeroKnows finds operands with which each instruction leaves the stack as the table says, and has each load and store
+// touch the last byte of the memory, and the one behind.
 func TestEffectsAreThoseThatWazeroKnows(t *testing.T) {
 	constants := [][]byte{{opI32Const, 0}, {opI64Const, 0}, {opF32Const, 0, 0, 0, 0}, {opF64Const, 0, 0, 0, 0, 0, 0, 0, 0}}
 	follows := map[immediate][]byte{immIndex: {0}, immPair: {0, 0}, immTypes: {1, typeI32}, imm32: {0}, imm64: {0}, immF32: make([]byte, 4), immF64: make([]byte, 8)}
@@ -64,22 +64,22 @@ func TestEffectsAreThoseThatWazeroKnows(t *testing.T) {
 			continue
 		}
 		found := slices.ContainsFunc(constants, func(operand []byte) bool {
-			code, operands := nearEnd(int64(e.bytes)), int(e.pops)
-			if e.bytes > 0 {
-				code, operands = append(code, opLocalGet, 2, opI32Load8U, 0, 0, opDrop, opLocalGet, 2), operands-1
+			module := func(room uint8) []byte {
+				code, operands := nearEnd(int64(room)), int(e.pops)
+				if e.bytes > 0 {
+					code, operands = append(code, opLocalGet, 2), operands-1
+				}
+				code = slices.Concat(code, slices.Repeat(operand, operands), []byte{byte(op)}, follows[immediates[op]])
+				if e.pushes {
+					code = append(code, opDrop)
+				}
+				return programModule([][]byte{append(code, opLocalGet, 2, opEnd)})
 			}
-			code = slices.Concat(code, slices.Repeat(operand, operands), []byte{byte(op)}, follows[immediates[op]])
-			if e.pushes {
-				code = append(code, opDrop)
+			runs := func(room uint8) bool {
+				_, ok := newStock(t, module(room)).call(make([]byte, 8))
+				return ok
 			}
-			b := programModule([][]byte{append(code, opLocalGet, 2, opEnd)})
-			if validate(b) != nil {
-				return false
-			}
-			if e.bytes > 0 {
-				newTwins(t, b).compare(t, make([]byte, 8))
-			}
-			return true
+			return validate(module(0)) == nil && (e.bytes == 0 || runs(e.bytes) && !runs(e.bytes-1))
 		})
 		if !found {
 			t.Errorf("%s does not do %+v", hex(byte(op)), e)

@@ -6,7 +6,7 @@ import (
 )
 
 // rewriterVersion is part of every cache key: change it whenever the bytes that the rewriter writes change.
-const rewriterVersion = 5
+const rewriterVersion = 6
 
 // Names that the rewriter exports to the host.
 const (
@@ -85,22 +85,21 @@ func (w *metered) function(out []byte, i int, p *plan) []byte {
 	out = appendUint(out, uint64(b.localGroups)+2)
 	out = append(out, b.locals...)
 	out = append(out, 1, typeI64, byte(1+len(p.narrowed)), typeI32)
-	if !p.calls {
-		return w.instructions(w.charge(out, p, 0, locals), b.code, p, locals)
+	out = w.charge(out, p.pieces[0], locals)
+	code := b.code
+	if p.calls {
+		frame := w.m.frame(i, p)
+		out = w.enter(out, frame, locals)
+		out = append(out, opBlock)
+		out = w.blockType(out, t.results)
+		out = w.instructions(out, code, p, locals)
+		out = appendIndexed(out, opGlobalGet, uint64(w.depth))
+		out = appendSigned(append(out, opI32Const), frame)
+		out = appendIndexed(append(out, opI32Add), opGlobalSet, uint64(w.depth))
+		out = w.check(appendIndexed(out, opGlobalGet, uint64(w.fuel)))
+		return append(out, opEnd)
 	}
-	frame := w.m.frame(i, p)
-	out = w.charge(w.addDepth(out, -frame), p, 0, locals)
-	out = w.blockType(append(out, opBlock), t.results)
-	out = w.addDepth(w.instructions(out, b.code, p, locals), frame)
-	out = w.check(appendIndexed(out, opGlobalGet, uint64(w.fuel)))
-	return append(out, opEnd)
-}
-
-// addDepth adds to the call depth that is left.
-func (w *metered) addDepth(out []byte, units int64) []byte {
-	out = appendIndexed(out, opGlobalGet, uint64(w.depth))
-	out = appendSigned(append(out, opI32Const), units)
-	return appendIndexed(append(out, opI32Add), opGlobalSet, uint64(w.depth))
+	return w.instructions(out, code, p, locals)
 }
 
 func (w *metered) blockType(out, results []byte) []byte {
@@ -121,7 +120,7 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 		from = e.at + e.drop
 		switch e.kind {
 		case editCharge:
-			out = w.charge(out, p, int32(e.arg), locals)
+			out = w.charge(out, p.pieces[e.arg], locals)
 		case editReturn:
 			if p.calls {
 				out = appendIndexed(out, opBr, uint64(e.arg))
@@ -149,10 +148,8 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 	return append(out, code[from:]...)
 }
 
-// charge takes a piece's cost from the fuel, and yields below zero when the piece is checked. The first check of a function that
-// calls also yields when the depth is below zero, and the host ends the call: one branch serves both.
-func (w *metered) charge(out []byte, in *plan, place int32, locals scratchLocals) []byte {
-	p := in.pieces[place]
+// charge takes a piece's cost from the fuel, and yields below zero when the piece is checked.
+func (w *metered) charge(out []byte, p piece, locals scratchLocals) []byte {
 	if p.cost == 0 && !p.checked {
 		return out
 	}
@@ -162,17 +159,14 @@ func (w *metered) charge(out []byte, in *plan, place int32, locals scratchLocals
 	if !p.checked {
 		return appendIndexed(out, opGlobalSet, uint64(w.fuel))
 	}
-	if out = w.store(out, locals); in.calls && place == in.first {
-		out = append(appendIndexed(out, opGlobalGet, uint64(w.depth)), opI64ExtendS, opI64Or)
-	}
-	return w.check(out)
+	return w.settle(out, locals)
 }
 
-// store makes the number on top of the stack the fuel, and leaves it there.
-func (w *metered) store(out []byte, locals scratchLocals) []byte {
+// settle stores the fuel on top of the stack, and yields when it is below zero.
+func (w *metered) settle(out []byte, locals scratchLocals) []byte {
 	out = appendIndexed(out, opLocalTee, locals.long)
 	out = appendIndexed(out, opGlobalSet, uint64(w.fuel))
-	return appendIndexed(out, opLocalGet, locals.long)
+	return w.check(appendIndexed(out, opLocalGet, locals.long))
 }
 
 // check yields when the number on top of the stack is below zero.
@@ -188,8 +182,20 @@ func (w *metered) chargeCount(out []byte, locals scratchLocals) []byte {
 	out = appendIndexed(out, opGlobalGet, uint64(w.fuel))
 	out = appendIndexed(out, opLocalGet, locals.short)
 	out = append(out, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub)
-	out = w.check(w.store(out, locals))
+	out = w.settle(out, locals)
 	return appendIndexed(out, opLocalGet, locals.short)
+}
+
+// enter takes a frame from the depth, and yields below zero: the host ends the call.
+func (w *metered) enter(out []byte, frame int64, locals scratchLocals) []byte {
+	out = appendIndexed(out, opGlobalGet, uint64(w.depth))
+	out = appendSigned(append(out, opI32Const), frame)
+	out = appendIndexed(append(out, opI32Sub), opLocalTee, locals.short)
+	out = appendIndexed(out, opGlobalSet, uint64(w.depth))
+	out = appendIndexed(out, opLocalGet, locals.short)
+	out = append(out, opI32Const, 0, opI32LtS, opIf, blockEmpty)
+	out = appendIndexed(out, opCall, uint64(w.yield))
+	return append(out, opEnd)
 }
 
 func appendIndexed(b []byte, op byte, index uint64) []byte { return appendUint(append(b, op), index) }

@@ -13,7 +13,8 @@
 
 // func step(p *Pass) int
 //
-// It has three parts, and begins with any: the end of a group, the next group, and a message. The blocks that are passed by are not indented.
+// It has three parts, and begins with any: the end of a group, the next group, and a message. They are one function since three take a sixth
+// longer for a record with a key of its own. The blocks that are passed by are not indented.
 TEXT ·step(SB), NOSPLIT, $0-16
 	MOVD p+0(FP), R0
 	Block
@@ -27,9 +28,7 @@ TEXT ·step(SB), NOSPLIT, $0-16
 	I64Ne
 	BrIf $1
 
-	// THE END OF A GROUP
-
-	// odd, more or fewer messages than the group promises, R8 what is done
+	// The group ends. Odd, more or fewer messages than the group promises, R8 what is done
 	I64Load (Pass_Writer+Writer_done)(R0)
 	I64Const $1
 	I64Add
@@ -138,7 +137,7 @@ TEXT ·step(SB), NOSPLIT, $0-16
 	End
 	End
 
-	// THE NEXT GROUP
+	// The next group begins.
 	MOVD (Pass_Cursor+Cursor_next)(R0), R1
 	MOVD (Pass_Writer+Writer_at)(R0), R8
 
@@ -399,7 +398,7 @@ TEXT ·step(SB), NOSPLIT, $0-16
 	End
 	End
 
-	// A MESSAGE
+	// A message follows.
 	MOVD (Pass_Cursor+Cursor_at)(R0), R1
 
 	// no room for a message, odd
