@@ -172,3 +172,8 @@ func SplitHeader(v []byte) (key, value []byte, ok bool) {
 	}
 	return v[2 : 2+n : 2+n], v[2+n:], true
 }
+
+// OnlyExt says that b is one extension, which has that tag.
+func OnlyExt(b []byte, tag Tag) bool {
+	return len(b) >= 8 && binary.LittleEndian.Uint64(b) == uint64(tag)|uint64(len(b)-8)<<32
+}

@@ -36,17 +36,37 @@ var ErrOutbox = errors.New("damaged outbox")
 // AppendEgress appends r in bytes.
 func AppendEgress(b []byte, r *EgressRecord) []byte {
 	size, from := r.Size(), len(b)
-	b = slices.Grow(b, size)[:from+egressHeader]
-	h, le := (*[egressHeader]byte)(b[from:]), binary.LittleEndian
-	le.PutUint64(h[:], uint64(size)|uint64(len(r.Topic))<<32)
-	le.PutUint64(h[8:], uint64(optional(r.Key))|uint64(optional(r.Value))<<32)
-	le.PutUint64(h[16:], uint64(r.Time))
-	le.PutUint64(h[24:], uint64(len(r.Ext)))
-	b = append(append(append(b, r.Topic...), r.Key...), r.Value...)
-	if len(r.Ext) > 0 {
-		b = append(b, r.Ext...)
-	}
+	b = slices.Grow(b, size)[:from+size]
+	PutEgress(b[from:], r)
 	return b
+}
+
+// PutEgress writes r into b, which has its Size.
+func PutEgress(b []byte, r *EgressRecord) {
+	putEgressHeader(b, len(r.Topic), uint64(optional(r.Key))|uint64(optional(r.Value))<<32, r.Time, len(r.Ext))
+	at := egressHeader + copy(b[egressHeader:], r.Topic)
+	at += copy(b[at:], r.Key)
+	if at += copy(b[at:], r.Value); len(r.Ext) > 0 {
+		copy(b[at:], r.Ext)
+	}
+}
+
+// PlainEgressSize is the Size of a record that PutPlainEgress writes.
+func PlainEgressSize(topic, keyValue []byte) int { return egressHeader + len(topic) + len(keyValue) }
+
+// PutPlainEgress is PutEgress for a record with key and value and without extensions: the key is so many bytes of keyValue, and the value the rest.
+func PutPlainEgress(b, topic, keyValue []byte, key int, time int64) {
+	putEgressHeader(b, len(topic), uint64(key)|uint64(len(keyValue)-key)<<32, time, 0)
+	copy(b[egressHeader:][:len(topic)], topic)
+	copy(b[len(b)-len(keyValue):], keyValue)
+}
+
+func putEgressHeader(b []byte, topic int, lengths uint64, time int64, ext int) {
+	h, le := (*[egressHeader]byte)(b), binary.LittleEndian
+	le.PutUint64(h[:], uint64(len(b))|uint64(topic)<<32)
+	le.PutUint64(h[8:], lengths)
+	le.PutUint64(h[16:], uint64(time))
+	le.PutUint64(h[24:], uint64(ext))
 }
 
 func optional(b []byte) uint32 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/short"
 )
 
 // A block is the entries of one key group in bytes, the same for a base and for a delta. All integers are little endian.
@@ -76,8 +77,8 @@ func PutEntry(dst []byte, e *Entry) {
 		at += expiresBytes
 	}
 	binary.LittleEndian.PutUint32(dst[4:], marks)
-	at += copy(dst[at:], e.Key)
-	copy(dst[at:], e.Value)
+	short.Copy(dst[at:], e.Key)
+	short.Copy(dst[at+len(e.Key):], e.Value)
 }
 
 // DeletedKey is the key of the encoded delete at the start of b.

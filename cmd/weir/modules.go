@@ -277,8 +277,7 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 		i.instance.ServeMaps(i.maps)
 	}
 	out, err := i.instance.Call(in)
-	var failure *wasm.Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*wasm.Failure](err); ok {
 		err = fmt.Errorf("%w%s\n%s%s", err, raise(err), failure.Stderr, failure.Stack) // for the dead letter
 	}
 	return out, err

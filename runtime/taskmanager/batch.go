@@ -379,14 +379,20 @@ func (t *task) encode(b *batch) (refused string) {
 	}
 	b.encoder.Reset(t.now, t.seed())
 	entries := b.entries
+	var single abi.Message
 	for i := range b.groupN {
 		g := &b.groups[i]
-		function := &t.program.functions[g.target]
-		b.encoder.Group(function.index, b.messages[g.first].Key)
-		for state := range function.travelling {
-			b.encoder.State(entries[state].Value, entries[state].Present)
-		}
+		function, m, states := &t.program.functions[g.target], &b.messages[g.first], entries
 		entries = entries[len(function.reads):]
+		if g.count == 1 && function.travelling == 1 && states[0].Present && untyped(m) {
+			t.convert(m, &single)
+			b.encoder.Single(function.index, m.Key, states[0].Value, &single)
+			continue
+		}
+		b.encoder.Group(function.index, m.Key)
+		for state := range function.travelling {
+			b.encoder.State(states[state].Value, states[state].Present)
+		}
 		for at := g.first; at >= 0; at = b.next[at] {
 			if !t.encodeMessage(b, &b.messages[at]) {
 				return longType
@@ -406,21 +412,23 @@ func (b *batch) oversized(size int) string {
 
 // encodeMessage adds a message to the batch for the guest, unless the name of its type is longer than the ABI has room for.
 func (t *task) encodeMessage(b *batch, m *functions.Message) bool {
-	t.sequence++
-	var message abi.Message // its fields one by one, as in add
-	message.Kind, message.Time, message.ID = uint8(m.Kind), m.Time, t.sequence
-	message.SenderKey, message.Value, message.Ext = m.SenderKey, m.Value, m.Ext
-	if len(m.Ext) > 0 {
-		message.Type = functions.Ext(m.Ext, functions.TagType)
-		if len(message.Type) > math.MaxUint16 {
-			return false
-		}
-	}
-	if m.Sender != functions.NoSender {
-		message.SenderType = t.program.functions[m.Sender].nameBytes
+	var message abi.Message
+	t.convert(m, &message)
+	if message.Type = functions.Ext(m.Ext, functions.TagType); len(message.Type) > math.MaxUint16 {
+		return false
 	}
 	b.encoder.Message(&message)
 	return true
+}
+
+// convert gives a message its id, and fills all that a guest gets of it but its type: field by field, as in add.
+func (t *task) convert(m *functions.Message, to *abi.Message) {
+	t.sequence++
+	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, t.sequence, nil
+	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
+	if m.Sender != functions.NoSender {
+		to.SenderType = t.program.functions[m.Sender].nameBytes
+	}
 }
 
 // seed makes random numbers differ between batches; it travels with the batch, so a guest stays deterministic.

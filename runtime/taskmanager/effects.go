@@ -265,14 +265,18 @@ func appendSentExt(ext []byte, op *abi.Op) []byte {
 
 // emit puts a record on its way out: into this epoch's outbox, or to the broker at once.
 func (t *task) emit(cluster int, delivery functions.Delivery, record *router.EgressRecord) {
+	router.PutEgress(t.outputRoom(cluster, delivery, record.Size(), len(record.Key)+len(record.Value)), record)
+}
+
+// outputRoom is where a record of that size is to be written. payload is how much of it are key and value.
+func (t *task) outputRoom(cluster int, delivery functions.Delivery, size, payload int) []byte {
 	t.emitted++
-	t.account.spent[egressBytes] += int64(len(record.Key) + len(record.Value))
+	t.account.spent[egressBytes] += int64(payload)
 	if delivery == functions.AtLeastOnce {
 		t.awaitOpenEpoch()
-		t.unacked.append(cluster, record)
-		return
+		return t.unacked.room(cluster, size)
 	}
-	t.outboxes.append(cluster, record)
 	t.waiting = true
 	t.changed()
+	return t.outboxes.room(cluster, size)
 }

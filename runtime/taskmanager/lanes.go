@@ -201,7 +201,7 @@ func (w *worker) divert(outbox [][]byte, refusals []wire.Refused) ([][]byte, err
 			if index == d.Record {
 				r = w.diverted(r, refusals)
 			}
-			appendRecord(&rewritten, &r)
+			router.PutEgress(roomIn(&rewritten, r.Size()), &r)
 			index++
 		}
 	}

@@ -23,8 +23,10 @@ type outboxes struct {
 
 func newOutboxes(clusters int) outboxes { return outboxes{chunks: make([][][]byte, clusters)} }
 
-func (o *outboxes) append(cluster int, record *router.EgressRecord) {
-	o.bytes += appendRecord(&o.chunks[cluster], record)
+// room is where the next record for a cluster is to be written, which has that size.
+func (o *outboxes) room(cluster, size int) []byte {
+	o.bytes += size
+	return roomIn(&o.chunks[cluster], size)
 }
 
 // take returns the epoch's output and starts the next epoch's.
@@ -35,16 +37,17 @@ func (o *outboxes) take() [][][]byte {
 	return taken
 }
 
-// appendRecord appends a record to the last of chunks, or to a new one, and returns its size.
-func appendRecord(chunks *[][]byte, record *router.EgressRecord) int {
-	size, n := record.Size(), len(*chunks)
+// roomIn adds so many bytes to the last of chunks, or to a new one, and returns them.
+func roomIn(chunks *[][]byte, size int) []byte {
+	n := len(*chunks)
 	if n == 0 || cap((*chunks)[n-1])-len((*chunks)[n-1]) < size {
 		*chunks = append(*chunks, buffers.Take(max(nextChunk(*chunks), size)))
 		n++
 	}
 	last := &(*chunks)[n-1]
-	*last = router.AppendEgress(*last, record)
-	return size
+	from := len(*last)
+	*last = (*last)[:from+size]
+	return (*last)[from:]
 }
 
 // nextChunk grows chunks from 4 KiB, so that an epoch with one record is small, to chunkBytes.
@@ -75,14 +78,15 @@ func newUnacked(clusters int) unacked {
 	return unacked{open: make([]*sending, clusters), sent: make([][]*sending, clusters)}
 }
 
-func (u *unacked) append(cluster int, record *router.EgressRecord) {
+// room is as that of outboxes.
+func (u *unacked) room(cluster, size int) []byte {
 	if u.open[cluster] == nil {
 		u.open[cluster] = &sending{cluster: cluster}
 	}
 	s := u.open[cluster]
-	size := appendRecord(&s.batch, record)
 	s.bytes += size
 	u.bytes += size
+	return roomIn(&s.batch, size)
 }
 
 // flush hands what was collected in this turn to the brokers.

@@ -323,7 +323,7 @@ func (w *worker) resend(t *task, key string, body []byte) error {
 			if err != nil {
 				return err
 			}
-			t.unacked.append(cluster, record)
+			router.PutEgress(t.unacked.room(cluster, record.Size()), record)
 			t.unacked.open[cluster].captured = true // by the snapshot that it comes from
 		}
 	}

@@ -6,6 +6,11 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
+// untyped says that a message names no type, where that is seen at once.
+func untyped(m *functions.Message) bool {
+	return len(m.Ext) == 0 || functions.OnlyExt(m.Ext, functions.TagCoordinates)
+}
+
 // applyAll applies the effects of a batch's groups, in their order.
 func (t *task) applyAll(b *batch) error {
 	quick := len(t.maps.asked) == 0 && len(t.renewals.list) == 0 && !t.spans.any() && b.states <= partBytes
@@ -52,14 +57,14 @@ func (t *task) applySingle(b *batch, i int, s abi.Single) (done bool, err error)
 	}
 	switch kind {
 	case abi.Egress:
-		var record router.EgressRecord // its fields one by one, as in batch.add
 		to := t.named.egress
-		record.Topic, record.Key, record.Value, record.Time = to.topic, s.Key(), s.Value(), t.now
-		t.emit(to.cluster, to.delivery, &record)
+		both, key := s.KeyValue()
+		router.PutPlainEgress(t.outputRoom(to.cluster, to.delivery, router.PlainEgressSize(to.topic, both), len(both)), to.topic, both, key, t.now)
 	case abi.Send:
-		var out functions.Message
+		both, key := s.KeyValue()
+		var out functions.Message // its fields one by one, as in batch.add
 		out.Target, out.Sender, out.Kind, out.Time = t.named.id, g.target, functions.KindSend, m.Time
-		out.Key, out.SenderKey, out.Value = s.Key(), m.Key, s.Value()
+		out.Key, out.SenderKey, out.Value = both[:key:key], m.Key, both[key:]
 		t.deliver(&out)
 	}
 	return true, nil
@@ -67,7 +72,8 @@ func (t *task) applySingle(b *batch, i int, s abi.Single) (done bool, err error)
 
 // takes says that checkOp would have nothing to say against an op, going by those before it.
 func (n *named) takes(s abi.Single) bool {
-	key, size := len(s.Key()), len(s.Key())+len(s.Value())
+	both, key := s.KeyValue()
+	size := len(both)
 	if s.Kind() == abi.Egress {
 		return n.egress != nil && size <= n.fits && n.egress.id == string(s.Target())
 	}

@@ -79,6 +79,36 @@ func (b *Batch) Message(m *Message) {
 	storeBytes(h, at, m.Ext)
 }
 
+// Single is Group, State and Message for the commonest group, in less than half their instructions (BenchmarkEngine of runtime/taskmanager): one state, which is present, and one
+// message without a type. The type of its sender is at most MaxName bytes, which the caller checks.
+func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
+	b.group = b.size
+	b.counts = append(b.counts, 1)
+	stateAt := groupHeader + pad8(len(key))
+	messageAt := stateAt + stateHeader + pad8(len(state))
+	size := messageAt + pad8(messageHeader+len(m.Value)+len(m.SenderType)+len(m.SenderKey)+len(m.Ext))
+	h := b.extend(size)
+	store64(h, stateAt-8, 0) // padding, ahead of what may stand in its place
+	store64(h, messageAt-8, 0)
+	store64(h, size-8, 0)
+	store64(h, 0, uint64(size)|uint64(function)<<32|1<<48)
+	store64(h, 8, uint64(len(key))|1<<32)
+	store64(h, 16, 0)
+	store64(h, stateAt, 1<<32|uint64(len(state)))
+	message := unsafe.Add(h, messageAt)
+	store64(message, 0, uint64(size-messageAt)|uint64(m.Kind)<<32)
+	store64(message, 8, uint64(m.Time))
+	store64(message, 16, m.ID)
+	store64(message, 24, uint64(len(m.Value))|uint64(len(m.SenderType))<<32)
+	store64(message, 32, uint64(len(m.SenderKey))|uint64(len(m.Ext))<<32)
+	storeShort(unsafe.Add(h, groupHeader), key)
+	storeShort(unsafe.Add(h, stateAt+stateHeader), state)
+	at := storeBytes(message, messageHeader, m.Value)
+	at = storeBytes(message, at, m.SenderType)
+	at = storeBytes(message, at, m.SenderKey)
+	storeBytes(message, at, m.Ext)
+}
+
 // Bytes is the batch so far, valid until the next call of another method. It panics above MaxBytes: who fills a batch
 // stops long before.
 func (b *Batch) Bytes() []byte {

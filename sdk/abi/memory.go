@@ -23,6 +23,16 @@ func storeBytes(p unsafe.Pointer, at int, b []byte) int {
 	return at + len(b)
 }
 
+// storeShort is storeBytes for what is mostly one or two words long, as keys and numbers are: these are not worth a call.
+func storeShort(p unsafe.Pointer, b []byte) {
+	last := len(b) - 8
+	if uint(last) > 8 {
+		copy((*[MaxBytes]byte)(p)[:len(b):len(b)], b)
+		return
+	}
+	*(*[8]byte)(p), *(*[8]byte)(unsafe.Add(p, last)) = *(*[8]byte)(start(b)), *(*[8]byte)(unsafe.Add(start(b), last))
+}
+
 // view is the n bytes at p, which may be nil when n is 0.
 func view(p unsafe.Pointer, n int) []byte {
 	if n == 0 {

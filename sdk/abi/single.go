@@ -86,15 +86,10 @@ func (s Single) Target() []byte {
 	return within(s.group, groupResult+opHeader, load16(s.group, groupResult+6))
 }
 
-// Key is that of the op.
-func (s Single) Key() []byte {
-	return within(s.group, groupResult+opHeader+load16(s.group, groupResult+6), load32(s.group, groupResult+12))
-}
-
-// Value is that of the op.
-func (s Single) Value() []byte {
-	at := groupResult + opHeader + load16(s.group, groupResult+6) + load32(s.group, groupResult+12)
-	return within(s.group, at, load32(s.group, groupResult+16))
+// KeyValue is the key of the op and, behind that many bytes, its value.
+func (s Single) KeyValue() (both []byte, key int) {
+	n := load32(s.group, groupResult+12)
+	return within(s.group, groupResult+opHeader+load16(s.group, groupResult+6), n+load32(s.group, groupResult+16)), int(n)
 }
 
 // within is n bytes of a block from at on, where the block has not ended yet.

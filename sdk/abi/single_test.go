@@ -2,6 +2,7 @@ package abi
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 )
 
@@ -48,8 +49,11 @@ func agrees(t *testing.T, out []byte) bool {
 	if r.NextOp(&op); op.Kind != s.Kind() || op.Kind > Egress || r.Ops() != 0 || op.NoKey || op.NoValue || len(op.Topic)+len(op.Type)+len(op.Ext) > 0 {
 		t.Fatalf("%x has an op of kind %d, want %+v", out, s.Kind(), op)
 	}
-	if op.Kind != 0 && (len(op.Value) == 0 || !bytes.Equal(s.Target(), op.Target) || !bytes.Equal(s.Key(), op.Key) || !bytes.Equal(s.Value(), op.Value)) {
-		t.Fatalf("%x has %q %q %q, want %+v", out, s.Target(), s.Key(), s.Value(), op)
+	if op.Kind == 0 {
+		return true
+	}
+	if both, key := s.KeyValue(); len(op.Value) == 0 || !bytes.Equal(s.Target(), op.Target) || !bytes.Equal(both[:key], op.Key) || !bytes.Equal(both[key:], op.Value) {
+		t.Fatalf("%x has %q %q %q, want %+v", out, s.Target(), both[:key], both[key:], op)
 	}
 	return true
 }
@@ -101,6 +105,26 @@ func TestSinglesAndOtherGroupsAreVisitedInTheirOrder(t *testing.T) {
 	}
 	if counts[0]++; r.Next() || r.Open(r.out, len(counts), counts) == nil {
 		t.Error("there is one more group, or one of two messages may be done alone")
+	}
+}
+
+func TestABatchHasTheSameBytesWhenAGroupIsWrittenAtOnce(t *testing.T) {
+	text := []byte("abcdefghijklmnopqrstuvwxyz")
+	var got, want Batch
+	for n := range 20 * 20 * 9 {
+		key, state, rest := text[:n%20], text[1:][:n/20%20], n/400
+		m := Message{Kind: KindSend, Time: 3, ID: uint64(n), Value: text[2:][:rest], SenderType: text[:rest%2*5], SenderKey: text[3:][:rest%3], Ext: text[4:][:rest%4*3]}
+		got.Reset(1, 2)
+		want.Reset(1, 2)
+		for function := range uint16(2) {
+			got.Single(function, key, state, &m)
+			want.Group(function, key)
+			want.State(state, true)
+			want.Message(&m)
+		}
+		if !bytes.Equal(got.Bytes(), want.Bytes()) || !slices.Equal(got.Counts(), want.Counts()) {
+			t.Fatalf("%x with %v messages, want %x with %v", got.Bytes(), got.Counts(), want.Bytes(), want.Counts())
+		}
 	}
 }
 

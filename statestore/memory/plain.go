@@ -3,6 +3,7 @@ package memory
 import (
 	"encoding/binary"
 
+	"github.com/weir-run/weir/internal/short"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -22,7 +23,7 @@ func plainValue(p []byte, e *statestore.Entry) (from, to int, expires, ok bool) 
 // readPlain fills e if p is its entry, plain, and alive at now.
 func readPlain(p []byte, now int64, e *statestore.Entry) bool {
 	from, to, expires, ok := plainValue(p, e)
-	if !ok || string(p[entryBytes:entryBytes+len(e.Key)]) != string(e.Key) {
+	if !ok || !short.Equal(p[entryBytes:entryBytes+len(e.Key)], e.Key) {
 		return false
 	}
 	var expiry int64
@@ -40,11 +41,11 @@ func (t *table) writePlain(p []byte, e *statestore.Entry) bool {
 	from, to, expires, ok := plainValue(p, e)
 	size := statestore.EntryBytes(e)
 	if !ok || !e.Present || to-from != len(e.Value) || expires != (e.Expires != 0) || t.written+size > len(t.block) ||
-		string(p[entryBytes:entryBytes+len(e.Key)]) != string(e.Key) {
+		!short.Equal(p[entryBytes:entryBytes+len(e.Key)], e.Key) {
 		return false
 	}
 	t.remember(e, p)
-	copy(p[from:to], e.Value)
+	short.Copy(p[from:to], e.Value)
 	if expires {
 		binary.LittleEndian.PutUint64(p[from-expiresBytes:], uint64(e.Expires))
 	}
