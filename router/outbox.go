@@ -41,7 +41,7 @@ func AppendEgress(b []byte, r *EgressRecord) []byte {
 	return b
 }
 
-// PutEgress writes r into b, which has its Size.
+// PutEgress writes r into b, whose length is exactly its Size.
 func PutEgress(b []byte, r *EgressRecord) {
 	putEgressHeader(b, len(r.Topic), uint64(optional(r.Key))|uint64(optional(r.Value))<<32, r.Time, len(r.Ext))
 	at := egressHeader + copy(b[egressHeader:], r.Topic)
@@ -55,6 +55,7 @@ func PutEgress(b []byte, r *EgressRecord) {
 func PlainEgressSize(topic, keyValue []byte) int { return egressHeader + len(topic) + len(keyValue) }
 
 // PutPlainEgress is PutEgress for a record with key and value and without extensions: the key is so many bytes of keyValue, and the value the rest.
+// It spares BenchmarkEngine of runtime/taskmanager a copy, and with that some 100 instructions.
 func PutPlainEgress(b, topic, keyValue []byte, key int, time int64) {
 	putEgressHeader(b, len(topic), uint64(key)|uint64(len(keyValue)-key)<<32, time, 0)
 	copy(b[egressHeader:][:len(topic)], topic)
@@ -139,7 +140,7 @@ func Headers(ext []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Size is the number of bytes that AppendEgress writes.
+// Size is the number of bytes that PutEgress writes.
 func (r *EgressRecord) Size() int {
 	return egressHeader + len(r.Topic) + len(r.Key) + len(r.Value) + len(r.Ext)
 }

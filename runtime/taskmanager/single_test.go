@@ -105,6 +105,7 @@ func done(t *testing.T, task *task) map[string]any {
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
 		"messages": bytes.Join(task.mailbox.chunks, nil),
 		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.spent[ingressBytes],
+		"egress bytes": task.account.spent[egressBytes],
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 var le = binary.LittleEndian
 
 // Batch encodes a batch into a buffer that it owns and reuses: once warm it does not allocate. The order of calls is
-// Reset, then per group Group, State for every state the function declares, in order, and Message at least once.
+// Reset, then per group Group, State for every state the function declares, in order, and Message at least once; or Single in their place.
 type Batch struct {
 	buf    []byte // all of its room
 	size   int    // of the batch so far
@@ -80,7 +80,7 @@ func (b *Batch) Message(m *Message) {
 }
 
 // Single is Group, State and Message for the commonest group, in less than half their instructions (BenchmarkEngine of runtime/taskmanager): one state, which is present, and one
-// message without a type. The type of its sender is at most MaxName bytes, which the caller checks.
+// message, whose Type is left out. Its SenderType has at most MaxName bytes, as the name of every function has.
 func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	b.group = b.size
 	b.counts = append(b.counts, 1)
@@ -126,7 +126,7 @@ func (b *Batch) Len() int { return b.size }
 // Groups is the number of groups so far.
 func (b *Batch) Groups() int { return len(b.counts) }
 
-// Counts is the number of messages of each group, as Result.Open takes them; valid until the next Reset or Group.
+// Counts is the number of messages of each group, as Result.Open takes them; valid until the next Reset, Group or Single.
 func (b *Batch) Counts() []int { return b.counts }
 
 // count adds to a word of the open group's header.

@@ -23,7 +23,8 @@ func storeBytes(p unsafe.Pointer, at int, b []byte) int {
 	return at + len(b)
 }
 
-// storeShort is storeBytes for what is mostly one or two words long, as keys and numbers are: these are not worth a call.
+// storeShort is storeBytes for what is mostly one or two words long, as keys and numbers are: these are not worth a call. It is
+// Copy of internal/short, which the SDK cannot import.
 func storeShort(p unsafe.Pointer, b []byte) {
 	last := len(b) - 8
 	if uint(last) > 8 {
