@@ -59,29 +59,33 @@ func notCompleted(t *testing.T) {
 	}
 }
 
-func TestNoJobStartsFromASavepointThatALossOfPowerMayTakeBack(t *testing.T) {
+func TestASavepointThatAJobHasStartedFromOutlastsALossOfPower(t *testing.T) {
 	c := start(t, counter)
 	c.Deploy(c.Job("job", "v1", 2))
-	if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "first"); err != nil {
-		t.Fatal(err)
-	}
 	c.Fault(func(step, name string) error {
-		if step == "sync" && strings.HasPrefix(name, "savepoints/") {
+		if step == "sync" && name == "savepoints/first/savepoint" || step == "directory" && name == "savepoints/first" {
 			return syscall.EIO
 		}
 		return nil
 	})
-	options := jobmanager.DeployOptions{Savepoint: "first", DryRun: true}
-	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); err != nil {
-		t.Errorf("a dry run, which writes nothing: %v", err)
+	if s, err := c.Jobs.CreateSavepoint(t.Context(), "job", "first"); err == nil {
+		t.Fatalf("without a sync: %+v", s)
 	}
-	options.DryRun = false
-	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); !errors.Is(err, syscall.EIO) {
+	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), jobmanager.DeployOptions{Savepoint: "first"}); !errors.Is(err, syscall.EIO) {
 		t.Errorf("while its folder cannot be synced: %v", err)
 	}
-	c.Fault(nil)
-	if _, err := c.Jobs.Deploy(t.Context(), fork(c, "second", 1), options); err != nil {
-		t.Errorf("when it can: %v", err)
+	c.Fault(func(step, name string) error {
+		if step == "create" && strings.HasPrefix(name, "savepoints/") {
+			return syscall.EROFS
+		}
+		return nil
+	})
+	from(t, c, fork(c, "second", 1), "first")
+	c.Crash()
+	c.Start()
+	running(t, c, "second")
+	if s, err := c.Jobs.Savepoint(t.Context(), "first"); err != nil || s.State != "complete" {
+		t.Errorf("%+v %v", s, err)
 	}
 }
 

@@ -29,8 +29,9 @@ type Storage interface {
 	List(ctx context.Context, prefix string) ([]string, error)
 	// Delete removes a file; a missing one is no error. A power loss may take back the last deletions in a directory.
 	Delete(ctx context.Context, name string) error
-	// SyncDeletes makes the deletions durable that were made in a directory, and not those below it. A missing one is no error.
-	SyncDeletes(ctx context.Context, directory string) error
+	// Sync makes durable what a directory shows, and not those below it: its deletions, and files whose Create has ended in doubt. It writes
+	// nothing. A missing one is no error.
+	Sync(ctx context.Context, directory string) error
 	// Refresh has Open and List find below a directory all that any process had created when it was called. Without it they may miss the newest,
 	// though no Create does.
 	Refresh(ctx context.Context, directory string) error

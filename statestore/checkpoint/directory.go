@@ -365,8 +365,8 @@ func (d *DirectoryStorage) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// SyncDeletes syncs the directory; see Storage.
-func (d *DirectoryStorage) SyncDeletes(ctx context.Context, directory string) error {
+// Sync syncs the directory; see Storage.
+func (d *DirectoryStorage) Sync(ctx context.Context, directory string) error {
 	path, err := d.path(directory)
 	if err != nil {
 		return err

@@ -382,7 +382,7 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 		l.forget(number)
 	}
 	// A manifest that a power loss brings back has to find its files.
-	if err := l.storage.SyncDeletes(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
+	if err := l.storage.Sync(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
 	for _, name := range l.leftover() {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,8 @@ type MemoryStorage struct {
 	//	"write"   after half of the bytes; nothing can be seen
 	//	"sync"    the file can be seen, and is lost at the next Crash
 	//	"ack"     the file is durable, only the answer is lost
+	//
+	// Sync asks it with "directory", before it has done anything.
 	Fail func(step, name string) error
 	// Capacity is the bytes that fit, 0 for any number. Beyond it Create fails with ENOSPC.
 	Capacity int64
@@ -184,9 +187,19 @@ func (s *MemoryStorage) change(name string, f func([]byte) []byte) {
 	s.files[name] = file
 }
 
-// SyncDeletes has nothing to do; see Storage.
-func (s *MemoryStorage) SyncDeletes(ctx context.Context, directory string) error {
-	return errors.Join(CheckName(directory), ctx.Err())
+// Sync makes the files of a directory durable; see Storage.
+func (s *MemoryStorage) Sync(ctx context.Context, directory string) error {
+	if err := errors.Join(CheckName(directory), s.fail(ctx, "directory", directory)); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, f := range s.files {
+		if !f.durable && path.Dir(name) == directory {
+			s.files[name] = memoryFile{f.content, true}
+		}
+	}
+	return nil
 }
 
 // Refresh has nothing to do; see Storage.

@@ -3,10 +3,8 @@ package checkpoint
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/weir-run/weir/internal/planted"
@@ -36,16 +34,14 @@ func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error
 	return s.remove(ctx, storage, written)
 }
 
-// Sync makes a description durable that may be there though its write has failed, by the write of another file beside it: else a loss of power could take it back,
-// and the next leader would remove the files that a job has started from.
+// Sync makes a description durable that may be there though its write has failed: else a loss of power could take it back, and the next leader
+// would remove the files that a job has started from.
 func (s *Savepoint) Sync(ctx context.Context, storage Storage) error {
 	if planted.Is(planted.SavepointNotSynced) {
 		return nil
 	}
-	name := s.file("sync" + rand.Text())
-	if err := storage.Create(ctx, name, func(io.Writer) error { return nil }); err != nil {
+	if err := storage.Sync(ctx, savepointPrefix+s.Name); err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
 	}
-	_ = storage.Delete(ctx, name) // nothing names it, and it goes with the savepoint
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 func TestASavepointThatIsFoundCompleteIsCalledSoOnlyWhenItsFolderIsSynced(t *testing.T) {
 	storage, s := saved(t)
 	storage.Fail = func(step, _ string) error {
-		if step == "sync" {
+		if step == "directory" {
 			return syscall.EIO
 		}
 		return nil

@@ -228,14 +228,14 @@ func (m *mount) Delete(_ context.Context, name string) error {
 	return nil
 }
 
-// SyncDeletes implements checkpoint.Storage. It takes no turn of the scheduler, so that seeds that are kept stay what they were.
-func (m *mount) SyncDeletes(_ context.Context, directory string) error {
+// Sync implements checkpoint.Storage. It takes no turn of the scheduler, so that seeds that are kept stay what they were.
+func (m *mount) Sync(_ context.Context, directory string) error {
 	if m.process.dead.Load() {
 		return errDied
 	}
 	m.disk.mu.Lock()
 	defer m.disk.mu.Unlock()
-	delete(m.disk.unsynced, directory)
+	m.disk.syncDir(directory)
 	return nil
 }
 
@@ -247,8 +247,8 @@ func (d *disk) Create(context.Context, string, func(io.Writer) error) error {
 // Delete implements checkpoint.Storage.
 func (d *disk) Delete(context.Context, string) error { panic("sim: the judge deletes nothing") }
 
-// SyncDeletes implements checkpoint.Storage.
-func (d *disk) SyncDeletes(context.Context, string) error { panic("sim: the judge deletes nothing") }
+// Sync implements checkpoint.Storage.
+func (d *disk) Sync(context.Context, string) error { panic("sim: the judge deletes nothing") }
 
 // crash takes back what was not durable.
 func (d *disk) crash() {

@@ -242,7 +242,7 @@ func deletes(s subject) {
 	if err := s.Delete(s.ctx, "none/at/all"); err != nil {
 		s.Errorf("delete what is not there: %v", err)
 	}
-	if err := errors.Join(s.SyncDeletes(s.ctx, "suite"), s.SyncDeletes(s.ctx, "none/at")); err != nil {
+	if err := errors.Join(s.Sync(s.ctx, "suite"), s.Sync(s.ctx, "none/at")); err != nil {
 		s.Errorf("sync: %v", err)
 	}
 	if got := s.list(""); len(got) != 0 {
@@ -316,7 +316,7 @@ func endedContext(s subject) {
 		"open":   openErr,
 		"list":   listErr,
 		"delete": s.Delete(ctx, "suite/a"),
-		"sync":   s.SyncDeletes(ctx, "suite"),
+		"sync":   s.Sync(ctx, "suite"),
 	} {
 		if !errors.Is(err, context.Canceled) {
 			s.Errorf("%s: %v", call, err)

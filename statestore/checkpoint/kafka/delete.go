@@ -36,8 +36,8 @@ func (s *Storage) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// SyncDeletes has nothing to do: a deletion is a record, as durable as that of a file; see checkpoint.Storage.
-func (s *Storage) SyncDeletes(ctx context.Context, _ string) error { return ctx.Err() }
+// Sync has nothing to do: what can be read is durable, and a deletion is a record, as durable as that of a file; see checkpoint.Storage.
+func (s *Storage) Sync(ctx context.Context, _ string) error { return ctx.Err() }
 
 func (s *Storage) delete(ctx context.Context, name string) error {
 	var file *entry

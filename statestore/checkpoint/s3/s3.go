@@ -226,8 +226,8 @@ func (s *Storage) remove(ctx context.Context, name string) error {
 	return err
 }
 
-// SyncDeletes has nothing to do: a deletion is durable when it is answered; see checkpoint.Storage.
-func (s *Storage) SyncDeletes(ctx context.Context, _ string) error { return ctx.Err() }
+// Sync has nothing to do: what can be seen is durable; see checkpoint.Storage.
+func (s *Storage) Sync(ctx context.Context, _ string) error { return ctx.Err() }
 
 // Refresh has nothing to do: a bucket answers with what was written before; see checkpoint.Storage.
 func (s *Storage) Refresh(ctx context.Context, _ string) error { return ctx.Err() }
