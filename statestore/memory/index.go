@@ -17,6 +17,9 @@ const (
 	// maxProbe is the run of slots from which an index suspects chosen keys. With hashes at random a run of this length
 	// in a table of any size we can hold is less likely than one in a million.
 	maxProbe = 1024
+	// nearSlots is how many slots behind a home are loaded with it: a run that goes on in the next line of the cache would wait for that alone.
+	// BenchmarkEngine of runtime/taskmanager takes 3 % less with ten million keys.
+	nearSlots = 7
 	// stateBits of a tag tell the states of one key apart; the others are of the hash, so all states of a key are
 	// neighbours and find each other to share the key.
 	stateBits = 5

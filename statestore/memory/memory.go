@@ -192,8 +192,9 @@ func (b *Backend) look(entries []statestore.Entry) []candidate {
 		t := b.tables[at]
 		c.table, c.frees = t, t.frees
 		if t.seed == nil && len(t.slots) > 0 {
-			cold[n] = (*byte)(unsafe.Pointer(&t.slots[t.home(uint32(e.Hash>>32))]))
-			n++
+			home := t.home(uint32(e.Hash >> 32))
+			cold[n], cold[n+1] = (*byte)(unsafe.Pointer(&t.slots[home])), (*byte)(unsafe.Pointer(&t.slots[(home+nearSlots)&t.mask()]))
+			n += 2
 		}
 	}
 	sum := load(cold[:n])
