@@ -55,7 +55,7 @@ func PutEgress(b []byte, r *EgressRecord) {
 func PlainEgressSize(topic, keyValue []byte) int { return egressHeader + len(topic) + len(keyValue) }
 
 // PutPlainEgress is PutEgress for a record with key and value and without extensions: the key is so many bytes of keyValue, and the value the rest.
-// It spares BenchmarkEngine of runtime/taskmanager a copy, and with that some 100 instructions.
+// It spares a copy: with abi.Batch.Single that takes a tenth of the instructions off BenchmarkEngine of runtime/taskmanager.
 func PutPlainEgress(b, topic, keyValue []byte, key int, time int64) {
 	putEgressHeader(b, len(topic), uint64(key)|uint64(len(keyValue)-key)<<32, time, 0)
 	copy(b[egressHeader:][:len(topic)], topic)

@@ -7,7 +7,7 @@ import "slices"
 // accesses of one address follow each other with no branch or call between, the last byte of the highest is read ahead of the first:
 // that check covers them all, and wazero drops the load (a range check is hoisted: Markstein, Cocke and Markstein, 1982). A guest that
 // would trap in the run does so at its beginning, and so ahead of a division by zero or the end of its fuel there; what it has not stored
-// nobody misses, for its instance is not used again. BenchmarkRecordsOfTheGoSDK pays for it, which takes a sixth less: docs/decisions/057.
+// nobody misses, for its instance is not used again. BenchmarkRecordsOfTheGoSDK pays for it, which takes a fifth less: docs/decisions/057.
 
 const (
 	// maxOperands is how much of the top of the stack is known: compilers leave an address below a handful of values.
