@@ -61,24 +61,16 @@ func EntryBytes(e *Entry) int {
 
 // PutEntry encodes e at the start of dst, which has room for EntryBytes(e). Hash and Group do not stand in an entry.
 func PutEntry(dst []byte, e *Entry) {
-	_ = dst[entryHeaderBytes-1]
-	binary.LittleEndian.PutUint16(dst, e.State)
-	binary.LittleEndian.PutUint16(dst[2:], uint16(len(e.Key)))
-	at := entryHeaderBytes
+	marks, at, key, value := uint64(len(e.Value)), entryHeaderBytes, e.Key, e.Value
 	if !e.Present {
-		binary.LittleEndian.PutUint32(dst[4:], markDelete)
-		copy(dst[at:], e.Key)
-		return
-	}
-	marks := uint32(len(e.Value))
-	if e.Expires != 0 {
-		marks |= markExpires
+		marks, value = markDelete, nil
+	} else if e.Expires != 0 {
 		binary.LittleEndian.PutUint64(dst[at:], uint64(e.Expires))
-		at += expiresBytes
+		marks, at = marks|markExpires, at+expiresBytes
 	}
-	binary.LittleEndian.PutUint32(dst[4:], marks)
-	short.Copy(dst[at:], e.Key)
-	short.Copy(dst[at+len(e.Key):], e.Value)
+	binary.LittleEndian.PutUint64(dst, uint64(e.State)|uint64(uint16(len(key)))<<16|marks<<32)
+	short.Copy(dst, at, key)
+	short.Copy(dst, at+len(key), value)
 }
 
 // DeletedKey is the key of the encoded delete at the start of b.

@@ -21,7 +21,7 @@ var table = []row{
 	{"functions", nil},
 	{"functions/wasm", []string{"functions", "sdk/abi"}},
 
-	{"router", []string{"functions"}},
+	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
 	{"router/kafkaio", []string{"router", "functions", "internal/buffers", "internal/certs", "internal/planted"}},
 	{"router/cronio", []string{"router", "functions"}},
@@ -29,7 +29,7 @@ var table = []row{
 
 	{"statestore", []string{"functions", "internal/short"}},
 	{"statestore/statestoretest", []string{"statestore", "functions"}},
-	{"statestore/memory", []string{"statestore", "functions", "internal/pages", "internal/short"}},
+	{"statestore/memory", []string{"statestore", "functions", "internal/pages", "internal/prefetch", "internal/short"}},
 	{"statestore/disk", []string{"statestore", "functions", "internal/pages"}},
 	{"statestore/redis", []string{"statestore", "functions", "internal/certs"}},
 	{"statestore/checkpoint", []string{"statestore", "functions", "internal/planted"}},
@@ -69,6 +69,7 @@ var table = []row{
 	{"internal/planted", nil},
 	{"internal/pages", nil},
 	{"internal/buffers", nil},
+	{"internal/prefetch", nil},
 	{"internal/short", nil},
 	{"internal/flagfile", nil},
 	{"internal/guest", nil},

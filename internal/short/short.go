@@ -5,23 +5,25 @@ package short
 
 import "unsafe"
 
-type word = [8]byte
-
-// Copy copies src to the beginning of dst, and panics when that is shorter. They do not overlap, unless they are the same.
-func Copy(dst, src []byte) {
-	last, to, from := len(src)-8, unsafe.Pointer(unsafe.SliceData(dst)), unsafe.Pointer(unsafe.SliceData(src))
-	if uint(last) > 8 || len(dst) < len(src) {
-		copy(dst[:len(src):len(dst)], src)
+// Copy copies src to dst from at on, and panics when that has no room. They do not overlap, unless they are the same.
+func Copy(dst []byte, at int, src []byte) {
+	last := len(src) - 8
+	if uint(last) > 8 {
+		copy(dst[at:at+len(src):len(dst)], src)
 		return
 	}
-	*(*word)(to), *(*word)(unsafe.Add(to, last)) = *(*word)(from), *(*word)(unsafe.Add(from, last))
+	_ = dst[at+last+7]
+	to, from := unsafe.Pointer(&dst[at]), unsafe.Pointer(unsafe.SliceData(src))
+	*(*uint64)(to), *(*uint64)(unsafe.Add(to, last)) = *(*uint64)(from), *(*uint64)(unsafe.Add(from, last))
 }
 
-// Equal says that a and b have the same bytes.
-func Equal(a, b []byte) bool {
-	last, p, q := len(b)-8, unsafe.Pointer(unsafe.SliceData(a)), unsafe.Pointer(unsafe.SliceData(b))
-	if uint(last) > 8 || len(a) != len(b) {
-		return string(a) == string(b)
+// Equal says that a has the bytes of b from at on, and panics when it has not as many.
+func Equal(a []byte, at int, b []byte) bool {
+	last := len(b) - 8
+	if uint(last) > 8 {
+		return string(a[at:at+len(b):len(a)]) == string(b)
 	}
-	return *(*word)(p) == *(*word)(q) && *(*word)(unsafe.Add(p, last)) == *(*word)(unsafe.Add(q, last))
+	_ = a[at+last+7]
+	p, q := unsafe.Pointer(&a[at]), unsafe.Pointer(unsafe.SliceData(b))
+	return *(*uint64)(p) == *(*uint64)(q) && *(*uint64)(unsafe.Add(p, last)) == *(*uint64)(unsafe.Add(q, last))
 }

@@ -14,31 +14,39 @@ func TestCopyWritesItsBytesAndNoOthers(t *testing.T) {
 		got := bytes.Repeat([]byte("."), len(letters)+1)
 		want := bytes.Clone(got)
 		copy(want[1:], letters[:n])
-		if short.Copy(got[1:], []byte(letters[:n])); !bytes.Equal(got, want) {
+		if short.Copy(got, 1, []byte(letters[:n])); !bytes.Equal(got, want) {
 			t.Errorf("%d bytes: %s", n, got)
 		}
 	}
 }
 
-func TestCopyIntoTooFewBytesPanics(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("9 bytes were copied into 8")
+func TestBytesBeyondTheLengthAreNeitherWrittenNorRead(t *testing.T) {
+	for n := 1; n < len(letters); n++ {
+		for _, at := range []int{-1, 2} {
+			room, b := make([]byte, n+1, 2*len(letters)), []byte(letters[:n])
+			if !panics(func() { short.Copy(room, at, b) }) || !panics(func() { short.Equal(room, at, b) }) {
+				t.Errorf("%d bytes at %d of %d", n, at, len(room))
+			}
 		}
-	}()
-	short.Copy(make([]byte, 8, 16), make([]byte, 9))
+	}
 }
 
-func TestEqualSeesEveryByteAndTheLength(t *testing.T) {
+func panics(f func()) (did bool) {
+	defer func() { did = recover() != nil }()
+	f()
+	return false
+}
+
+func TestEqualSeesEveryByteAndNoOthers(t *testing.T) {
 	for n := range len(letters) {
-		a := []byte(letters[:n])
-		if longer := []byte(letters[:n+1]); !short.Equal(a, bytes.Clone(a)) || short.Equal(a, longer) || short.Equal(longer, a) {
-			t.Errorf("%d bytes, beside as many and one more", n)
+		a := []byte("." + letters)
+		if !short.Equal(a, 1, []byte(letters[:n])) {
+			t.Errorf("%d bytes differ from themselves", n)
 		}
 		for at := range n {
-			b := bytes.Clone(a)
-			if b[at]++; short.Equal(a, b) {
-				t.Errorf("%s and %s are equal", a, b)
+			b := []byte(letters[:n])
+			if b[at]++; short.Equal(a, 1, b) {
+				t.Errorf("%s begins with %s", a[1:], b)
 			}
 		}
 	}

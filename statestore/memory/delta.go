@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -15,6 +16,9 @@ const (
 	maxBase = math.MaxUint32 - maxDeltaBytes
 	// minVoidBytes keeps small deltas from being rewritten, which would save little.
 	minVoidBytes = 64 << 10
+	// aheadBytes is how far behind its end a block is fetched, for the changes of later batches: a processor follows a few streams by itself, and not one
+	// for each key group. BenchmarkEngine of runtime/taskmanager takes 2 % less than when the end itself is fetched.
+	aheadBytes = 96
 )
 
 // delta is the block of what changed in one table since the last seal. It is written as entries change, while they are
@@ -179,25 +183,30 @@ func (t *table) seal() statestore.Block {
 	return statestore.Block{Group: t.group, Bytes: sealed}
 }
 
-// warmRecords loads the places in deltas that changes of the first window of these entries go to, all at once: the record that one has in this epoch, else the end of
+// warmRecords fetches the places in deltas that changes of the first window of these entries go to, all at once: the record that one has in this epoch, else what comes behind the end of
 // its block. Writes that miss the cache wait for one another: in scenario throughput Write takes 10 % of the time with it, and 12 without.
-func (b *Backend) warmRecords(seen []candidate) {
+func warmRecords(seen []candidate) {
 	var cold [window]*byte
-	n := 0
-	for i := range seen[:min(len(seen), window)] {
+	seen = seen[:min(len(seen), window)]
+	for i := range seen {
 		c := &seen[i]
 		t := c.table
-		if c.entry == nil || c.frees != t.frees {
+		if len(c.entry) < entryBytes || c.frees != t.frees {
 			continue
 		}
-		at := t.written
+		at := t.written + aheadBytes
 		if mark := markOf(c.entry); mark >= t.base {
-			at = int(mark - t.base)
+			at = int(mark-t.base) + entryBytes + keyLenOf(c.entry)
 		}
-		if at += entryBytes + keyLenOf(c.entry); at < len(t.block) {
-			cold[n] = &t.block[at]
-			n++
-		}
+		cold[i] = t.recordAt(at)
 	}
-	b.sink += load(cold[:n])
+	prefetch.All(cold[:len(seen)])
+}
+
+// recordAt is a place of the block; nil behind its end.
+func (d *delta) recordAt(at int) *byte {
+	if uint(at) >= uint(len(d.block)) {
+		return nil
+	}
+	return &d.block[at]
 }

@@ -41,7 +41,7 @@ func slotOf(tag, ref uint32) uint64 { return uint64(tag)<<32 | uint64(ref) }
 
 func (x *index) mask() int { return len(x.slots) - 1 }
 
-func (x *index) home(tag uint32) int { return int(tag >> x.shift) }
+func (x *index) home(tag uint32) int { return int(tag >> (x.shift % 32)) }
 
 // full tells that one more slot would exceed the load.
 func (x *index) full() bool { return (x.used+1)*loadDen > len(x.slots)*loadNum }
@@ -101,10 +101,11 @@ func (x *index) remove(at int) {
 
 // first is the first reference with this tag, 0 if there is none; its entry may be another's.
 func (x *index) first(tag uint32) uint32 {
-	for at := x.home(tag); ; at = (at + 1) & x.mask() {
-		slot := x.slots[at]
-		if slot == 0 || uint32(slot>>32) == tag {
+	slots := x.slots
+	for at := x.home(tag); len(slots) > 0; at++ {
+		if slot := slots[at&(len(slots)-1)]; slot == 0 || uint32(slot>>32) == tag {
 			return uint32(slot)
 		}
 	}
+	return 0
 }

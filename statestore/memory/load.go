@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -66,7 +67,7 @@ func (t *table) loadWindow(entries []statestore.Entry) error {
 		for i := range entries {
 			cold[i] = (*byte)(unsafe.Pointer(&t.slots[t.home(uint32(entries[i].Hash>>32))]))
 		}
-		t.sink += load(cold[:len(entries)])
+		prefetch.All(cold[:len(entries)])
 	}
 	for i := range entries {
 		if err := t.load(&entries[i]); err != nil {

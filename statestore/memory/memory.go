@@ -16,7 +16,6 @@ package memory
 import (
 	"fmt"
 	"slices"
-	"unsafe"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore"
@@ -46,7 +45,6 @@ type Backend struct {
 	tables []*table    // by group; nil while a group is empty
 	dirty  []*table    // with a block for this epoch
 	now    int64       // that the last Read has told
-	sink   uint64      // keeps the loads that warm the cache
 	seen   []candidate // of the last Read, and of those of one entry behind it, in their order, for the Write that follows
 	views  []byte      // keys and values of timers that were put together since the last Write
 	undo   undo
@@ -97,11 +95,11 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 	for len(entries) > 0 {
 		n := min(window, len(entries))
 		found := b.look(entries[:n])
-		for i := range entries[:n] {
-			e, c := &entries[i], &found[i]
-			if c.entry != nil && readPlain(c.entry, now, e) {
-				continue
+		for i := 0; ; i++ {
+			if i += readPlain(found[i:], now, entries[i:]); i == n {
+				break
 			}
+			e, c := &entries[i], &found[i]
 			e.Present, e.Expires, e.Value = false, 0, nil
 			t := c.table
 			if t == nil {
@@ -143,97 +141,12 @@ func (b *Backend) readOne(e *statestore.Entry) error {
 	c := &b.seen[len(b.seen)-1]
 	c.hash, c.group, c.state, c.table, c.entry, c.frees = e.Hash, e.Group, e.State, t, nil, t.frees
 	tag := t.tag(e.State, e.Key, e.Hash)
-	b.sink += t.approach(tag, len(e.Key))
+	t.approach(tag, len(e.Key))
 	if _, ref := t.find(e, tag); ref != 0 {
 		c.entry = t.at(ref)
 		t.read(c.entry, b.now, e)
 	}
 	return nil
-}
-
-// candidate is the entry that a state and key seem to have, before the key's bytes were compared.
-type candidate struct {
-	hash  uint64
-	table *table // nil when the group is empty, or another task's, and for a timer
-	entry []byte // nil when there is none
-	frees uint32 // the table's, when it was found: while they are the same it is an entry
-	group functions.KeyGroup
-	state uint16
-}
-
-func (c *candidate) is(e *statestore.Entry) bool {
-	return c.hash == e.Hash && c.group == e.Group && c.state == e.State
-}
-
-// look finds the candidates of a window and loads what is read next: first all slots, then where their chunks are, then all entries,
-// each with where its value begins, so that the processor waits for many at once. What is loaded is gathered before, since it has as many loads
-// under way as fit between the first and the last that it sees. BenchmarkUpdate10M pays for it: with one entry after the
-// other it takes twice as long. The candidates are valid until the next look.
-func (b *Backend) look(entries []statestore.Entry) []candidate {
-	if len(b.seen)+len(entries) > maxSeen {
-		b.seen = b.seen[:0]
-	}
-	from := len(b.seen)
-	b.seen = slices.Grow(b.seen, len(entries))[:from+len(entries)]
-	found := b.seen[from:]
-	var cold [2 * window]*byte
-	n, timers := 0, false
-	for i := range entries {
-		e, c := &entries[i], &found[i]
-		c.hash, c.group, c.state, c.table, c.entry, c.frees = e.Hash, e.Group, e.State, nil, nil, 0
-		at := int(e.Group) - int(b.from)
-		if at < 0 || at >= len(b.tables) || b.tables[at] == nil {
-			continue
-		}
-		if isTimer(e) {
-			timers = true
-			continue
-		}
-		t := b.tables[at]
-		c.table, c.frees = t, t.frees
-		if t.seed == nil && len(t.slots) > 0 {
-			home := t.home(uint32(e.Hash >> 32))
-			cold[n], cold[n+1] = (*byte)(unsafe.Pointer(&t.slots[home])), (*byte)(unsafe.Pointer(&t.slots[(home+nearSlots)&t.mask()]))
-			n += 2
-		}
-	}
-	sum := load(cold[:n])
-	var refs [window]uint32
-	n = 0
-	for i := range found {
-		t := found[i].table
-		if t == nil || t.seed != nil || len(t.slots) == 0 {
-			continue
-		}
-		if refs[i] = t.first(plainTag(found[i].state, found[i].hash)); refs[i] != 0 {
-			cold[n] = (*byte)(unsafe.Pointer(&t.chunks[refs[i]>>chunkUnitBits]))
-			n++
-		}
-	}
-	sum += load(cold[:n])
-	n = 0
-	for i := range found {
-		if refs[i] == 0 {
-			continue
-		}
-		p := found[i].table.at(refs[i])
-		found[i].entry = p
-		cold[n], cold[n+1] = &p[0], &p[min(entryBytes+len(entries[i].Key), len(p)-1)]
-		n += 2
-	}
-	b.sink += sum + load(cold[:n])
-	if timers {
-		b.warmTimers(entries)
-	}
-	return found
-}
-
-// load reads a byte at each place.
-func load(places []*byte) (sum uint64) {
-	for _, p := range places {
-		sum += uint64(*p)
-	}
-	return sum
 }
 
 // Write applies changes; see statestore.Backend. For entries of the last Read, in its order, it takes what that found
@@ -251,7 +164,7 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 	}
 	seen := b.seen
 	if len(entries) > 1 {
-		b.warmRecords(seen)
+		warmRecords(seen)
 	}
 	for len(entries) > 0 {
 		e := &entries[0]
@@ -262,12 +175,14 @@ func (b *Backend) Write(entries []statestore.Entry) error {
 			b.seen = b.seen[:0]
 			seen = b.look(entries[:min(window, len(entries))])
 		}
-		if c := &seen[0]; c.entry == nil || c.frees != c.table.frees || !c.table.writePlain(c.entry, e) {
-			if err := b.write(e, c); err != nil {
+		n := writePlain(seen, entries)
+		if n == 0 {
+			if err := b.write(e, &seen[0]); err != nil {
 				return fmt.Errorf("write state %d of key group %d: %w", e.State, e.Group, err)
 			}
+			n = 1
 		}
-		entries, seen = entries[1:], seen[1:]
+		entries, seen = entries[n:], seen[n:]
 	}
 	b.seen, b.views = b.seen[:0], b.views[:0]
 	return nil

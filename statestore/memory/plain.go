@@ -10,52 +10,65 @@ import (
 // An entry is plain when it is present, and has its own key and its value in the slab, as nearly all have. Reading one, and giving it another value of the
 // same size, decodes its head once: that takes a thirtieth of the instructions off BenchmarkEngine of runtime/taskmanager.
 
-// plainValue is where the value of p stands, and whether an expiry is ahead of it, if p is plain, of e's state, and has a key as long as e's.
-func plainValue(p []byte, e *statestore.Entry) (from, to int, expires, ok bool) {
-	h := binary.LittleEndian.Uint64(p[4:entryBytes])
-	if uint64(uint32(h)) != uint64(e.State)|uint64(len(e.Key))<<16 || uint16(h>>32)&^(flagExpires|flagShared) != 0 {
-		return 0, 0, false, false
-	}
+// plainValue is where the value of p stands, its size, and whether an expiry is ahead of it, if p is plain, of e's state, and has a key as long as e's.
+func plainValue(p []byte, e *statestore.Entry) (from, size int, expires, ok bool) {
+	h := binary.LittleEndian.Uint64(head(p)[4:])
+	const free = (flagExpires|flagShared)<<32 | 0xFFFF<<48 // these flags, and the length of the value
 	from = entryBytes + len(e.Key) + int(h>>32&flagExpires)*expiresBytes
-	return from, from + int(h>>48), h>>32&flagExpires != 0, true
+	return from, int(h >> 48), h>>32&flagExpires != 0, h&^free == uint64(e.State)|uint64(len(e.Key))<<16
 }
 
-// readPlain fills e if p is its entry, plain, and alive at now.
-func readPlain(p []byte, now int64, e *statestore.Entry) bool {
-	from, to, expires, ok := plainValue(p, e)
-	if !ok || !short.Equal(p[entryBytes:entryBytes+len(e.Key)], e.Key) {
-		return false
-	}
-	var expiry int64
-	if expires {
-		if expiry = int64(binary.LittleEndian.Uint64(p[from-expiresBytes:])); expiry <= now {
-			return false
+// readPlain fills the first of entries, as long as their candidates are their entries, plain, and alive at now, and says how many these were.
+func readPlain(found []candidate, now int64, entries []statestore.Entry) int {
+	entries = entries[:len(found)]
+	for i := range found {
+		p, e := found[i].entry, &entries[i]
+		if len(p) < entryBytes {
+			return i
 		}
+		from, size, expires, ok := plainValue(p, e)
+		if !ok || !short.Equal(p, entryBytes, e.Key) {
+			return i
+		}
+		var expiry int64
+		if expires {
+			if expiry = int64(binary.LittleEndian.Uint64(p[from-expiresBytes:])); expiry <= now {
+				return i
+			}
+		}
+		e.Present, e.Expires, e.Value = true, expiry, p[from:from+size:from+size]
 	}
-	e.Present, e.Expires, e.Value = true, expiry, p[from:to:to]
-	return true
+	return len(found)
 }
 
-// writePlain is Backend.write where p is plain and e's entry, the value keeps its size, and the delta has room. False when it has done nothing.
-func (t *table) writePlain(p []byte, e *statestore.Entry) bool {
-	from, to, expires, ok := plainValue(p, e)
-	size := statestore.EntryBytes(e)
-	if !ok || !e.Present || to-from != len(e.Value) || expires != (e.Expires != 0) || t.written+size > len(t.block) ||
-		!short.Equal(p[entryBytes:entryBytes+len(e.Key)], e.Key) {
-		return false
+// writePlain is Backend.write for the first of entries, as long as their candidates are their entries and plain, values keep their size, and deltas have
+// room. It says how many these were.
+func writePlain(seen []candidate, entries []statestore.Entry) int {
+	entries = entries[:min(len(entries), len(seen))]
+	for i := range entries {
+		c, e := &seen[i], &entries[i]
+		p, t := c.entry, c.table
+		if len(p) < entryBytes || c.group != e.Group || c.frees != t.frees || !e.Present {
+			return i
+		}
+		from, size, expires, ok := plainValue(p, e)
+		end := t.written + statestore.EntryBytes(e)
+		if !ok || size != len(e.Value) || expires != (e.Expires != 0) || end > len(t.block) || !short.Equal(p, entryBytes, e.Key) {
+			return i
+		}
+		t.remember(e, p)
+		short.Copy(p, from, e.Value)
+		if expires {
+			binary.LittleEndian.PutUint64(p[from-expiresBytes:], uint64(e.Expires))
+		}
+		mark := markOf(p)
+		if mark < t.base {
+			mark = t.base + uint32(t.written)
+			setMark(p, mark)
+			t.written = end
+			t.count++
+		}
+		statestore.PutEntry(t.block[mark-t.base:], e)
 	}
-	t.remember(e, p)
-	short.Copy(p[from:to], e.Value)
-	if expires {
-		binary.LittleEndian.PutUint64(p[from-expiresBytes:], uint64(e.Expires))
-	}
-	mark := markOf(p)
-	if mark < t.base {
-		mark = t.base + uint32(t.written)
-		setMark(p, mark)
-		t.written += size
-		t.count++
-	}
-	statestore.PutEntry(t.block[mark-t.base:], e)
-	return true
+	return len(entries)
 }

@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -92,20 +93,21 @@ func (t *table) purge() error {
 	return nil
 }
 
-// warm loads the slots of a window of tags and then their entries, as look does: purging took a seventh of BenchmarkDelayed of runtime/taskmanager.
+// warm fetches the slots of a window of tags and then their entries, as look does: purging took a seventh of BenchmarkDelayed of runtime/taskmanager.
 func (t *table) warm(tags []uint32) {
 	var cold [window]*byte
 	for i, tag := range tags {
 		cold[i] = (*byte)(unsafe.Pointer(&t.slots[t.home(tag)]))
 	}
-	sum, n := load(cold[:len(tags)]), 0
+	prefetch.All(cold[:len(tags)])
+	n := 0
 	for _, tag := range tags {
 		if ref := t.first(tag); ref != 0 {
 			cold[n] = &t.at(ref)[0]
 			n++
 		}
 	}
-	t.sink += sum + load(cold[:n])
+	prefetch.All(cold[:n])
 }
 
 // reseed hashes all keys anew with a random seed, as too many have hashes alike: somebody may have chosen them.

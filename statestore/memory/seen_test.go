@@ -64,3 +64,25 @@ func readAlike(t *testing.T, random *rand.Rand, b *memory.Backend, twin *statest
 	}
 	return reads
 }
+
+// Broadcast state has the same keys in every key group.
+func TestAWriteOfAKeyThatWasReadInAnotherGroupGoesToItsOwn(t *testing.T) {
+	b := open(t, memory.Config{})
+	at := func(group functions.KeyGroup, value string) statestore.Entry {
+		e := entry("the same key", value)
+		e.Group = group
+		return e
+	}
+	write(t, b, at(0, "old"), at(1, "old"), at(2, "old"))
+	entries := []statestore.Entry{at(0, ""), at(1, ""), at(2, "")}
+	if err := b.Read(1, entries); err != nil {
+		t.Fatal(err)
+	}
+	write(t, b, at(0, "new"), at(2, "new"))
+	if err := b.Read(1, entries); err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprintf("%s %s %s", entries[0].Value, entries[1].Value, entries[2].Value); got != "new old new" {
+		t.Errorf("the groups have %s, want new old new", got)
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+	"unsafe"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -30,7 +32,6 @@ type table struct {
 	hand     int         // the slot that was looked at last for what has expired
 	large    [][]byte
 	spare    []uint32 // unused numbers of large values
-	sink     uint64   // as that of Backend
 }
 
 func newTable(b *Backend, group functions.KeyGroup) *table {
@@ -81,26 +82,25 @@ func (t *table) find(e *statestore.Entry, tag uint32) (at int, ref uint32) {
 	}
 }
 
-// approach loads what find will, so that the processor waits twice and not four times: with the slot, where those chunks are that have most entries, and
+// approach fetches what find will read, so that the processor waits twice and not four times: with the slot, where those chunks are that have most entries, and
 // where the next change will be noted; with the head of the entry, where a short value ends. BenchmarkKinds of runtime/taskmanager pays for it: with a million
 // entries it takes a twentieth off a record of the task.
-func (t *table) approach(tag uint32, keyBytes int) (sum uint64) {
+func (t *table) approach(tag uint32, keyBytes int) {
 	if len(t.slots) == 0 {
-		return 0
+		return
 	}
-	sum = t.slots[t.home(tag)]
-	late := t.chunks[max(len(t.chunks)-lateChunks, 0):]
+	var cold [2 + lateChunks/2]*byte
+	cold[0], cold[1] = (*byte)(unsafe.Pointer(&t.slots[t.home(tag)])), t.recordAt(t.written+aheadBytes)
+	late, n := t.chunks[max(len(t.chunks)-lateChunks, 0):], 2
 	for i := 0; i < len(late); i += 2 { // two are less than a line of the cache
-		sum += uint64(len(late[i]))
+		cold[n] = (*byte)(unsafe.Pointer(&late[i]))
+		n++
 	}
-	if end := t.written + entryBytes + keyBytes; end < len(t.block) {
-		sum += uint64(t.block[end])
-	}
+	prefetch.All(cold[:n])
 	if ref := t.first(tag); ref != 0 {
 		p := t.at(ref)
-		sum += uint64(p[0]) + uint64(p[min(entryBytes+keyBytes+7, len(p)-1)])
+		prefetch.All([]*byte{&p[0], shortEnd(p, keyBytes)})
 	}
-	return sum
 }
 
 // holds tells that p is the entry of e's state and key.

@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -131,5 +132,6 @@ func (b *Backend) warmTags(tags []statestore.Tag) {
 			loads++
 		}
 	}
-	b.sink += load(cold[:loads]) + warmChains(chains[:n])
+	prefetch.All(cold[:loads])
+	warmChains(chains[:n])
 }

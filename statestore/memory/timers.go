@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"unsafe"
 
+	"github.com/weir-run/weir/internal/prefetch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -36,7 +37,6 @@ type timers struct {
 	used    int
 	molds   []mold
 	deleted deletions
-	sink    uint64 // as that of Backend
 }
 
 func timerTag(key []byte) uint32 { return uint32(maphash.Bytes(timerSeed, key)) }
@@ -261,7 +261,7 @@ func (x *timers) all(yield func(bucket, ref uint32) bool) {
 			for i := range chains {
 				chains[i] = chain{x, &x.buckets[at+i]}
 			}
-			x.sink += warmChains(chains[:])
+			warmChains(chains[:])
 		}
 		for ref := x.buckets[at]; ref != 0; {
 			next := *link(x.at(ref))
@@ -280,7 +280,7 @@ type chain struct {
 }
 
 // warmChains loads all timers of a window of buckets, as look does: the first of each, then the second. It uses the chains up.
-func warmChains(chains []chain) (sum uint64) {
+func warmChains(chains []chain) {
 	const likelyBytes = 35 // to the end of a timer, whose own size is not known before it is loaded
 	var refs [window]uint32
 	var cold [2 * window]*byte
@@ -297,12 +297,11 @@ func warmChains(chains []chain) (sum uint64) {
 		for i, c := range chains {
 			cold[i] = (*byte)(unsafe.Pointer(&c.of.chunks[refs[i]>>chunkUnitBits]))
 		}
-		sum += load(cold[:n])
+		prefetch.All(cold[:n])
 		for i, c := range chains {
 			p := c.of.at(refs[i])
 			cold[2*i], cold[2*i+1], chains[i].link = &p[0], &p[min(likelyBytes, len(p)-1)], link(p)
 		}
-		sum += load(cold[:2*n])
+		prefetch.All(cold[:2*n])
 	}
-	return sum
 }
