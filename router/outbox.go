@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/weir-run/weir/internal/short"
+
 	"github.com/weir-run/weir/functions"
 )
 
@@ -43,7 +45,7 @@ func AppendEgress(b []byte, r *EgressRecord) []byte {
 
 // PutEgress writes r into b, whose length is exactly its Size.
 func PutEgress(b []byte, r *EgressRecord) {
-	putEgressHeader(b, len(r.Topic), uint64(optional(r.Key))|uint64(optional(r.Value))<<32, r.Time, len(r.Ext))
+	putEgressHeader((*[egressHeader]byte)(b), len(b), len(r.Topic), uint64(optional(r.Key))|uint64(optional(r.Value))<<32, r.Time, len(r.Ext))
 	at := egressHeader + copy(b[egressHeader:], r.Topic)
 	at += copy(b[at:], r.Key)
 	if at += copy(b[at:], r.Value); len(r.Ext) > 0 {
@@ -51,20 +53,32 @@ func PutEgress(b []byte, r *EgressRecord) {
 	}
 }
 
-// PlainEgressSize is the Size of a record that PutPlainEgress writes.
-func PlainEgressSize(topic, keyValue []byte) int { return egressHeader + len(topic) + len(keyValue) }
-
-// PutPlainEgress is PutEgress for a record with key and value and without extensions: the key is so many bytes of keyValue, and the value the rest.
-// It spares a copy: with abi.Batch.Single that takes a tenth of the instructions off BenchmarkEngine of runtime/taskmanager.
-func PutPlainEgress(b, topic, keyValue []byte, key int, time int64) {
-	putEgressHeader(b, len(topic), uint64(key)|uint64(len(keyValue)-key)<<32, time, 0)
-	copy(b[egressHeader:][:len(topic)], topic)
-	copy(b[len(b)-len(keyValue):], keyValue)
+// PlainEgress writes records of one topic and time that have key and value and no extensions.
+type PlainEgress struct {
+	topic []byte
+	time  int64
 }
 
-func putEgressHeader(b []byte, topic int, lengths uint64, time int64, ext int) {
-	h, le := (*[egressHeader]byte)(b), binary.LittleEndian
-	le.PutUint64(h[:], uint64(len(b))|uint64(topic)<<32)
+// NewPlainEgress is that for a topic, which it keeps, and a time in unix ms.
+func NewPlainEgress(topic []byte, time int64) PlainEgress { return PlainEgress{topic, time} }
+
+// Size is that of so many records, whose keys and values have payload bytes together.
+func (p *PlainEgress) Size(records, payload int) int {
+	return records*(egressHeader+len(p.topic)) + payload
+}
+
+// Put writes a record at a place in b, and returns where it ends. Its key is so many bytes of keyValue, and its value the rest.
+func (p *PlainEgress) Put(b []byte, at int, keyValue []byte, key int) int {
+	size := p.Size(1, len(keyValue))
+	putEgressHeader((*[egressHeader]byte)(b[at:at+egressHeader:at+egressHeader]), size, len(p.topic), uint64(key)|uint64(len(keyValue)-key)<<32, p.time, 0)
+	short.Copy(b, at+egressHeader, p.topic)
+	copy(b[at+size-len(keyValue):at+size], keyValue)
+	return at + size
+}
+
+func putEgressHeader(h *[egressHeader]byte, size, topic int, lengths uint64, time int64, ext int) {
+	le := binary.LittleEndian
+	le.PutUint64(h[:], uint64(size)|uint64(topic)<<32)
 	le.PutUint64(h[8:], lengths)
 	le.PutUint64(h[16:], uint64(time))
 	le.PutUint64(h[24:], uint64(ext))

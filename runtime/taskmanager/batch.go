@@ -14,6 +14,8 @@ import (
 const (
 	// batchMessages fills a guest call: measured, 64 messages carry all the gain of batching and 256 no more.
 	batchMessages = 64
+	// tableSlots is so many that an address seldom finds its first one taken.
+	tableSlots = 8 * batchMessages
 	// batchBytes closes a batch of large messages, so that guest buffers stay small.
 	batchBytes = 32 << 10
 	// scanMessages bounds how far one turn looks for messages of several modules.
@@ -31,7 +33,7 @@ type batch struct {
 	messages [batchMessages]functions.Message
 	next     [batchMessages]int16 // the next message of the same group, or -1
 	groups   [batchMessages]group
-	table    [2 * batchMessages]int16 // open addressing by hash: group index + 1
+	table    [tableSlots]uint8 // open addressing by hash: group index + 1
 	n        int
 	groupN   int
 	bytes    int
@@ -40,6 +42,7 @@ type batch struct {
 	alone    bool               // its messages are called one by one
 	encoder  abi.Batch
 	result   abi.Result
+	run      [batchMessages]abi.Single
 }
 
 // group is the messages of one address in a batch.
@@ -52,8 +55,11 @@ type group struct {
 
 func (b *batch) reset() {
 	b.n, b.groupN, b.bytes, b.alone = 0, 0, 0, false
-	b.table = [2 * batchMessages]int16{}
+	b.table = [tableSlots]uint8{}
 }
+
+// message is the first of a group.
+func (b *batch) message(g *group) *functions.Message { return &b.messages[uint(g.first)%batchMessages] }
 
 func (b *batch) full() bool { return b.n == batchMessages || b.bytes >= batchBytes }
 
@@ -78,7 +84,7 @@ func (b *batch) join(hash uint64) {
 		g := &b.groups[b.groupN]
 		g.hash, g.target, g.first, g.last, g.count = hash, m.Target, i, i, 1
 		b.groupN++
-		*at = int16(b.groupN)
+		*at = uint8(b.groupN)
 		return
 	}
 	g := &b.groups[*at-1]
@@ -88,7 +94,7 @@ func (b *batch) join(hash uint64) {
 }
 
 // place is where the table has the group of a message's address: 0 while there is none.
-func (b *batch) place(m *functions.Message, hash uint64) *int16 {
+func (b *batch) place(m *functions.Message, hash uint64) *uint8 {
 	for slot := (hash >> 16) % uint64(len(b.table)); ; slot = (slot + 1) % uint64(len(b.table)) {
 		at := &b.table[slot]
 		if *at == 0 {
@@ -354,18 +360,34 @@ func extend[T any](list *[]T) *T {
 // readStates reads the states of every group in one go.
 func (t *task) readStates(b *batch) error {
 	b.entries = b.entries[:0]
-	for i := range b.groupN {
-		g := &b.groups[i]
-		key := b.messages[g.first].Key
-		for _, id := range t.program.functions[g.target].reads {
-			e := extend(&b.entries)
-			e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.groups), id, g.hash, key
-			e.Value, e.Present, e.Expires = nil, false, 0
+	for groups := b.groups[:b.groupN]; len(groups) > 0; {
+		n := alike(groups)
+		reads, from := t.program.functions[groups[0].target].reads, len(b.entries)
+		b.entries = slices.Grow(b.entries, n*len(reads))[:from+n*len(reads)]
+		for i, id := range reads {
+			b.name(b.entries[from+i:], len(reads), groups[:n], id, t.groups)
 		}
+		groups = groups[n:]
 	}
 	err := t.state.Read(t.now, b.entries)
 	b.states = valueBytes(b.entries)
 	return err
+}
+
+// alike is how many groups from the first on are of its function.
+func alike(groups []group) (n int) {
+	for n < len(groups) && groups[n].target == groups[0].target {
+		n++
+	}
+	return n
+}
+
+// name makes every step-th entry that of a state of one of the groups.
+func (b *batch) name(entries []statestore.Entry, step int, groups []group, state uint16, keyGroups int) {
+	for i := range groups {
+		g, e := &groups[i], &entries[i*step]
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, keyGroups), state, g.hash, b.message(g).Key
+	}
 }
 
 // encode writes the batch for the guest, or says why it cannot have it.
@@ -379,17 +401,16 @@ func (t *task) encode(b *batch) (refused string) {
 	}
 	b.encoder.Reset(t.now, t.seed())
 	entries := b.entries
-	var single abi.Message
-	for i := range b.groupN {
+	for i := 0; i < b.groupN; i++ {
 		g := &b.groups[i]
-		function, m, states := &t.program.functions[g.target], &b.messages[g.first], entries
-		entries = entries[len(function.reads):]
-		if g.count == 1 && function.travelling == 1 && states[0].Present && untyped(m) {
-			t.convert(m, &single)
-			b.encoder.Single(function.index, m.Key, states[0].Value, &single)
+		function := &t.program.functions[g.target]
+		if n := t.encodeSingles(b, function, b.groups[i:b.groupN], entries); n > 0 {
+			i, entries = i+n-1, entries[n*len(function.reads):]
 			continue
 		}
-		b.encoder.Group(function.index, m.Key)
+		states := entries
+		entries = entries[len(function.reads):]
+		b.encoder.Group(function.index, b.message(g).Key)
 		for state := range function.travelling {
 			b.encoder.State(states[state].Value, states[state].Present)
 		}

@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -22,6 +23,7 @@ type ingress struct {
 	cluster  int // for dead letters; index into program.clusters
 	ext      []byte
 	origin   []byte // what the extensions of a fetch's records begin with
+	origins  []byte // that for each message of a batch, as those of usual records
 	timed    bool   // a schedule: its runs do not wait for what is in the mailbox
 	alone    bool   // of a schedule: a run is left out while the one before it is not done
 	started  bool   // before this attempt: its starts were known then
@@ -93,6 +95,7 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	module := -1 // of usual records
 	if straight && !in.alone && route.keyHeader == "" && len(route.targets) == 1 {
 		module = t.program.functions[route.targets[0]].module
+		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batchMessages))
 	}
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
@@ -122,22 +125,24 @@ func usual(r *router.Record) bool {
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
 // holds them back, and none is sampled. It takes a twenty-fifth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
-	target := in.routes[fetch.Topic].targets[0]
+	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := functions.Range(t.id, t.groups, t.tasks)
+	spent := 0
 	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
-		r, from := &records[n], len(in.ext)
-		in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), r)
-		hash := functions.Hash(r.Key)
-		m := &b.messages[b.n]
+		r, m := &records[n], &b.messages[b.n]
+		ext := in.origins[b.n*size:][:size:size]
+		binary.LittleEndian.PutUint64(ext[offset:offset+8:offset+8], uint64(r.Offset))
 		m.Target, m.Sender, m.Kind, m.Attempts, m.Time = target, functions.NoSender, functions.KindIngress, 0, r.Time
-		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, in.ext[from:len(in.ext):len(in.ext)]
-		t.account.spent[ingressBytes] += int64(len(r.Key) + len(r.Value))
+		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
+		spent += len(r.Key) + len(r.Value)
+		hash := functions.Hash(r.Key)
 		if group := functions.GroupOf(hash, t.groups); int(group) < first || int(group) >= last {
 			t.send(functions.Owner(group, t.groups, t.tasks), m)
 			continue
 		}
 		b.join(hash)
 	}
+	t.account.spent[ingressBytes] += int64(spent)
 	return n
 }
 
@@ -261,10 +266,22 @@ func appendOrigin(b []byte, route *route, from *router.Partition) []byte {
 	return append(b, from.Topic...)
 }
 
+// offsetIn is where the offset stands in an origin with a topic of that length.
+func offsetIn(origin []byte, topic int) int { return len(origin) - topic - 8 }
+
+// repeat is bytes.Repeat into the memory of b.
+func repeat(b, part []byte, n int) []byte {
+	b = slices.Grow(b[:0], n*len(part))[:n*len(part)]
+	for at := copy(b, part); at < len(b); {
+		at += copy(b[at:], b[:at])
+	}
+	return b
+}
+
 // appendRecordExt appends what travels with a record: its origin, which ends with the offset and a topic of that length, and headers.
 func appendRecordExt(b, origin []byte, topic int, record *router.Record) []byte {
 	b = append(b, origin...)
-	binary.LittleEndian.PutUint64(b[len(b)-topic-8:], uint64(record.Offset))
+	binary.LittleEndian.PutUint64(b[offsetIn(b, topic):], uint64(record.Offset))
 	for _, h := range record.Headers {
 		b = append(b, byte(functions.TagHeader), 0, 0, 0)
 		b = binary.LittleEndian.AppendUint32(b, uint32(2+len(h.Key)+len(h.Value)))

@@ -1,9 +1,12 @@
 package taskmanager
 
 import (
+	"slices"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
 )
 
 // untyped says that a message names no type, where that is seen at once.
@@ -11,71 +14,152 @@ func untyped(m *functions.Message) bool {
 	return len(m.Ext) == 0 || functions.OnlyExt(m.Ext, functions.TagCoordinates)
 }
 
+// encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message without a type. It says how many these were.
+func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []statestore.Entry) int {
+	if f.travelling != 1 {
+		return 0
+	}
+	var single abi.Message
+	for i := range groups {
+		g := &groups[i]
+		if g.count != 1 || g.target != groups[0].target {
+			return i
+		}
+		m, state := b.message(g), &entries[i*len(f.reads)]
+		if !state.Present || !untyped(m) {
+			return i
+		}
+		t.convert(m, &single)
+		b.encoder.Single(f.index, m.Key, state.Value, &single)
+	}
+	return len(groups)
+}
+
+// runBytes closes a run of groups, whose records get their room at once: less than that of the end of a chunk stays empty.
+const runBytes = chunkBytes / 8
+
 // applyAll applies the effects of a batch's groups, in their order.
 func (t *task) applyAll(b *batch) error {
 	quick := len(t.maps.asked) == 0 && len(t.renewals.list) == 0 && !t.spans.any() && b.states <= partBytes
-	for i := 0; i < b.groupN; i++ {
-		if s, ok := b.result.Single(); ok && quick {
-			if done, err := t.applySingle(b, i, s); err != nil {
-				return err
-			} else if done {
-				b.result.Pass(s)
-				continue
-			}
+	end := 0 // of the groups at hand that are of one function, and no requests
+	for i := 0; i < b.groupN; {
+		if i >= end && quick {
+			end = i + b.unasked(b.groups[i:b.groupN])
 		}
-		b.result.Next()
-		if err := t.applyGroup(b, i); err != nil {
+		n, err := t.applyRun(b, i, max(i, end))
+		if n == 0 {
+			b.result.Next()
+			n, err = 1, t.applyGroup(b, i)
+		}
+		if err != nil {
 			return err
 		}
+		i += n
 	}
 	return nil
 }
 
-// applySingle is applyGroup for the commonest effects, where these are beyond doubt: they name what those before them have, and are far from every limit. It
-// takes an eighth of the instructions off BenchmarkEngine. When done is false it has done nothing.
-func (t *task) applySingle(b *batch, i int, s abi.Single) (done bool, err error) {
-	g := &b.groups[i]
-	m, kind, before := &b.messages[g.first], s.Kind(), len(t.writes)
-	if m.Kind == functions.KindRequest || kind != 0 && !t.named.takes(s) {
-		return false, nil
-	}
-	if s.Sets() {
-		function := &t.program.functions[g.target]
-		index, value := s.State()
-		if index >= function.travelling || len(value) > partBytes {
-			return false, nil
-		}
-		e := extend(&t.writes)
-		e.Group, e.State, e.Hash, e.Present = functions.GroupOf(g.hash, t.groups), function.states[index], g.hash, true
-		e.Key, e.Value, e.Expires = m.Key, value, function.lifetimes.expiry(index, t.now)
-	}
-	if len(t.maps.writes) > 0 {
-		if err := t.maps.settle(i, 1); err != nil {
-			t.writes = t.writes[:before]
-			return true, t.fail(m, err.Error())
+// unasked is how many groups from the first on are of its function, and do not begin with a request.
+func (b *batch) unasked(groups []group) int {
+	for i := range groups {
+		if g := &groups[i]; g.target != groups[0].target || b.message(g).Kind == functions.KindRequest {
+			return i
 		}
 	}
-	switch kind {
-	case abi.Egress:
-		to := t.named.egress
-		both, key := s.KeyValue()
-		router.PutPlainEgress(t.outputRoom(to.cluster, to.delivery, router.PlainEgressSize(to.topic, both), len(both)), to.topic, both, key, t.now)
-	case abi.Send:
-		both, key := s.KeyValue()
-		var out functions.Message // its fields one by one, as in batch.add
-		out.Target, out.Sender, out.Kind, out.Time = t.named.id, g.target, functions.KindSend, m.Time
-		out.Key, out.SenderKey, out.Value = both[:key:key], m.Key, both[key:]
-		t.deliver(&out)
-	}
-	return true, nil
+	return len(groups)
 }
 
-// takes says that checkOp would have nothing to say against an op, going by those before it.
-func (n *named) takes(s abi.Single) bool {
-	both, key := s.KeyValue()
-	size := len(both)
-	if s.Kind() == abi.Egress {
-		return n.egress != nil && size <= n.fits && n.egress.id == string(s.Target())
+// applyRun is applyGroup for the first of these groups, as long as their effects are the commonest, alike, and beyond doubt: they name what those before them
+// have, and are far from every limit. It says how many these were.
+func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
+	first, ok := b.result.Single()
+	if !ok || from == to {
+		return 0, nil
 	}
-	return n.function != nil && key > 0 && size <= maxKeyBytes && string(n.function.nameBytes) == string(s.Target())
+	function := &t.program.functions[b.groups[from].target]
+	if first.Sets() {
+		if index, value := first.State(); index >= function.travelling || len(value) > partBytes {
+			return 0, nil
+		}
+	}
+	run := b.result.Run(b.run[:to-from], t.named.room(first), runBytes)
+	for i := 0; i < len(run) && len(t.maps.writes) > 0; i++ {
+		if refused := t.maps.settle(from+i, 1); refused != nil {
+			b.result.Pass(run[:i+1])
+			t.carryOut(b, run[:i], from)
+			return i + 1, t.fail(b.message(&b.groups[from+i]), refused.Error())
+		}
+	}
+	b.result.Pass(run)
+	t.carryOut(b, run, from)
+	return len(run), nil
+}
+
+// carryOut applies states and ops of a run that begins with that group.
+func (t *task) carryOut(b *batch, run []abi.Single, from int) {
+	if len(run) == 0 {
+		return
+	}
+	groups := b.groups[from:][:len(run)]
+	if run[0].Sets() {
+		t.setAll(b, run, groups)
+	}
+	switch run[0].Kind() {
+	case abi.Egress:
+		t.emitAll(run)
+	case abi.Send:
+		t.sendAll(b, run, groups)
+	}
+}
+
+func (t *task) setAll(b *batch, run []abi.Single, groups []group) {
+	function, before := &t.program.functions[groups[0].target], len(t.writes)
+	index, _ := run[0].State()
+	t.writes = slices.Grow(t.writes, len(run))[:before+len(run)]
+	writes, expires := t.writes[before:][:len(run)], function.lifetimes.expiry(index, t.now)
+	b.name(writes, 1, groups, function.states[index], t.groups)
+	for i, s := range run {
+		e := &writes[i]
+		_, e.Value = s.State()
+		e.Present, e.Expires = true, expires
+	}
+}
+
+func (t *task) emitAll(run []abi.Single) {
+	to, payload := t.named.egress, 0
+	for _, s := range run {
+		payload += s.Payload()
+	}
+	t.emitted += uint64(len(run) - 1)
+	records := router.NewPlainEgress(to.topic, t.now)
+	room := t.outputRoom(to.cluster, to.delivery, records.Size(len(run), payload), payload)
+	at := 0
+	for _, s := range run {
+		both, key := s.KeyValue()
+		at = records.Put(room, at, both, key)
+	}
+}
+
+func (t *task) sendAll(b *batch, run []abi.Single, groups []group) {
+	var out functions.Message // its fields one by one, as in batch.add
+	out.Target, out.Sender, out.Kind = t.named.id, groups[0].target, functions.KindSend
+	for i, s := range run {
+		m := b.message(&groups[i])
+		both, key := s.KeyValue()
+		out.Time, out.Key, out.SenderKey, out.Value = m.Time, both[:key:key], m.Key, both[key:]
+		t.deliver(&out)
+	}
+}
+
+// room is up to how many bytes of key and value checkOp would have nothing to say against an op like that of s, going by those before it; -1: it may.
+func (n *named) room(s abi.Single) int {
+	switch kind := s.Kind(); {
+	case kind == 0:
+		return 0
+	case kind == abi.Egress && n.egress != nil && n.egress.id == string(s.Target()):
+		return n.fits
+	case kind == abi.Send && n.function != nil && string(n.function.nameBytes) == string(s.Target()):
+		return maxKeyBytes
+	}
+	return -1
 }

@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -15,38 +16,57 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// drawingModule draws the effects of a message from its key: most are usual, and the others are beside one thing that is.
+// drawingModule draws the effects of a message from its record: most are usual, and like those of the records around it, and the others are beside one thing that is.
 type drawingModule struct{ countingModule }
 
 func (drawingModule) NewInvoker(func(int, []byte)) (Invoker, error) {
-	return &drawing{counting{out: make([]byte, 1<<20)}}, nil
+	return &drawing{counting: counting{out: make([]byte, 1<<20)}}, nil
 }
 
-type drawing struct{ counting }
+type drawing struct {
+	counting
+	maps *Maps
+}
+
+func (d *drawing) ServeMaps(m *Maps) { d.maps = m }
 
 func (d *drawing) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 	if err := d.reader.Open(in); err != nil {
 		return nil, err
 	}
-	for d.writer.Reset(d.out); d.reader.Next(); {
+	d.writer.Reset(d.out)
+	for group := 0; d.reader.Next(); group++ {
 		d.writer.Group()
-		random := rand.New(rand.NewPCG(functions.Hash(d.reader.Key), 1))
-		seldom := func(usual, other []byte) []byte { return [][]byte{other, usual}[min(random.IntN(12), 1)] }
 		for d.reader.NextMessage() {
-			seen := fmt.Appendf(nil, "%d %d %q %q", d.reader.Kind(), d.reader.Time(), d.reader.Value, d.reader.Ext())
-			switch key := seldom(seldom(fmt.Append(nil, 100+random.IntN(900)), nil), []byte("bert")); random.IntN(3) {
-			case 0:
-				d.writer.Op(&abi.Op{Kind: abi.Egress, Target: seldom(benchEgress, []byte("off")), Key: key, Value: []byte("the same")})
-			case 1:
-				d.writer.Op(&abi.Op{Kind: abi.Send, Target: seldom(relayed.Target, []byte("bench/other")), Key: seldom(key, make([]byte, maxKeyBytes+1)), Value: seen})
-			}
-			d.writer.Commit()
-			if index := random.IntN(8); index < 3 { // the third is not declared
-				d.writer.State(index, seen, false)
-			}
+			d.draw(group)
 		}
 	}
 	return d.out[:d.writer.Finish()], d.reader.Err()
+}
+
+func (d *drawing) draw(group int) {
+	random, around := rand.New(rand.NewPCG(functions.Hash(d.reader.Key), uint64(d.reader.Time()))), rand.New(rand.NewPCG(uint64(d.reader.Time()/20), 2))
+	seldom := func(usual, other []byte) []byte { return [][]byte{other, usual}[min(random.IntN(24), 1)] }
+	mostly := func(n int) int { return []int{random.IntN(n), around.IntN(n)}[min(random.IntN(8), 1)] }
+	state, _ := d.reader.State(0)
+	seen := fmt.Appendf(nil, "%x %d %d %d %q %q", functions.Hash(state), d.reader.Function(), d.reader.Kind(), d.reader.Time(), d.reader.Value, d.reader.Ext())
+	switch key := seldom(seldom(fmt.Append(nil, 100+random.IntN(900)), seldom(nil, []byte{})), []byte("bert")); mostly(3) {
+	case 0:
+		d.writer.Op(&abi.Op{Kind: abi.Egress, Target: seldom(benchEgress, []byte("off")), Key: key, Value: seen[:8]})
+	case 1:
+		d.writer.Op(&abi.Op{Kind: abi.Send, Target: seldom(relayed.Target, []byte("bench/other")), Key: seldom(key, make([]byte, maxKeyBytes+1)), Value: seen})
+	}
+	entries := mostly(2)
+	if random.IntN(100) == 0 {
+		entries = functions.MaxMapIndex/functions.MaxMapKey + 1
+	}
+	for i := range entries {
+		d.maps.MapSet(group, 0, 0, fmt.Appendf(nil, "%0*d", functions.MaxMapKey, i), seen)
+	}
+	d.writer.Commit()
+	if index := mostly(5); index < 3 { // the third is not declared
+		d.writer.State(index, seen, false)
+	}
 }
 
 // drawnRecords have keys of their own; some have a header, or lack what a record has to have.
@@ -105,45 +125,67 @@ func done(t *testing.T, task *task) map[string]any {
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
 		"messages": bytes.Join(task.mailbox.chunks, nil),
 		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.spent[ingressBytes],
-		"egress bytes": task.account.spent[egressBytes],
+		"records": task.emitted, "egress bytes": task.account.spent[egressBytes],
+	}
+}
+
+// made is what a task with three functions that draw has done, when it was given something. The last two have one value each.
+func made(t *testing.T, give func(*task, *ingress) error) map[string]any {
+	entries := functions.StateSpec{Name: "c", Type: "map[string]bytes"}
+	task := benchTaskOf(t, functions.ExactlyOnce, &endless{}, drawingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
+		{Type: benchCounter, States: []functions.StateSpec{{Name: "a"}, {Name: "b", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 5000}}, entries}},
+		{Type: functions.TypeName{Namespace: "bench", Name: "x"}, States: []functions.StateSpec{{Name: "a"}, entries}},
+		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
+	}})
+	task.tasks, task.out = 2, make([]outbound, 2) // without credit
+	task.now, task.program.clusters[0].egress = 1e6, &shortKeys{}
+	if err := errors.Join(give(task, &task.ingresses[0]), task.callAll()); err != nil {
+		t.Fatal(err)
+	}
+	return done(t, task)
+}
+
+// alone runs the batch at hand, so that the next message has one of its own: the first op of a call is checked in full.
+func alone(task *task) error {
+	defer task.resetBatches()
+	return task.callAll()
+}
+
+func compareDone(t *testing.T, got, want map[string]any, unused ...string) {
+	t.Helper()
+	for what := range want {
+		if !reflect.DeepEqual(got[what], want[what]) || reflect.ValueOf(want[what]).IsZero() != slices.Contains(unused, what) {
+			t.Errorf("%s: %.400q, want %.400q", what, fmt.Sprint(got[what]), fmt.Sprint(want[what]))
+		}
 	}
 }
 
 func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 	fetch := &router.Fetch{Partition: router.Partition{Ingress: "in", Topic: "in", ID: 3}, Records: drawnRecords()}
-	made := func(take func(*task, *ingress) error) map[string]any {
-		task := benchTaskOf(t, functions.ExactlyOnce, &endless{}, drawingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
-			{Type: benchCounter, States: []functions.StateSpec{{Name: "a"}, {Name: "b", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 5000}}}},
-		}})
-		task.tasks, task.out = 2, make([]outbound, 2) // without credit
-		task.now, task.program.clusters[0].egress = 1e6, &shortKeys{}
-		if err := take(task, &task.ingresses[0]); err != nil {
-			t.Fatal(err)
-		}
-		return done(t, task)
-	}
-	got := made(func(task *task, in *ingress) error {
-		if err := task.take(in, fetch, true); err != nil {
-			return err
-		}
-		return task.callAll()
-	})
-	want := made(func(task *task, in *ingress) error { // the first op of a call is checked in full
+	got := made(t, func(task *task, in *ingress) error { return task.take(in, fetch, true) })
+	want := made(t, func(task *task, in *ingress) (err error) {
 		in.origin = appendOrigin(nil, &in.routes[0], &fetch.Partition)
 		for i := range fetch.Records {
-			task.resetBatches()
-			if err := task.takeAny(in, fetch, &fetch.Records[i], true); err != nil {
-				return err
-			}
-			if err := task.callAll(); err != nil {
-				return err
-			}
+			err = errors.Join(err, task.takeAny(in, fetch, &fetch.Records[i], true), alone(task))
 		}
-		return nil
+		return err
 	})
-	for what := range want {
-		if !reflect.DeepEqual(got[what], want[what]) || reflect.ValueOf(want[what]).IsZero() {
-			t.Errorf("%s: %.400q, want %.400q", what, fmt.Sprint(got[what]), fmt.Sprint(want[what]))
+	compareDone(t, got, want)
+}
+
+func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
+	give := func(behind func(*task) error) func(*task, *ingress) error {
+		return func(task *task, _ *ingress) (err error) {
+			random := rand.New(rand.NewPCG(1, 2))
+			for i := 0; i < 4000; i++ {
+				m := functions.Message{Sender: functions.NoSender, Kind: functions.KindSend, Time: int64(i), Key: fmt.Append(nil, "key ", i%200), Value: []byte("v")}
+				if hash := functions.Hash(m.Key); functions.Owner(functions.GroupOf(hash, task.groups), task.groups, task.tasks) == task.id {
+					m.Target = uint16(min(random.IntN(5), 2))
+					err = errors.Join(err, task.place(&m, hash), behind(task))
+				}
+			}
+			return err
 		}
 	}
+	compareDone(t, made(t, give(func(*task) error { return nil })), made(t, give(alone)), "records of the other task", "ingress bytes")
 }

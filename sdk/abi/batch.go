@@ -104,8 +104,9 @@ func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	storeShort(unsafe.Add(h, groupHeader), key)
 	storeShort(unsafe.Add(h, stateAt+stateHeader), state)
 	at := storeBytes(message, messageHeader, m.Value)
-	at = storeBytes(message, at, m.SenderType)
-	at = storeBytes(message, at, m.SenderKey)
+	if len(m.SenderType)+len(m.SenderKey) > 0 {
+		at = storeBytes(message, storeBytes(message, at, m.SenderType), m.SenderKey)
+	}
 	storeBytes(message, at, m.Ext)
 }
 
@@ -140,7 +141,7 @@ func (b *Batch) extend(n int) unsafe.Pointer {
 	if b.size += n; b.size > len(b.buf) {
 		b.grow()
 	}
-	return unsafe.Add(start(b.buf), b.size-n)
+	return unsafe.Add(unsafe.Pointer(unsafe.SliceData(b.buf)), b.size-n)
 }
 
 // minGrowth is the least by which the buffer of a Batch grows: it comes to what batches take in few steps.

@@ -31,7 +31,7 @@ func storeShort(p unsafe.Pointer, b []byte) {
 		copy((*[MaxBytes]byte)(p)[:len(b):len(b)], b)
 		return
 	}
-	*(*[8]byte)(p), *(*[8]byte)(unsafe.Add(p, last)) = *(*[8]byte)(start(b)), *(*[8]byte)(unsafe.Add(start(b), last))
+	*(*uint64)(p), *(*uint64)(unsafe.Add(p, last)) = *(*uint64)(start(b)), *(*uint64)(unsafe.Add(start(b), last))
 }
 
 // view is the n bytes at p, which may be nil when n is 0.

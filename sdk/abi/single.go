@@ -1,9 +1,12 @@
 package abi
 
-import "unsafe"
+import (
+	"math/bits"
+	"unsafe"
+)
 
 // Single is the commonest kind of group in a result, as a view: one message that has succeeded, has set at most one state, and has at most one op, a Send or an
-// Egress of nothing but a target, a key and a value. No value is empty. It tells what NextState and NextOp do, in less than half their instructions
+// Egress of nothing but a target, a key and a value. No value is empty, nor the key of a Send. It tells what NextState and NextOp do, in less than half their instructions
 // (BenchmarkEngine of runtime/taskmanager).
 type Single struct{ group unsafe.Pointer }
 
@@ -26,7 +29,7 @@ func checkSingle(out []byte, at int) int {
 		op := unsafe.Add(h, groupResult)
 		kind, value := load16(op, 4), load32(op, 16) // the first with its flags
 		n := (opHeader + load16(op, 6) + load32(op, 12) + value + 7) &^ 7
-		if kind != uint64(Send) && kind != uint64(Egress) || value == 0 || load32(op, 0) != n || load32(op, 8)|load64(op, 20) != 0 {
+		if kind != uint64(Egress) && (kind != uint64(Send) || load32(op, 12) == 0) || value == 0 || load32(op, 0) != n || load32(op, 8)|load64(op, 20) != 0 {
 			return 0
 		}
 		end += n
@@ -59,9 +62,51 @@ func (r *Result) Single() (s Single, ok bool) {
 	return Single{unsafe.Add(start(r.out), r.next)}, true
 }
 
-// Pass takes the place of Next for that group. No group is at hand behind it.
-func (r *Result) Pass(s Single) {
-	r.groups, r.single, r.next = r.groups-1, r.single>>1, r.next+int(load32(s.group, 0))
+// Run fills into with the group that Single gives and those behind it, as long as they are such too, set the same state or none, have an op of the same kind and target or none,
+// and that has a Payload of at most so many bytes. Several together have at most size bytes.
+func (r *Result) Run(into []Single, payload, size int) []Single {
+	into = into[:min(len(into), bits.TrailingZeros64(^r.single))]
+	first, at := Single{unsafe.Add(start(r.out), r.next)}, 0
+	for i := range into {
+		s := Single{unsafe.Add(first.group, at)}
+		if at += int(load32(s.group, 0)); i > 0 && at > size || s.shape() != first.shape() || s.Payload() > payload {
+			return into[:i]
+		}
+		if s.Kind() != 0 && !sameTarget(s.group, first.group) {
+			return into[:i]
+		}
+		into[i] = s
+	}
+	return into
+}
+
+// shape tells how many writes and ops there are, and which state is set.
+func (s Single) shape() uint64 {
+	counts := load64(s.group, 8)
+	if !s.Sets() {
+		return counts
+	}
+	return counts | load16(s.group, groupResult+int(load32(s.group, 16)))
+}
+
+// sameTarget says that the ops of two groups have the same kind and target.
+func sameTarget(a, b unsafe.Pointer) bool {
+	differs := load32(a, groupResult+4) ^ load32(b, groupResult+4)
+	for at, left := groupResult+opHeader, int(load16(a, groupResult+6)); left > 0 && differs == 0; at, left = at+8, left-8 {
+		if differs = load64(a, at) ^ load64(b, at); left < 8 { // an op is padded
+			differs <<= -left * 8 & 63
+		}
+	}
+	return differs == 0
+}
+
+// Pass takes the place of Next for the first groups of a run. No group is at hand behind it.
+func (r *Result) Pass(run []Single) {
+	if len(run) > 0 {
+		last := run[len(run)-1].group
+		r.groups, r.single = r.groups-len(run), r.single>>len(run)
+		r.next = int(uintptr(last)-uintptr(start(r.out))) + int(load32(last, 0))
+	}
 }
 
 // Sets says that a state is set.
@@ -84,6 +129,14 @@ func (s Single) Kind() OpKind {
 // Target is that of an op that there is.
 func (s Single) Target() []byte {
 	return within(s.group, groupResult+opHeader, load16(s.group, groupResult+6))
+}
+
+// Payload is the bytes of key and value of the op, or 0 without one.
+func (s Single) Payload() int {
+	if load32(s.group, 12) == 0 {
+		return 0
+	}
+	return int(load32(s.group, groupResult+12) + load32(s.group, groupResult+16))
 }
 
 // KeyValue is the key of the op and, behind that many bytes, its value.

@@ -95,7 +95,7 @@ func TestSinglesAndOtherGroupsAreVisitedInTheirOrder(t *testing.T) {
 		s, single := r.Single()
 		if single && i%2 == 0 {
 			write.Index, _ = s.State()
-			r.Pass(s)
+			r.Pass([]Single{s})
 		} else if r.Next() {
 			r.NextState(&write)
 		}
@@ -106,6 +106,60 @@ func TestSinglesAndOtherGroupsAreVisitedInTheirOrder(t *testing.T) {
 	if counts[0]++; r.Next() || r.Open(r.out, len(counts), counts) == nil {
 		t.Error("there is one more group, or one of two messages may be done alone")
 	}
+}
+
+// effect is what a Single does, but for key and values.
+type effect struct {
+	kind   OpKind
+	target string
+	state  int // -1: none
+}
+
+func TestARunEndsAtTheFirstGroupThatIsUnlikeOrTooLarge(t *testing.T) {
+	const name = "abcdefghijklmnopqr"
+	effects := []effect{{0, "", -1}, {0, "", 0}, {0, "", 1}, {Send, name[:3], 0}, {Egress, name[:3], -1}}
+	for n := range len(name) {
+		effects = append(effects, effect{Egress, name[:n+1], 0}, effect{Egress, name[:n] + "!", 0}, effect{Egress, "!" + name[1:n+1], 0})
+	}
+	for _, a := range effects {
+		for _, b := range effects {
+			r, want := resultOf(t, a, a, b, a), 2
+			if a == b {
+				want = 4
+			}
+			if run := r.Run(make([]Single, 9), 99, 999); len(run) != want {
+				t.Fatalf("a run of %d with %v, and %v as the third", len(run), a, b)
+			}
+		}
+	}
+	a := effect{Send, "a/b", 0}
+	const group = groupResult + opHeader + 8 + writeHeader + 8
+	for _, c := range []struct{ room, payload, size, want int }{{2, 9, 999, 2}, {9, 1, 999, 0}, {9, 4, 999, 3}, {9, 9, 2 * group, 2}, {9, 9, 0, 1}} {
+		r := resultOf(t, a, a, a, a)
+		run := r.Run(make([]Single, c.room), c.payload, c.size)
+		if r.Pass(run); len(run) != c.want || !r.Next() || r.group != resultHeader+c.want*group {
+			t.Errorf("%+v: a run of %d, and the next group at %d", c, len(run), r.group)
+		}
+	}
+}
+
+// resultOf has a group for each effect. Keys differ, and the nth has a payload of n+1 bytes, from 1 on.
+func resultOf(t *testing.T, effects ...effect) (r Result) {
+	var w Writer
+	out := make([]byte, 1024)
+	w.Reset(out)
+	for i, e := range effects {
+		if w.Group(); e.kind != 0 {
+			w.Op(&Op{Kind: e.kind, Target: []byte(e.target), Key: []byte{byte(i + 1)}, Value: bytes.Repeat([]byte("v"), i+1)})
+		}
+		if w.Commit(); e.state >= 0 {
+			w.State(e.state, []byte{byte(i)}, false)
+		}
+	}
+	if err := r.Open(out[:w.Finish()], len(effects), slices.Repeat([]int{1}, len(effects))); err != nil {
+		t.Fatal(err)
+	}
+	return r
 }
 
 func TestABatchHasTheSameBytesWhenAGroupIsWrittenAtOnce(t *testing.T) {
