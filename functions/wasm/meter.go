@@ -7,6 +7,10 @@ package wasm
 // of every loop, the instruction after which a piece is full, and the end of every block that was opened before such a
 // cut, because a branch may skip the cut. Small blocks without a cut cost nothing of their own.
 //
+// What follows a block that is never left at its end is a piece too, unless the block is a guard, as LLVM makes of `if (bad) return x`: a
+// br_if to its end, and a branch elsewhere behind that. This is a br_if in other words, and is charged as one. BenchmarkEngine of
+// runtime/taskmanager takes 1.4 % less for it with the guest in C.
+//
 // Without the cuts, a jump back in standard-Go code would be charged with the whole function: Go compiles a function
 // with jumps to one loop around a br_table.
 //
@@ -24,6 +28,8 @@ const (
 	bulkShift = 2
 	// pieceCost is where a piece is full: what a branch may be charged too much.
 	pieceCost = 256
+	// guardInstructions is how many follow the br_if of a guard: a result, where it is kept, and a branch.
+	guardInstructions = 4
 	// costRef covers that wazero asks the host for a reference to a function.
 	costRef = 64
 	// checkCost is how far a way through a function may run without a check: two of them and a small leaf are less than half
@@ -84,10 +90,11 @@ type plan struct {
 // openBlock is one entry of the control stack.
 type openBlock struct {
 	op    byte
-	plain bool  // it has no parameters and no results
-	piece int32 // the piece in which it was opened
-	entry way   // where it was opened
-	exits way   // the branches to its end
+	plain bool   // it has no parameters and no results
+	piece int32  // the piece in which it was opened
+	entry way    // where it was opened
+	exits way    // the branches to its end
+	guard uint32 // up to this instruction its end is that of a guard
 }
 
 // way is what holds on all ways to a place.
@@ -249,7 +256,9 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 		w.jump(at)
 	case opBrIf:
 		w.spend(1, at)
-		w.branch(w.label())
+		target := w.label()
+		w.branch(target)
+		w.blocks[target].guard = w.instructions + guardInstructions + 1
 	case opBrTable:
 		w.spend(1, at)
 		w.table(at)
@@ -365,7 +374,7 @@ func (w *planner) end() {
 	if b.op == opIf { // without an else: its body may be passed by
 		w.way = w.join(b.entry)
 	}
-	if (w.piece != b.piece || w.dead) && len(w.blocks) > 0 {
+	if (w.piece != b.piece || w.dead && w.instructions > b.guard) && len(w.blocks) > 0 {
 		w.begin(w.c.at, false)
 	}
 	w.dead = false

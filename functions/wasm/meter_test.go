@@ -192,6 +192,12 @@ func TestNoArmIsPaidByTheOther(t *testing.T) {
 			p.emit(opEnd)
 			arm()
 		},
+		"behind a guard": func(p *program, arm func()) {
+			p.emit(opBlock, 0x40, opBlock, 0x40, opLocalGet, 0, opBrIf, 0, opBr, 1, opEnd)
+			arm()
+			p.emit(opEnd)
+			arm()
+		},
 		"behind a loop": func(p *program, arm func()) {
 			p.emit(opBlock, 0x40, opLoop, 0x40, opLocalGet, 0, opI32Eqz, opBrIf, 1)
 			arm()
@@ -230,7 +236,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{6: "sha256:bd35fc83091a1d367f9da121a1b2b12079e464c7245d81c07a2f2f7ae5fcd5b7"}
+	want := map[int]string{7: "sha256:aa2bd8bfbba0d8ff83f4c3217b4271d9642641716527b4e82f946b8a3dc8e15d"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}
