@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -14,7 +15,7 @@ func untyped(m *functions.Message) bool {
 	return len(m.Ext) == 0 || functions.OnlyExt(m.Ext, functions.TagCoordinates)
 }
 
-// encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message without a type. It says how many these were.
+// encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message. It says how many these were.
 func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []statestore.Entry) int {
 	if f.travelling != 1 {
 		return 0
@@ -26,7 +27,10 @@ func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []st
 			return i
 		}
 		m, state := b.message(g), &entries[i*len(f.reads)]
-		if !state.Present || !untyped(m) {
+		if single.Type = nil; !untyped(m) {
+			single.Type = functions.Ext(m.Ext, functions.TagType)
+		}
+		if !state.Present || len(single.Type) > math.MaxUint16 {
 			return i
 		}
 		t.convert(m, &single)

@@ -49,6 +49,9 @@ func (d *drawing) draw(group int) {
 	seldom := func(usual, other []byte) []byte { return [][]byte{other, usual}[min(random.IntN(24), 1)] }
 	mostly := func(n int) int { return []int{random.IntN(n), around.IntN(n)}[min(random.IntN(8), 1)] }
 	state, _ := d.reader.State(0)
+	if !bytes.Equal(d.reader.Type(), functions.Ext(d.reader.Ext(), functions.TagType)) {
+		panic(fmt.Sprintf("a message of type %q has the extensions %q", d.reader.Type(), d.reader.Ext()))
+	}
 	seen := fmt.Appendf(nil, "%x %d %d %d %q %q", functions.Hash(state), d.reader.Function(), d.reader.Kind(), d.reader.Time(), d.reader.Value, d.reader.Ext())
 	switch key := seldom(seldom(fmt.Append(nil, 100+random.IntN(900)), seldom(nil, []byte{})), []byte("bert")); mostly(3) {
 	case 0:
@@ -177,10 +180,12 @@ func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
 	give := func(behind func(*task) error) func(*task, *ingress) error {
 		return func(task *task, _ *ingress) (err error) {
 			random := rand.New(rand.NewPCG(1, 2))
-			for i := 0; i < 4000; i++ {
+			for i := range 4000 {
 				m := functions.Message{Sender: functions.NoSender, Kind: functions.KindSend, Time: int64(i), Key: fmt.Append(nil, "key ", i%200), Value: []byte("v")}
 				if hash := functions.Hash(m.Key); functions.Owner(functions.GroupOf(hash, task.groups), task.groups, task.tasks) == task.id {
-					m.Target = uint16(min(random.IntN(5), 2))
+					if m.Target = uint16(min(random.IntN(5), 2)); i%3 == 0 {
+						m.Ext = functions.AppendExt(nil, functions.TagType, fmt.Append(nil, "type ", i))
+					}
 					err = errors.Join(err, task.place(&m, hash), behind(task))
 				}
 			}

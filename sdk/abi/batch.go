@@ -80,13 +80,13 @@ func (b *Batch) Message(m *Message) {
 }
 
 // Single is Group, State and Message for the commonest group, in less than half their instructions (BenchmarkEngine of runtime/taskmanager): one state, which is present, and one
-// message, whose Type is left out. Its SenderType has at most MaxName bytes, as the name of every function has.
+// message, whose Type and SenderType have less than 64 KiB each.
 func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	b.group = b.size
 	b.counts = append(b.counts, 1)
 	stateAt := groupHeader + pad8(len(key))
 	messageAt := stateAt + stateHeader + pad8(len(state))
-	size := messageAt + pad8(messageHeader+len(m.Value)+len(m.SenderType)+len(m.SenderKey)+len(m.Ext))
+	size := messageAt + pad8(messageHeader+len(m.Value)+len(m.Type)+len(m.SenderType)+len(m.SenderKey)+len(m.Ext))
 	h := b.extend(size)
 	store64(h, stateAt-8, 0) // padding, ahead of what may stand in its place
 	store64(h, messageAt-8, 0)
@@ -96,7 +96,7 @@ func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	store64(h, 16, 0)
 	store64(h, stateAt, 1<<32|uint64(len(state)))
 	message := unsafe.Add(h, messageAt)
-	store64(message, 0, uint64(size-messageAt)|uint64(m.Kind)<<32)
+	store64(message, 0, uint64(size-messageAt)|uint64(m.Kind)<<32|uint64(len(m.Type))<<48)
 	store64(message, 8, uint64(m.Time))
 	store64(message, 16, m.ID)
 	store64(message, 24, uint64(len(m.Value))|uint64(len(m.SenderType))<<32)
@@ -104,8 +104,10 @@ func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	storeShort(unsafe.Add(h, groupHeader), key)
 	storeShort(unsafe.Add(h, stateAt+stateHeader), state)
 	at := storeBytes(message, messageHeader, m.Value)
-	if len(m.SenderType)+len(m.SenderKey) > 0 {
-		at = storeBytes(message, storeBytes(message, at, m.SenderType), m.SenderKey)
+	if len(m.Type)+len(m.SenderType)+len(m.SenderKey) > 0 {
+		at = storeBytes(message, at, m.Type)
+		at = storeBytes(message, at, m.SenderType)
+		at = storeBytes(message, at, m.SenderKey)
 	}
 	storeBytes(message, at, m.Ext)
 }

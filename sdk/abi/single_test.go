@@ -167,7 +167,7 @@ func TestABatchHasTheSameBytesWhenAGroupIsWrittenAtOnce(t *testing.T) {
 	var got, want Batch
 	for n := range 20 * 20 * 9 {
 		key, state, rest := text[:n%20], text[1:][:n/20%20], n/400
-		m := Message{Kind: KindSend, Time: 3, ID: uint64(n), Value: text[2:][:rest], SenderType: text[:rest%2*5], SenderKey: text[3:][:rest%3], Ext: text[4:][:rest%4*3]}
+		m := Message{Kind: KindSend, Time: 3, ID: uint64(n), Value: text[2:][:rest], Type: text[5:][:rest%5], SenderType: text[:rest%2*5], SenderKey: text[3:][:rest%3], Ext: text[4:][:rest%4*3]}
 		got.Reset(1, 2)
 		want.Reset(1, 2)
 		for function := range uint16(2) {
