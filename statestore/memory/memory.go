@@ -116,7 +116,7 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 				if c.entry = nil; ref == 0 {
 					continue
 				}
-				c.entry = t.at(ref)
+				c.entry, c.frees = t.at(ref), t.frees
 			}
 			t.read(c.entry, now, e)
 		}

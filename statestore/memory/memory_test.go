@@ -284,30 +284,34 @@ func TestAKeyGroupOfAnotherTaskIsRefused(t *testing.T) {
 	}
 }
 
-func TestKeysChosenToCollideMakeTheTableReseed(t *testing.T) {
-	b := open(t, memory.Config{})
-	var keys []string
+const collidingGroup = 3
+
+// reseed writes keys to collidingGroup, each as its own value, that make its table take a seed.
+func reseed(t *testing.T, b *memory.Backend) (keys []string) {
 	for i := 0; len(keys) < 3000; i++ {
 		key := fmt.Sprint("chosen ", i)
 		if functions.Hash([]byte(key))>>54 == 0 { // alike where an index looks first
 			keys = append(keys, key)
 		}
 	}
-	put := func(key string) {
-		e := entry(key, key)
-		e.Group = 3
-		write(t, b, e)
-	}
 	for _, key := range keys {
-		put(key)
+		e := entry(key, key)
+		e.Group = collidingGroup
+		write(t, b, e)
 	}
 	if n := b.Reseeded(); n != 1 {
 		t.Fatalf("%d tables have a seed", n)
 	}
+	return keys
+}
+
+func TestKeysChosenToCollideMakeTheTableReseed(t *testing.T) {
+	b := open(t, memory.Config{})
+	keys := reseed(t, b)
 	b.Seal().Release()
 	for i, key := range keys {
 		e := []statestore.Entry{entry(key, "")}
-		e[0].Group = 3
+		e[0].Group = collidingGroup
 		if i%2 == 0 {
 			e[0].Present = false
 			write(t, b, e...)

@@ -86,3 +86,29 @@ func TestAWriteOfAKeyThatWasReadInAnotherGroupGoesToItsOwn(t *testing.T) {
 		t.Errorf("the groups have %s, want new old new", got)
 	}
 }
+
+// In a table with a seed an entry is found by Read, and not by look: it must not pass for one that is still there by what another table has freed.
+func TestAnEntryOfAReseededTableThatExpiresBetweenReadAndWriteIsWrittenAnew(t *testing.T) {
+	b := open(t, memory.Config{})
+	reseed(t, b)
+	at := func(group functions.KeyGroup, value string, expires int64) statestore.Entry {
+		e := entry("key", value)
+		e.Group, e.Expires = group, expires
+		return e
+	}
+	read := func(now int64, group functions.KeyGroup) string {
+		entries := []statestore.Entry{at(group, "", 0), at(0, "", 0)}
+		if err := b.Read(now, entries); err != nil {
+			t.Fatal(err)
+		}
+		return string(entries[0].Value)
+	}
+	write(t, b, at(collidingGroup, "old", 500), at(1, "short", 0), at(1, "so long that the entry moves", 0))
+	b.Seal().Release()
+	read(1, 1)
+	read(1000, collidingGroup)
+	write(t, b, at(collidingGroup, "new", 2000))
+	if got := read(1000, collidingGroup); got != "new" {
+		t.Errorf("the entry has %q, want new", got)
+	}
+}
