@@ -6,9 +6,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/weir-run/weir/internal/short"
-
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/short"
 )
 
 // EgressRecord is one record on its way out. Headers are functions.TagHeader extensions in Ext.
@@ -53,7 +52,8 @@ func PutEgress(b []byte, r *EgressRecord) {
 	}
 }
 
-// PlainEgress writes records of one topic and time that have key and value and no extensions.
+// PlainEgress writes records of one topic and time that have key and value and no extensions. It spares PutEgress a copy: with abi.Batch.Single that takes a tenth of the
+// instructions off BenchmarkEngine of runtime/taskmanager.
 type PlainEgress struct {
 	topic []byte
 	time  int64

@@ -28,7 +28,7 @@ const (
 	bulkShift = 2
 	// pieceCost is where a piece is full: what a branch may be charged too much.
 	pieceCost = 256
-	// guardInstructions is how many follow the br_if of a guard: a result, where it is kept, and a branch.
+	// guardInstructions is how many follow the br_if of a guard: a result, where it is kept, a branch, and the end.
 	guardInstructions = 4
 	// costRef covers that wazero asks the host for a reference to a function.
 	costRef = 64

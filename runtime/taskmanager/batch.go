@@ -14,7 +14,7 @@ import (
 const (
 	// batchMessages fills a guest call: measured, 64 messages carry all the gain of batching and 256 no more.
 	batchMessages = 64
-	// tableSlots is so many that an address seldom finds its first one taken.
+	// tableSlots is so many that an address seldom finds its first one taken, which no processor foresees.
 	tableSlots = 8 * batchMessages
 	// batchBytes closes a batch of large messages, so that guest buffers stay small.
 	batchBytes = 32 << 10
@@ -58,7 +58,7 @@ func (b *batch) reset() {
 	b.table = [tableSlots]uint8{}
 }
 
-// message is the first of a group.
+// message is the first of a group. The remainder changes nothing, and spares a check of bounds.
 func (b *batch) message(g *group) *functions.Message { return &b.messages[uint(g.first)%batchMessages] }
 
 func (b *batch) full() bool { return b.n == batchMessages || b.bytes >= batchBytes }
@@ -357,7 +357,7 @@ func extend[T any](list *[]T) *T {
 	return &(*list)[n]
 }
 
-// readStates reads the states of every group in one go.
+// readStates reads the states of every group in one go. Those of one function in a row are named state by state, which takes a hundredth of the instructions off BenchmarkEngine.
 func (t *task) readStates(b *batch) error {
 	b.entries = b.entries[:0]
 	for groups := b.groups[:b.groupN]; len(groups) > 0; {

@@ -23,7 +23,7 @@ type ingress struct {
 	cluster  int // for dead letters; index into program.clusters
 	ext      []byte
 	origin   []byte // what the extensions of a fetch's records begin with
-	origins  []byte // that for each message of a batch, as those of usual records
+	origins  []byte // that once for each place of a batch, as the Ext of a usual record: the next batch writes its offsets there
 	timed    bool   // a schedule: its runs do not wait for what is in the mailbox
 	alone    bool   // of a schedule: a run is left out while the one before it is not done
 	started  bool   // before this attempt: its starts were known then
@@ -123,7 +123,7 @@ func usual(r *router.Record) bool {
 }
 
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
-// holds them back, and none is sampled. It takes a twenty-fifth of the instructions off BenchmarkEngine.
+// holds them back, and none is sampled. It takes a fifteenth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := functions.Range(t.id, t.groups, t.tasks)

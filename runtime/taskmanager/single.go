@@ -16,6 +16,7 @@ func untyped(m *functions.Message) bool {
 }
 
 // encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message. It says how many these were.
+// BenchmarkEngine pays for it: see abi.Batch.Single.
 func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []statestore.Entry) int {
 	if f.travelling != 1 {
 		return 0
@@ -39,7 +40,7 @@ func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []st
 	return len(groups)
 }
 
-// runBytes closes a run of groups, whose records get their room at once: less than that of the end of a chunk stays empty.
+// runBytes closes a run of groups, whose records get their room at once: about as much of the end of a chunk may stay empty.
 const runBytes = chunkBytes / 8
 
 // applyAll applies the effects of a batch's groups, in their order.
@@ -74,7 +75,7 @@ func (b *batch) unasked(groups []group) int {
 }
 
 // applyRun is applyGroup for the first of these groups, as long as their effects are the commonest, alike, and beyond doubt: they name what those before them
-// have, and are far from every limit. It says how many these were.
+// have, and are far from every limit. It says how many these were. BenchmarkEngine takes a sixth more instructions without it.
 func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
 	first, ok := b.result.Single()
 	if !ok || from == to {

@@ -17,7 +17,7 @@ const (
 	// maxProbe is the run of slots from which an index suspects chosen keys. With hashes at random a run of this length
 	// in a table of any size we can hold is less likely than one in a million.
 	maxProbe = 1024
-	// nearSlots is how many slots behind a home are loaded with it: a run that goes on in the next line of the cache would wait for that alone.
+	// nearSlots is how many slots behind a home are fetched with it: a run that goes on in the next line of the cache would wait for that alone.
 	// BenchmarkEngine of runtime/taskmanager takes 3 % less with ten million keys.
 	nearSlots = 7
 	// stateBits of a tag tell the states of one key apart; the others are of the hash, so all states of a key are
@@ -41,6 +41,7 @@ func slotOf(tag, ref uint32) uint64 { return uint64(tag)<<32 | uint64(ref) }
 
 func (x *index) mask() int { return len(x.slots) - 1 }
 
+// home is where the run of a tag begins. The remainder changes nothing, and tells the compiler so.
 func (x *index) home(tag uint32) int { return int(tag >> (x.shift % 32)) }
 
 // full tells that one more slot would exceed the load.
@@ -102,7 +103,7 @@ func (x *index) remove(at int) {
 // first is the first reference with this tag, 0 if there is none; its entry may be another's.
 func (x *index) first(tag uint32) uint32 {
 	slots := x.slots
-	for at := x.home(tag); len(slots) > 0; at++ {
+	for at := x.home(tag); len(slots) > 0; at++ { // asking spares the check of bounds
 		if slot := slots[at&(len(slots)-1)]; slot == 0 || uint32(slot>>32) == tag {
 			return uint32(slot)
 		}

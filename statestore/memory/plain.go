@@ -8,7 +8,7 @@ import (
 )
 
 // An entry is plain when it is present, and has its own key and its value in the slab, as nearly all have. Reading one, and giving it another value of the
-// same size, decodes its head once: that takes a thirtieth of the instructions off BenchmarkEngine of runtime/taskmanager.
+// same size, decodes its head once: that takes a twentieth of the instructions off BenchmarkEngine of runtime/taskmanager.
 
 // plainValue is where the value of p stands, its size, and whether an expiry is ahead of it, if p is plain, of e's state, and has a key as long as e's.
 func plainValue(p []byte, e *statestore.Entry) (from, size int, expires, ok bool) {

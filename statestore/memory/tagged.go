@@ -114,7 +114,7 @@ func (b *Backend) warmTimers(entries []statestore.Entry) {
 	b.warmTags(tags[:n])
 }
 
-// warmTags loads the buckets of a window of tags, and where their deletions would stand.
+// warmTags fetches the buckets of a window of tags, and where their deletions would stand.
 func (b *Backend) warmTags(tags []statestore.Tag) {
 	var chains [window]chain
 	var cold [2 * window]*byte

@@ -279,9 +279,9 @@ type chain struct {
 	link *uint32
 }
 
-// warmChains loads all timers of a window of buckets, as look does: the first of each, then the second. It uses the chains up.
+// warmChains fetches all timers of a window of buckets, as look does: the first of each, then the second. It uses the chains up.
 func warmChains(chains []chain) {
-	const likelyBytes = 35 // to the end of a timer, whose own size is not known before it is loaded
+	const likelyBytes = 35 // to the end of a timer, whose own size is not known before it is fetched
 	var refs [window]uint32
 	var cold [2 * window]*byte
 	for len(chains) > 0 {
