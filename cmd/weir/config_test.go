@@ -101,3 +101,16 @@ func TestTheAddressThatOthersReach(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLogIsTextOrJSON(t *testing.T) {
+	for format, want := range map[string]string{"text": `level=WARN msg="it waits" job=a`, "json": `"level":"WARN","msg":"it waits","job":"a"}`} {
+		var out bytes.Buffer
+		var set settings
+		set.LogFormat, set.LogLevel = format, "warn"
+		log := set.logger(&out)
+		log.Info("it runs")
+		if log.Warn("it waits", "job", "a"); !strings.HasSuffix(out.String(), want+"\n") || strings.Count(out.String(), "\n") != 1 {
+			t.Errorf("%s: %s, want one line that ends with %s", format, &out, want)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/tetratelabs/wazero"
@@ -79,4 +80,11 @@ func validate(b []byte) error {
 	rt := wazero.NewRuntimeWithConfig(ctx, runtimeConfig(wazero.NewRuntimeConfigInterpreter()))
 	_, err := rt.CompileModule(ctx, b)
 	return errors.Join(err, rt.Close(ctx))
+}
+
+// AsksAtOnce says that a module which is not refused has bulk instructions or calls the host: these are charged first, whatever they ask for.
+func AsksAtOnce(b []byte) bool {
+	m, _ := decode(b)
+	plans, _ := m.plan(pieceCost)
+	return len(m.imports) > 0 || slices.ContainsFunc(plans, func(p plan) bool { return p.bulk })
 }

@@ -283,7 +283,14 @@ func callMutant(t *testing.T, e *wasm.Engine, b []byte) (string, error) {
 	defer i.Close()
 	for range 2 {
 		_, err = i.Call([]byte("hello"))
-		if i.Fuel() > hostileFuel+slice+tooLarge {
+		most := int64(hostileFuel)
+		if err != nil {
+			most += slice
+		}
+		if errors.Is(err, wasm.ErrFuel) && wasm.AsksAtOnce(b) {
+			most += tooLarge
+		}
+		if i.Fuel() > most {
 			return "", fmt.Errorf("it spent %d units", i.Fuel())
 		}
 		if err != nil {
