@@ -127,7 +127,7 @@ const othersTook = "CPU taken by other machines meanwhile"
 
 func document(chapters []chapter) string {
 	var d strings.Builder
-	d.WriteString("# Benchmarks\n\nWritten by `make bench` or `make bench-large`; do not edit. Every run's output is checked record by record: a run that loses or doubles one has no figure.\n" +
+	d.WriteString("# Benchmarks\n\nWritten by `make bench` or `make bench-large`; do not edit. The output of every run from Kafka to Kafka is checked record by record: a run that loses or doubles one has no figure.\n" +
 		"Broker and load run on the same machine as weir. A CPU-second counts user and system time of the weir process alone.\n" +
 		"Figures of one table come from one run; those of two may be of different versions, and of hours in which other machines took more or less.\n")
 	last := ""
@@ -143,6 +143,6 @@ func document(chapters []chapter) string {
 		}
 	}
 	d.WriteString("\nExactly-once latency is the time from the scheduled sending of a record to its arrival at a `read_committed` consumer, in an open\nloop: a stall counts for every record that should have been sent in it.\n")
-	d.WriteString("\nWhere the time goes, and what is to be done next about each figure that is missed: [profiles](benchmark-profiles.md).\n")
+	d.WriteString("\nWhere the time goes, and what is to be done next about each figure that is missed: [profiles](benchmark-profiles.md). How cost grows, with plots: [sweeps](benchmark-sweeps.md).\n")
 	return d.String()
 }

@@ -33,6 +33,7 @@ var drains = []drain{
 
 // throughput drains a full topic through each of drains, with a job's default parallelism.
 func (b *bench) throughput(ctx context.Context) error {
+	atLeastOnce := 0.0 // of the same guest
 	for _, run := range drains {
 		j := job{name: "drain-" + run.name, parallelism: 1, interval: "auto", delivery: run.delivery, kafka: true, guest: run.guest}
 		others := machine.OthersShare()
@@ -44,6 +45,11 @@ func (b *bench) throughput(ctx context.Context) error {
 		b.add("kafka to kafka: records per second, broker on the same machine, "+run.text, found.perSecond, "1/s", "")
 		b.add("kafka to kafka: memory of the process, "+run.text, found.resident/1e6, "MB", "")
 		b.add("kafka to kafka: "+othersTook+", "+run.text, others(), "%", "")
+		if run.delivery == "at-least-once" {
+			atLeastOnce = found.perCPU
+		} else {
+			b.add("kafka to kafka: records per CPU-second against at-least-once, "+run.text, found.perCPU/atLeastOnce, "", ">= 0.85")
+		}
 	}
 	return nil
 }

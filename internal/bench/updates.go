@@ -33,7 +33,7 @@ func (b *bench) updates(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%d keys at %d updates/s: %w", keys, busyRate, err)
 		}
-		name := fmt.Sprintf("updates: %d keys of %d bytes, %d updates/s, guest in C, no output, epochs %s: ", keys, userBytes, busyRate, busyEpochs)
+		name := fmt.Sprintf("updates: %d keys of %d bytes, %d updates/s, no output, epochs %s: ", keys, userBytes, busyRate, busyEpochs)
 		b.add(name+"updates made", p.updates, "1/s", fmt.Sprint(">= ", keptUp))
 		kept := p.updates >= float64(keptUp)
 		b.add(name+"pause of a task, p99", p.pause, "ms", goalIf(kept && keys >= stateGoalKeys, "<= 1"))
@@ -61,7 +61,7 @@ func (b *bench) press(ctx context.Context, keys int64) (paced, error) {
 		return paced{}, err
 	}
 	defer k.Close()
-	j := job{name: fmt.Sprint("updates-", keys), parallelism: 1, interval: busyEpochs, delivery: "exactly-once", kafka: true, function: "hoard", guest: cGuest}
+	j := job{name: fmt.Sprint("updates-", keys), parallelism: 1, interval: busyEpochs, delivery: "exactly-once", kafka: true, function: "hoard"}
 	s, err := b.fresh(ctx, k, j)
 	if err != nil {
 		return paced{}, err

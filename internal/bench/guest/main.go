@@ -30,6 +30,7 @@ func init() {
 	weir.Handle("bench/count", countRecord, count)
 	weir.Handle("bench/keep", keep, kept)
 	weir.Handle("bench/tally", tally, count)
+	weir.Handle("bench/hoard", hoard, kept)
 	weir.Handle("bench/hit", hit, count)
 	weir.Handle("bench/feed", feed, fed)
 	weir.Handle("bench/fed", step, count)
@@ -53,11 +54,7 @@ func keep(c *weir.Call, value []byte) error {
 	if len(value) < keptBytes {
 		return fmt.Errorf("value of %d bytes: want at least %d", len(value), keptBytes)
 	}
-	n := uint64(1)
-	if before := kept.Get(c); len(before) == keptBytes {
-		n += binary.BigEndian.Uint64(before[countAt:])
-	}
-	binary.BigEndian.PutUint64(value[countAt:], n)
+	binary.BigEndian.PutUint64(value[countAt:], keptCount(c)+1)
 	kept.Set(c, value[:keptBytes])
 	c.Egress("out").PutBytes(c.Key(), value[:countAt+8])
 	return nil
@@ -75,6 +72,29 @@ func tally(c *weir.Call, value []byte) error {
 	binary.BigEndian.PutUint64(value[countAt:], uint64(count.Get(c)))
 	c.Egress("out").PutBytes(c.Key(), value)
 	return nil
+}
+
+// hoard is tally with the state of keep, all of which each record replaces.
+func hoard(c *weir.Call, value []byte) error {
+	if len(value) < keptBytes {
+		return fmt.Errorf("value of %d bytes: want at least %d", len(value), keptBytes)
+	}
+	n := keptCount(c)
+	if binary.BigEndian.Uint64(value) != 0 {
+		binary.BigEndian.PutUint64(value[countAt:], n+1)
+		kept.Set(c, value[:keptBytes])
+		return nil
+	}
+	binary.BigEndian.PutUint64(value[countAt:], n)
+	c.Egress("out").PutBytes(c.Key(), value)
+	return nil
+}
+
+func keptCount(c *weir.Call) uint64 {
+	if before := kept.Get(c); len(before) == keptBytes {
+		return binary.BigEndian.Uint64(before[countAt:])
+	}
+	return 0
 }
 
 func hit(c *weir.Call, add int64) error {
