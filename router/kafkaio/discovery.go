@@ -192,7 +192,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 			}
 		}
 	}
-	missing := errors.Join(i.resolve(ctx, found), i.ends(ctx, found))
+	missing := errors.Join(i.resolve(ctx, found), i.ends(ctx, found), i.unsure(topics))
 	if missing != nil {
 		found = slices.DeleteFunc(found, func(key partitionKey) bool { return !i.known(key) })
 	}
@@ -204,6 +204,16 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 		i.finder.headless++
 	}
 	return wait, missing
+}
+
+// unsure names a topic of which the answer leaves open whether it is there when the ingress begins: if so, what the job says of the start is meant for it.
+func (i *Ingress) unsure(topics map[string]seen) error {
+	for name, t := range topics {
+		if !i.finder.started && t.unsure() && i.rules.match(name) >= 0 {
+			return fmt.Errorf("ask for topic %s: %w", name, t.err)
+		}
+	}
+	return nil
 }
 
 // together says that partitions without a position begin when all of them can: what the job says of the start, or of the end, is meant for
@@ -263,6 +273,9 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Dura
 		wait = goneInterval
 		if err := topics[r.topic].err; isAuth(err) {
 			return 0, fmt.Errorf("read topic %s: %w", r.topic, authError(err))
+		}
+		if topics[r.topic].unsure() {
+			continue
 		}
 		if r.create > 0 {
 			if err := createTopic(ctx, i.adm, r.topic, r.create, nil); err != nil {

@@ -75,6 +75,21 @@ func TestATopicThatABrokerWhichHasJustStartedDoesNotKnowIsNotAbsent(t *testing.T
 	}
 }
 
+func TestATopicOfWhichBrokersTellNothingAtFirstBeginsWhereTheJobSays(t *testing.T) {
+	c, k := fake(t)
+	k.Create(t, "clicks", 1)
+	k.Write(t, "clicks", numberedValues(5, 1)...)
+	for name, topic := range map[string]functions.IngressTopic{"Named": {Topic: "clicks"}, "ToBeCreated": {Topic: "clicks", Create: 1}} {
+		t.Run(name, func(t *testing.T) {
+			c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "clicks", Err: kerr.LeaderNotAvailable})
+			got := starts(t, k, functions.Ingress{Topics: []functions.IngressTopic{topic}, Start: functions.Start{Type: "latest"}})
+			if len(got) != 1 || got[0].Offset != 5 {
+				t.Errorf("it begins at %+v, want offset 5", got)
+			}
+		})
+	}
+}
+
 // headless takes the leader of a partition away.
 func headless(c *kfake.Cluster, topic string, partition int32) *kfake.FaultHandle {
 	return c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Partitions: []int32{partition}, Err: kerr.LeaderNotAvailable, Count: -1})

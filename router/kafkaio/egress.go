@@ -29,6 +29,8 @@ const (
 	defaultTxnTimeout = time.Minute
 	// limitRounds is how many metadata rounds pass between two looks at max.message.bytes: it hardly ever changes.
 	limitRounds = 6
+	// doubtSteps is how often the wait for the next look doubles while brokers leave something open: up to the usual one, for a broker that always does.
+	doubtSteps = 8
 )
 
 // EgressTopic is one topic that the egresses of a job may write to.
@@ -58,6 +60,7 @@ type topic struct {
 	id       [16]byte
 	leaders  []int32 // by partition; -1 has none
 	maxBytes int     // of one batch
+	guessed  bool    // maxBytes is the default: brokers have neither told it nor refused to
 	codec    string
 	missing  int       // looks in a row, goneInterval apart, that have not found it
 	missed   time.Time // when the last of those was
@@ -73,6 +76,7 @@ const fewTopics = 8
 type topics struct {
 	byName map[string]*topic
 	few    []*topic // all, or none when they are more than fewTopics
+	unsure []string // not among them, but the last answer has not said that they are absent
 }
 
 func newTopics(byName map[string]*topic) *topics {
@@ -83,8 +87,14 @@ func newTopics(byName map[string]*topic) *topics {
 	return t
 }
 
+// leaveOpen says that a topic which is not among them may be there all the same. nil is what is known before Kafka has answered.
+func (t *topics) leaveOpen(name string) bool { return t == nil || slices.Contains(t.unsure, name) }
+
 // of is the topic of that name, or nil.
 func (t *topics) of(name []byte) *topic {
+	if t == nil {
+		return nil
+	}
 	for _, one := range t.few {
 		if one.name == string(name) {
 			return one
@@ -194,7 +204,7 @@ func (e *Egress) Run(ctx context.Context) error {
 
 // refresh looks at the topics now and then.
 func (e *Egress) refresh(ctx context.Context) error {
-	for failures := 0; ; {
+	for failures, doubts := 0, 0; ; {
 		wait := router.DiscoveryInterval
 		if err := e.look(ctx); err != nil {
 			if ctx.Err() != nil {
@@ -209,6 +219,11 @@ func (e *Egress) refresh(ctx context.Context) error {
 			failures = 0
 			if e.misses() {
 				wait = goneInterval
+			}
+			if e.doubts() {
+				wait, doubts = min(wait, lookInterval<<doubts), min(doubts+1, doubtSteps)
+			} else {
+				doubts = 0
 			}
 		}
 		t := time.NewTimer(wait)
@@ -239,16 +254,30 @@ func (e *Egress) misses() bool {
 	return false
 }
 
+// doubts says whether the last look has left open if a topic is there, or what it takes.
+func (e *Egress) doubts() bool {
+	known := e.topics.Load()
+	if known == nil {
+		return false
+	}
+	for _, t := range known.byName {
+		if t.guessed {
+			return true
+		}
+	}
+	return len(known.unsure) > 0
+}
+
+// unsure says that Kafka has not told yet whether a topic which is not known is there.
+func (e *Egress) unsure(name string) bool { return e.topics.Load().leaveOpen(name) }
+
 // Check implements router.Egress.
 func (e *Egress) Check(r *router.EgressRecord) error {
 	limit := defaultMaxBytes
-	if known := e.topics.Load(); known != nil {
-		t := known.of(r.Topic)
-		if t == nil {
-			return fmt.Errorf("%w: %s", router.ErrUnknownTopic, r.Topic)
-		}
+	known := e.topics.Load()
+	if t := known.of(r.Topic); t != nil {
 		limit = t.maxBytes
-	} else if _, ok := e.declared[string(r.Topic)]; !ok { // Kafka has not answered yet
+	} else if _, ok := e.declared[string(r.Topic)]; !ok || !known.leaveOpen(string(r.Topic)) {
 		return fmt.Errorf("%w: %s", router.ErrUnknownTopic, r.Topic)
 	}
 	if size := batchHeader + recordBound(r); size > limit {
@@ -341,7 +370,7 @@ func (e *Egress) look(ctx context.Context) error {
 // to be absent keeps it for as long as an ingress waits: a broker that has just started answers from metadata that it is still loading.
 func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 	before, after, refusals := e.topics.Load(), map[string]*topic{}, map[string]error{}
-	var unsized []string
+	var unsized, unsure []string
 	for name, s := range topics {
 		var old *topic
 		if before != nil {
@@ -349,6 +378,8 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 		}
 		if s.err != nil {
 			switch {
+			case old == nil && s.unsure():
+				unsure = append(unsure, name)
 			case old == nil || isAuth(s.err):
 			case !errors.Is(s.err, kerr.UnknownTopicOrPartition):
 				after[name] = old
@@ -364,33 +395,51 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 			}
 			continue
 		}
-		t := &topic{name: name, id: s.id, leaders: s.leaders, maxBytes: defaultMaxBytes, codec: e.declared[name].Compression}
+		t := &topic{name: name, id: s.id, leaders: s.leaders, maxBytes: defaultMaxBytes, guessed: true, codec: e.declared[name].Compression}
 		if old != nil {
-			t.maxBytes = old.maxBytes
+			t.maxBytes, t.guessed = old.maxBytes, old.guessed
 		}
-		if old == nil || e.rounds%limitRounds == 0 {
+		if t.guessed || e.rounds%limitRounds == 0 {
 			unsized = append(unsized, name)
 		}
 		after[name] = t
 	}
 	e.rounds++
 	if len(unsized) > 0 {
-		// Without the right to describe a topic, the default limit stands.
-		if configs, err := e.adm.DescribeTopicConfigs(ctx, unsized...); err == nil {
-			for _, rc := range configs {
-				if rc.Name == markerTopic {
-					e.examineMarkers(rc.Configs, topics[rc.Name].replicas)
-				}
-				for _, c := range rc.Configs {
-					if n, err := strconv.Atoi(c.MaybeValue()); err == nil && c.Key == "max.message.bytes" && after[rc.Name] != nil {
-						after[rc.Name].maxBytes = n
-					}
-				}
-			}
-		}
+		e.size(ctx, unsized, after, topics[markerTopic].replicas)
 	}
 	e.mu.Lock()
 	e.refusals = refusals
 	e.mu.Unlock()
-	e.topics.Store(newTopics(after))
+	learnt := newTopics(after)
+	learnt.unsure = unsure
+	e.topics.Store(learnt)
+}
+
+// size asks for the limits of some topics that are not shared yet. Without the right to describe one, the default limit stands.
+func (e *Egress) size(ctx context.Context, names []string, topics map[string]*topic, markerReplicas int) {
+	configs, err := e.adm.DescribeTopicConfigs(ctx, names...)
+	switch {
+	case !isAuth(err):
+	case len(names) == 1:
+		topics[names[0]].guessed = false
+	default: // one refusal hides the answers for the others
+		for _, name := range names {
+			e.size(ctx, []string{name}, topics, markerReplicas)
+		}
+	}
+	for _, rc := range configs {
+		if rc.Err != nil || !slices.Contains(names, rc.Name) {
+			continue
+		}
+		t := topics[rc.Name]
+		if t.guessed = false; rc.Name == markerTopic {
+			e.examineMarkers(rc.Configs, markerReplicas)
+		}
+		for _, c := range rc.Configs {
+			if n, err := strconv.Atoi(c.MaybeValue()); err == nil && c.Key == "max.message.bytes" {
+				t.maxBytes = n
+			}
+		}
+	}
 }

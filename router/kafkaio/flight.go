@@ -268,10 +268,11 @@ func (s *sender) look(ctx context.Context) {
 
 // lost is a topic whose records wait for what is not found, or empty. It counts the answered looks that did not find it, and
 // gives the records up when there is no hope.
-func (s *sender) lost(answered bool) string {
+func (s *sender) lost(looked bool) string {
 	found := ""
 	for _, t := range s.topics {
 		waits, gone := len(t.parked) > 0, t.missing >= unknownTries-1
+		answered := looked && !s.e.unsure(t.name)
 		for _, p := range t.parts {
 			if len(p.queue) > 0 && !p.flying && p.leader() < 0 {
 				found = t.name

@@ -20,6 +20,11 @@ type seen struct {
 	replicas int     // of partition 0
 }
 
+// unsure says that the answer does not tell whether the topic is there, as while it is being created or something is wrong with the broker.
+func (s seen) unsure() bool {
+	return s.err != nil && !isAuth(s.err) && !errors.Is(s.err, kerr.UnknownTopicOrPartition) && !errors.Is(s.err, kerr.InvalidTopicException)
+}
+
 // errStarting reports a broker that has not heard of its cluster yet, and would call every topic unknown.
 var errStarting = errors.New("the broker does not know its cluster yet")
 

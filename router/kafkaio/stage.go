@@ -94,7 +94,7 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 		if t := e.known(string(name)); t != nil {
 			return t, nil
 		}
-		if err == nil { // else nobody has answered
+		if err == nil && !e.unsure(string(name)) { // else nobody has answered
 			missing++
 		}
 		if err := pause(ctx, n); err != nil {
