@@ -78,7 +78,7 @@ func (f *fence) decide(r kmsg.Request, id string, epoch int16) kmsg.Response {
 	var answer kmsg.Response
 	if !fenced {
 		var err error
-		if answer, err = f.client.Request(context.Background(), r); err != nil {
+		if answer, err = f.client.SeedBrokers()[0].Request(context.Background(), r); err != nil { // once: errors are for who has asked
 			return nil
 		}
 	} else {

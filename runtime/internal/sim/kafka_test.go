@@ -17,8 +17,10 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weir-run/weir/internal/e2e/workload"
 	"github.com/weir-run/weir/router"
@@ -28,7 +30,7 @@ import (
 )
 
 // kafka is a sim.Broker: a kfake cluster over pipes, which the product's own adapter speaks to. Connections break, before or
-// behind a request's effect.
+// behind a request's effect, and requests are answered with errors.
 type kafka struct {
 	t       testing.TB
 	cluster *kfake.Cluster
@@ -36,31 +38,38 @@ type kafka struct {
 	reader  *kgo.Client
 	done    sync.WaitGroup
 	stop    context.CancelFunc
+	drawn   *kerr.Error // for the request that is being answered; only the cluster's goroutine touches it
 
-	mu       sync.Mutex // guards what follows; a leaf
-	random   *rand.Rand
-	perMille int // of reads from a connection, how many find it broken
-	pipes    map[string]chan net.Conn
-	records  map[string][][]sim.Record
+	mu        sync.Mutex // guards what follows; a leaf
+	random    *rand.Rand
+	perMille  int  // of reads from a connection, how many find it broken; and of requests, how many are refused
+	producing bool // an input is written, which nothing refuses
+	requests  requests
+	pipes     map[string]chan net.Conn
+	records   map[string][][]sim.Record
 }
 
+// readerRack tells the fetches of the checker from those of the platform.
+const readerRack = "checker"
+
 // newKafka makes a cluster with the topics of the workload.
-func newKafka(t testing.TB, seed uint64) *kafka {
-	k := &kafka{t: t, random: rand.New(rand.NewPCG(seed, 0x4b41)), pipes: map[string]chan net.Conn{}, records: map[string][][]sim.Record{}}
+func newKafka(t testing.TB, seed uint64, opts ...kfake.Opt) *kafka {
+	k := &kafka{t: t, random: rand.New(rand.NewPCG(seed, 0x4b41)), requests: newRequests(), pipes: map[string]chan net.Conn{}, records: map[string][][]sim.Record{}}
 	outputs := []string{workload.Effects, workload.Acks, sim.Copies, sim.Journal, sim.Dead}
 	for _, topic := range outputs {
 		k.records[topic] = make([][]sim.Record, sim.MaxPartitions)
 	}
 	var err error
-	k.cluster, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(k.listen),
-		kfake.SeedTopics(sim.MaxPartitions, append(outputs, workload.Inputs, sim.Orders)...))
+	k.cluster, err = kfake.NewCluster(append(opts, kfake.NumBrokers(1), kfake.ListenFn(k.listen),
+		kfake.SeedTopics(sim.MaxPartitions, append(outputs, workload.Inputs, sim.Orders)...))...)
 	if err != nil {
 		t.Fatal(err)
 	}
+	k.refuse()
 	k.writer = k.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	(&fence{cluster: k.cluster, client: k.writer}).begin()
 	k.reader = k.client(kgo.ConsumeTopics(outputs...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack(readerRack))
 	ctx, stop := context.WithCancel(context.Background())
 	k.stop = stop
 	k.done.Go(func() { k.read(ctx) })
@@ -69,7 +78,7 @@ func newKafka(t testing.TB, seed uint64) *kafka {
 
 // client is one whose connections do not break.
 func (k *kafka) client(opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(k.Address()), kgo.Dialer(k.connect))...)
+	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(k.Address()), kgo.Dialer(k.connect), kgo.DisableClientMetrics())...)
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -187,10 +196,18 @@ func (k *kafka) Break(perMille int) {
 func (k *kafka) Address() string { return k.cluster.ListenAddrs()[0] }
 
 func (k *kafka) Produce(topic string, partition int, key, value string) {
+	k.produces(true)
+	defer k.produces(false)
 	r := &kgo.Record{Topic: topic, Partition: int32(partition), Key: []byte(key), Value: []byte(value)}
 	if err := k.writer.ProduceSync(context.Background(), r).FirstErr(); err != nil {
 		k.t.Errorf("produce to %s %s: %v", topic, strconv.Itoa(partition), err)
 	}
+}
+
+func (k *kafka) produces(now bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.producing = now
 }
 
 func (k *kafka) Records(topic string) [][]sim.Record {
@@ -231,12 +248,25 @@ var (
 )
 
 // simulateOverKafka is simulate with the product's own adapter, over kfake.
-func simulateOverKafka(t *testing.T, seed uint64, options sim.Options) (result *sim.Result) {
+func simulateOverKafka(t *testing.T, seed uint64, options sim.Options) *sim.Result {
 	t.Helper()
+	return newRequests().simulate(t, seed, options)
+}
+
+// simulate is simulateOverKafka, and counts requests. Every third seed has a broker with transactions of before KIP-890.
+func (c requests) simulate(t *testing.T, seed uint64, options sim.Options) (result *sim.Result) {
+	t.Helper()
+	var opts []kfake.Opt
+	if seed%3 == 0 {
+		opts = append(opts, kfake.MaxVersions(kversion.V3_9_0()))
+	}
 	t.Run(fmt.Sprint(seed), func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, seed)
 		synctest.Test(t, func(t *testing.T) {
-			k := newKafka(t, seed+options.Schedule<<32)
+			k := newKafka(t, seed+options.Schedule<<32, opts...)
+			k.mu.Lock()
+			k.requests = c
+			k.mu.Unlock()
 			options.Broker = k
 			result = sim.Run(seed, options)
 			k.close()
@@ -251,9 +281,11 @@ func TestNothingIsLostOrDoubledOverKafka(t *testing.T) {
 	if *seedFlag != 0 {
 		return
 	}
+	counted := newRequests()
+	defer counted.judge(t)
 	for seed := uint64(1) + *shardFlag; seed <= *scenariosFlag; seed += *shardsFlag {
 		var told bytes.Buffer
-		r := simulateOverKafka(t, seed, sim.Options{Log: &told})
+		r := counted.simulate(t, seed, sim.Options{Log: &told})
 		if r.Good() {
 			continue
 		}

@@ -57,7 +57,7 @@ type Broker interface {
 	Produce(topic string, partition int, key, value string)
 	// Records are those that a reader of committed records sees, by partition.
 	Records(topic string) [][]Record
-	// Break says how many of a thousand reads and writes find their connection broken, from now on.
+	// Break says how many of a thousand reads and writes find their connection broken, and of as many requests are refused, from now on.
 	Break(perMille int)
 }
 
