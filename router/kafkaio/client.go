@@ -239,6 +239,8 @@ func (c *Client) Exists(ctx context.Context, topic string) (there bool, close []
 	}
 	if s, ok := topics[topic]; ok && s.err == nil {
 		return true, nil, nil
+	} else if s.unsure() {
+		return false, nil, fmt.Errorf("ask for topic %s: %w", topic, s.err)
 	}
 	return false, functions.Closest(topic, slices.Collect(maps.Keys(topics))), nil
 }

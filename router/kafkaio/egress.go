@@ -75,8 +75,9 @@ const fewTopics = 8
 // topics are all that were there when last seen.
 type topics struct {
 	byName map[string]*topic
-	few    []*topic // all, or none when they are more than fewTopics
-	unsure []string // not among them, but the last answer has not said that they are absent
+	few    []*topic         // all, or none when they are more than fewTopics
+	unsure map[string]error // not among them, and what the last answer has said in the place of whether they are there
+	absent map[string]bool  // not among them by the last answer that was clear: not there, or not to be seen
 }
 
 func newTopics(byName map[string]*topic) *topics {
@@ -87,14 +88,8 @@ func newTopics(byName map[string]*topic) *topics {
 	return t
 }
 
-// leaveOpen says that a topic which is not among them may be there all the same. nil is what is known before Kafka has answered.
-func (t *topics) leaveOpen(name string) bool { return t == nil || slices.Contains(t.unsure, name) }
-
 // of is the topic of that name, or nil.
 func (t *topics) of(name []byte) *topic {
-	if t == nil {
-		return nil
-	}
 	for _, one := range t.few {
 		if one.name == string(name) {
 			return one
@@ -268,16 +263,32 @@ func (e *Egress) doubts() bool {
 	return len(known.unsure) > 0
 }
 
-// unsure says that Kafka has not told yet whether a topic which is not known is there.
-func (e *Egress) unsure(name string) bool { return e.topics.Load().leaveOpen(name) }
+// unsure is what the last look was told of a topic that is not known, when that leaves open whether it is there.
+func (e *Egress) unsure(name string) error {
+	if known := e.topics.Load(); known != nil {
+		return known.unsure[name]
+	}
+	return nil
+}
 
-// Check implements router.Egress.
+// lacks says that the last look has found that a partition is not there.
+func (e *Egress) lacks(key partitionKey) bool {
+	return !e.known(key.topic).has(key.id) && e.unsure(key.topic) == nil
+}
+
+// Check implements router.Egress. What brokers have left open they decide when the record comes: nothing fails by a guess at it.
 func (e *Egress) Check(r *router.EgressRecord) error {
 	limit := defaultMaxBytes
-	known := e.topics.Load()
-	if t := known.of(r.Topic); t != nil {
-		limit = t.maxBytes
-	} else if _, ok := e.declared[string(r.Topic)]; !ok || !known.leaveOpen(string(r.Topic)) {
+	if known := e.topics.Load(); known != nil {
+		switch t := known.of(r.Topic); {
+		case t != nil && !t.guessed:
+			limit = t.maxBytes
+		case t != nil, known.unsure[string(r.Topic)] != nil && !known.absent[string(r.Topic)]:
+			limit = requestBytes
+		default:
+			return fmt.Errorf("%w: %s", router.ErrUnknownTopic, r.Topic)
+		}
+	} else if _, ok := e.declared[string(r.Topic)]; !ok { // Kafka has not answered yet
 		return fmt.Errorf("%w: %s", router.ErrUnknownTopic, r.Topic)
 	}
 	if size := batchHeader + recordBound(r); size > limit {
@@ -370,7 +381,8 @@ func (e *Egress) look(ctx context.Context) error {
 // to be absent keeps it for as long as an ingress waits: a broker that has just started answers from metadata that it is still loading.
 func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 	before, after, refusals := e.topics.Load(), map[string]*topic{}, map[string]error{}
-	var unsized, unsure []string
+	unsure, absent := map[string]error{}, map[string]bool{}
+	var unsized []string
 	for name, s := range topics {
 		var old *topic
 		if before != nil {
@@ -379,8 +391,9 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 		if s.err != nil {
 			switch {
 			case old == nil && s.unsure():
-				unsure = append(unsure, name)
+				unsure[name], absent[name] = s.err, before != nil && before.absent[name]
 			case old == nil || isAuth(s.err):
+				absent[name] = true
 			case !errors.Is(s.err, kerr.UnknownTopicOrPartition):
 				after[name] = old
 			case time.Since(old.missed) < goneInterval:
@@ -389,6 +402,8 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 				missed := *old
 				missed.missing, missed.missed = old.missing+1, time.Now()
 				after[name] = &missed
+			default:
+				absent[name] = true
 			}
 			if isAuth(s.err) {
 				refusals[name] = s.err
@@ -412,7 +427,7 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 	e.refusals = refusals
 	e.mu.Unlock()
 	learnt := newTopics(after)
-	learnt.unsure = unsure
+	learnt.unsure, learnt.absent = unsure, absent
 	e.topics.Store(learnt)
 }
 
@@ -425,7 +440,9 @@ func (e *Egress) size(ctx context.Context, names []string, topics map[string]*to
 		topics[names[0]].guessed = false
 	default: // one refusal hides the answers for the others
 		for _, name := range names {
-			e.size(ctx, []string{name}, topics, markerReplicas)
+			if topics[name].guessed {
+				e.size(ctx, []string{name}, topics, markerReplicas)
+			}
 		}
 	}
 	for _, rc := range configs {

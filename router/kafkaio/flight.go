@@ -2,6 +2,7 @@ package kafkaio
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -260,7 +261,7 @@ func (s *sender) look(ctx context.Context) {
 	if name := s.lost(err == nil); name == "" {
 		s.looks = 0
 	} else if s.stale = true; s.looks == stuckTries {
-		s.e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", name, "err", err)
+		s.e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", name, "err", errors.Join(err, s.e.unsure(name)))
 	}
 	s.lookAfter = time.Now().Add(backoff(s.looks))
 	token(s.wake)
@@ -272,7 +273,7 @@ func (s *sender) lost(looked bool) string {
 	found := ""
 	for _, t := range s.topics {
 		waits, gone := len(t.parked) > 0, t.missing >= unknownTries-1
-		answered := looked && !s.e.unsure(t.name)
+		answered := looked && s.e.unsure(t.name) == nil
 		for _, p := range t.parts {
 			if len(p.queue) > 0 && !p.flying && p.leader() < 0 {
 				found = t.name

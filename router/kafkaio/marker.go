@@ -42,7 +42,7 @@ func (e *Egress) ensureMarkers(ctx context.Context, before bool) error {
 		if known := e.known(markerTopic); err == nil && known != nil && known.missing == 0 {
 			return nil
 		}
-		if err == nil {
+		if err == nil && e.unsure(markerTopic) == nil {
 			if err = e.createMarkers(ctx); before && isAuth(err) && looks < unknownTries { // a broker that has just started does not name it yet
 				looks, err = looks+1, nil
 			}
@@ -166,7 +166,7 @@ func (l *Lane) fence(ctx context.Context, key partitionKey) (int64, error) {
 		if err := pause(ctx, n); err != nil {
 			return 0, err
 		}
-		if err := l.e.look(ctx); err == nil && !l.e.known(key.topic).has(key.id) {
+		if err := l.e.look(ctx); err == nil && l.e.lacks(key) {
 			unknown++
 		} else if err != nil && !heals(err) {
 			return 0, err

@@ -94,8 +94,10 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 		if t := e.known(string(name)); t != nil {
 			return t, nil
 		}
-		if err == nil && !e.unsure(string(name)) { // else nobody has answered
+		if err = errors.Join(err, e.unsure(string(name))); err == nil { // else nobody has answered
 			missing++
+		} else if n == stuckTries {
+			e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", string(name), "err", err)
 		}
 		if err := pause(ctx, n); err != nil {
 			return nil, err

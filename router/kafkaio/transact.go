@@ -357,7 +357,7 @@ func (l *Lane) missing(looked bool) error {
 		if p.sent == len(p.batches) {
 			continue
 		}
-		if looked && !l.e.known(p.topic).has(p.id) {
+		if looked && l.e.lacks(p.partitionKey) {
 			return fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, l.e.unknown(p.topic))
 		}
 		headless = fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, kerr.LeaderNotAvailable)

@@ -70,6 +70,33 @@ func TestRecordsWaitForATopicOfWhichBrokersTellNothing(t *testing.T) {
 	}
 }
 
+func TestATopicThatIsAbsentStaysSoWhileBrokersTellNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dial := virtual(t)
+		e := runningEgress(t, dial, EgressTopic{Name: "out"})
+		for range 3 {
+			if err := e.look(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if err := e.Check(&router.EgressRecord{Topic: []byte("out")}); !errors.Is(err, router.ErrUnknownTopic) {
+				t.Errorf("check: %v, want %v", err, router.ErrUnknownTopic)
+			}
+			refusing(c, kmsg.Metadata, "out", kerr.UnknownServerError)
+		}
+	})
+}
+
+func TestMarkersOfWhichBrokersTellNothingAreNotCreated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dial := virtual(t, kfake.SeedTopics(markerPartitions, markerTopic))
+		refusing(c, kmsg.CreateTopics, "", kerr.TopicAuthorizationFailed)
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: markerTopic, Err: kerr.LeaderNotAvailable, Count: 3})
+		if err := virtualLane(t, dial, nil).Recover(t.Context(), false, 0, nil, nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestALimitThatWasNotToldIsAskedForAgainSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dial := virtual(t)
@@ -81,6 +108,10 @@ func TestALimitThatWasNotToldIsAskedForAgainSoon(t *testing.T) {
 		if err := trouble.Wait(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait()
+		if err := e.Check(&router.EgressRecord{Topic: []byte("out"), Value: make([]byte, 5<<20)}); err != nil {
+			t.Errorf("check against a limit that is not known: %v", err)
+		}
 		trouble.Remove()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -88,8 +119,8 @@ func TestALimitThatWasNotToldIsAskedForAgainSoon(t *testing.T) {
 			t.Fatalf("not asked again: %v", err)
 		}
 		synctest.Wait()
-		if err := e.Check(&router.EgressRecord{Topic: []byte("out"), Value: make([]byte, 2<<20)}); err != nil || e.doubts() {
-			t.Errorf("check: %v; in doubt: %v", err, e.doubts())
+		if err := e.Check(&router.EgressRecord{Topic: []byte("out"), Value: make([]byte, 5<<20)}); !errors.Is(err, router.ErrTooLarge) {
+			t.Errorf("check: %v, want %v", err, router.ErrTooLarge)
 		}
 	})
 }
