@@ -35,10 +35,13 @@ var refusals = map[kmsg.Key][]*kerr.Error{
 	kmsg.OffsetCommit:         append(coordinatorErrors, kerr.RequestTimedOut),
 }
 
-// requests counts by kind of request how often one could have been refused, and was. Each partition of a request counts.
-type requests struct{ asked, refused map[kmsg.Key]int }
+// requests counts by kind of request how often one could have been refused, the sum of those chances per mille, and how often one was.
+// Each partition of a request counts.
+type requests struct{ asked, chances, refused map[kmsg.Key]int }
 
-func newRequests() requests { return requests{map[kmsg.Key]int{}, map[kmsg.Key]int{}} }
+func newRequests() requests {
+	return requests{map[kmsg.Key]int{}, map[kmsg.Key]int{}, map[kmsg.Key]int{}}
+}
 
 // refuse has the cluster answer with errors as often as connections break. Each partition is drawn for by itself, so that
 // requests also fail in part.
@@ -61,6 +64,7 @@ func (k *kafka) draw(r kmsg.Request) bool {
 	}
 	key := kmsg.Key(r.Key())
 	k.requests.asked[key]++
+	k.requests.chances[key] += k.perMille
 	if errs := refusals[key]; len(errs) > 0 && k.random.IntN(1000) < k.perMille {
 		k.drawn = errs[k.random.IntN(len(errs))]
 		k.requests.refused[key]++
@@ -68,15 +72,15 @@ func (k *kafka) draw(r kmsg.Request) bool {
 	return false
 }
 
-// surelyRefused is from how many requests of a kind on one was refused: that is 1.5 % of them, so none is one chance in millions.
-const surelyRefused = 1000
+// surelyRefused is the sum of chances, per mille, from which on a request was refused: none is one chance in e^20.
+const surelyRefused = 20_000
 
 // judge tells the counts, and fails for a kind of request that the platform makes and brokers do not refuse.
 func (c requests) judge(t *testing.T) {
 	t.Helper()
 	for _, key := range slices.Sorted(maps.Keys(c.asked)) {
 		t.Logf("%s: %d of %d refused", key.Name(), c.refused[key], c.asked[key])
-		if len(refusals[key]) == 0 || c.refused[key] == 0 && c.asked[key] >= surelyRefused {
+		if len(refusals[key]) == 0 || c.refused[key] == 0 && c.chances[key] >= surelyRefused {
 			t.Errorf("%s is never refused: add what brokers answer to it to refusals", key.Name())
 		}
 	}
