@@ -19,6 +19,7 @@ func (j *master) save(ctx context.Context, r *record) error {
 			return err
 		}
 	}
+	deletes := r.Deleted
 	if err := j.manager.registry.save(ctx, r); err != nil {
 		j.claimed, j.doubted = false, !errors.Is(err, checkpoint.ErrExists)
 		if j.doubted { // it may be there, though who asked is told that it failed: the next claim writes what is wanted above it
@@ -30,6 +31,10 @@ func (j *master) save(ctx context.Context, r *record) error {
 		j.claimedWith = r.Sequence
 	}
 	*j.record, j.claimed, j.doubted = *r, true, false
+	if r.Deleted && !deletes { // a tombstone in doubt was there
+		j.bury(ctx)
+		return unknownJob(j.name)
+	}
 	j.own()
 	return nil
 }

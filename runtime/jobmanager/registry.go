@@ -168,7 +168,8 @@ func recordName(job string, sequence uint64) string {
 	return fmt.Sprintf("%s%s/%016d", registryPrefix, job, sequence)
 }
 
-// save writes r as the next record of its job, above records of this process that were written in doubt.
+// save writes r as the next record of its job, above records of this process that were written in doubt. Above a tombstone it
+// becomes one: whoever has read that is removing the job's files.
 // checkpoint.ErrExists says that another JobManager was faster, or has deleted the job.
 func (g *registry) save(ctx context.Context, r *record) error {
 	next := *r
@@ -197,6 +198,8 @@ func (g *registry) save(ctx context.Context, r *record) error {
 		// Whoever has read the unclear record runs its job. This one has to be the same, or it would take its state away.
 		if r.fresh && !mine.Deleted {
 			next.UID = mine.UID
+		} else if !r.fresh && mine.Deleted {
+			next.Deleted, next.DeletedAt = true, mine.DeletedAt
 		}
 	}
 	if err != nil {
@@ -419,54 +422,6 @@ func (g *registry) remove(ctx context.Context, r *record) error {
 		return fmt.Errorf("delete %s: %w", tombstone, err)
 	}
 	return nil
-}
-
-// tombstoneSweep is how often records of jobs that were deleted are looked through for those that may go.
-const tombstoneSweep = time.Hour
-
-// removal is a job that was deleted.
-type removal struct {
-	record *record
-	files  bool // are removed, but for its tombstone
-	state  bool // is forgotten, where backends keep it outside of Weir
-}
-
-func (m *Manager) remember(r removal) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.removed = append(m.removed, r)
-}
-
-// sweepRemoved removes, in background, what is left of deleted jobs, and tombstones that are old enough.
-func (m *Manager) sweepRemoved(ctx context.Context) {
-	m.mu.Lock()
-	removed := m.removed
-	m.removed = nil
-	m.mu.Unlock()
-	if len(removed) == 0 {
-		return
-	}
-	m.background.Go(func() error {
-		for _, r := range removed {
-			var errState, errFiles error
-			if !r.state && m.config.Forget != nil {
-				errState = m.config.Forget(ctx, r.record.UID)
-			}
-			r.state = errState == nil
-			old := r.state && time.Since(r.record.DeletedAt) >= keptTombstone
-			if !r.files || old {
-				errFiles = m.registry.remove(ctx, r.record)
-				r.files = errFiles == nil
-			}
-			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {
-				m.config.Log.Warn("what is left of a deleted job is not removed yet", "job", r.record.Name, "err", err)
-			}
-			if !r.files || !old {
-				m.remember(r)
-			}
-		}
-		return nil
-	})
 }
 
 // filesPrefix is where a job's manifests and snapshot files are.
