@@ -37,6 +37,6 @@ for pid in $pids; do
 	wait "$pid" || failed=1
 done
 for shard in $(seq 0 "$shards"); do
-	grep -v -e '^=== ' -e '^ *--- PASS: .*/[0-9]* ' -e '^PASS' "$dir/$shard" || true
+	grep -v -e '^=== ' -e '^ *--- PASS: .*/[0-9#]* ' -e '^PASS' "$dir/$shard" || true
 done
 exit $failed
