@@ -169,6 +169,34 @@ func TestADeletionInDoubtIsNotTakenBackWhenItsTombstoneIsThere(t *testing.T) {
 	}
 }
 
+func TestALossOfPowerDoesNotTakeBackTheEndOfAJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(c.Job("job", "v1", 1))
+		c.Call("t/counter", "ann", "1")
+		var failed atomic.Bool
+		c.Fault(func(step, name string) error {
+			if step == "sync" && strings.Contains(name, "/manifest-") && !failed.Swap(true) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		if view, err := c.Jobs.Cancel(t.Context(), "job"); err != nil || view.State != jobmanager.Canceled || !failed.Load() {
+			t.Fatalf("%s %v; in doubt: %v", view.State, err, failed.Load())
+		}
+		before, err := c.Jobs.StopWithSavepoint(t.Context(), "job", "end")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Crash()
+		c.Start()
+		inStateSoon(t, c, jobmanager.Finished)
+		if after, err := c.Jobs.Job(t.Context(), "job"); err != nil || after.Attempt != before.Attempt {
+			t.Errorf("attempt %d was the last, and now %d is: %v", before.Attempt, after.Attempt, err)
+		}
+	})
+}
+
 // noRoom fails a step of every write to a job's files.
 func noRoom(at string) func(step, name string) error {
 	return func(step, name string) error {

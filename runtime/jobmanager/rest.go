@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -63,6 +64,12 @@ func (j *master) rest(ctx context.Context) error {
 		last.Final, last.Sent = true, last.Sent || j.sent || j.record.Discard
 		if err := j.append(ctx, last); err != nil {
 			return err
+		}
+	}
+	// One that was only read may have been written in doubt. If a loss of power took it back, the job would run on beyond a savepoint of its end.
+	if j.claimedBy == 0 {
+		if err := j.manager.config.Storage.Sync(ctx, path.Clean(filesPrefix(j.record.UID))); err != nil {
+			return fmt.Errorf("sync manifest %d: %w", j.manifest.Number, err)
 		}
 	}
 	j.phase = idle
