@@ -1,11 +1,15 @@
 package runtime_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -154,5 +158,82 @@ func TestAFailedJobIsNotDeletedWhileItOwesOutput(t *testing.T) {
 	canceled(t, c, func(m *jobmanager.Manager) (jobmanager.JobView, error) { return m.CancelDiscarding(limited(t), "job") })
 	if err := c.Jobs.Delete(t.Context(), "job"); err != nil {
 		t.Error(err)
+	}
+}
+
+// deleteInDoubt has the write of a tombstone fail at a step, which is the third record of its job.
+func deleteInDoubt(t *testing.T, c *runtimetest.Cluster, step string) {
+	t.Helper()
+	c.Fault(func(at, name string) error {
+		if at == step && name == "registry/job/0000000000000003" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if err := c.Jobs.Delete(t.Context(), "job"); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "may be deleted") {
+		t.Fatal(err)
+	}
+	c.Fault(nil)
+}
+
+// The next JobManager may have read the tombstone, and removed the state: the job would come back without.
+func TestADeletionInDoubtIsNotTakenBackWhenItsTombstoneIsThere(t *testing.T) {
+	for name, test := range map[string]struct {
+		next     func(context.Context, *jobmanager.Manager) error
+		needsJob bool
+	}{
+		"Nothing": {func(context.Context, *jobmanager.Manager) error { return nil }, false},
+		"Delete":  {func(ctx context.Context, m *jobmanager.Manager) error { return m.Delete(ctx, "job") }, false},
+		"Savepoint": {func(ctx context.Context, m *jobmanager.Manager) error {
+			_, err := m.CreateSavepoint(ctx, "job", "late")
+			return err
+		}, true},
+	} {
+		for step, there := range map[string]bool{"write": false, "ack": true} {
+			t.Run(name+"/"+step, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := start(t, counter)
+					c.Deploy(c.Job("job", "v1", 1))
+					if _, err := c.Jobs.Stop(t.Context(), "job"); err != nil {
+						t.Fatal(err)
+					}
+					deleteInDoubt(t, c, step)
+					if err := test.next(t.Context(), c.Jobs); (err != nil) != (there && test.needsJob) {
+						t.Errorf("what follows: %v", err)
+					}
+					time.Sleep(time.Minute)
+					if view, err := c.Jobs.Job(t.Context(), "job"); (err != nil) != (there || name == "Delete") {
+						t.Errorf("the job is %q: %v", view.State, err)
+					}
+					c.Deploy(c.Job("job", "v1", 1))
+				})
+			})
+		}
+	}
+}
+
+func TestAJobThatWaitsIsNotCalledDeployedBehindItsTombstone(t *testing.T) {
+	for name, deploys := range map[string]bool{"DeployedAgain": true, "LeftAlone": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, counter)
+				job := c.Job("job", "v1", 1)
+				job.Restart = functions.Restart{Strategy: "fixed-delay", Delay: time.Hour}
+				c.Deploy(job)
+				c.Fault(noRoom("write"))
+				c.Call("t/counter", "ann", "1")
+				inStateSoon(t, c, jobmanager.Restarting)
+				deleteInDoubt(t, c, "ack")
+				if deploys {
+					if view, err := c.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{}); err == nil {
+						t.Errorf("deployed: %+v", view)
+					}
+				}
+				time.Sleep(time.Minute)
+				if view, err := c.Jobs.Job(t.Context(), "job"); err == nil {
+					t.Errorf("the job is %s", view.State)
+				}
+			})
+		})
 	}
 }

@@ -141,34 +141,6 @@ func TestAFailedJobThatCouldNotBeDeletedStaysAtRest(t *testing.T) {
 	})
 }
 
-// The next JobManager may have read the tombstone, and removed the state: the job would come back without.
-func TestADeletionInDoubtIsNotTakenBackWhenItsTombstoneIsThere(t *testing.T) {
-	for step, stays := range map[string]bool{"write": true, "ack": false} {
-		synctest.Test(t, func(t *testing.T) {
-			c := start(t, counter)
-			c.Deploy(c.Job("job", "v1", 1))
-			if _, err := c.Jobs.Stop(t.Context(), "job"); err != nil {
-				t.Fatal(err)
-			}
-			c.Fault(func(at, name string) error {
-				if at == step && strings.HasPrefix(name, "registry/") {
-					return syscall.EIO
-				}
-				return nil
-			})
-			if err := c.Jobs.Delete(t.Context(), "job"); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "may be deleted") {
-				t.Fatal(err)
-			}
-			c.Fault(nil)
-			time.Sleep(time.Minute)
-			if view, err := c.Jobs.Job(t.Context(), "job"); (err == nil) != stays {
-				t.Errorf("%s has failed, and the job is %q: %v", step, view.State, err)
-			}
-			c.Deploy(c.Job("job", "v1", 1))
-		})
-	}
-}
-
 func TestALossOfPowerDoesNotTakeBackTheEndOfAJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, counter)

@@ -120,7 +120,7 @@ func (j *master) putOff(cause error) {
 }
 
 // takeBack ends a deployment whose first attempt failed: the version before it runs again, unless the job was down, and of a job that had none
-// nothing is left. When that cannot be written the version stays, and the next attempt runs it.
+// nothing is left. When that is not written the version stays, and the next attempt runs it.
 func (j *master) takeBack(ctx context.Context, cause error) error {
 	c := j.change
 	if c.previous == 0 {
@@ -279,6 +279,9 @@ func (j *master) resume(ctx context.Context) error {
 // revive starts a job that is meant to run, does not, and is deployed again as it is: its modules may have been mended by that.
 func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
 	_, err := m.verb(ctx, view.Job, func(ctx context.Context, j *master) error {
+		if err := j.alive(ctx); err != nil {
+			return err
+		}
 		if j.phase != idle || j.record.Desired != wantRunning || j.record.Current != view.Version {
 			return nil
 		}

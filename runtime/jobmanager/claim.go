@@ -30,9 +30,10 @@ func (j *master) save(ctx context.Context, r *record) error {
 	if !j.claimed {
 		j.claimedWith = r.Sequence
 	}
-	*j.record, j.claimed, j.doubted = *r, true, false
+	*j.record, j.claimed, j.doubted, j.dying = *r, true, false, false
 	if r.Deleted && !deletes { // a tombstone in doubt was there
 		j.bury(ctx)
+		j.finishChange(DeployedView{}, unknownJob(j.name))
 		return unknownJob(j.name)
 	}
 	j.own()

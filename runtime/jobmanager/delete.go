@@ -20,6 +20,11 @@ func (j *master) remove(ctx context.Context) error {
 		return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
 			fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saving.savepoint.Name, j.name))
 	}
+	if err := j.alive(ctx); j.ended {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	if err := j.reread(ctx); err != nil {
 		return err
 	}
@@ -27,6 +32,14 @@ func (j *master) remove(ctx context.Context) error {
 		return err
 	}
 	return j.discard(ctx)
+}
+
+// alive finds out what came of a deletion in doubt, for who relies on the job and writes no record.
+func (j *master) alive(ctx context.Context) error {
+	if !j.dying {
+		return nil
+	}
+	return j.claim(ctx)
 }
 
 // reread begins a term of a job at rest whose last one ended in doubt, or that failed. A log that is damaged stays unread.
@@ -59,7 +72,7 @@ func (j *master) discard(ctx context.Context) error {
 	r := *j.record
 	r.Deleted, r.DeletedAt = true, time.Now()
 	if err := j.save(ctx, &r); err != nil {
-		if j.doubted {
+		if j.dying = j.doubted; j.dying {
 			return fmt.Errorf("%w; the job may be deleted all the same: weir jobs shows it in some seconds", err)
 		}
 		return err

@@ -48,6 +48,7 @@ type master struct {
 	record    *record
 	claimed   bool  // this term has written the newest record: see claim
 	doubted   bool  // above the newest record there may be one that says what was refused
+	dying     bool  // that may be a tombstone
 	lacking   error // what the record lacked when it was loaded: the job does not begin by itself
 
 	inherits bool      // nothing was done yet with what an earlier leader may have left running
@@ -438,6 +439,16 @@ func (j *master) schedule(at time.Time) {
 
 func (j *master) tick(ctx context.Context) error {
 	j.retryAt = time.Time{}
+	if j.doubted && (j.phase != waiting || j.dying) { // and maybe no manifest follows
+		err := j.claim(ctx)
+		if behind(err) != nil || j.ended {
+			return behind(err)
+		}
+		if err != nil {
+			j.log.Warn("what is wanted of the job is not written yet", "err", err)
+			j.schedule(time.Now().Add(slotRetry))
+		}
+	}
 	if j.phase == waiting {
 		if time.Now().Before(j.notBefore) { // a wake of the coordinator of the attempt before
 			j.schedule(j.notBefore)
@@ -447,16 +458,6 @@ func (j *master) tick(ctx context.Context) error {
 			return j.leave(ctx)
 		}
 		return j.goOn(ctx)
-	}
-	if j.doubted { // and maybe no manifest follows
-		err := j.claim(ctx)
-		if behind(err) != nil || j.ended {
-			return behind(err)
-		}
-		if err != nil {
-			j.log.Warn("what is wanted of the job is not written yet", "err", err)
-			j.schedule(time.Now().Add(slotRetry))
-		}
 	}
 	if j.coordinator != nil {
 		return j.step(ctx, ticked{})

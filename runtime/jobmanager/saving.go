@@ -67,6 +67,9 @@ func (j *master) beginSaving(ctx context.Context, name string, answer func(savin
 
 // savable says whether an epoch has to be cut for a savepoint, or why there can be none now.
 func (j *master) savable(ctx context.Context) (runs bool, err error) {
+	if err := j.alive(ctx); err != nil {
+		return false, err
+	}
 	switch {
 	case j.phase == running && j.record.Desired == wantRunning && j.change == nil && j.afterFinal == nil && !j.draining:
 		return true, nil
