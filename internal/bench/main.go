@@ -217,6 +217,7 @@ func (b *bench) startKafka(ctx context.Context) error {
 	}
 	b.broker, err = kafkabroker.Start(ctx, kafkabroker.Config{
 		Version: b.kafkaVersion, Dir: filepath.Join(b.dir, "broker"), Port: brokerPort, Cache: filepath.Join(cache, "weir-kafka"), Heap: kafkabroker.UsualHeap,
+		Settings: []string{kafkabroker.DeletesAtOnce},
 	})
 	if err != nil {
 		return fmt.Errorf("start kafka: %w", err)

@@ -47,6 +47,10 @@ var performance = []string{
 	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
 }
 
+// DeletesAtOnce is a setting for measurements. By default the files of a deleted topic go a minute later, in the middle of the next
+// run, and a disk that is told to discard gigabytes holds up every sync for seconds.
+const DeletesAtOnce = "log.segment.delete.delay.ms=100"
+
 // Config says what to run and where.
 type Config struct {
 	Version string // Version or Older; empty is Version

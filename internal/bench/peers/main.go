@@ -243,6 +243,7 @@ func (c *contest) startKafka(ctx context.Context) (*kafkabroker.Broker, error) {
 	}
 	broker, err := kafkabroker.Start(ctx, kafkabroker.Config{
 		Dir: filepath.Join(c.dir, "broker"), Port: brokerPort, Cache: filepath.Join(cache, "weir-kafka"), Heap: kafkabroker.UsualHeap,
+		Settings: []string{kafkabroker.DeletesAtOnce},
 	})
 	if err != nil {
 		return nil, err
