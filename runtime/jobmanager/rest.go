@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -68,7 +67,7 @@ func (j *master) rest(ctx context.Context) error {
 	}
 	// One that was only read may have been written in doubt. If a loss of power took it back, the job would run on beyond a savepoint of its end.
 	if j.claimedBy == 0 {
-		if err := j.manager.config.Storage.Sync(ctx, path.Clean(filesPrefix(j.record.UID))); err != nil {
+		if err := j.manifests.Sync(ctx); err != nil {
 			return fmt.Errorf("sync manifest %d: %w", j.manifest.Number, err)
 		}
 	}

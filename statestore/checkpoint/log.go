@@ -349,6 +349,11 @@ func (l *Log) Reclaim(ctx context.Context, left func(name string) bool) error {
 	return nil
 }
 
+// Sync makes the log durable as it is seen: without the manifests that were swept, and with one whose Append has ended in doubt.
+func (l *Log) Sync(ctx context.Context) error {
+	return l.storage.Sync(ctx, strings.TrimSuffix(l.prefix, "/"))
+}
+
 // Sweep deletes the manifests before the oldest that is to stay, then every file that only deleted manifests named, what earlier
 // terms left over, and what Reclaim was given. It never deletes what a kept manifest names, nor what inUse says is needed: files of
 // the epoch in progress, of a fold that runs, of savepoints. When a kept manifest cannot be read nothing is deleted. One Sweep runs
@@ -382,7 +387,7 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 		l.forget(number)
 	}
 	// A manifest that a power loss brings back has to find its files.
-	if err := l.storage.Sync(ctx, strings.TrimSuffix(l.prefix, "/")); err != nil {
+	if err := l.Sync(ctx); err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
 	for _, name := range l.leftover() {
