@@ -69,7 +69,11 @@ const annHas7 = `[{"name":"sum","type":"int64","present":true,"value":7},{"name"
 	`{"name":"profile","type":"json","present":true,"value":{"vip":true}},{"name":"raw","type":"bytes","present":true,"value":"/wA="}]`
 
 func TestStateIsShownAsItsTypesSay(t *testing.T) {
-	c := start(t, bank)
+	onEveryBackend(t, bank, shownAsTypesSay)
+}
+
+func shownAsTypesSay(t *testing.T, backed *backed) {
+	c := backed.Cluster
 	c.Deploy(c.Job("job", "v1", 2))
 	c.Call("t/account", "ann", "7")
 	for _, read := range []jobmanager.StateRead{{}, {Committed: true}} {
@@ -190,7 +194,11 @@ func pages(t *testing.T, c *runtimetest.Cluster, r jobmanager.KeyRange, between 
 }
 
 func TestKeysAreListedOnceThoughOthersComeBetweenPages(t *testing.T) {
-	c := start(t, bank)
+	onEveryBackend(t, bank, listedOnce)
+}
+
+func listedOnce(t *testing.T, backed *backed) {
+	c := backed.Cluster
 	c.Deploy(c.Job("job", "v1", 3))
 	var want []string
 	for i := range 60 {
@@ -278,7 +286,11 @@ func edit(t *testing.T, c *runtimetest.Cluster, function functions.TypeName, key
 }
 
 func TestStateIsEditedInPlaceOfItsFunctionAndTheEventsSayWhoAsked(t *testing.T) {
-	c := start(t, bank)
+	onEveryBackend(t, bank, editedInPlace)
+}
+
+func editedInPlace(t *testing.T, backed *backed) {
+	c := backed.Cluster
 	c.Deploy(c.Job("job", "v1", 2))
 	c.Call("t/account", "ann", "7")
 	set := jobmanager.StateEdit{State: "sum", Form: jobmanager.FormText, Value: []byte("41"), By: "joe"}
