@@ -415,3 +415,21 @@ func TestAJobWhoseOutputWasDiscardedCanBeSaved(t *testing.T) {
 		t.Fatalf("%+v %v", s, err)
 	}
 }
+
+func TestNothingIsLeftOfAStartFromASavepointWhoseStateIsDamaged(t *testing.T) {
+	c := start(t, counter)
+	c.Deploy(c.Job("job", "v1", 2))
+	callAll(t, c, 1)
+	if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "s"); err != nil {
+		t.Fatal(err)
+	}
+	names, err := c.Storage.List(t.Context(), "savepoints/s/state-")
+	if err != nil || len(names) != 1 {
+		t.Fatalf("%v %v", names, err)
+	}
+	c.Storage.Flip(names[0], 100)
+	_, err = c.Jobs.Deploy(t.Context(), fork(c, "second", 1, "t/counter"), jobmanager.DeployOptions{Savepoint: "s"})
+	refused(t, err, "version-does-not-run", names[0], "damaged")
+	_, err = c.Jobs.Job(t.Context(), "second")
+	refused(t, err, "unknown-job")
+}
