@@ -81,7 +81,7 @@ func noteState(adopted, loaded *atomic.Uint64) func(*taskmanager.Config) {
 
 func (s *keptState) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
 	adopts := s.Backend.Adopt(group, from.(*keptState).Backend)
-	if adopts {
+	if adopts && from.(*keptState).sealed { // else it was read ahead
 		s.adopted.Or(1 << group)
 	}
 	return adopts

@@ -56,8 +56,8 @@ type Backend interface {
 	// Sealed.Undo. It keeps nothing of the block.
 	Load(group functions.KeyGroup, block []byte) error
 	// Adopt takes a key group as it is over from another backend, in place of loading it, and copies nothing. It is called
-	// before any Load, Read or Write, and behind the other's last Seal, which from then on is only adopted from and closed. False,
-	// and the other still has the group, when this backend cannot.
+	// before any Load, Read or Write, and behind the other's last Seal, or its last Load if it was never written; that from then on is only adopted from and
+	// closed. Later deltas of the group may be loaded. False, and the other still has the group, when this backend cannot.
 	Adopt(group functions.KeyGroup, from Backend) bool
 	// Read fills Value, Present and Expires of every entry. An entry expired at now (unix ms) is absent. What it takes is given back in
 	// the background, some of it in each epoch, and never stands in a delta. That is only what has expired at the last now: a

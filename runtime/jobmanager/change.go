@@ -23,12 +23,14 @@ type change struct {
 	question uint64          // that was asked before anything of the running version ends
 	waiting  map[string]bool // who has not answered it
 	places   []string        // where its tasks are to come, once that is known
-	release  func()          // gives back what is kept of the quota for it; nil of a job's first version
-	kept     bool            // slots may be kept for the version beside those of the attempt
-	doubtful uint64          // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
-	late     time.Time       // when a term first ended with its version as the current one
-	before   record          // until the version became the current one
-	failed   string          // why the job was down then, of one that had given up
+	equipped bool            // TaskManagers were asked for what tasks need there
+	asked    time.Time
+	release  func()    // gives back what is kept of the quota for it; nil of a job's first version
+	kept     bool      // slots may be kept for the version beside those of the attempt
+	doubtful uint64    // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
+	late     time.Time // when a term first ended with its version as the current one
+	before   record    // until the version became the current one
+	failed   string    // why the job was down then, of one that had given up
 	view     func(checkpoint uint64, restarted bool) DeployedView
 	done     chan<- changed
 }
@@ -62,6 +64,9 @@ func (j *master) finishChange(view DeployedView, err error) {
 	}
 	if c.kept {
 		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
+	}
+	if j.warming != nil && !c.begun(j.record) {
+		j.cool(nil)
 	}
 	c.done <- changed{view: view, err: err}
 }
@@ -184,10 +189,13 @@ func (j *master) uses(taskManager string) bool {
 
 // move begins another attempt, behind a final epoch, so that tasks come to other slots. Whatever else is under way goes first.
 func (j *master) move(ctx context.Context, why string) error {
-	if j.phase != running || j.change != nil || j.afterFinal != nil || j.afterPublished != nil || j.draining {
+	if j.phase != running || j.change != nil || j.ends() || j.warming != nil {
 		return nil
 	}
 	j.note(eventMoving, why)
+	if j.warmForMove(ctx) {
+		return nil
+	}
 	return j.restart(ctx)
 }
 

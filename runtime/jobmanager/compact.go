@@ -55,10 +55,10 @@ func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newD
 
 // compact asks for a fold when the manifest names too many bytes of changes, and for a join when it names too many files or
 // holds too many bytes of them itself. One of each runs at a time. A join may begin beside a fold, which can take many
-// seconds, with deltas that are not the fold's; a fold takes all deltas, and waits for a join to end.
+// seconds, with deltas that are not the fold's; a fold takes all deltas, and waits for a join to end, and for a warm-up, which needs them.
 func (j *master) compact() {
 	now := time.Now()
-	if j.fold == nil && j.join == nil && !now.Before(j.foldAfter) && (checkpoint.FoldNeeded(j.manifest) || j.borrows()) {
+	if j.fold == nil && j.join == nil && j.warming == nil && !now.Before(j.foldAfter) && (checkpoint.FoldNeeded(j.manifest) || j.borrows()) {
 		j.fold = j.ask(j.manifest.Deltas, false)
 	}
 	folding := 0 // deltas at the front of the manifest's, which no join touches

@@ -40,6 +40,7 @@ const (
 	eventOvertaken        = "overtaken" // another JobManager has written, and the job is read again
 	eventDrained          = "drained"   // its JobManager ends
 	eventMoving           = "moving"
+	eventWarming          = "warming" // TaskManagers read what is to come to them
 	eventTakenOver        = "taken-over"
 	eventNotTakenOver     = "not-taken-over"
 	eventCheckpointFailed = "checkpoint-failed"

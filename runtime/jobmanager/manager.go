@@ -28,7 +28,7 @@ import (
 // resourceManager is the role that slots are asked of: in this process its endpoint has the number of leadership that this one has.
 const resourceManager = "resourcemanager"
 
-// Config is what a Manager is made of; all of it but Reach, Forget, Dispatch, Resources, Inline, Reconcile, Superseded, Meter and Tracing is required.
+// Config is what a Manager is made of; all of it but Reach, Forget, Dispatch, Resources, Inline, Behind, Reconcile, Superseded, Meter and Tracing is required.
 type Config struct {
 	Storage checkpoint.Storage
 	Cores   int // CPUs that epochs of interval auto take their share of
@@ -47,6 +47,8 @@ type Config struct {
 	Resources string
 	// Inline is how many bytes of an epoch its manifest may hold itself: 0 is checkpoint.InlineBytes, a negative number none.
 	Inline int
+	// Behind is how many bytes of changes a TaskManager that reads key groups ahead may lack at the barrier: 0 is 4 MiB. Below 0 nothing is read ahead.
+	Behind int64
 	// Reconcile is how long a JobManager that begins to lead waits for the tasks of a job to report; 0 is 3 s.
 	Reconcile time.Duration
 	// Superseded says whether another JobManager leads by now; nil is never. It is asked when somebody else has written.
@@ -299,6 +301,8 @@ func attemptOf(message wire.Message) wire.Attempt {
 	case *wire.Adopted:
 		return a.Attempt
 	case *wire.Prepared:
+		return a.Attempt
+	case *wire.Warmed:
 		return a.Attempt
 	case *wire.Failed:
 		return a.Attempt

@@ -92,6 +92,7 @@ type master struct {
 	answeredFinal  map[string]bool
 	draining       bool           // the process is about to end: nothing follows a halt
 	change         *change        // a deployment under way
+	warming        *warming       // nil: none is under way
 	refusedRecord  *wire.Refused  // what suspended the job
 	diverting      []wire.Refused // records that the next attempt sends to the dead-letter topic
 	fold, join     *compaction    // under way, or done and not in a manifest yet
@@ -170,6 +171,9 @@ func (j *master) run(ctx context.Context) error {
 // guard ends the term of this job when its coordinator can no longer know what is committed. One that fails because the process ends
 // gives no orders any more: the JobManager that leads next takes the tasks over.
 func (j *master) guard(ctx context.Context, err error) {
+	if err == nil {
+		err = j.goOnWarming(ctx)
+	}
 	if err != nil && ctx.Err() == nil {
 		j.broken(err)
 	}
@@ -198,6 +202,7 @@ func (j *master) open(ctx context.Context) error {
 // read begins a term: it reads the latest manifest, or what the job begins with. Until that is known nothing can be written.
 func (j *master) read(ctx context.Context) error {
 	j.manifest, j.claimedBy = nil, 0
+	j.cool(nil) // what was read ahead may not be in the past of this log
 	j.manifests = checkpoint.OpenLog(j.manager.config.Storage, filesPrefix(j.record.UID))
 	latest, err := j.manifests.Latest(ctx)
 	if err != nil {
@@ -292,14 +297,14 @@ func (j *master) granted(places []wire.Place) {
 	}
 	j.manager.quotas.place(j.name, j.workers)
 	v := j.version()
-	lanes, away := j.orphans(), j.away()
+	lanes, away, warm := j.orphans(), j.away(), j.cool(j.workers)
 	j.settled = false
 	j.phase, j.waitingFor = deploying, ""
 	j.note(eventStarting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
 		j.manager.endpoint.Send(place, &wire.Deploy{
 			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: filesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
-			Places: places, Widest: j.widest,
+			Places: places, Widest: j.widest, Warm: warm,
 		})
 		lanes = nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
@@ -29,7 +30,7 @@ func (j *master) deploy(ctx context.Context, next *deployedVersion, view func(ui
 		done <- changed{err: err}
 		return nil
 	}
-	j.change = &change{version: next.Number, next: next, previous: j.record.Current, release: release, view: view, done: done}
+	j.change = &change{version: next.Number, next: next, previous: j.record.Current, asked: time.Now(), release: release, view: view, done: done}
 	if j.phase != running || j.ends() {
 		return j.replace(ctx)
 	}
@@ -77,7 +78,10 @@ func (j *master) prepared(ctx context.Context, from string, question uint64, ref
 	switch {
 	case len(c.waiting) > 0:
 		return nil
-	case !c.swap && j.equip():
+	case !c.swap && !c.equipped && j.equip():
+		return nil
+	case !c.swap && j.phase == running && !j.ends() && j.warm(c.next, c.asked, j.replace):
+		j.warmAt(c.places)
 		return nil
 	case !c.swap:
 		return j.replace(ctx)
@@ -99,7 +103,7 @@ func (j *master) equip() bool {
 			tasks[c.places[task]] = append(tasks[c.places[task]], task)
 		}
 	}
-	c.places = nil
+	c.equipped = true
 	j.nextQuery++
 	c.question = j.nextQuery
 	for w, theirs := range tasks {
@@ -147,6 +151,7 @@ func (j *master) vacate(ctx context.Context, taskManager string) error {
 	if c := j.change; c != nil && c.waiting[j.manager.resources] {
 		j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the version has waited for slots, and the job has to move", why+"; "+j.unchanged()+"; deploy again"))
 	}
+	defer func() { j.warming.hurry() }()
 	return j.move(ctx, why)
 }
 

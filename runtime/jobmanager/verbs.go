@@ -37,6 +37,8 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return j.deployed(ctx, from, c)
 	case *wire.Prepared:
 		return j.prepared(ctx, from, c.ID, j.loaded(c))
+	case *wire.Warmed:
+		j.warmed(from, c)
 	case *wire.Reserved:
 		if j.change != nil && j.change.question == c.ID {
 			j.change.places = c.Places
@@ -123,6 +125,7 @@ func (j *master) haltedByAll(ctx context.Context) error {
 
 // lost ends the attempt after the loss of a TaskManager: nobody waits for what it would have said.
 func (j *master) lost(ctx context.Context, taskManager string) error {
+	j.warming.without(taskManager)
 	if _, uses := j.workers[taskManager]; !uses {
 		if j.takeover != nil {
 			delete(j.takeover.reports, taskManager)

@@ -108,10 +108,7 @@ func (s *left) back(trigger uint64) error {
 	for last := len(s.changes) - 1; last >= 0 && s.changes[last].trigger > trigger; last-- {
 		if c := s.changes[last]; len(c.Blocks) > 0 && !planted.Is(planted.ChangesNotTakenBack) {
 			for _, block := range c.Undo() {
-				if err := s.Load(block.Group, block.Bytes); err != nil {
-					return err
-				}
-				if err := s.alarms.load(block.Group, block.Bytes); err != nil {
+				if err := s.load(block.Group, block.Bytes); err != nil {
 					return err
 				}
 			}
@@ -120,6 +117,14 @@ func (s *left) back(trigger uint64) error {
 		s.changes = s.changes[:last]
 	}
 	return nil
+}
+
+// load takes a block of the state. It is called as statestore.Backend says.
+func (s *left) load(group functions.KeyGroup, block []byte) error {
+	if err := s.Load(group, block); err != nil {
+		return err
+	}
+	return s.alarms.load(group, block)
 }
 
 // drop frees the state of a task.
@@ -174,13 +179,14 @@ func (k *kept) back(m *checkpoint.Manifest) bool {
 	return true
 }
 
-// restoreState gives every task its key groups: those that the attempt before has left in this process as they are, and the
-// others from this host's disk and the storage, in parallel.
+// restoreState gives every task its key groups: those that the attempt before has left in this process as they are, those that were read
+// ahead with what has changed since, and the others from this host's disk and the storage, in parallel.
 func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error {
 	w.follow(m)
 	missing := w.adoptState(m)
+	ahead := w.adoptWarm(ctx, m, missing)
 	for i, t := range w.local {
-		if err := t.restore(ctx, m, missing[i]); err != nil {
+		if err := t.restore(ctx, m, missing[i], ahead); err != nil {
 			return fmt.Errorf("restore state of task %d: %w", t.id, err)
 		}
 		t.alarms.begin()
@@ -200,6 +206,19 @@ func (t *task) load(group functions.KeyGroup, block []byte) error {
 // groupRange is a range of key groups, half open.
 type groupRange struct{ from, to functions.KeyGroup }
 
+// withGroup adds a key group that is above all of the ranges.
+func withGroup(ranges []groupRange, group functions.KeyGroup) []groupRange {
+	if n := len(ranges); n > 0 && ranges[n-1].to == group {
+		ranges[n-1].to++
+		return ranges
+	}
+	return append(ranges, groupRange{group, group + 1})
+}
+
+func hasGroup(ranges []groupRange, group functions.KeyGroup) bool {
+	return slices.ContainsFunc(ranges, func(r groupRange) bool { return r.from <= group && group < r.to })
+}
+
 // adoptState takes from what was kept, closes the rest, and says what each task lacks.
 func (w *worker) adoptState(m *checkpoint.Manifest) [][]groupRange {
 	k := w.inherited
@@ -210,15 +229,9 @@ func (w *worker) adoptState(m *checkpoint.Manifest) [][]groupRange {
 	for i, t := range w.local {
 		from, to := functions.Range(t.id, t.groups, t.tasks)
 		for at := from; at < to; at++ {
-			group := functions.KeyGroup(at)
-			if usable && k.give(group, t) {
-				continue
+			if group := functions.KeyGroup(at); !usable || !k.give(group, t) {
+				missing[i] = withGroup(missing[i], group)
 			}
-			if n := len(missing[i]); n > 0 && missing[i][n-1].to == group {
-				missing[i][n-1].to++
-				continue
-			}
-			missing[i] = append(missing[i], groupRange{group, group + 1})
 		}
 	}
 	return missing

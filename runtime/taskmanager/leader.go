@@ -73,6 +73,9 @@ func (m *Manager) follow(number uint64) {
 	if current := m.leader.Load(); current == nil || current.number != number {
 		m.leader.Store(m.newLeader(number))
 		m.log.Info("jobmanager leads", "leadership", number)
+		for job := range m.standbys { // it knows of none
+			m.dropStandby(job)
+		}
 	}
 	m.leaderless, m.freed = time.Time{}, 0
 	m.offer()

@@ -69,12 +69,12 @@ type Config struct {
 type StateRequest struct {
 	Backend  string               // as the job names it
 	Job      string               // its uid
-	Attempt  uint64               // each has a higher one
+	Attempt  uint64               // each has a higher one; 0: the state is only loaded and adopted from, which that in Redis never is
 	From, To functions.KeyGroup   // half open
 	States   []functions.StateKey // by number; later versions of the job may add some
 	Undo     bool                 // other TaskManagers may be lost, and the state here taken back: see statestore.Sealed
 	Reserved int64                // bytes of this TaskManager's memory that are the task's; 0 when the job names none, or nothing is reserved here
-	// Go runs what the backend does beside its task. Its context ends with the attempt, and its error ends that.
+	// Go runs what the backend does beside its task. Its context ends with the attempt, and its error ends that. It is nil without one.
 	Go  func(run func(context.Context) error)
 	Log *slog.Logger
 }
@@ -110,7 +110,8 @@ type Manager struct {
 	stale       atomic.Uint64 // control messages dropped
 	workers     map[wire.Attempt]*worker
 	ended       *wire.Inbox[*worker]
-	kept        map[string]*kept // by job: state of tasks that have ended, for the next attempt
+	kept        map[string]*kept    // by job: state of tasks that have ended, for the next attempt
+	standbys    map[string]*standby // by job
 	resting     resting
 	tenants     map[string]*tenant  // by namespace: all that had a task here
 	lookouts    map[string]*lookout // by the keys of their clusters
@@ -138,7 +139,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m := &Manager{
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
-		workers: map[wire.Attempt]*worker{}, kept: map[string]*kept{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
+		workers: map[wire.Attempt]*worker{}, kept: map[string]*kept{}, standbys: map[string]*standby{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
 		tenants: map[string]*tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
 		leave: make(chan struct{}, 1), left: make(chan struct{}),
 	}
@@ -178,6 +179,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.makeRoom()
 			m.endGrace(now)
 			m.expireKept(now)
+			m.expireStandbys(now)
 			m.endHung()
 			m.keepLookouts(ctx, now)
 		case <-m.sightings.Ready():
@@ -274,6 +276,9 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
 		m.dropKept(c.Job)
+		m.dropStandby(c.Job)
+	case *wire.Warm:
+		m.standBy(ctx, c)
 	case *wire.Start:
 		m.pass(c.Attempt, c)
 	case *wire.Prepare:
@@ -330,7 +335,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 	ctx, cancel := context.WithCancel(ctx)
 	m.front.expect(d.Attempt.Job, &d.Version.Job)
 	w := newWorker(m, d, cancel)
-	w.inherited = m.kept[d.Attempt.Job]
+	w.inherited, w.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
 	delete(m.kept, d.Attempt.Job)
 	m.workers[d.Attempt] = w
 	ctx = pprof.WithLabels(ctx, pprof.Labels("job", d.Version.Job.Name))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -107,22 +108,29 @@ func (w *worker) openEgresses(ctx context.Context, group *errgroup.Group, d *wir
 	return nil
 }
 
+// stateRequest asks for the state of a task of a version, in no attempt yet.
+func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.Logger) *StateRequest {
+	from, to := functions.Range(task, v.Job.KeyGroups, v.Job.Parallelism)
+	if planted.Is(planted.RangesOverlap) {
+		to = min(to+1, v.Job.KeyGroups)
+	}
+	return &StateRequest{
+		Backend: v.Job.State.Kind(), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
+		States: v.Dictionary.States, Undo: c.Host != nil, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,
+	}
+}
+
 // makeTasks makes the tasks with empty state, connected to one another.
 func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.Deploy) error {
 	job := w.program.job
 	w.inboxes = make([]*wire.Inbox[[]byte], job.Parallelism)
 	for _, id := range d.Tasks {
 		wake := make(chan struct{}, 1)
-		from, to := functions.Range(id, job.KeyGroups, job.Parallelism)
-		if planted.Is(planted.RangesOverlap) {
-			to = min(to+1, job.KeyGroups)
-		}
 		log := w.log.With("task", id)
-		state, err := w.config.State(ctx, &StateRequest{
-			Backend: job.State.Kind(), Job: w.attempt.Job, Attempt: w.attempt.Attempt, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
-			States: d.Version.Dictionary.States, Undo: w.config.Host != nil, Reserved: min(job.Placement.PerTask.Memory, w.config.Offers.Memory), Log: log,
-			Go: func(run func(context.Context) error) { group.Go(func() error { return w.report(run(ctx)) }) },
-		})
+		request := w.config.stateRequest(w.attempt.Job, &d.Version, id, log)
+		request.Attempt = w.attempt.Attempt
+		request.Go = func(run func(context.Context) error) { group.Go(func() error { return w.report(run(ctx)) }) }
+		state, err := w.config.State(ctx, request)
 		if err != nil {
 			return fmt.Errorf("open state of task %d: %w", id, err)
 		}
@@ -130,7 +138,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			in: make([]inbound, job.Parallelism), out: make([]outbound, job.Parallelism),
-			state: state, program: w.program, alarms: newAlarms(from, to, state), batches: make([]batch, len(w.program.modules)),
+			state: state, program: w.program, alarms: newAlarms(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
 			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: account{tenant: w.tenant}, meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		w.local = append(w.local, t)

@@ -41,10 +41,13 @@ func (w *worker) tellFolded(number uint64) {
 	}
 }
 
-// restore reads key groups as a manifest has them: of those that this host has kept, only what has changed since.
-func (t *task) restore(ctx context.Context, m *checkpoint.Manifest, missing []groupRange) error {
+// restore reads key groups as a manifest has them: of those that were read ahead, or that this host has kept, only what has changed since.
+func (t *task) restore(ctx context.Context, m *checkpoint.Manifest, missing []groupRange, ahead map[functions.KeyGroup]uint64) error {
 	var resumed atomic.Int64
 	since := func(group functions.KeyGroup) (uint64, error) {
+		if number, read := ahead[group]; read {
+			return number, nil
+		}
 		number, err := t.resume(group, m)
 		if number > 0 {
 			resumed.Add(1)

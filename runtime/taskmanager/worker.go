@@ -80,6 +80,7 @@ type worker struct {
 	last        cut          // the last epoch that is known to be committed
 	loaded      bool         // the tasks have their state
 	inherited   *kept        // what the attempt before has left here; nil once tasks have it
+	standby     *standby     // has read ahead for this attempt; nil: nobody
 	kept        *kept        // at the end: for the next attempt
 	ending      atomic.Bool  // the same, for the egress's goroutines
 	unsent      atomic.Int64 // batches of at-least-once output that no broker has yet; of any goroutine
@@ -394,6 +395,9 @@ func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 func (w *worker) close(ctx context.Context) {
 	w.manager.instruments.leave(w)
 	w.inboxClose()
+	if w.standby != nil {
+		w.standby.cancel()
+	}
 	if w.exchange != nil {
 		w.exchange.Close()
 	}

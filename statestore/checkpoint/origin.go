@@ -34,6 +34,17 @@ func Latest(files []FileRef) (number uint64) {
 	return number
 }
 
+// Since is how many bytes of state the deltas of m have that hold a change of after an earlier manifest of its log. Whoever has the state of that
+// one gets m's by them, unless a base has come since that has later changes, and not what they delete: then ok is false.
+func (m *Manifest) Since(number uint64) (bytes int64, ok bool) {
+	for _, delta := range m.Deltas {
+		if delta.Number > number {
+			bytes += blocks(delta)
+		}
+	}
+	return bytes, Latest(m.Bases) <= number
+}
+
 // Continues says that a point is in the past of m, and that its deltas have every change since.
 func (m *Manifest) Continues(p statestore.Point) bool {
 	until := m.LastEpoch()

@@ -13,7 +13,7 @@ import (
 const adoptRounds = 6
 
 // adopts has key groups change their backends with what a test has prepared in them: what is deleted and not forgotten yet, what
-// expires, values of every kind. A backend that cannot adopt is loaded.
+// expires, values of every kind. Some rounds hand on what was read ahead. A backend that cannot adopt is loaded.
 func adopts(t *testing.T, open opener) {
 	owners := []subject{{t, open.open(t)}}
 	var sealed [Groups][]statestore.Block
@@ -55,10 +55,40 @@ func adopts(t *testing.T, open opener) {
 		if fmt.Sprint(entries) != fmt.Sprint(changed) {
 			t.Fatalf("round %d: %d entries sealed, %d were changed", round, len(entries), len(changed))
 		}
-		owners = handOver(t, open, owners, 1+(round+1)%2, &sealed)
+		if round%3 == 2 {
+			closeAll(owners)
+			owners = handOver(t, open, []subject{readAhead(t, open, &sealed)}, 1+(round+1)%2, &sealed)
+			catchUp(owners, &sealed)
+		} else {
+			owners = handOver(t, open, owners, 1+(round+1)%2, &sealed)
+		}
 		sameAsTwin(t, owners, twin, 100*int64(round))
 	}
 	closeAll(owners)
+}
+
+// readAhead is a backend that is only loaded, with the first half of each group's blocks.
+func readAhead(t *testing.T, open opener, sealed *[Groups][]statestore.Block) subject {
+	s := subject{t, open.open(t)}
+	for _, blocks := range sealed {
+		s.loadAll(blocks[:len(blocks)/2])
+	}
+	return s
+}
+
+// catchUp loads what readAhead has left out.
+func catchUp(owners []subject, sealed *[Groups][]statestore.Block) {
+	for group, blocks := range sealed {
+		owners[group%len(owners)].loadAll(blocks[len(blocks)/2:])
+	}
+}
+
+func (s subject) loadAll(blocks []statestore.Block) {
+	for _, block := range blocks {
+		if err := s.Load(block.Group, block.Bytes); err != nil {
+			s.t.Fatal(err)
+		}
+	}
 }
 
 func closeAll(backends []subject) {
@@ -77,11 +107,7 @@ func handOver(t *testing.T, open opener, from []subject, n int, sealed *[Groups]
 	for group := range functions.KeyGroup(Groups) {
 		old, next := from[int(group)%len(from)], to[int(group)%n]
 		if !next.Adopt(group, old.Backend) {
-			for _, block := range sealed[group] {
-				if err := next.Load(group, block.Bytes); err != nil {
-					t.Fatal(err)
-				}
-			}
+			next.loadAll(sealed[group])
 			continue
 		}
 		if err := old.Each(group, 0, func(e statestore.Entry) bool {

@@ -71,6 +71,9 @@ func (c *custody) open(taskManager string, r *taskmanager.StateRequest) *owner {
 	attempt := wire.Attempt{Job: r.Job, Attempt: r.Attempt}
 	plan, owners := c.plans[attempt], c.owners[attempt]
 	o := &owner{Backend: memory.New(memory.Config{From: r.From, To: r.To, Undo: true}), custody: c, plan: plan, from: r.From, to: r.To}
+	if r.Attempt == 0 { // it reads ahead, and owns nothing
+		return o
+	}
 	for group := r.From; group < r.To; group++ {
 		planned := plan.Places[functions.Owner(group, keyGroups, plan.Version.Job.Parallelism)].Endpoint
 		if owners[group] != nil || planned != taskManager {

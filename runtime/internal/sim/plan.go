@@ -59,6 +59,9 @@ type plan struct {
 	// Of the eighth generation.
 	little int // bytes of an epoch's output that share one lane
 
+	// Of the ninth generation.
+	lacking int64 // bytes of changes that state which is read ahead may lack at the barrier; below 0 none is read
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -88,7 +91,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 		generation int
 		stream     uint64
 		draw       func(*rand.Rand)
-	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}} {
+	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}, {9, 0x3958, p.ninth}} {
 		if options.Generation == 0 || options.Generation >= later.generation {
 			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
 		}
@@ -101,7 +104,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 func newPlan(r *rand.Rand) plan {
 	p := plan{
 		taskManagers: 1 + r.IntN(2), parallelism: 1 + r.IntN(4), partitions: 1 + r.IntN(MaxPartitions),
-		attempts: 1, little: -1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
+		attempts: 1, little: -1, lacking: -1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
 		inputs: 4 + r.IntN(maxInputs-3), calls: r.IntN(maxCalls + 1), sources: 1 + r.IntN(maxSources),
 		kills: r.IntN(4), powerOff: r.IntN(101), pauses: r.IntN(3), behind: 1 << r.IntN(7), deploys: r.IntN(4), blinks: r.IntN(2) * r.IntN(2), full: r.IntN(2) * r.IntN(3),
 		events: 6 + r.IntN(30), time: 10 + r.IntN(60),
@@ -192,6 +195,9 @@ func (p *plan) eighth(r *rand.Rand) {
 		p.parallelism, p.interval, p.inputs = max(p.parallelism, 3), max(p.interval, time.Millisecond), max(p.inputs, maxInputs/2)
 	}
 }
+
+// ninth draws what the ninth generation has more than the eighth: key groups are read ahead of a move, in half of the runs in several rounds.
+func (p *plan) ninth(r *rand.Rand) { p.lacking = r.Int64N(2) }
 
 // String tells everything that the seed has drawn ahead of the run.
 func (p plan) String() string {

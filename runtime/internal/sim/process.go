@@ -147,7 +147,7 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	resources := resourcemanager.New(p.ends[0], resourcemanager.Config{Fixed: true, Log: log})
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
 	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
-		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.tasks[0].Dispatch, Log: log, Inline: w.plan.inline,
+		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.tasks[0].Dispatch, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
 		Check: func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
 		Letters: func(context.Context, *functions.Job, jobmanager.Selection) ([]jobmanager.Letter, error) {
 			return nil, errors.ErrUnsupported

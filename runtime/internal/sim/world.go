@@ -40,7 +40,7 @@ type Options struct {
 	Workload uint64
 	// Broker, when there is one, is where inputs come from and outputs go, instead of the run's own model.
 	Broker Broker
-	// Generation is which runs seeds make: 1 to 7 are those of before there was more to draw, 8 and 0 those of today. Seeds that
+	// Generation is which runs seeds make: 1 to 8 are those of before there was more to draw, 9 and 0 those of today. Seeds that
 	// are kept stay what they were.
 	Generation int
 	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.

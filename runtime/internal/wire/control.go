@@ -42,6 +42,8 @@ type (
 		Divert   []Refused            `json:"divert,omitempty"` // records of pending outboxes that go to the dead-letter topic instead
 		Places   []Place              `json:"places"`           // of each task of the job
 		Widest   int                  `json:"widest,omitempty"` // the most tasks that have run since the last epoch: lanes of all are fenced
+		// Warm is the ID of the warm-up, if any, whose manifests are in the past of this one.
+		Warm uint64 `json:"warm,omitempty"`
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
 	Start struct{ Attempt }
@@ -54,6 +56,15 @@ type (
 		Version Version `json:"version"`
 		Restart bool    `json:"restart,omitempty"`
 		Tasks   []int   `json:"tasks,omitempty"`
+	}
+	// Warm has a TaskManager read ahead what the job's next attempt is to have there, while this one runs: the modules of Version, and Groups as of
+	// Manifest. The answer is Warmed. Another one with the same ID brings them up to a later manifest; without a manifest they are given up.
+	Warm struct {
+		Attempt
+		ID       uint64               `json:"id"`
+		Version  Version              `json:"version"`
+		Groups   []functions.KeyGroup `json:"groups,omitempty"` // ascending
+		Manifest *checkpoint.Manifest `json:"manifest,omitempty"`
 	}
 	// Trigger starts an epoch's end: every task seals.
 	Trigger struct {
@@ -154,6 +165,11 @@ type (
 		ID    uint64 `json:"id"`
 		Error string `json:"error,omitempty"` // the attempt goes on with what it has
 		Away  string `json:"away,omitempty"`  // the same: a broker that the version needs does not answer
+	}
+	Warmed struct {
+		Attempt
+		ID    uint64 `json:"id"`
+		Error string `json:"error,omitempty"` // the next attempt reads all by itself
 	}
 	// Failed ends the attempt. Fatal says that a restart cannot help.
 	Failed struct {
@@ -344,8 +360,8 @@ type Line struct {
 // messages lists every control message by its name on the wire.
 var messages = func() map[string]reflect.Type {
 	byName := map[string]reflect.Type{}
-	for _, m := range []Message{Deploy{}, Start{}, Prepare{}, Trigger{}, Complete{}, Abort{}, Fold{}, Adopt{}, Free{}, Halt{}, Share{}, Forget{}, Query{},
-		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
+	for _, m := range []Message{Deploy{}, Start{}, Prepare{}, Warm{}, Trigger{}, Complete{}, Abort{}, Fold{}, Adopt{}, Free{}, Halt{}, Share{}, Forget{}, Query{},
+		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Warmed{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
 		Call{}, Reply{}} {
 		byName[reflect.TypeOf(m).Name()] = reflect.TypeOf(m)
@@ -356,11 +372,15 @@ var messages = func() map[string]reflect.Type {
 // holder is a message with whole files in it. They follow the JSON as they are.
 type holder interface{ files() *map[string][]byte } // nil where there is no place for any
 
-func (m *Deploy) files() *map[string][]byte {
-	if m.Manifest == nil {
+func (m *Deploy) files() *map[string][]byte { return filesOf(m.Manifest) }
+
+func (m *Warm) files() *map[string][]byte { return filesOf(m.Manifest) }
+
+func filesOf(m *checkpoint.Manifest) *map[string][]byte {
+	if m == nil {
 		return nil
 	}
-	return &m.Manifest.Inline
+	return &m.Inline
 }
 
 func (m *Fold) files() *map[string][]byte { return &m.Inline }

@@ -11,7 +11,7 @@ import (
 	"unicode"
 )
 
-// Version of the protocol. Processes of one major version work together: a minor one may add fields, which the others do not read, but
+// Version of the protocol. Releases of one major version work together: a minor one may add fields, which the others do not read, but
 // no messages and frames, since an unknown one ends the connection. The envelope and the verdict never change, so that every version can
 // tell every other one that they do not fit.
 const (

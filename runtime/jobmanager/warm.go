@@ -1,0 +1,203 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// warmBytes of changes may be left for the barrier: they are read in some 20 ms, which another round would take too.
+	warmBytes = 4 << 20
+	// warmRounds ends a warm-up that reads no faster than the job writes. One that does is done after two or three.
+	warmRounds = 6
+	// warmLimit is how long a deployment or a move may take until the barrier: whoever deploys has an answer within the two minutes that a call may
+	// take. What is not read by then is read while the job is silent.
+	warmLimit = 100 * time.Second
+	// leaveWarmLimit takes its place for a TaskManager that is about to end, and waits for 25 s.
+	leaveWarmLimit = 15 * time.Second
+)
+
+// warming is a warm-up (decision 074): TaskManagers read the key groups that are to come to them while the job runs on, in rounds, each of what has
+// changed during the one before. It is of use to the next attempt of this term, however this one ends.
+type warming struct {
+	id      uint64
+	change  *change      // that it is for; nil for a move
+	version wire.Version // that is to run
+	until   time.Time
+	then    func(context.Context) error // ends the attempt; nil once it was called
+
+	readers map[string][]functions.KeyGroup // by TaskManager; nil while it is not known where tasks will be
+	waiting map[string]bool                 // who has not answered this round
+	rounds  int
+	read    *checkpoint.Manifest // of this round, and pinned
+}
+
+// warm begins a warm-up, whose places follow. It says false when this JobManager makes none.
+func (j *master) warm(next *deployedVersion, since time.Time, then func(context.Context) error) bool {
+	if j.manager.config.Behind < 0 {
+		return false
+	}
+	j.cool(nil)
+	j.nextQuery++
+	j.warming = &warming{id: j.nextQuery, change: j.change, version: next.Version, until: since.Add(warmLimit), then: then}
+	return true
+}
+
+// warmAt says where the tasks of the warm-up are to be; nil where nobody knows.
+func (j *master) warmAt(places []string) {
+	w, job := j.warming, &j.warming.version.Job
+	w.readers, w.waiting = map[string][]functions.KeyGroup{}, map[string]bool{}
+	if places == nil {
+		return
+	}
+	for g := range job.KeyGroups {
+		group := functions.KeyGroup(g)
+		from, to := j.placeOf[functions.Owner(group, job.KeyGroups, len(j.placeOf))].Endpoint, places[functions.Owner(group, job.KeyGroups, len(places))]
+		_, works := j.workers[to]
+		switch {
+		case from == to || !j.manager.endpoint.Reaches(to):
+		case job.State.Kind() != functions.RedisState: // which each attempt writes anew
+			w.readers[to] = append(w.readers[to], group)
+		case !works:
+			w.readers[to] = nil // modules alone
+		}
+	}
+	if len(w.readers) > 0 {
+		j.note(eventWarming, w.String())
+	}
+}
+
+func (w *warming) String() string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(w.readers)) {
+		parts = append(parts, fmt.Sprintf("%d for %s", len(w.readers[name]), name))
+	}
+	return "key groups that are read ahead: " + strings.Join(parts, ", ")
+}
+
+// warmForMove begins a warm-up for this version, at the places that its tasks would get now.
+func (j *master) warmForMove(ctx context.Context) bool {
+	if !j.warm(j.version(), time.Now(), j.restart) {
+		return false
+	}
+	w, job := j.warming, &j.version().Job
+	question := &wire.Survey{Job: j.record.UID, Tasks: job.Parallelism, Placement: job.Placement}
+	j.manager.background.Go(func() error {
+		var places []string
+		if found, err := j.manager.survey(ctx, question); err == nil { // else the next attempt meets what is the matter
+			places = found.Places
+		}
+		j.inbox.Put(func(context.Context) error {
+			if j.warming == w && j.phase == running {
+				j.warmAt(places)
+			}
+			return nil
+		})
+		return nil
+	})
+	return true
+}
+
+// goOnWarming does what is next in the warm-up, behind whatever has happened to the job.
+func (j *master) goOnWarming(ctx context.Context) error {
+	w := j.warming
+	switch {
+	case w == nil:
+	case j.ended || j.phase == idle:
+		j.cool(nil)
+	case j.phase != running || j.ends():
+	case w.then == nil || w.change != j.change: // the attempt stays after all
+		j.cool(nil)
+	case !time.Now().Before(w.until):
+		j.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
+		return w.finish(ctx)
+	case w.readers == nil || len(w.waiting) > 0:
+		j.schedule(w.until)
+	case j.lagging():
+		j.round()
+	default:
+		return w.finish(ctx)
+	}
+	return nil
+}
+
+func (w *warming) finish(ctx context.Context) error {
+	then := w.then
+	w.then = nil
+	return then(ctx)
+}
+
+// lagging says that another round is worth its time.
+func (j *master) lagging() bool {
+	w := j.warming
+	if len(w.readers) == 0 || w.read == nil {
+		return len(w.readers) > 0
+	}
+	bytes, ok := j.manifest.Since(w.read.Number)
+	return ok && bytes > cmp.Or(j.manager.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
+}
+
+func (j *master) round() {
+	w, read := j.warming, *j.manifest
+	delete(j.pinned, w.read)
+	w.read, w.rounds = &read, w.rounds+1
+	j.pinned[w.read] = true
+	for name, groups := range w.readers {
+		w.waiting[name] = true
+		j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
+	}
+	j.schedule(w.until)
+}
+
+// warmed takes the answer to a round.
+func (j *master) warmed(from string, answer *wire.Warmed) {
+	w := j.warming
+	if w == nil || w.id != answer.ID {
+		return
+	}
+	delete(w.waiting, from)
+	if answer.Error != "" {
+		j.log.Warn("state is not read ahead", "taskmanager", from, "err", answer.Error)
+		w.without(from)
+	}
+}
+
+// without goes on without a TaskManager that has nothing any more. It may be called on nil.
+func (w *warming) without(taskManager string) {
+	if w != nil {
+		delete(w.waiting, taskManager)
+		delete(w.readers, taskManager)
+	}
+}
+
+// hurry has the tasks move in time for a TaskManager that is about to end. It may be called on nil.
+func (w *warming) hurry() {
+	if until := time.Now().Add(leaveWarmLimit); w != nil && until.Before(w.until) {
+		w.until = until
+	}
+}
+
+// cool ends the warm-up, if there is one, and returns its ID. TaskManagers give up what they have read, but for those that get tasks.
+func (j *master) cool(workers map[string][]int) (id uint64) {
+	w := j.warming
+	if w == nil {
+		return 0
+	}
+	j.warming = nil
+	delete(j.pinned, w.read)
+	for name := range w.readers {
+		if workers[name] == nil {
+			j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id})
+		}
+	}
+	return w.id
+}
