@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/internal/bench/machine"
 	"github.com/weir-run/weir/internal/binary"
+	"github.com/weir-run/weir/internal/etcdserver"
 	"github.com/weir-run/weir/internal/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -25,6 +26,8 @@ const (
 	betweenFailovers = 10 * time.Second
 	// failoverRate is a load that leaves the machine idle most of the time: four processes and a broker share it.
 	failoverRate = 2_000
+	// etcdMembers is the fewest of which one may be lost.
+	etcdMembers = 3
 )
 
 // spares are processes of which one may die at any time: a job of three tasks needs two TaskManagers, and there is room for it on those
@@ -32,10 +35,14 @@ const (
 var spares = roles{jobManagers: 2, taskManagers: 3, slots: 2}
 
 // roles are how many processes a cluster has.
-type roles struct{ jobManagers, taskManagers, slots int }
+type roles struct {
+	jobManagers, taskManagers, slots int
+	election                         string // file, kafka or etcd; empty is file
+}
 
 type cluster struct {
 	jobs, tasks []*binary.Server
+	etcd        *etcdserver.Cluster // nil where it chooses nobody
 }
 
 func (b *bench) cluster(ctx context.Context, name string, has roles) (*cluster, error) {
@@ -55,9 +62,15 @@ func (b *bench) cluster(ctx context.Context, name string, has roles) (*cluster, 
 			Env: []string{"WEIR_JOIN_TOKEN=" + token}, Verb: append(verb, "--checkpoint-storage", shared),
 		})
 	}
-	election := b.elector
-	if election == "file" {
-		election += ":" + filepath.Join(b.dir, name+".lock")
+	election := has.election
+	switch election {
+	case "", "file":
+		election = "file:" + filepath.Join(b.dir, name+".lock")
+	case "etcd":
+		if c.etcd, err = etcdserver.Start(ctx, filepath.Join(b.dir, name+".etcd"), etcdMembers, nil); err != nil {
+			return c, err
+		}
+		election = "etcd://" + strings.Join(c.etcd.Addresses(), ",")
 	}
 	for i, address := range addresses {
 		jm, err := start(fmt.Sprint("jm", i), "/healthz", "jobmanager", "--rpc", address, "--high-availability", election)
@@ -86,6 +99,9 @@ func (c *cluster) kill() error {
 	for _, s := range slices.Concat(c.jobs, c.tasks) {
 		errs = append(errs, s.Kill())
 	}
+	if c.etcd != nil {
+		errs = append(errs, c.etcd.Stop())
+	}
 	return errors.Join(errs...)
 }
 
@@ -105,24 +121,28 @@ func (c *cluster) leader(ctx context.Context) (*binary.Server, error) {
 // failover kills the JobManager that leads, and then TaskManagers, under load, and takes the silence of the output that follows. With -large
 // the tasks have a gigabyte of state.
 func (b *bench) failover(ctx context.Context) error {
-	for _, kind := range []string{"jobmanager", "taskmanager"} {
-		j := job{name: "failover-" + kind, parallelism: 3, interval: "auto", delivery: "exactly-once", kafka: true}
-		if b.large {
-			j.function = "keep"
-		}
-		found, err := b.failovers(ctx, j, kind)
-		if err != nil {
-			return fmt.Errorf("%s: %w", kind, err)
-		}
-		name := "failover: kill -9 of a TaskManager to the first committed record of later input, "
-		if kind == "jobmanager" {
-			name = "failover: kill -9 of the JobManager that leads to the first committed record of later input, "
-			b.add("failover: restarts of tasks after kills of JobManagers", float64(found.restarts), "", "<= 0")
-		} else {
-			b.addTimes("failover: kill -9 of a TaskManager to all tasks running, ", found.running, "<= 3")
-		}
-		b.addTimes(name, found.silences, "<= 5")
+	j := job{name: "failover-taskmanager", parallelism: 3, interval: "auto", delivery: "exactly-once", kafka: true}
+	elections := []string{"file", "kafka", "etcd"}
+	if b.large {
+		j.function, elections = "keep", elections[:1]
 	}
+	const output = " to the first committed record of later input, "
+	for _, election := range elections {
+		led, has := j, spares
+		led.name, has.election = "failover-"+election, election
+		found, err := b.failovers(ctx, led, has, "jobmanager")
+		if err != nil {
+			return fmt.Errorf("jobmanager by %s: %w", election, err)
+		}
+		b.add("failover: restarts of tasks after kills of JobManagers that lead by "+election, float64(found.restarts), "", "<= 0")
+		b.addTimes("failover: kill -9 of the JobManager that leads by "+election+output, found.silences, "<= 5")
+	}
+	found, err := b.failovers(ctx, j, spares, "taskmanager")
+	if err != nil {
+		return fmt.Errorf("taskmanager: %w", err)
+	}
+	b.addTimes("failover: kill -9 of a TaskManager to all tasks running, ", found.running, "<= 3")
+	b.addTimes("failover: kill -9 of a TaskManager"+output, found.silences, "<= 5")
 	return nil
 }
 
@@ -141,7 +161,7 @@ type failedOver struct {
 }
 
 // failovers kills processes of one kind, one after the other, and starts each again.
-func (b *bench) failovers(ctx context.Context, j job, kind string) (_ *failedOver, err error) {
+func (b *bench) failovers(ctx context.Context, j job, has roles, kind string) (_ *failedOver, err error) {
 	k, err := dialWith(b.kafka, 0)
 	if err != nil {
 		return nil, err
@@ -153,7 +173,7 @@ func (b *bench) failovers(ctx context.Context, j job, kind string) (_ *failedOve
 		}
 	}
 	machine.Quiet(ctx)
-	c, err := b.cluster(ctx, j.name, spares)
+	c, err := b.cluster(ctx, j.name, has)
 	defer func() { err = errors.Join(err, c.kill()) }()
 	if err != nil {
 		return nil, err

@@ -43,7 +43,6 @@ type bench struct {
 	held    int64 // keys of the large state
 	jobs    int   // of the scenarios idle and idle-kafka
 	large   bool
-	elector string // how JobManagers choose the one that leads, in failover
 	sweeps  bool   // in the place of scenarios, with documents of their own
 	against string // in the scenario compare: another binary, and
 	runs    int    // how often each drains a topic, as
@@ -91,6 +90,7 @@ var scenarios = []scenario{
 	{"resume", true, (*bench).resume},
 	{"memory", true, (*bench).memory},
 	{"idle", false, (*bench).idle},
+	{"idle-cluster", false, (*bench).idleCluster},
 	{"idle-kafka", true, (*bench).idleKafka},
 	{"fleet", false, (*bench).fleet},
 	{"start", false, (*bench).start},
@@ -122,7 +122,6 @@ func run() error {
 	flag.Int64Var(&b.rate, "rate", 10_000, "records per second of load in the scenarios state, resume and rescale")
 	flag.Int64Var(&b.held, "state-keys", 1_000_000, "keys of 100 bytes, key included, in the scenarios state, updates, resume, rescale and stores; in updates a tenth as many for comparison")
 	flag.IntVar(&b.jobs, "jobs", 50, "that do nothing, in the scenarios idle and idle-kafka")
-	flag.StringVar(&b.elector, "election", "file", "how JobManagers choose the one that leads, in the scenario failover: file or kafka")
 	flag.StringVar(&b.against, "against", "", "another binary, for the scenario compare")
 	flag.IntVar(&b.runs, "runs", 6, "of each binary and guest, in the scenario compare")
 	flag.StringVar(&b.drains, "drains", "", "alo, eo, alo-c and eo-c, comma separated, for the scenario compare; empty is all")

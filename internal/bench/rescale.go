@@ -17,14 +17,18 @@ const (
 	rescales = 5
 	// betweenRescales lets what was held up be worked off.
 	betweenRescales = time.Second
-	// rescaleLimit is how long two changes and the pauses behind them take at most: the load goes on meanwhile.
-	rescaleLimit = 6 * time.Second
+	// rescaleLimit is how long a change and the pause behind it take at most: the load goes on meanwhile.
+	rescaleLimit = 8 * time.Second
 )
 
-// roomForFour has one task in each TaskManager, and then two.
-var roomForFour = roles{jobManagers: 1, taskManagers: 2, slots: 2}
+var (
+	// roomForFour has one task in each TaskManager, and then two.
+	roomForFour = roles{jobManagers: 1, taskManagers: 2, slots: 2}
+	// fourApart has two TaskManagers without a task, to which half of the state comes.
+	fourApart = roles{jobManagers: 1, taskManagers: 4, slots: 1}
+)
 
-// rescale gives a job with much state other parallelisms under load, in one process and across two TaskManagers.
+// rescale gives a job with much state other parallelisms under load, in one process, across two TaskManagers, and from two to four of them.
 func (b *bench) rescale(ctx context.Context) error {
 	k, err := dial(b.kafka)
 	if err != nil {
@@ -42,15 +46,19 @@ func (b *bench) rescale(ctx context.Context) error {
 		return err
 	}
 	j.name = "rescale-apart"
-	return b.rescaleApart(ctx, k, j)
+	if err := b.rescaleApart(ctx, k, j, roomForFour, " in two TaskManagers"); err != nil {
+		return err
+	}
+	j.name = "rescale-moves"
+	return b.rescaleApart(ctx, k, j, fourApart, ", each in a TaskManager of its own,")
 }
 
-func (b *bench) rescaleApart(ctx context.Context, k *topics, j job) (err error) {
+func (b *bench) rescaleApart(ctx context.Context, k *topics, j job, has roles, where string) (err error) {
 	if err := errors.Join(k.recreate(ctx, j.in()), k.recreate(ctx, j.out())); err != nil {
 		return err
 	}
 	machine.Quiet(ctx)
-	c, err := b.cluster(ctx, j.name, roomForFour)
+	c, err := b.cluster(ctx, j.name, has)
 	defer func() { err = errors.Join(err, c.kill()) }()
 	if err != nil {
 		return err
@@ -59,7 +67,7 @@ func (b *bench) rescaleApart(ctx context.Context, k *topics, j job) (err error) 
 	if err != nil {
 		return err
 	}
-	return b.rescaled(ctx, leads, k, j, " in two TaskManagers")
+	return b.rescaled(ctx, leads, k, j, where)
 }
 
 // rescaled deploys and fills the job, changes it, and takes the silence of the output that follows.
