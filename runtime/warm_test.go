@@ -50,7 +50,9 @@ type warmed struct {
 	open    atomic.Int64 // backends that read ahead
 }
 
-func startWarmed(t *testing.T, backend string) *warmed {
+func startWarmed(t *testing.T, backend string) *warmed { return startWarmedWith(t, backend, 0) }
+
+func startWarmedWith(t *testing.T, backend string, slots int) *warmed {
 	w := &warmed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), t: t, begun: make(chan struct{})}
 	gate, begin := make(chan struct{}), sync.OnceFunc(func() { close(w.begun) })
 	w.release = sync.OnceFunc(func() { close(gate) })
@@ -61,6 +63,7 @@ func startWarmed(t *testing.T, backend string) *warmed {
 	w.Modules["v1"], w.Processes, w.Backend, w.Inline = locker, 2, backend, -1
 	w.Configure = func(config *taskmanager.Config) {
 		inMemory := config.State
+		config.Slots = slots
 		config.State = func(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 			state, err := inMemory(ctx, r)
 			if r.Backend == functions.DiskState {
@@ -164,6 +167,15 @@ func (w *warmed) owner() int {
 	return slices.Index([]string{"taskmanager-1", "taskmanager-2"}, view.TaskStates[0].TaskManager)
 }
 
+// keepOwner has calls go through the owner, and returns its number.
+func (w *warmed) keepOwner() int {
+	owner := w.owner()
+	if owner == 1 {
+		w.Tasks = w.Others[0]
+	}
+	return owner
+}
+
 func TestKeyGroupsAreReadAheadWhileTheirTaskRunsOn(t *testing.T) {
 	for _, backend := range []string{functions.MemoryState, functions.DiskState} {
 		t.Run(backend, func(t *testing.T) {
@@ -186,9 +198,16 @@ func TestKeyGroupsAreReadAheadWhileTheirTaskRunsOn(t *testing.T) {
 func TestMuchThatChangesMeanwhileIsReadAheadToo(t *testing.T) {
 	w := startWarmed(t, functions.MemoryState)
 	done := w.scale()
+	w.Fault(func(_, name string) error {
+		if strings.HasSuffix(name, "-fold") {
+			t.Errorf("%s is begun", name)
+		}
+		return nil
+	})
 	for round := range 12 {
 		w.putAll(func(int) string { return strings.Repeat(fmt.Sprintf("%4d", round), 2*lockerBytes) })
 	}
+	w.Fault(nil)
 	w.putAll(mixed)
 	w.release()
 	if err := <-done; err != nil {
@@ -237,11 +256,8 @@ func TestWhatCannotBeReadAheadIsReadByTheNextAttempt(t *testing.T) {
 
 func TestAScaleDoesNotWaitForATaskManagerThatIsLostWhileItReadsAhead(t *testing.T) {
 	w := startWarmed(t, functions.MemoryState)
-	stays, done := w.owner(), w.scale()
-	w.End(1 - stays)
-	if stays == 1 {
-		w.Tasks = w.Others[0]
-	}
+	done := w.scale()
+	w.End(1 - w.keepOwner())
 	select {
 	case err := <-done:
 		if err != nil {
@@ -264,4 +280,12 @@ func TestWhatWasReadAheadForAJobThatIsPausedIsFreed(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.isAt(2)
+}
+
+func TestAJobRunsOnWhenItsScaleLosesItsSlotsWhileStateIsReadAhead(t *testing.T) {
+	w := startWarmedWith(t, functions.MemoryState, 1)
+	done := w.scale()
+	w.End(1 - w.keepOwner())
+	refused(t, <-done, "no-slots", "version 1 runs on")
+	w.isAt(1)
 }

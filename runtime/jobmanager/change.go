@@ -65,7 +65,7 @@ func (j *master) finishChange(view DeployedView, err error) {
 	if c.kept {
 		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
 	}
-	if j.warming != nil && !c.begun(j.record) {
+	if !c.begun(j.record) {
 		j.cool(nil)
 	}
 	c.done <- changed{view: view, err: err}
@@ -193,7 +193,7 @@ func (j *master) move(ctx context.Context, why string) error {
 		return nil
 	}
 	j.note(eventMoving, why)
-	if j.warmForMove(ctx) {
+	if j.warmForMove() {
 		return nil
 	}
 	return j.restart(ctx)

@@ -285,6 +285,7 @@ func (m *Manager) leaves(taskManager string) {
 			if j.uses(taskManager) { // then nobody says that it is free
 				return j.vacate(ctx, taskManager)
 			}
+			j.warmWithout(taskManager)
 			free()
 			return nil
 		})

@@ -93,6 +93,7 @@ type master struct {
 	draining       bool           // the process is about to end: nothing follows a halt
 	change         *change        // a deployment under way
 	warming        *warming       // nil: none is under way
+	leftSince      time.Time      // when a TaskManager of the attempt first said that it is about to end
 	refusedRecord  *wire.Refused  // what suspended the job
 	diverting      []wire.Refused // records that the next attempt sends to the dead-letter topic
 	fold, join     *compaction    // under way, or done and not in a manifest yet
@@ -298,7 +299,7 @@ func (j *master) granted(places []wire.Place) {
 	j.manager.quotas.place(j.name, j.workers)
 	v := j.version()
 	lanes, away, warm := j.orphans(), j.away(), j.cool(j.workers)
-	j.settled = false
+	j.settled, j.leftSince = false, time.Time{}
 	j.phase, j.waitingFor = deploying, ""
 	j.note(eventStarting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {

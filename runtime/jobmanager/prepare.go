@@ -34,6 +34,7 @@ func (j *master) deploy(ctx context.Context, next *deployedVersion, view func(ui
 	if j.phase != running || j.ends() {
 		return j.replace(ctx)
 	}
+	j.cool(nil) // of a move, which is asked for again
 	j.prepare()
 	return nil
 }
@@ -52,7 +53,7 @@ func (j *master) ends() bool {
 func (j *master) prepare() {
 	c := j.change
 	j.nextQuery++
-	c.question, c.waiting = j.nextQuery, map[string]bool{}
+	c.question, c.waiting, c.equipped = j.nextQuery, map[string]bool{}, false
 	c.swap = sameButModules(&j.version().Job, &c.next.Job)
 	for w := range j.workers {
 		c.waiting[w] = true
@@ -151,7 +152,9 @@ func (j *master) vacate(ctx context.Context, taskManager string) error {
 	if c := j.change; c != nil && c.waiting[j.manager.resources] {
 		j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the version has waited for slots, and the job has to move", why+"; "+j.unchanged()+"; deploy again"))
 	}
-	defer func() { j.warming.hurry() }()
+	if j.leftSince.IsZero() {
+		j.leftSince = time.Now()
+	}
 	return j.move(ctx, why)
 }
 

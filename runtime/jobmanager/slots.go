@@ -31,7 +31,10 @@ func (j *master) forsaken() {
 	if j.phase == requesting {
 		j.waits(&wire.Waiting{Attempt: j.attempt, For: "slots: " + away})
 	}
-	if c := j.change; c != nil && c.waiting[j.manager.resources] {
+	if j.warming.unplaced() {
+		j.warmAt(nil)
+	}
+	if c := j.change; c != nil && (c.waiting[j.manager.resources] || j.warming != nil && j.phase == running && !c.begun(j.record)) { // what was kept for it is forgotten
 		j.finishChange(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "there is nobody to ask for slots", away+"; "+j.unchanged()))
 	}
 }

@@ -40,6 +40,9 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Warmed:
 		j.warmed(from, c)
 	case *wire.Reserved:
+		if j.warming.unplaced() && j.warming.id == c.ID {
+			j.warmAt(c.Places)
+		}
 		if j.change != nil && j.change.question == c.ID {
 			j.change.places = c.Places
 		}
@@ -125,7 +128,7 @@ func (j *master) haltedByAll(ctx context.Context) error {
 
 // lost ends the attempt after the loss of a TaskManager: nobody waits for what it would have said.
 func (j *master) lost(ctx context.Context, taskManager string) error {
-	j.warming.without(taskManager)
+	defer j.warmWithout(taskManager) // behind the end of an attempt that has it
 	if _, uses := j.workers[taskManager]; !uses {
 		if j.takeover != nil {
 			delete(j.takeover.reports, taskManager)

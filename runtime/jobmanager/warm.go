@@ -46,7 +46,6 @@ func (j *master) warm(next *deployedVersion, since time.Time, then func(context.
 	if j.manager.config.Behind < 0 {
 		return false
 	}
-	j.cool(nil)
 	j.nextQuery++
 	j.warming = &warming{id: j.nextQuery, change: j.change, version: next.Version, until: since.Add(warmLimit), then: then}
 	return true
@@ -56,7 +55,7 @@ func (j *master) warm(next *deployedVersion, since time.Time, then func(context.
 func (j *master) warmAt(places []string) {
 	w, job := j.warming, &j.warming.version.Job
 	w.readers, w.waiting = map[string][]functions.KeyGroup{}, map[string]bool{}
-	if places == nil {
+	if places == nil || j.phase != running {
 		return
 	}
 	for g := range job.KeyGroups {
@@ -84,28 +83,17 @@ func (w *warming) String() string {
 	return "key groups that are read ahead: " + strings.Join(parts, ", ")
 }
 
-// warmForMove begins a warm-up for this version, at the places that its tasks would get now.
-func (j *master) warmForMove(ctx context.Context) bool {
+// warmForMove begins a warm-up for this version, and asks for its places.
+func (j *master) warmForMove() bool {
 	if !j.warm(j.version(), time.Now(), j.restart) {
 		return false
 	}
-	w, job := j.warming, &j.version().Job
-	question := &wire.Survey{Job: j.record.UID, Tasks: job.Parallelism, Placement: job.Placement}
-	j.manager.background.Go(func() error {
-		var places []string
-		if found, err := j.manager.survey(ctx, question); err == nil { // else the next attempt meets what is the matter
-			places = found.Places
-		}
-		j.inbox.Put(func(context.Context) error {
-			if j.warming == w && j.phase == running {
-				j.warmAt(places)
-			}
-			return nil
-		})
-		return nil
-	})
+	j.demand(&wire.Reserve{Attempt: j.attempt, ID: j.warming.id, Move: true})
 	return true
 }
+
+// unplaced says that a warm-up waits for its places. It may be called on nil.
+func (w *warming) unplaced() bool { return w != nil && w.readers == nil }
 
 // goOnWarming does what is next in the warm-up, behind whatever has happened to the job.
 func (j *master) goOnWarming(ctx context.Context) error {
@@ -115,19 +103,26 @@ func (j *master) goOnWarming(ctx context.Context) error {
 	case j.ended || j.phase == idle:
 		j.cool(nil)
 	case j.phase != running || j.ends():
-	case w.then == nil || w.change != j.change: // the attempt stays after all
+	case w.then == nil: // the attempt stays after all
 		j.cool(nil)
-	case !time.Now().Before(w.until):
+	case !time.Now().Before(j.warmUntil()):
 		j.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
 		return w.finish(ctx)
-	case w.readers == nil || len(w.waiting) > 0:
-		j.schedule(w.until)
+	case w.unplaced() || len(w.waiting) > 0:
+		j.schedule(j.warmUntil())
 	case j.lagging():
 		j.round()
 	default:
 		return w.finish(ctx)
 	}
 	return nil
+}
+
+func (j *master) warmUntil() time.Time {
+	if until := j.leftSince.Add(leaveWarmLimit); !j.leftSince.IsZero() && until.Before(j.warming.until) {
+		return until
+	}
+	return j.warming.until
 }
 
 func (w *warming) finish(ctx context.Context) error {
@@ -155,7 +150,7 @@ func (j *master) round() {
 		w.waiting[name] = true
 		j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
 	}
-	j.schedule(w.until)
+	j.schedule(j.warmUntil())
 }
 
 // warmed takes the answer to a round.
@@ -171,18 +166,22 @@ func (j *master) warmed(from string, answer *wire.Warmed) {
 	}
 }
 
-// without goes on without a TaskManager that has nothing any more. It may be called on nil.
 func (w *warming) without(taskManager string) {
-	if w != nil {
-		delete(w.waiting, taskManager)
-		delete(w.readers, taskManager)
-	}
+	delete(w.waiting, taskManager)
+	delete(w.readers, taskManager)
 }
 
-// hurry has the tasks move in time for a TaskManager that is about to end. It may be called on nil.
-func (w *warming) hurry() {
-	if until := time.Now().Add(leaveWarmLimit); w != nil && until.Before(w.until) {
-		w.until = until
+// warmWithout goes on without a TaskManager that is lost, or about to end. A version that was to have tasks there asks for slots again: the one that
+// runs is not to end for one that has none.
+func (j *master) warmWithout(taskManager string) {
+	w := j.warming
+	if w == nil {
+		return
+	}
+	w.without(taskManager)
+	if c := w.change; c != nil && c == j.change && w.then != nil && j.phase == running && !j.ends() && slices.Contains(c.places, taskManager) {
+		j.cool(nil)
+		j.prepare()
 	}
 }
 
@@ -194,6 +193,9 @@ func (j *master) cool(workers map[string][]int) (id uint64) {
 	}
 	j.warming = nil
 	delete(j.pinned, w.read)
+	if w.change == nil && workers == nil { // a deployment gives its slots back itself
+		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
+	}
 	for name := range w.readers {
 		if workers[name] == nil {
 			j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id})

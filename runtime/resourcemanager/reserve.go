@@ -38,20 +38,34 @@ func (s *slots) reserve(now time.Time, m *wire.Reserve) {
 
 // evade keeps slots for all tasks of an attempt where its Kafka clusters are not missed, if there are as many: of several jobs that could leave, only those do that have some.
 func (s *slots) evade(m *wire.Reserve) []action {
-	held, holds := s.grants[m.Job]
-	if !holds || held.attempt != m.Attempt.Attempt {
+	if s.keepAnew(m.Attempt, func(held *grant) table { return s.without(held).reaching(held.clusters).company() }) == nil {
+		return nil
+	}
+	return []action{{to: s.jobs, message: &wire.Rebalance{Attempt: m.Attempt, Evade: true}}}
+}
+
+// move keeps slots for all tasks of an attempt that is about to move: of several jobs each reads its state ahead where there is room for it.
+func (s *slots) move(m *wire.Reserve) []action {
+	places := s.keepAnew(m.Attempt, func(held *grant) table {
+		return s.without(held).preferring(held.clusters, len(held.places), &held.placement)
+	})
+	return []action{{to: s.jobs, message: &wire.Reserved{Attempt: m.Attempt, ID: m.ID, Places: places}}}
+}
+
+// keepAnew keeps slots among some for as many tasks as an attempt has, in place of those that were kept, and says where; nil without room.
+func (s *slots) keepAnew(attempt wire.Attempt, among func(*grant) table) []string {
+	held, holds := s.grants[attempt.Job]
+	if !holds || held.attempt != attempt.Attempt {
 		return nil
 	}
 	s.managers.keep(-1, &held.kept)
-	places := s.without(&held).reaching(held.clusters).company().choose(len(held.places), &held.placement, held.places)
+	places := among(&held).choose(len(held.places), &held.placement, held.places)
 	if held.kept = (keeping{}); places != nil {
 		held.kept = held.toKeep(places, &held.placement)
 	}
 	s.managers.keep(1, &held.kept)
-	if s.grants[m.Job] = held; places == nil {
-		return nil
-	}
-	return []action{{to: s.jobs, message: &wire.Rebalance{Attempt: m.Attempt, Evade: true}}}
+	s.grants[attempt.Job] = held
+	return places
 }
 
 // more is what a job asks for beyond the slots that it has and could have again.

@@ -193,9 +193,12 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 		}
 		s.waiting = slices.Insert(s.waiting, at, next)
 	case *wire.Reserve:
-		if m.Evade {
+		switch {
+		case m.Evade:
 			actions = s.evade(m)
-		} else {
+		case m.Move:
+			actions = s.move(m)
+		default:
 			s.reserve(now, m)
 		}
 	case *wire.Hold:

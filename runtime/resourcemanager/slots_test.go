@@ -329,3 +329,25 @@ func TestATaskManagerIsNotLostToJobsBecauseOneConnectionIs(t *testing.T) {
 		t.Errorf("of one that is silent the JobManager is told %q", told)
 	}
 }
+
+func TestJobsThatAreAboutToMoveAreEachToldOfSlotsOfTheirOwn(t *testing.T) {
+	s := newSlots(false, "jobmanager")
+	s.step(start, "t1", &wire.Offer{Slots: 3})
+	for _, job := range []string{"a", "b", "c"} {
+		s.step(start, "jm", ask(job, 1, 1))
+	}
+	s.step(start, "t2", &wire.Offer{Slots: 1})
+	s.step(start, "t3", &wire.Offer{Slots: 1})
+	s.step(start, "t1", &wire.Offer{Running: 3}) // it is about to end
+	var told []string
+	for _, job := range []string{"a", "b", "c"} {
+		actions := s.step(start, "jm", &wire.Reserve{Attempt: wire.Attempt{Job: job, Attempt: 1}, Move: true})
+		told = append(told, fmt.Sprint(actions[0].message.(*wire.Reserved).Places))
+	}
+	if got := strings.Join(told, " "); got != "[t2] [t3] []" {
+		t.Errorf("told %s", got)
+	}
+	if got := words(s.step(start, "jm", ask("b", 2, 1))); got != "grant b [t3]" {
+		t.Errorf("the second moves first: %q", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -25,7 +26,8 @@ type standby struct {
 	orders *wire.Inbox[*wire.Warm]
 	offer  chan *warm // whenever no order is carried out; closed in the end
 	cancel context.CancelFunc
-	until  time.Time // of the Manager's goroutine
+	until  time.Time   // of the Manager's goroutine
+	whole  atomic.Bool // the first order is carried out
 
 	modules []Module
 	state   *warm
@@ -130,6 +132,7 @@ func (s *standby) read(ctx context.Context, config *Config, order *wire.Warm) er
 	if w.since = m.Number + 1; planted.Is(planted.WarmUpSkipsAnEpoch) {
 		w.since++
 	}
+	s.whole.Store(true)
 	return nil
 }
 
@@ -182,7 +185,7 @@ func (w *warm) leadsTo(m *checkpoint.Manifest) bool {
 }
 
 // adoptWarm gives tasks those key groups of which they lack that were read ahead, and says of each from which manifest on its changes are to be loaded. It
-// waits for an order that is still carried out: that is further than the tasks would be.
+// waits for an order that is still carried out: that is further than the tasks would be, unless it is the first, and they may have images.
 func (w *worker) adoptWarm(ctx context.Context, m *checkpoint.Manifest, missing [][]groupRange) (since map[functions.KeyGroup]uint64) {
 	s := w.standby
 	if s == nil {
@@ -195,7 +198,7 @@ func (w *worker) adoptWarm(ctx context.Context, m *checkpoint.Manifest, missing 
 			takers[group] = w.local[i]
 		}
 	}
-	if len(takers) == 0 {
+	if _, resumes := w.local[0].state.(resumer); len(takers) == 0 || resumes && !s.whole.Load() {
 		return nil
 	}
 	var state *warm

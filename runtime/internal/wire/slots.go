@@ -52,6 +52,8 @@ type (
 		// Evade asks for this version instead, away from TaskManagers that miss its Kafka clusters. The answer is a Rebalance with Evade when slots
 		// are kept for that, and else there is none.
 		Evade bool `json:"evade,omitempty"`
+		// Move asks for this version too, wherever its tasks would be now. The answer comes at once, without places where there is no room.
+		Move bool `json:"move,omitempty"`
 	}
 	Reserved struct {
 		Attempt
