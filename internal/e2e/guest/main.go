@@ -4,6 +4,8 @@
 package main
 
 import (
+	"fmt"
+
 	"github.com/weir-run/weir/internal/e2e/workload"
 	weir "github.com/weir-run/weir/sdk/go"
 )
@@ -12,13 +14,18 @@ var (
 	count = weir.Int64("count") // messages received, but for inputs
 	sent  = weir.Int64("sent")  // messages sent
 	seq   = weir.Int64("seq")   // last input; sources only
+
+	// A counter has its count in the other kinds of state too, which reach a backend on ways of their own.
+	entry  = weir.Map[int64, int64]("entry")
+	total  = weir.Sum("total")
+	latest = weir.List[int64]("latest")
 )
 
 func init() {
 	weir.Egresses(workload.Effects, workload.Acks)
 	weir.Ingress(workload.Inputs, workload.Source)
 	weir.Handle(workload.Source, source, count, sent, seq)
-	weir.Handle(workload.Counter, counter, count, sent)
+	weir.Handle(workload.Counter, counter, count, sent, entry, total, latest)
 }
 
 // source takes an input from its ingress, or the acknowledgement of a counter. It does not guard against an input that comes
@@ -82,6 +89,9 @@ func counter(c *weir.Call, text string) error {
 	}
 	n := count.Get(c) + 1
 	count.Set(c, n)
+	if err := countAlso(c, n); err != nil {
+		return err
+	}
 	c.Egress(workload.Effects).PutBytes(c.Key(), workload.Output{Message: m, Count: uint32(n)}.Append(nil))
 	if m.HTTP {
 		return c.Reply(n)
@@ -90,6 +100,22 @@ func counter(c *weir.Call, text string) error {
 		m.From, m.Number = me, next(c)
 		c.SendBytes(workload.Source, workload.SourceKey(m.Source), m.Append(nil))
 	}
+	return nil
+}
+
+// countAlso brings the other kinds of state to n. It fails, and so the effect is missed, when one of them was not at n-1.
+func countAlso(c *weir.Call, n int64) error {
+	listed := int64(0)
+	for _, before := range latest.All(c) {
+		listed += before
+	}
+	if mapped, sum := entry.Get(c, 0), total.Get(c); mapped != n-1 || sum != n-1 || listed != n-1 {
+		return fmt.Errorf("the count is %d, its entry %d, its sum %d, its list %d", n-1, mapped, sum, listed)
+	}
+	entry.Set(c, 0, n)
+	total.Add(c, 1)
+	latest.Clear(c)
+	latest.Append(c, n)
 	return nil
 }
 
