@@ -130,3 +130,17 @@ func BenchmarkHash(b *testing.B) {
 		functions.Hash(key)
 	}
 }
+
+// It is why a rescale leaves no task as it was: decision 044.
+func TestEveryTaskHasOtherKeyGroupsWithAnotherParallelism(t *testing.T) {
+	for p := 1; p <= 8; p++ {
+		for q := p + 1; q <= 8; q++ {
+			for task := range p {
+				from, to := functions.Range(task, 128, p)
+				if nextFrom, nextTo := functions.Range(task, 128, q); from == nextFrom && to == nextTo {
+					t.Errorf("task %d has [%d, %d) among %d and among %d", task, from, to, p, q)
+				}
+			}
+		}
+	}
+}

@@ -44,9 +44,12 @@ func (b *slowBroker) batches() int {
 }
 
 // unacknowledged starts a cluster whose job writes at-least-once output to a slow broker, and has written some.
-func unacknowledged(t *testing.T) (*runtimetest.Cluster, *slowBroker) {
+func unacknowledged(t *testing.T, configure ...func(*taskmanager.Config)) (*runtimetest.Cluster, *slowBroker) {
 	b := &slowBroker{}
 	c := wired(t, counter, func(config *taskmanager.Config) {
+		for _, change := range configure {
+			change(config)
+		}
 		open := config.Egress
 		config.Egress = func(r *taskmanager.EgressRequest) (router.Egress, error) {
 			e, err := open(r)

@@ -29,6 +29,7 @@ type succession struct {
 	attempt   wire.Attempt
 	resources *wire.Endpoint
 	tasks     [2]*wire.Endpoint
+	end       func() // tells the JobManager to
 }
 
 func succeed(t *testing.T) *succession {
@@ -43,12 +44,17 @@ func succeed(t *testing.T) *succession {
 	network := runtime.Local()
 	s := &succession{t: t, before: c, attempt: wire.Attempt{Job: view.UID, Attempt: view.Attempt}, resources: network.Join("resourcemanager/1")}
 	s.tasks = [2]*wire.Endpoint{network.Join("taskmanager-1"), network.Join("taskmanager-2")}
-	s.jobs = leads(t, network.Join("jobmanager/1"), jobmanager.Config{Storage: c.Storage})
+	s.jobs, s.end = leadsUntil(t, network.Join("jobmanager/1"), jobmanager.Config{Storage: c.Storage})
 	return s
 }
 
 // leads runs a JobManager that is as an endpoint's name says.
 func leads(t *testing.T, as *wire.Endpoint, config jobmanager.Config) *jobmanager.Manager {
+	jobs, _ := leadsUntil(t, as, config)
+	return jobs
+}
+
+func leadsUntil(t *testing.T, as *wire.Endpoint, config jobmanager.Config) (*jobmanager.Manager, func()) {
 	config.Cores, config.Reconcile, config.Log = 2, reconcile, slog.New(slog.NewTextHandler(t.Output(), nil))
 	config.Check = func(context.Context, *functions.Job) ([]string, error) { return nil, nil }
 	jobs := jobmanager.New(as, config)
@@ -62,7 +68,7 @@ func leads(t *testing.T, as *wire.Endpoint, config jobmanager.Config) *jobmanage
 	t.Cleanup(func() { end(); done.Wait() })
 	for jobs.Ready(t.Context()) != nil && t.Context().Err() == nil {
 	}
-	return jobs
+	return jobs, end
 }
 
 // report tells of a task that runs, by its TaskManager.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/weir-run/weir/internal/planted"
@@ -44,6 +45,39 @@ func TestEverySeedThatFoundABugIsRun(t *testing.T) {
 		}
 		if r := simulate(t, kept.Seed, sim.Options{Generation: kept.Generation}); !r.Good() {
 			report(t, r)
+		}
+	}
+}
+
+// A bug that needs steps which no seed makes any more, or a run over kfake, keeps a script in place of a seed.
+func TestEveryBugThatWasFoundKeepsASeedOrATest(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	var mended []struct {
+		Was   string   // how its row in the docs begins
+		Tests []string // file:name
+	}
+	if err := json.Unmarshal([]byte(read("testdata/mended.json")), &mended); err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(read("../../../docs/reliability.md"), "| found | mended |\n|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	if rows, seeds := strings.Count(table, "\n")+1, len(foundSeeds(t)); rows != seeds+len(mended) {
+		t.Errorf("the docs tell of %d bugs; %d keep a seed, and %d a test", rows, seeds, len(mended))
+	}
+	for _, bug := range mended {
+		if !strings.Contains(table, "| "+bug.Was) || len(bug.Tests) == 0 {
+			t.Errorf("%q has no row in the docs, or no test", bug.Was)
+		}
+		for _, test := range bug.Tests {
+			if file, name, _ := strings.Cut(test, ":"); !strings.Contains(read("../../../"+file), "\nfunc "+name+"(") {
+				t.Errorf("%s is gone", test)
+			}
 		}
 	}
 }
