@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -152,21 +151,18 @@ func (w *world) readOutputs(ctx context.Context, h *history.History) error {
 type stateView struct {
 	States []struct {
 		Name  string
-		Value int64
+		Value any // maps and lists are checked by the function itself
 	}
 }
 
+// value is a state that is a number; 0 without one.
 func (v *stateView) value(name string) int64 {
-	i := slices.IndexFunc(v.States, func(s struct {
-		Name  string
-		Value int64
-	}) bool {
-		return s.Name == name
-	})
-	if i < 0 {
-		return 0
+	for _, s := range v.States {
+		if n, ok := s.Value.(float64); ok && s.Name == name {
+			return int64(n)
+		}
 	}
-	return v.States[i].Value
+	return 0
 }
 
 // readsAtOnce is how many states are asked for together: each waits for a commit point, and those that wait together for the same.
