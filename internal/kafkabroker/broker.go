@@ -48,7 +48,7 @@ var performance = []string{
 }
 
 // DeletesAtOnce is a setting for measurements. By default the files of a deleted topic go a minute later, in the middle of the next
-// run, whose syncs may then wait for the disk to discard gigabytes.
+// run, whose syncs then wait 30 to 80 ms each, for seconds, while the disk discards gigabytes.
 const DeletesAtOnce = "log.segment.delete.delay.ms=100"
 
 // Config says what to run and where.
