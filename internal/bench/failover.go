@@ -67,7 +67,11 @@ func (b *bench) cluster(ctx context.Context, name string, has roles) (*cluster, 
 	case "", "file":
 		election = "file:" + filepath.Join(b.dir, name+".lock")
 	case "etcd":
-		if c.etcd, err = etcdserver.Start(ctx, filepath.Join(b.dir, name+".etcd"), etcdMembers, nil); err != nil {
+		dir := filepath.Join(b.dir, name+".etcd")
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return c, err
+		}
+		if c.etcd, err = etcdserver.Start(ctx, dir, etcdMembers, nil); err != nil {
 			return c, err
 		}
 		election = "etcd://" + strings.Join(c.etcd.Addresses(), ",")

@@ -67,7 +67,7 @@ func (b *bench) callEach(ctx context.Context, s *binary.Server) (*timing, error)
 	return answers, nil
 }
 
-// idleCluster measures what idle jobs cost a TaskManager that is a process of its own. Calls go through the JobManager.
+// idleCluster measures what idle jobs cost a TaskManager that is a process of its own.
 func (b *bench) idleCluster(ctx context.Context) (err error) {
 	c, err := b.cluster(ctx, "idle-cluster", roles{jobManagers: 1, taskManagers: 1, slots: b.jobs})
 	defer func() { err = errors.Join(err, c.kill()) }()
@@ -82,7 +82,7 @@ func (b *bench) idleCluster(ctx context.Context) (err error) {
 	if _, err := b.crowd(ctx, leads, c.tasks[0].PID(), idleJob, where); err != nil {
 		return err
 	}
-	answers, err := b.callEach(ctx, leads)
+	answers, err := b.callEach(ctx, c.tasks[0])
 	if err != nil {
 		return err
 	}
