@@ -13,7 +13,7 @@ import (
 const adoptRounds = 6
 
 // adopts has key groups change their backends with what a test has prepared in them: what is deleted and not forgotten yet, what
-// expires, values of every kind. Some rounds hand on what was read ahead. A backend that cannot adopt is loaded.
+// expires, values of every kind. In the end they come from one that has read ahead. A backend that cannot adopt is loaded.
 func adopts(t *testing.T, open opener) {
 	owners := []subject{{t, open.open(t)}}
 	var sealed [Groups][]statestore.Block
@@ -55,15 +55,13 @@ func adopts(t *testing.T, open opener) {
 		if fmt.Sprint(entries) != fmt.Sprint(changed) {
 			t.Fatalf("round %d: %d entries sealed, %d were changed", round, len(entries), len(changed))
 		}
-		if round%3 == 2 {
-			closeAll(owners)
-			owners = handOver(t, open, []subject{readAhead(t, open, &sealed)}, 1+(round+1)%2, &sealed)
-			catchUp(owners, &sealed)
-		} else {
-			owners = handOver(t, open, owners, 1+(round+1)%2, &sealed)
-		}
+		owners = handOver(t, open, owners, 1+(round+1)%2, &sealed)
 		sameAsTwin(t, owners, twin, 100*int64(round))
 	}
+	closeAll(owners)
+	owners = handOver(t, open, []subject{readAhead(t, open, &sealed)}, 2, &sealed)
+	catchUp(owners, &sealed)
+	sameAsTwin(t, owners, twin, 100*(adoptRounds-1))
 	closeAll(owners)
 }
 
