@@ -197,10 +197,10 @@ func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error
 
 // load takes a block of the state. It is called as statestore.Backend says.
 func (t *task) load(group functions.KeyGroup, block []byte) error {
-	if err := t.state.Load(group, block); err != nil || planted.Is(planted.AlarmsNotRestored) {
-		return err
+	if planted.Is(planted.AlarmsNotRestored) {
+		return t.state.Load(group, block)
 	}
-	return t.alarms.load(group, block)
+	return (&left{Backend: t.state, alarms: &t.alarms}).load(group, block)
 }
 
 // groupRange is a range of key groups, half open.
