@@ -93,7 +93,7 @@ func (c *contest) timed(ctx context.Context, a assignment, s schedule, p process
 	sums := tally.New(c.keys)
 	millis := make([]float64, 0, s.total/2)
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return c.send(ctx, a.in, s) })
+	group.Go(func() error { return c.send(ctx, a, s) })
 	group.Go(func() error {
 		return c.kafka.receive(ctx, a.out, s.total+1, p.ended, func(r *kgo.Record) {
 			now := time.Now().UnixNano()
@@ -125,16 +125,26 @@ func quantile(sorted []float64, q float64) float64 {
 	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }
 
-// send keeps to the schedule: a record that is late carries the time it should have had.
-func (c *contest) send(ctx context.Context, topic string, s schedule) error {
+// send keeps to the schedule: a record that is late carries the time it should have had. For at-least-once output, which takes less
+// than feed.Linger, it gathers none.
+func (c *contest) send(ctx context.Context, a assignment, s schedule) error {
+	linger := feed.Linger
+	if a.Delivery == atLeastOnce {
+		linger = 0
+	}
+	k, err := feed.Dial(c.brokers, linger)
+	if err != nil {
+		return err
+	}
+	defer k.Close()
 	next, sent := draw(c.keys, 0), feed.NewSent()
 	for i := int64(0); i < s.total; {
 		for now := time.Now().UnixNano(); i < s.total && s.of(i) <= now; i++ {
-			c.kafka.Client.Produce(ctx, feed.Record(topic, next(), s.of(i)), sent.Done)
+			k.Client.Produce(ctx, feed.Record(a.in, next(), s.of(i)), sent.Done)
 		}
 		if err := pause(ctx, tick); err != nil {
 			return err
 		}
 	}
-	return sent.Wait(ctx, c.kafka.Client)
+	return sent.Wait(ctx, k.Client)
 }

@@ -43,12 +43,12 @@ var lineup = []entry{
 	{System: "statefun", Delivery: exactlyOnce, Interval: "1000", Slow: true},
 	{System: "statefun", Delivery: exactlyOnce, Interval: "100", Slow: true, Timed: true},
 	{System: weirName, Delivery: exactlyOnce, Interval: auto, Timed: true},
-	{System: weirName, Delivery: atLeastOnce, Interval: auto},
+	{System: weirName, Delivery: atLeastOnce, Interval: auto, Timed: true},
 	{System: weirCName, Delivery: atLeastOnce, Interval: auto},
-	{System: "flink", Delivery: atLeastOnce, Interval: "1000"},
-	{System: "kstreams", Delivery: atLeastOnce, Interval: "1000"},
+	{System: "flink", Delivery: atLeastOnce, Interval: "1000", Timed: true},
+	{System: "kstreams", Delivery: atLeastOnce, Interval: "1000", Timed: true},
 	{System: "statefun", Delivery: atLeastOnce, Interval: "1000", Slow: true},
-	{System: weirName, Delivery: atLeastOnce, Interval: auto},
+	{System: weirName, Delivery: atLeastOnce, Interval: auto, Timed: true},
 }
 
 // largeLineup is who runs with large state: every key has stateBytes, and with some million keys none of the two has memory for all.
