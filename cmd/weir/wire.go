@@ -239,7 +239,7 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	}
 	config := kafkaio.EgressConfig{
 		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == libraryRecords,
+		Library: a.Config.KafkaRecords == libraryRecords, Shared: r.Tasks > 1,
 	}
 	for topic, create := range r.Topics {
 		config.Topics = append(config.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})

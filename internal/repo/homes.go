@@ -40,7 +40,7 @@ var libraries = []home{
 	{"google.golang.org/protobuf", nil, true},              // tests that read what is exported
 	{"github.com/prometheus", []string{"cmd/weir"}, false}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
-	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "statestore/...", "internal/..."}, false},
+	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
 	{"golang.org/x/term", []string{"cmd/weir"}, false},
 	{"github.com/alicebob/miniredis/v2", nil, true},
 	{"pgregory.net/rapid", nil, true},

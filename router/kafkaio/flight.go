@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/router"
 )
@@ -20,6 +21,9 @@ const (
 	// floodLinger is how long after such a request the next one to its leader leaves, unless a partition has a second batch: linger.ms of Kafka's own
 	// producer. It spares requests to a broker nearby; what scenario throughput gains by it was less than its noise.
 	floodLinger = 5 * time.Millisecond
+	// sharedLinger is how long the first record of a request waits for those of other tasks, whose fetches come back at about the same time. At 10 000
+	// records a second that halves the requests of two tasks, and takes a millisecond off their latency: make bench-peers.
+	sharedLinger = 200 * time.Microsecond
 )
 
 // flight is one produce request of the sender: the next batch of some partitions, to the leader of all of them.
@@ -81,6 +85,9 @@ func (s *sender) rest(ctx context.Context, wait time.Duration) bool {
 		t := time.NewTimer(wait)
 		defer t.Stop()
 		later = t.C
+		if wait <= sharedLinger {
+			nap(wait)
+		}
 	}
 	select {
 	case <-s.wake:
@@ -89,6 +96,24 @@ func (s *sender) rest(ctx context.Context, wait time.Duration) bool {
 		return false
 	}
 	return true
+}
+
+// nap holds its thread. The timers of a process that has nothing else to do take a millisecond at least, the unit of epoll_wait.
+func nap(d time.Duration) {
+	limit := unix.NsecToTimeval(int64(d))
+	_, _ = unix.Select(0, nil, nil, nil, &limit) // what a signal cuts off is left to the timer
+}
+
+// linger says until when the leaders of ready partitions gather.
+func (s *sender) linger(now time.Time) {
+	for _, part := range s.ready {
+		switch leader := part.leader(); {
+		case len(part.queue) > 1:
+			s.lingers[leader] = now
+		case len(part.queue) == 1 && s.e.cfg.Shared && s.lingers[leader].IsZero():
+			s.lingers[leader] = now.Add(sharedLinger)
+		}
+	}
 }
 
 // plan takes what can be sent. What it gives to a flight is ready no more, and the leader is busy, until settle.
@@ -104,11 +129,7 @@ func (s *sender) plan(now time.Time) plan {
 	for _, t := range s.topics {
 		s.refresh(t) // makes more partitions ready
 	}
-	for _, part := range s.ready {
-		if len(part.queue) > 1 {
-			delete(s.lingers, part.leader())
-		}
-	}
+	s.linger(now)
 	left := s.ready[:0]
 	for _, part := range s.ready {
 		leader := part.leader()

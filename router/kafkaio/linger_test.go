@@ -35,6 +35,7 @@ func TestRecordsBehindATrickleLeaveAtOnce(t *testing.T) {
 
 func TestAFullBatchDoesNotLinger(t *testing.T) {
 	sc := flooded(t, floodRecords)
+	sc.s.e.cfg.Shared = true
 	large := strings.Repeat("v", batchBytes*2/3)
 	sc.send(large, sc.key(0), sc.key(2))
 	sc.wantFlights(sc.s.plan(sc.now).flights, "")
@@ -44,4 +45,21 @@ func TestAFullBatchDoesNotLinger(t *testing.T) {
 		t.Error("the sender sleeps on")
 	}
 	sc.wantFlights(sc.s.plan(sc.now).flights, "1:0=1@0/256 1:2=1@0/0")
+}
+
+func TestTheRecordsOfSeveralTasksLeaveTogether(t *testing.T) {
+	sc := scripted(t, 1, 2, 1)
+	sc.s.e.cfg.Shared = true
+	for _, want := range []string{"1:0=1@0/0 1:2=1@0/0", "1:0=1@0/1 1:2=1@0/1"} {
+		sc.send("of one", sc.key(0))
+		if p := sc.s.plan(sc.now); len(p.flights) > 0 || p.wait != sharedLinger {
+			t.Fatalf("%d requests, and a wait of %v", len(p.flights), p.wait)
+		}
+		sc.send("of another", sc.key(2))
+		sc.wantFlights(sc.s.plan(sc.now.Add(sharedLinger/2)).flights, "")
+		sc.now = sc.now.Add(sharedLinger)
+		flights := sc.s.plan(sc.now).flights
+		sc.wantFlights(flights, want)
+		sc.answer(flights[0], nil)
+	}
 }

@@ -19,7 +19,7 @@ func (e *Egress) Send(encoded []byte, done func(error)) { e.sender.accept(encode
 
 // sender is the at-least-once output of an egress. A record is appended to the batch of its partition when it is sent.
 // Each leader has one request under way at most, with the next batch of every partition that it leads; what comes
-// meanwhile makes the next request, which lingers behind a large one. So a lone record leaves at once and a flood leaves in large batches, and no batch
+// meanwhile makes the next request, which lingers behind a large one. So a lone record leaves at once, or within sharedLinger, a flood leaves in large batches, and no batch
 // overtakes another of its partition: producer id, epoch and sequence only keep a broker from taking one twice or late.
 // More requests under way would gain little: a broker handles those of a connection one by one.
 type sender struct {
@@ -32,7 +32,7 @@ type sender struct {
 	topics    map[string]*sendTopic
 	ready     []*sendPart         // have a batch and no request under way
 	busy      map[int32]bool      // leaders with a request under way
-	lingers   map[int32]time.Time // leaders whose last request was one of a flood, and until when the next gathers
+	lingers   map[int32]time.Time // until when the next request to a leader gathers
 	stale     bool                // leaders or topics have to be asked for
 	looking   bool                // they are being asked for
 	looks     int                 // in a row that left something unknown

@@ -97,6 +97,7 @@ type EgressRequest struct {
 	Topics      map[string]int    // every topic the job may write, with the partitions to create it with (0: it must exist)
 	Compression map[string]string // by topic
 	TxnTimeout  time.Duration     // 0 is the adapter's default
+	Tasks       int               // that write by it
 	Log         *slog.Logger
 }
 

@@ -97,7 +97,7 @@ func (w *worker) openEgresses(ctx context.Context, group *errgroup.Group, d *wir
 			}
 		}
 		egress, err := w.config.Egress(&EgressRequest{
-			Job: w.job, Cluster: c.spec, Topics: w.program.topics(i), Compression: compression, TxnTimeout: timeout, Log: w.log,
+			Job: w.job, Cluster: c.spec, Topics: w.program.topics(i), Compression: compression, TxnTimeout: timeout, Tasks: len(d.Tasks), Log: w.log,
 		})
 		if err != nil {
 			return fmt.Errorf("open egress to %s: %w", c.spec.Address, err)
