@@ -37,11 +37,18 @@ func (d *drawer) draw() history.Input {
 	}}
 }
 
-// makeInputs draws the inputs of a run.
+// One input in waitEvery has its source use timers, of up to longestWait ms: some hundred are set whenever a process is killed, and others
+// fall due while it is away.
+const waitEvery, longestWait = 4, 1000
+
+// makeInputs draws the inputs of a run. Those of chaos have no timers, which a wrong clock would put off beyond its end.
 func makeInputs(n int, random *rand.Rand) []history.Input {
 	inputs, d := make([]history.Input, n), drawer{random: random}
 	for i := range inputs {
 		inputs[i] = d.draw()
+		if i%waitEvery == 0 {
+			inputs[i].Wait = uint16(i % longestWait)
+		}
 	}
 	return inputs
 }

@@ -1,10 +1,11 @@
 // Command guest holds the functions under proof. A source takes inputs and fans each out to counters; a counter counts,
 // tells so on an egress, and acknowledges to the source, which sends the branch on to the next counter until its hops are
-// used up. Every message carries its sender's running number, every record the receiver's, so that order can be checked.
+// used up, at once or by a timer. Every message carries its sender's running number, every record the receiver's, so that order can be checked.
 package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weir-run/weir/internal/e2e/workload"
 	weir "github.com/weir-run/weir/sdk/go"
@@ -14,6 +15,7 @@ var (
 	count = weir.Int64("count") // messages received, but for inputs
 	sent  = weir.Int64("sent")  // messages sent
 	seq   = weir.Int64("seq")   // last input; sources only
+	wait  = weir.Int64("wait")  // of that input, in ms
 
 	// A counter has its count in the other kinds of state too, which reach a backend on ways of their own.
 	entry  = weir.Map[int64, int64]("entry")
@@ -24,25 +26,35 @@ var (
 func init() {
 	weir.Egresses(workload.Effects, workload.Acks)
 	weir.Ingress(workload.Inputs, workload.Source)
-	weir.Handle(workload.Source, source, count, sent, seq)
+	weir.Handle(workload.Source, source, count, sent, seq, wait)
 	weir.Handle(workload.Counter, counter, count, sent, entry, total, latest)
 }
 
-// source takes an input from its ingress, or the acknowledgement of a counter. It does not guard against an input that comes
+// source takes an input from its ingress, the acknowledgement of a counter, or a timer. It does not guard against one that comes
 // twice: what the platform doubles must show.
 func source(c *weir.Call, text string) error {
 	me, err := workload.ParseKey(c.Key(), 's')
 	if err != nil {
 		return err
 	}
-	if c.Origin() == weir.FromFunction {
-		return acknowledged(c, me, text)
+	if from, ok := c.Sender(); ok {
+		m, err := workload.ParseMessage(text)
+		if err != nil {
+			return err
+		}
+		if from.Type == workload.Source {
+			send(c, m)
+		} else {
+			acknowledged(c, me, m)
+		}
+		return nil
 	}
 	in, err := workload.ParseInput(text)
 	if err != nil {
 		return err
 	}
 	seq.Set(c, int64(in.Seq))
+	wait.Set(c, int64(in.Wait))
 	for branch := range in.Fanout {
 		send(c, workload.Message{
 			Token: workload.Token{Source: me, Seq: in.Seq, Branch: branch}, Hops: in.Hops, From: me,
@@ -51,18 +63,17 @@ func source(c *weir.Call, text string) error {
 	return nil
 }
 
-func acknowledged(c *weir.Call, me uint16, text string) error {
-	m, err := workload.ParseMessage(text)
-	if err != nil {
-		return err
-	}
+func acknowledged(c *weir.Call, me uint16, m workload.Message) {
 	n := count.Get(c) + 1
 	count.Set(c, n)
 	c.Egress(workload.Acks).PutBytes(c.Key(), workload.Output{Message: m, Count: uint32(n)}.Append(nil))
 	m.Hop++
 	m.From = me
+	if delay := time.Duration(wait.Get(c)) * time.Millisecond; delay > 0 {
+		c.After(delay).Token(fmt.Sprint(m.Seq, m.Branch)).SendBytes(workload.Source, c.Key(), m.Append(nil))
+		return
+	}
 	send(c, m)
-	return nil
 }
 
 // send numbers a message and sends it to its counter.

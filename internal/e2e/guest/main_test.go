@@ -3,6 +3,7 @@ package main
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/internal/e2e/history"
 	"github.com/weir-run/weir/internal/e2e/workload"
@@ -36,6 +37,7 @@ func TestTheFunctionsDoWhatTheCheckerExpects(t *testing.T) {
 		source := uint16(random.IntN(workload.Sources))
 		seqs[source]++
 		in := workload.Input{Seq: seqs[source], Fanout: uint8(1 + random.IntN(workload.MaxFanout)), Hops: uint8(random.IntN(workload.MaxHops + 1))}
+		in.Wait = uint16(i % 3)
 		seen.Inputs = append(seen.Inputs, history.Input{Source: source, Input: in})
 		h.Deliver(workload.Inputs, workload.SourceKey(source), string(in.Append(nil)))
 
@@ -47,6 +49,10 @@ func TestTheFunctionsDoWhatTheCheckerExpects(t *testing.T) {
 		}
 		seen.Calls = append(seen.Calls, history.Call{Client: 3, Seq: i + 1, Answers: []uint32{uint32(reply.Int64())}})
 	}
+	if len(h.Delayed()) == 0 {
+		t.Error("no timer is set")
+	}
+	h.Advance(time.Second)
 	if failures := h.Failures(); len(failures) > 0 {
 		t.Fatal(failures)
 	}
@@ -72,4 +78,14 @@ func TestTheFunctionsDoWhatTheCheckerExpects(t *testing.T) {
 func state(h *weirtest.Harness, of weirtest.State[int64], function, key string) int64 {
 	n, _ := weirtest.Get(h, of, function, key)
 	return n
+}
+
+func TestACounterWhoseStatesDisagreeHasNoEffect(t *testing.T) {
+	h := weirtest.New(t)
+	token := workload.Token{HTTP: true, Seq: 1}
+	key := workload.CounterKey(token.Target())
+	weirtest.Set(h, count, workload.Counter, key, 1)
+	if reply := h.Invoke(workload.Counter, key, string(workload.Message{Token: token}.Append(nil))); reply.Err() == nil || len(h.Egress(workload.Effects)) > 0 {
+		t.Errorf("error %v, effects %v", reply.Err(), h.Egress(workload.Effects))
+	}
 }

@@ -47,6 +47,8 @@ type Input struct {
 	Seq    uint32 // from 1, per source
 	Fanout uint8
 	Hops   uint8
+	// Wait is in ms. Until its next input the source puts what is acknowledged off for so long, by a timer each; 0: it does not.
+	Wait uint16
 }
 
 // Message travels between the functions; to a counter it is the effect Token, to a source its acknowledgement. Number is
@@ -100,7 +102,7 @@ func ParseKey(key string, letter byte) (uint16, error) {
 
 // Append appends the text of an input.
 func (in Input) Append(b []byte) []byte {
-	return numbers(b, uint64(in.Seq), uint64(in.Fanout), uint64(in.Hops))
+	return numbers(b, uint64(in.Seq), uint64(in.Fanout), uint64(in.Hops), uint64(in.Wait))
 }
 
 // Append appends the text of a message: a letter for what it is to its receiver, and its numbers.
@@ -131,11 +133,11 @@ func numbers(b []byte, ns ...uint64) []byte {
 
 // ParseInput reads an input.
 func ParseInput(text string) (Input, error) {
-	var n [3]uint64
-	if err := parse(text, n[:], 32, 8, 8); err != nil {
+	var n [4]uint64
+	if err := parse(text, n[:], 32, 8, 8, 16); err != nil {
 		return Input{}, err
 	}
-	return Input{Seq: uint32(n[0]), Fanout: uint8(n[1]), Hops: uint8(n[2])}, nil
+	return Input{Seq: uint32(n[0]), Fanout: uint8(n[1]), Hops: uint8(n[2]), Wait: uint16(n[3])}, nil
 }
 
 // ParseMessage reads a message.

@@ -7,7 +7,7 @@ import (
 )
 
 func TestTextsAreReadBack(t *testing.T) {
-	in := workload.Input{Seq: 7, Fanout: 3, Hops: 2}
+	in := workload.Input{Seq: 7, Fanout: 3, Hops: 2, Wait: 300}
 	if got, err := workload.ParseInput(string(in.Append(nil))); err != nil || got != in {
 		t.Errorf("%v, %v", got, err)
 	}
