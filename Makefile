@@ -64,6 +64,12 @@ race: ## the same tests under the race detector
 e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched with Maven); E2EFLAGS='-kafka 3.9.1'
 	sh tools/e2e.sh $(E2EFLAGS)
 
+.PHONY: e2e-redis
+e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH
+	redis-server --version
+	go test -tags e2e -count=1 -timeout 15m ./statestore/redis
+	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/e2e -embedded -state $$state -kills 10 -records 12000; done
+
 .PHONY: soak
 soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; nothing may grow; writes bench/soak.md
 	go run ./internal/e2e -soak $(DURATION) -rate 300 $(SOAKFLAGS)

@@ -43,15 +43,13 @@ func StartCluster(ctx context.Context, dir string) (c *Cluster, err error) {
 		if err != nil {
 			return c, err
 		}
-		s, err := startAt(ctx, free[i], filepath.Join(dir, fmt.Sprint("server-", i)),
-			"--cluster-enabled", "yes", "--cluster-node-timeout", "5000", "--cluster-port", bus)
+		s, err := startAt(ctx, free[i], filepath.Join(dir, fmt.Sprint("server-", i)), InCluster(bus)...)
 		if err != nil {
 			return c, err
 		}
 		c.Servers = append(c.Servers, s)
 		if i < masters {
-			from, to := i*slots/masters, (i+1)*slots/masters-1
-			if err := s.Order("CLUSTER", "ADDSLOTSRANGE", strconv.Itoa(from), strconv.Itoa(to)); err != nil {
+			if err := s.TakeSlots(i, masters); err != nil {
 				return c, err
 			}
 		}
@@ -62,11 +60,33 @@ func StartCluster(ctx context.Context, dir string) (c *Cluster, err error) {
 		if err != nil {
 			return c, err
 		}
-		if err := c.Servers[0].Order("CLUSTER", "MEET", host, port, bus); err != nil {
+		meet := []string{"CLUSTER", "MEET", host, port}
+		if !isSix() {
+			meet = append(meet, bus)
+		}
+		if err := c.Servers[0].Order(meet...); err != nil {
 			return c, err
 		}
 	}
 	return c, c.agree(ctx)
+}
+
+// InCluster are the options of a server of a cluster that others reach at the port bus; in release 6 they do at 10000 above its own.
+func InCluster(bus string) []string {
+	options := []string{"--cluster-enabled", "yes", "--cluster-node-timeout", "5000"}
+	if isSix() {
+		return options
+	}
+	return append(options, "--cluster-port", bus)
+}
+
+// TakeSlots gives a server of a cluster one of so many equal parts of all slots, counted from 0.
+func (s *Server) TakeSlots(part, of int) error {
+	command := []string{"CLUSTER", "ADDSLOTS"}
+	for slot := part * slots / of; slot < (part+1)*slots/of; slot++ {
+		command = append(command, strconv.Itoa(slot))
+	}
+	return s.Order(command...)
 }
 
 // agree waits until every server knows the others, and the first has its replica.

@@ -16,7 +16,7 @@ import (
 const MasterName = "main"
 
 // Watched is a server with a replica, which a Sentinel puts in its place when it is gone. The Sentinel is in a hurry: it takes a server
-// for dead after five seconds, which a loaded machine may take for an answer, and looks for news five times a second.
+// for dead after five seconds, which a loaded machine may take for an answer, and from release 7 on looks for news five times a second.
 type Watched struct {
 	Sentinel *Server
 	servers  []*Server
@@ -58,8 +58,10 @@ func StartWatched(ctx context.Context, dir string) (w *Watched, err error) {
 	if w.Sentinel, err = startAt(ctx, free[2], filepath.Join(dir, "sentinel"), file, "--sentinel"); err != nil {
 		return w, err
 	}
-	if err := w.Sentinel.Order("SENTINEL", "DEBUG", "info-period", "200", "publish-period", "200", "tilt-period", "1000"); err != nil {
-		return w, err
+	if !isSix() {
+		if err := w.Sentinel.Order("SENTINEL", "DEBUG", "info-period", "200", "publish-period", "200", "tilt-period", "1000"); err != nil {
+			return w, err
+		}
 	}
 	return w, w.Settle(ctx)
 }

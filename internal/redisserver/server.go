@@ -1,6 +1,6 @@
 // Package redisserver runs a real Redis on this machine, for tests of what only a real one can prove.
 //
-// It hides how the server is started and spoken to: redis-server, 7.0 or later, comes from the system's packages. Its invariant: the
+// It hides how the server is started and spoken to: it is the first redis-server of PATH, 6.2 or later, or Valkey by that name. Its invariant: the
 // process belongs to its Server, is signalled by its own id only, and is gone when Stop returns, or when this process ends; it keeps
 // its data and address when it is killed and started again. It is not part of the platform and knows no client of Redis.
 package redisserver
@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -33,6 +34,12 @@ const (
 	// answerLimit is for one command.
 	answerLimit = 30 * time.Second
 )
+
+// isSix says that redis-server is of release 6, in which ports of clusters and periods of Sentinels are fixed.
+var isSix = sync.OnceValue(func() bool {
+	version, _ := exec.Command("redis-server", "--version").Output() // one that is missing is told when it is started
+	return strings.Contains(string(version), " v=6.")
+})
 
 // Server is one redis-server.
 type Server struct {
@@ -144,11 +151,11 @@ func (s *Server) Command(args ...string) (string, error) {
 	if err := conn.SetDeadline(time.Now().Add(answerLimit)); err != nil {
 		return "", err
 	}
-	request := fmt.Sprintf("*%d\r\n", len(args))
+	request := fmt.Appendf(nil, "*%d\r\n", len(args))
 	for _, arg := range args {
-		request += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
+		request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(arg), arg)
 	}
-	if _, err := io.WriteString(conn, request); err != nil {
+	if _, err := conn.Write(request); err != nil {
 		return "", err
 	}
 	answer := bufio.NewReader(conn)

@@ -182,9 +182,11 @@ func TestAClusterIsReachedOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := func(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
-	server := startReal(t, "--cluster-enabled", "yes", "--cluster-port", port(free[0]), "--tls-cluster", "yes", "--tls-port", port(free[1]),
-		"--tls-ca-cert-file", files.CA, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key)
-	order(t, server, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+	server := startReal(t, append(redisserver.InCluster(port(free[0])), "--tls-cluster", "yes", "--tls-port", port(free[1]),
+		"--tls-ca-cert-file", files.CA, "--tls-cert-file", files.Cert, "--tls-key-file", files.Key)...)
+	if err := server.TakeSlots(0, 1); err != nil {
+		t.Fatal(err)
+	}
 	if err := server.Await(t.Context(), "a cluster that serves", "cluster_state:ok", "CLUSTER", "INFO"); err != nil {
 		t.Fatal(err)
 	}
