@@ -3,9 +3,11 @@ package runtime_test
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -64,7 +66,10 @@ func withBackends(t *testing.T, module runtimetest.Module, test func(*testing.T,
 		})
 		c := &backed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), dir: t.TempDir(), redis: mini}
 		c.Modules["v1"] = module
-		c.Configure = func(config *taskmanager.Config) { c.equip(t, config, store) }
+		c.Configure = func(config *taskmanager.Config) {
+			c.equip(t, config, store)
+			withSchedules(config)
+		}
 		c.Start()
 		c.Ready()
 		test(t, c)
@@ -95,6 +100,27 @@ func (c *backed) equip(t *testing.T, config *taskmanager.Config, store *redis.St
 	}
 }
 
+// ballast has values that take the place of all others in memory, when state is on disk.
+var ballast = runtimetest.Function{Type: "t/ballast", States: []string{"bytes"}, Run: func(c *runtimetest.Call) error {
+	c.Set(0, make([]byte, 2*disk.MinMemory))
+	return nil
+}}
+
+// evict has what the tasks of these keys have leave memory, when state is on disk. The job has ballast.
+func (c *backed) evict(keys ...string) {
+	if c.Backend != functions.DiskState {
+		return
+	}
+	for _, key := range slices.Repeat(keys, 2) { // what was read has a second chance
+		c.Call(ballast.Type, key, "")
+	}
+}
+
+// numberOf is how an entry with a number is stored.
+func numberOf(key string, n int64) []byte {
+	return binary.LittleEndian.AppendUint64([]byte(key), uint64(n))
+}
+
 // isOnItsBackend wants the tasks to have their state where the job says. With state on disk the file is to have these parts of entries: it
 // gets only what leaves memory, so who finds them later has them from there.
 func (c *backed) isOnItsBackend(t *testing.T, parts ...[]byte) {
@@ -105,19 +131,25 @@ func (c *backed) isOnItsBackend(t *testing.T, parts ...[]byte) {
 	if c.Backend != functions.DiskState {
 		return
 	}
-	var stored []byte
-	for _, name := range c.files(t) {
-		content, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		stored = append(stored, content...)
-	}
+	stored := c.stored(t)
 	for _, part := range parts {
 		if !bytes.Contains(stored, part) {
 			t.Fatalf("%q has never left memory", part)
 		}
 	}
+}
+
+// stored is what the files of the state on disk have.
+func (c *backed) stored(t *testing.T) (all []byte) {
+	t.Helper()
+	for _, name := range c.files(t) {
+		content, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, content...)
+	}
+	return all
 }
 
 // files are those with records of the state on disk, and not its images.

@@ -52,6 +52,13 @@ func TestAJobWhoseIngressesAreBoundedFinishesByItself(t *testing.T) {
 	}
 }
 
+// Its tasks send to one another, so none can be done before the others have begun: decision 035.
+func TestABoundedJobIsOneRegionAndNeedsAllItsSlotsAtOnce(t *testing.T) {
+	c := filled(t, chain, 1000)
+	_, err := c.Jobs.Deploy(t.Context(), bounded(c, taskmanager.DefaultSlots+1, "t/source"), jobmanager.DeployOptions{})
+	refused(t, err, "no-slots", "65 slots needed, 64 of 64 are free")
+}
+
 func TestAJobWithoutAnEndRunsOn(t *testing.T) {
 	c := start(t, counter)
 	unbounded := c.Job("job", "v1", 1, "t/counter")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -80,6 +81,18 @@ func TestAnExportShowsOneCheckpointWhileTheJobGetsOtherTasks(t *testing.T) {
 		}
 		exports(t, c, counts, func() {})
 		c.Stop()
+	})
+}
+
+func TestAnExportIsWholeThroughAScaleOnEveryBackend(t *testing.T) {
+	onEveryBackend(t, bank, func(t *testing.T, c *backed) {
+		c.Deploy(c.Job("job", "v1", 2))
+		counts := visitAll(c.Cluster, nil)
+		exports(t, c.Cluster, counts, sync.OnceFunc(func() {
+			scale(t, c.Cluster, 5)
+			counts = visitAll(c.Cluster, counts)
+		}))
+		exports(t, c.Cluster, counts, func() {})
 	})
 }
 

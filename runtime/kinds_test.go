@@ -13,7 +13,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
-	"github.com/weir-run/weir/statestore/disk"
 )
 
 // The job of these tests goes in rounds. At the beginning of one each key gets its number, and in its middle each is asked what it has.
@@ -78,14 +77,7 @@ var everyKind = runtimetest.Module{{
 		putOff(c, round)
 		return nil
 	},
-}, {
-	// Its values take the place of the others in memory, when state is on disk.
-	Type: "t/ballast", States: []string{"bytes"},
-	Run: func(c *runtimetest.Call) error {
-		c.Set(0, make([]byte, 2*disk.MinMemory))
-		return nil
-	},
-}}
+}, ballast}
 
 func keep(c *runtimetest.Call, round int) {
 	number := []byte(strconv.Itoa(round))
@@ -177,11 +169,7 @@ var bubbleBegins = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 func checkRound(t *testing.T, c *backed, round int) {
 	t.Helper()
 	time.Sleep(time.Until(bubbleBegins.Add(time.Duration(round)*roundTime + roundTime/2)))
-	if c.Backend == functions.DiskState {
-		for _, key := range slices.Repeat(kindsKeys, 2) { // what was read has a second chance
-			c.Call("t/ballast", key, "")
-		}
-	}
+	c.evict(kindsKeys...)
 	for _, key := range kindsKeys {
 		number, place := strconv.Itoa(round), functions.MapNumber(int64(round))
 		c.isOnItsBackend(t,

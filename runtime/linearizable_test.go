@@ -1,10 +1,12 @@
 package runtime_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -102,7 +104,7 @@ type bothered struct {
 }
 
 // typedCounter is counter with a state that edits can set as a number.
-var typedCounter = runtimetest.Module{{Type: "t/counter", States: []string{"n:int64"}, Run: counter[0].Run}}
+var typedCounter = runtimetest.Module{{Type: "t/counter", States: []string{"n:int64"}, Run: counter[0].Run}, ballast}
 
 // bother has a job of typedCounter count.
 func bother(t *testing.T, c *runtimetest.Cluster) *bothered {
@@ -172,6 +174,9 @@ func TestCallsEditsAndReadsOfAKeyAreLinearizableThroughCrashes(t *testing.T) {
 					in := operation{"key" + strconv.Itoa(random.IntN(3)), []string{"add", "add", "set", "read", "read"}[random.IntN(5)], random.Int64N(1 << 40)}
 					l := <-b.now
 					b.now <- l
+					if c.Backend == functions.DiskState { // how that ends is not asked
+						_, _ = l.dispatch(l.ctx, &router.Call{Namespace: "default", Type: ballast.Type, Key: []byte(in.key)})
+					}
 					o := &porcupine.Operation{ClientId: user, Input: in, Call: clock.Add(1)}
 					out, says := l.do(in)
 					if o.Output, o.Return = out, clock.Add(1); out.unknown {
@@ -198,6 +203,9 @@ func TestCallsEditsAndReadsOfAKeyAreLinearizableThroughCrashes(t *testing.T) {
 			}
 		}
 		b.end()
+		if c.Backend == functions.DiskState {
+			someHaveLeftMemory(t, history, c.stored(t))
+		}
 		if !porcupine.CheckOperations(number, history) {
 			t.Errorf("%d operations are not linearizable", len(history))
 		}
@@ -205,4 +213,14 @@ func TestCallsEditsAndReadsOfAKeyAreLinearizableThroughCrashes(t *testing.T) {
 			t.Errorf("%d operations, %d of them with an unknown outcome: too few were disturbed, or answered", len(history), unknown)
 		}
 	})
+}
+
+func someHaveLeftMemory(t *testing.T, history []porcupine.Operation, stored []byte) {
+	t.Helper()
+	if !slices.ContainsFunc(history, func(o porcupine.Operation) bool {
+		sum := o.Output.(outcome).sum
+		return sum != 0 && bytes.Contains(stored, numberOf(o.Input.(operation).key, sum))
+	}) {
+		t.Error("no number has left memory")
+	}
 }

@@ -20,7 +20,7 @@ var (
 		c.SetInt(0, c.Int(0)+1)
 		c.Reply(strconv.AppendInt(nil, c.Int(0), 10))
 		return nil
-	}}}
+	}}, ballast}
 	worded = runtimetest.Module{{Type: "t/account", States: []string{"n:string", "n:int64:int64"}, Run: func(c *runtimetest.Call) error {
 		if c.States[1] != nil {
 			c.Set(0, fmt.Appendf(nil, "n%d", c.Int(1)))
@@ -28,7 +28,7 @@ var (
 		}
 		c.Reply(c.States[0])
 		return nil
-	}}}
+	}}, ballast}
 )
 
 func TestAStateTakesOverWhatItWasWithAnotherType(t *testing.T) {
@@ -45,6 +45,8 @@ func takesOver(t *testing.T, c *backed) {
 		t.Fatal(err)
 	}
 	c.Deploy(c.Job("job", "v2", 2))
+	c.evict("ann", "bob")
+	c.isOnItsBackend(t, numberOf("ann", 1), numberOf("bob", 2))
 	if got := c.Call("t/account", "ann", ""); string(got.Body) != "n1" {
 		t.Fatalf("ann: %+v", got)
 	}
@@ -62,7 +64,9 @@ func takesOver(t *testing.T, c *backed) {
 	}
 	var moved []string
 	err := c.Jobs.DiffState(t.Context(), "job", "before", strconv.FormatUint(c.Call("t/account", "ann", "").Epoch, 10), func(d jobmanager.ValueDiff) bool {
-		moved = append(moved, fmt.Sprintf("%s %s: %v, %v", d.Key, d.State, d.Before, d.After))
+		if d.Function != ballast.Type {
+			moved = append(moved, fmt.Sprintf("%s %s: %v, %v", d.Key, d.State, d.Before, d.After))
+		}
 		return true
 	})
 	slices.Sort(moved)
@@ -98,7 +102,7 @@ func migratedAtOnce(t *testing.T, c *backed) {
 		}
 		return worded[0].Run(call)
 	}
-	c.Modules["v2"] = runtimetest.Module{moving}
+	c.Modules["v2"] = runtimetest.Module{moving, ballast}
 	c.Deploy(c.Job("job", "v1", 2))
 	for n := range 40 {
 		c.Call("t/account", strconv.Itoa(n), "")
@@ -108,6 +112,8 @@ func migratedAtOnce(t *testing.T, c *backed) {
 	_, err = c.Jobs.MigrateState(t.Context(), "job", visitor, "ann")
 	refused(t, err, "unknown-function", "job job has no function t/visitor")
 	c.Deploy(c.Job("job", "v2", 2))
+	c.evict(kindsKeys...)
+	c.isOnItsBackend(t, numberOf("7", 1), numberOf("20", 1), numberOf("39", 1))
 	c.Call("t/account", "7", "")
 	for _, want := range []jobmanager.MigratedState{{Function: "t/account", Keys: 38, Left: 1}, {Function: "t/account", Left: 1}} {
 		if got, err := c.Jobs.MigrateState(t.Context(), "job", account, "ann"); err != nil || got != want {

@@ -21,18 +21,20 @@ import (
 func scheduled(t *testing.T, module runtimetest.Module) *runtimetest.Cluster {
 	c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
 	c.Modules["v1"] = module
-	c.Configure = func(config *taskmanager.Config) {
-		records := config.Ingress
-		config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
-			if r.Schedule == nil {
-				return records(r)
-			}
-			return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
-		}
-	}
+	c.Configure = withSchedules
 	c.Start()
 	c.Ready()
 	return c
+}
+
+func withSchedules(config *taskmanager.Config) {
+	records := config.Ingress
+	config.Ingress = func(r *taskmanager.IngressRequest) (router.Ingress, error) {
+		if r.Schedule == nil {
+			return records(r)
+		}
+		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
+	}
 }
 
 func schedule(id, times, function string) functions.Schedule {
@@ -47,7 +49,7 @@ func schedule(id, times, function string) functions.Schedule {
 }
 
 // reports puts the time of each run out, and how many there were.
-var reports = runtimetest.Module{{Type: "t/report", States: []string{"n"}, Run: func(c *runtimetest.Call) error {
+var reports = runtimetest.Module{{Type: "t/report", States: []string{"n:int64"}, Run: func(c *runtimetest.Call) error {
 	c.SetInt(0, c.Int(0)+1)
 	c.Put("out", c.Key, c.Value)
 	return nil
@@ -69,9 +71,8 @@ func runsOf(t *testing.T, c *runtimetest.Cluster, id string) (seconds []int64) {
 }
 
 func TestEachRunTakesEffectOnceThroughCrashesAndRescales(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		random := rand.New(rand.NewPCG(1, 2))
-		c := scheduled(t, reports)
+	onEveryBackend(t, reports, func(t *testing.T, backed *backed) {
+		c, random := backed.Cluster, rand.New(rand.NewPCG(1, 2))
 		job := c.Job("job", "v1", 1)
 		job.Restart.Delay = 100 * time.Millisecond
 		ids := []string{"a", "b", "c", "d", "e"} // of several tasks
@@ -108,6 +109,10 @@ func TestEachRunTakesEffectOnceThroughCrashesAndRescales(t *testing.T) {
 		for _, id := range ids {
 			if got := runsOf(t, c, id); !slices.Equal(got, want) {
 				t.Errorf("runs of %s: %v\nwant %v", id, got, want)
+			}
+			view, err := c.Jobs.State(t.Context(), "job", job.Schedules[0].Target, id, jobmanager.StateRead{})
+			if err != nil || view.States[0].Value != int64(len(want)) {
+				t.Errorf("%s has counted %+v of %d runs, error %v", id, view.States, len(want), err)
 			}
 		}
 		c.Stop()

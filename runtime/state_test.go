@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -104,11 +103,10 @@ func shownAsTypesSay(t *testing.T, backed *backed) {
 }
 
 func TestStateIsReadWhileTheJobGetsOtherTasks(t *testing.T) {
-	synctest.Test(t, readWhileScaled)
+	onEveryBackend(t, bank, readWhileScaled)
 }
 
-func readWhileScaled(t *testing.T) {
-	c := start(t, bank)
+func readWhileScaled(t *testing.T, c *backed) {
 	c.Deploy(c.Job("job", "v1", 2))
 	const keys = 4
 	done := make(chan error, keys)

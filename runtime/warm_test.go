@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -50,9 +51,9 @@ type warmed struct {
 	open    atomic.Int64 // backends that read ahead
 }
 
-func startWarmed(t *testing.T, backend string) *warmed { return startWarmedWith(t, backend, 0) }
+func startWarmed(t *testing.T, backend string) *warmed { return startWarmedWith(t, backend, 0, false) }
 
-func startWarmedWith(t *testing.T, backend string, slots int) *warmed {
+func startWarmedWith(t *testing.T, backend string, slots int, piped bool) *warmed {
 	w := &warmed{Cluster: runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead")), t: t, begun: make(chan struct{})}
 	gate, begin := make(chan struct{}), sync.OnceFunc(func() { close(w.begun) })
 	w.release = sync.OnceFunc(func() { close(gate) })
@@ -60,7 +61,7 @@ func startWarmedWith(t *testing.T, backend string, slots int) *warmed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Modules["v1"], w.Processes, w.Backend, w.Inline = locker, 2, backend, -1
+	w.Modules["v1"], w.Processes, w.Piped, w.Backend, w.Inline = locker, 2, piped, backend, -1
 	w.Configure = func(config *taskmanager.Config) {
 		inMemory := config.State
 		config.Slots = slots
@@ -239,6 +240,36 @@ func TestATaskManagerThatEndsKeepsItsTaskUntilTheStateIsReadAhead(t *testing.T) 
 	}
 }
 
+// The limits are those of docs/cluster.md, and the time is the bubble's.
+func TestTheBarrierComesThoughAWarmUpDoesNotEnd(t *testing.T) {
+	for limit, leaves := range map[time.Duration]bool{100 * time.Second: false, 15 * time.Second: true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := startWarmedWith(t, functions.MemoryState, 0, true)
+			began, done := time.Now(), make(chan error, 1)
+			owner := w.owner()
+			if leaves {
+				go func() { w.Drain(owner); done <- nil }()
+			} else {
+				go func() { done <- <-w.scale() }()
+			}
+			for attempt(t, w.Cluster) == 1 && time.Since(began) < 2*limit {
+				time.Sleep(100 * time.Millisecond)
+			}
+			if took := time.Since(began); took < limit || took > limit+time.Second {
+				t.Errorf("the next attempt has begun after %v, want %v", took, limit)
+			}
+			w.release()
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+			if leaves && owner == 0 {
+				w.Tasks = w.Others[0] // through which calls go
+			}
+			w.isAt(2)
+		})
+	}
+}
+
 func TestWhatCannotBeReadAheadIsReadByTheNextAttempt(t *testing.T) {
 	w := startWarmed(t, functions.MemoryState)
 	done := w.scale()
@@ -283,7 +314,7 @@ func TestWhatWasReadAheadForAJobThatIsPausedIsFreed(t *testing.T) {
 }
 
 func TestAJobRunsOnWhenItsScaleLosesItsSlotsWhileStateIsReadAhead(t *testing.T) {
-	w := startWarmedWith(t, functions.MemoryState, 1)
+	w := startWarmedWith(t, functions.MemoryState, 1, false)
 	done := w.scale()
 	w.End(1 - w.keepOwner())
 	refused(t, <-done, "no-slots", "version 1 runs on")

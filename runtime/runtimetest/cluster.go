@@ -39,6 +39,8 @@ type Cluster struct {
 	Join func(name string) *wire.Endpoint
 	// Processes, when it is above 1, is how many TaskManagers there are, each with a connection of its own to the others.
 	Processes int
+	// Piped has those connections in memory, so that the clock of testing/synctest goes on.
+	Piped bool
 	// Apart, when it is set before Start, has the ResourceManager in a process of its own, which StartResources and EndResources start and end.
 	Apart     bool
 	Inline    int           // jobmanager.Config's
@@ -62,6 +64,7 @@ type Cluster struct {
 
 	t       testing.TB
 	crashed atomic.Bool
+	pipes   sync.Map // listeners by address, when Piped
 	fault   atomic.Pointer[func(step, name string) error]
 	kill    context.CancelFunc
 	ends    []context.CancelFunc // of TaskManagers

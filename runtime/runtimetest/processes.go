@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/weir-run/weir/internal/loopback"
 	"github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -37,6 +38,9 @@ func (c *Cluster) dial(ctx context.Context, address string) (net.Conn, error) {
 			return nil, errors.New("no JobManager was there yet")
 		}
 		address = *port
+	}
+	if listener, ok := c.pipes.Load(address); ok {
+		return listener.(*loopback.Memory).Dial()
 	}
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
@@ -151,16 +155,26 @@ func (c *Cluster) Drain(taskManager int) {
 // End ends one TaskManager of several, numbered from 0.
 func (c *Cluster) End(taskManager int) { c.ends[taskManager]() }
 
-func (c *Cluster) host(log *slog.Logger, name string, seeds ...string) (*wire.Host, string) {
+func (c *Cluster) listen(name string) (listener net.Listener, address string) {
+	if c.Piped {
+		listener, address = loopback.Listen(), name+":1"
+		c.pipes.Store(address, listener)
+		return listener, address
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	return listener, listener.Addr().String()
+}
+
+func (c *Cluster) host(log *slog.Logger, name string, seeds ...string) (*wire.Host, string) {
+	listener, address := c.listen(name)
 	host, err := runtime.Remote(runtime.HostConfig{
-		Cluster: "test", Role: "test", Name: name, Address: listener.Addr().String(), Seeds: seeds, Listener: listener, Token: token, Log: log.With("process", name), Dial: c.dial,
+		Cluster: "test", Role: "test", Name: name, Address: address, Seeds: seeds, Listener: listener, Token: token, Log: log.With("process", name), Dial: c.dial,
 	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return host, listener.Addr().String()
+	return host, address
 }
