@@ -49,7 +49,7 @@ type EgressConfig struct {
 	// because that broker can lose part of a commit when it is killed.
 	Embedded bool
 	Library  bool    // records are written by the client library's producer: slower, see docs/decisions/069
-	Shared   bool    // several tasks call Send: a request waits 0.2 ms for the records of the others
+	Shared   bool    // several tasks call Send: a request waits 0.2 ms for the records of the others, unless Library is set
 	Secrets  Secrets // nil: credentials stand for themselves
 	Dial     Dial    // nil is TCP
 	Log      *slog.Logger

@@ -21,7 +21,7 @@ const (
 	// floodLinger is how long after such a request the next one to its leader leaves, unless a partition has a second batch: linger.ms of Kafka's own
 	// producer. It spares requests to a broker nearby; what scenario throughput gains by it was less than its noise.
 	floodLinger = 5 * time.Millisecond
-	// sharedLinger is how long the first record of a request waits for those of other tasks, whose fetches come back at about the same time. At 10 000
+	// sharedLinger is how long a request that could leave waits for the records of other tasks, whose fetches come back at about the same time. At 10 000
 	// records a second that halves the requests of two tasks, and takes a millisecond off their latency: make bench-peers.
 	sharedLinger = 200 * time.Microsecond
 )
@@ -72,21 +72,21 @@ func (s *sender) run(ctx context.Context) error {
 			}
 			continue
 		}
-		if !s.rest(ctx, p.wait) {
+		if !s.rest(ctx, &p) {
 			return nil
 		}
 	}
 }
 
 // rest waits until there is something to do; it returns false when ctx is done.
-func (s *sender) rest(ctx context.Context, wait time.Duration) bool {
+func (s *sender) rest(ctx context.Context, p *plan) bool {
 	var later <-chan time.Time
-	if wait > 0 {
-		t := time.NewTimer(wait)
+	if p.wait > 0 {
+		t := time.NewTimer(p.wait)
 		defer t.Stop()
 		later = t.C
-		if wait <= sharedLinger {
-			nap(wait)
+		if s.e.cfg.Shared && p.wait <= sharedLinger && len(p.flights) == 0 { // these would wait for its processor
+			nap(p.wait)
 		}
 	}
 	select {
