@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -204,6 +205,8 @@ func TestCallsEditsAndReadsOfAKeyAreLinearizableThroughCrashes(t *testing.T) {
 		}
 		b.end()
 		if c.Backend == functions.DiskState {
+			c.evict("key0", "key1", "key2")
+			synctest.Wait()
 			someHaveLeftMemory(t, history, c.stored(t))
 		}
 		if !porcupine.CheckOperations(number, history) {

@@ -240,33 +240,41 @@ func TestATaskManagerThatEndsKeepsItsTaskUntilTheStateIsReadAhead(t *testing.T) 
 	}
 }
 
-// The limits are those of docs/cluster.md, and the time is the bubble's.
-func TestTheBarrierComesThoughAWarmUpDoesNotEnd(t *testing.T) {
-	for limit, leaves := range map[time.Duration]bool{100 * time.Second: false, 15 * time.Second: true} {
-		synctest.Test(t, func(t *testing.T) {
-			w := startWarmedWith(t, functions.MemoryState, 0, true)
-			began, done := time.Now(), make(chan error, 1)
-			owner := w.owner()
-			if leaves {
-				go func() { w.Drain(owner); done <- nil }()
-			} else {
-				go func() { done <- <-w.scale() }()
-			}
-			for attempt(t, w.Cluster) == 1 && time.Since(began) < 2*limit {
-				time.Sleep(100 * time.Millisecond)
-			}
-			if took := time.Since(began); took < limit || took > limit+time.Second {
-				t.Errorf("the next attempt has begun after %v, want %v", took, limit)
-			}
-			w.release()
-			if err := <-done; err != nil {
-				t.Error(err)
-			}
-			if leaves && owner == 0 {
-				w.Tasks = w.Others[0] // through which calls go
-			}
-			w.isAt(2)
-		})
+// This limit and the next are those of docs/cluster.md.
+func TestTheBarrierOfAScaleComesThoughItsWarmUpDoesNotEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWarmedWith(t, functions.MemoryState, 0, true)
+		done := w.scale()
+		w.heldFor(100 * time.Second)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		w.isAt(2)
+	})
+}
+
+func TestATaskManagerThatEndsWaitsLessForAWarmUpThatDoesNotEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startWarmedWith(t, functions.MemoryState, 0, true)
+		leaves, left := w.owner(), make(chan struct{})
+		go func() { defer close(left); w.Drain(leaves) }()
+		w.heldFor(15 * time.Second)
+		if <-left; leaves == 0 {
+			w.Tasks = w.Others[0] // through which calls go
+		}
+		w.isAt(2)
+	})
+}
+
+// heldFor wants the next attempt to begin after so much of the bubble's time, and releases who reads ahead then.
+func (w *warmed) heldFor(limit time.Duration) {
+	defer w.release()
+	began := time.Now()
+	for attempt(w.t, w.Cluster) == 1 && time.Since(began) < 2*limit {
+		time.Sleep(100 * time.Millisecond)
+	}
+	if took := time.Since(began); took < limit || took > limit+time.Second {
+		w.t.Errorf("the next attempt has begun after %v, want %v", took, limit)
 	}
 }
 

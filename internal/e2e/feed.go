@@ -41,7 +41,7 @@ func (d *drawer) draw() history.Input {
 // fall due while it is away.
 const waitEvery, longestWait = 4, 1000
 
-// makeInputs draws the inputs of a run. Those of chaos have no timers, which a wrong clock would put off beyond its end.
+// makeInputs draws the inputs of a run. Those of chaos and soak have no timers, which a wrong clock would put off beyond the end.
 func makeInputs(n int, random *rand.Rand) []history.Input {
 	inputs, d := make([]history.Input, n), drawer{random: random}
 	for i := range inputs {

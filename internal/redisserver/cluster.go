@@ -71,7 +71,8 @@ func StartCluster(ctx context.Context, dir string) (c *Cluster, err error) {
 	return c, c.agree(ctx)
 }
 
-// InCluster are the options of a server of a cluster that others reach at the port bus; in release 6 they do at 10000 above its own.
+// InCluster are the options of a server of a cluster that others reach at the port bus; in release 6 they do at 10000 above its own,
+// which a client may have by chance: the server then says so in its log.
 func InCluster(bus string) []string {
 	options := []string{"--cluster-enabled", "yes", "--cluster-node-timeout", "5000"}
 	if isSix() {

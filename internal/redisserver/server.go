@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -36,10 +35,10 @@ const (
 )
 
 // isSix says that redis-server is of release 6, in which ports of clusters and periods of Sentinels are fixed.
-var isSix = sync.OnceValue(func() bool {
+func isSix() bool {
 	version, _ := exec.Command("redis-server", "--version").Output() // one that is missing is told when it is started
 	return strings.Contains(string(version), " v=6.")
-})
+}
 
 // Server is one redis-server.
 type Server struct {
