@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 	"github.com/weir-run/weir/internal/etcdserver"
 	"github.com/weir-run/weir/internal/guest"
 	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/loopback"
 	"github.com/weir-run/weir/internal/redisserver"
 	"github.com/weir-run/weir/internal/s3server"
 )
@@ -182,7 +182,7 @@ func (w *world) buildWeir(ctx context.Context) error {
 }
 
 func (w *world) startBroker(ctx context.Context) error {
-	port, err := freePort()
+	port, err := loopback.Pair()
 	if err != nil {
 		return err
 	}
@@ -211,31 +211,6 @@ func kafkaCache() (string, error) {
 		return "", fmt.Errorf("find the cache: %w", err)
 	}
 	return filepath.Join(cache, "weir-kafka"), nil
-}
-
-// Ports of the broker are from lowestPort up, and below highestPort: above it systems give ports to clients. A broker that is killed
-// would not get its port back for a minute, if a client had one meanwhile. Tests have ports of their own below them.
-const (
-	lowestPort  = 26000
-	highestPort = 32768
-)
-
-// freePort is a port that nobody listens on, followed by one that nobody listens on either.
-func freePort() (int, error) {
-	for range 100 {
-		port := lowestPort + rand.IntN(highestPort-lowestPort-1)
-		first, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-		if err != nil {
-			continue
-		}
-		second, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port+1)))
-		first.Close() // it was never used
-		if err == nil {
-			second.Close() // likewise
-			return port, nil
-		}
-	}
-	return 0, errors.New("find a free port: none with a free neighbour")
 }
 
 // writeJob writes module.yaml with the parallelism of the moment.

@@ -14,6 +14,7 @@ import (
 
 const (
 	lowestPort  = 26000 // tests with ports of their own have them below
+	pairPort    = 31744 // from here on they are Pair's
 	highestPort = 32768 // from here on ports are clients', by default on Linux
 	// tries bounds the search: with half of the ports taken it would miss once in a million.
 	tries = 20
@@ -26,7 +27,7 @@ func Free(n int) ([]string, error) {
 		if left == 0 {
 			return nil, errors.New("find a free port: all that were tried are taken")
 		}
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(lowestPort+rand.IntN(highestPort-lowestPort))))
+		l, err := listen(lowestPort + rand.IntN(pairPort-lowestPort))
 		if err != nil {
 			continue
 		}
@@ -34,4 +35,26 @@ func Free(n int) ([]string, error) {
 		addresses = append(addresses, l.Addr().String())
 	}
 	return addresses, nil
+}
+
+// Pair gives a port that nobody listens on, followed by another such, for a broker. Free gives neither, also while the broker is not there.
+func Pair() (int, error) {
+	for range tries {
+		port := pairPort + rand.IntN(highestPort-pairPort-1)
+		first, err := listen(port)
+		if err != nil {
+			continue
+		}
+		second, err := listen(port + 1)
+		first.Close() // it was never used
+		if err == nil {
+			second.Close() // likewise
+			return port, nil
+		}
+	}
+	return 0, errors.New("find a free port: none with a free neighbour")
+}
+
+func listen(port int) (net.Listener, error) {
+	return net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 }
