@@ -17,8 +17,8 @@ const (
 	userBytes = 100
 	// stateGoalKeys makes the gigabyte that the goals are stated for. Fewer are measured without a goal.
 	stateGoalKeys = 10_000_000
-	// calm is how long a server is left alone before its memory is read: Go gives memory back in the background.
-	calm = 10 * time.Second
+	// calm is how long a server is left alone before its memory is read: it gives buffers back when its tasks have rested for up to 15 s.
+	calm = 20 * time.Second
 	// stateWarm is load ahead of the kill of which nothing is asked; the fill has warmed the broker.
 	stateWarm = time.Second
 )
