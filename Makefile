@@ -28,7 +28,7 @@ KAFKA       ?= 127.0.0.1:9092
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-# Without its traces, grpc does not link html/template, which keeps every method of every type: 12 of 53 MB (internal/repo/homes.go).
+# Without its traces, grpc does not link html/template, which keeps every method of every type: 12 of 53 MB (internal/tools/repo/homes.go).
 # grpc comes with the OTLP exporter and is never called.
 .PHONY: build
 build: ## build bin/weir
@@ -54,7 +54,7 @@ vet:
 staticcheck:
 	$(TOOL) staticcheck -tags e2e,docs,failpoint,planted ./...
 rules:
-	go test -count=1 ./internal/repo
+	go test -count=1 ./internal/tools/repo
 
 .PHONY: race
 race: ## the same tests under the race detector
@@ -68,20 +68,20 @@ e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched wi
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH
 	redis-server --version
 	go test -tags e2e -count=1 -timeout 15m ./statestore/redis
-	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/e2e -embedded -state $$state -kills 10 -records 12000; done
+	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/tools/e2e -embedded -state $$state -kills 10 -records 12000; done
 
 .PHONY: soak
 soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; nothing may grow; writes bench/soak.md
-	go run ./internal/e2e -soak $(DURATION) -rate 300 $(SOAKFLAGS)
+	go run ./internal/tools/e2e -soak $(DURATION) -rate 300 $(SOAKFLAGS)
 
 .PHONY: chaos
 chaos: DURATION = 2m30s
 chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes its report into docs/reliability.md
-	go run ./internal/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
+	go run ./internal/tools/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
 
 .PHONY: docs
 docs: build ## run every command of the README and of docs, and compare what it prints
-	go test -count=1 -tags docs -timeout 9m ./internal/repo/transcript
+	go test -count=1 -tags docs -timeout 9m ./internal/tools/repo/transcript
 
 .PHONY: metrics
 metrics: ## write docs/metrics.md from the declarations in the code; `make test` compares it
@@ -89,7 +89,7 @@ metrics: ## write docs/metrics.md from the declarations in the code; `make test`
 
 .PHONY: guests
 guests: ## compile the guest in C anew, with clang and lld, for whoever changes it
-	cd internal/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
+	cd internal/tools/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
 		-Wl,-z,stack-size=8192 -o count.wasm count.c && chmod 644 count.wasm
 
 .PHONY: fuzz
@@ -102,19 +102,19 @@ sim: ## SEEDS=10000 simulated runs with crashes and faults, SCENARIOS=1000 over 
 
 .PHONY: bench
 bench: build ## system scenarios: writes bench/results.json and docs/benchmarks.md
-	go run ./internal/bench -weir bin/weir $(BENCHFLAGS)
+	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-large
 bench-large: build ## a gigabyte of state: writes bench/large.json and docs/benchmarks-large.md; takes minutes
-	go run ./internal/bench -weir bin/weir -large $(BENCHFLAGS)
+	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
 
 .PHONY: bench-sweep
 bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs: bench/sweep.json and docs/benchmark-sweeps.md
-	go run ./internal/bench -weir bin/weir -sweep $(BENCHFLAGS)
+	go run ./internal/tools/bench -weir bin/weir -sweep $(BENCHFLAGS)
 
 .PHONY: bench-peers
 bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/peers.md; PEERFLAGS='-only flink -records 2000000 -write=false'
-	go run ./internal/bench/peers -weir bin/weir $(PEERFLAGS)
+	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release
 release: ## static binaries for linux and darwin, amd64 and arm64, with checksums, in dist

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 )
 
 func TestARequestThatCannotEndWithTheServerIsToldSo(t *testing.T) {

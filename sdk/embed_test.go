@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/guest"
+	"github.com/weir-run/weir/internal/testenv/guest"
 	"github.com/weir-run/weir/sdk"
 )
 

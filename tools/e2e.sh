@@ -12,7 +12,7 @@ go test -tags e2e -count=1 -p 2 -timeout 15m -run "^($names)\$" $(dirname $files
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
-run() { go run ./internal/e2e -weir "$dir/weir" "$@"; }
+run() { go run ./internal/tools/e2e -weir "$dir/weir" "$@"; }
 case ${1-} in
 -short)
   shift

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/child"
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/child"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 )
 
 // realCollector starts the receiver of OpenTelemetry's collector; end ends it, and returns a line for each thing that it has accepted.

@@ -87,7 +87,7 @@ func (p *project) make() error {
 	return nil
 }
 
-// fill writes the scaffold, with the project's names in place: by plain replacement, see internal/repo/homes.go on templates.
+// fill writes the scaffold, with the project's names in place: by plain replacement, see internal/tools/repo/homes.go on templates.
 func (p *project) fill(folder string) error {
 	files, err := fs.Glob(scaffold, "scaffold/go/*.tmpl")
 	if err != nil {

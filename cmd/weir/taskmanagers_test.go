@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/weir-run/weir/internal/binary"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/binary"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 

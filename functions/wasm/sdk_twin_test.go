@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 )
 
 func TestMain(m *testing.M) { guesttest.Main(m) }

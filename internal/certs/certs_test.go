@@ -10,7 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/certs"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 )
 
 func TestOnlyFilesOfABoundedSizeAreRead(t *testing.T) {

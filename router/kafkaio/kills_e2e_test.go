@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/router/routertest"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/router/routertest"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager"

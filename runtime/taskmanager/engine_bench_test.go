@@ -11,8 +11,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/internal/guest/guesttest"
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/router"
 )
 
@@ -161,7 +161,7 @@ func loadGuest(b testing.TB, guest []byte) loaded {
 	return loaded{m}
 }
 
-const benchGuest = "../../internal/bench/guest"
+const benchGuest = "../../internal/tools/bench/guest"
 
 func guestInC(b *testing.B) []byte {
 	code, err := os.ReadFile(benchGuest + "/c/count.wasm")

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/guest/guesttest"
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore"
 )
 

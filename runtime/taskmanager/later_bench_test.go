@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/sdk/abi"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/statestore"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/weir-run/weir/internal/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/processor"
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/testenv/processor"
 )
 
 // observedTask is a task of BenchmarkLoop with telemetry.

@@ -141,6 +141,6 @@
 // # Versions
 //
 // A guest that is handed another version returns GuestVersion. testdata/vectors holds batches and results, good and
-// damaged, with what they mean, for every language that speaks this layout. internal/bench/guest/c/count.c is a whole guest
+// damaged, with what they mean, for every language that speaks this layout. internal/tools/bench/guest/c/count.c is a whole guest
 // without an SDK.
 package abi

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/checkpoint/checkpointtest"
 )

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/checkpoint/checkpointtest"
 )

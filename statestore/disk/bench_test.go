@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/disk"
 )

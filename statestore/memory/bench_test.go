@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/processor"
+	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/memory"
 )

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/kafkabroker"
-	"github.com/weir-run/weir/internal/loopback"
-	"github.com/weir-run/weir/internal/redisserver"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/testenv/redisserver"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/redis"
 	"github.com/weir-run/weir/statestore/statestoretest"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/redisserver"
+	"github.com/weir-run/weir/internal/testenv/redisserver"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/redis"
 	"github.com/weir-run/weir/statestore/statestoretest"

@@ -10,7 +10,7 @@ import (
 
 	client "github.com/redis/go-redis/v9"
 
-	"github.com/weir-run/weir/internal/redisserver"
+	"github.com/weir-run/weir/internal/testenv/redisserver"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/redis"
 	"github.com/weir-run/weir/statestore/statestoretest"

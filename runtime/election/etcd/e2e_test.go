@@ -19,9 +19,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/certs"
-	"github.com/weir-run/weir/internal/child"
-	"github.com/weir-run/weir/internal/etcdserver"
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/child"
+	"github.com/weir-run/weir/internal/testenv/etcdserver"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/election/electiontest"
 	"github.com/weir-run/weir/runtime/election/etcd"

@@ -16,8 +16,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/certs"
-	"github.com/weir-run/weir/internal/kafkabroker"
-	"github.com/weir-run/weir/internal/loopback"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/election/etcd"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/internal/kafkabroker"
+	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/checkpoint/checkpointtest"
 )

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-run/weir/internal/s3server"
+	"github.com/weir-run/weir/internal/testenv/s3server"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/checkpoint/checkpointtest"
 	"github.com/weir-run/weir/statestore/checkpoint/s3"

@@ -1,0 +1,68 @@
+// Package guesttest is what tests need that compile and run guest modules.
+//
+// It hides that a test binary is its own compiler child, and where modules are kept while it runs. Its invariant: a module is
+// built once per test binary, and everything is gone when the tests end. A package that uses it has the TestMain
+//
+//	func TestMain(m *testing.M) { guesttest.Main(m) }
+package guesttest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/testenv/guest"
+)
+
+// scratch is a directory that all tests of a binary share, because building and compiling take seconds; empty without Main.
+var scratch string
+
+// Main runs the tests, or, in a child of theirs, the compiler. It does not return.
+func Main(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == wasm.CompilerCommand {
+		os.Exit(wasm.RunCompiler(os.Args[2:], os.Stdin, os.Stdout))
+	}
+	dir, err := os.MkdirTemp("", "weir-guests-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "make a directory for guests:", err)
+		os.Exit(1)
+	}
+	scratch = dir
+	code := m.Run()
+	if err := os.RemoveAll(dir); err != nil {
+		fmt.Fprintln(os.Stderr, "remove the directory of guests:", err)
+		code = max(code, 1)
+	}
+	os.Exit(code)
+}
+
+// Scratch is a directory that all tests of the package share. It is empty at first.
+func Scratch(t testing.TB) string {
+	t.Helper()
+	if scratch == "" {
+		t.Fatal("the package's TestMain does not call guesttest.Main")
+	}
+	return scratch
+}
+
+// Build is the module of the Go package in a directory, built with these flags of go build.
+func Build(t testing.TB, source string, flags ...string) []byte {
+	t.Helper()
+	name := strings.NewReplacer("/", "_", ".", "_").Replace(strings.Join(append(flags, source), " "))
+	path := filepath.Join(Scratch(t), name+".wasm")
+	b, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		if err := guest.Build(t.Context(), path, source, flags...); err != nil {
+			t.Fatal(err)
+		}
+		b, err = os.ReadFile(path)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/internal/tools/bench/machine"
+)
+
+// reading is what meters showed at one time. CPU is in seconds.
+type reading struct {
+	at       time.Time
+	done     int64   // records of the output that are committed
+	cpu      float64 // of the system, user and kernel, all threads, children that ended included
+	resident float64 // bytes of the system
+	busy     float64 // of the whole machine
+	stolen   float64 // what the hypervisor gave to others
+}
+
+// meters reads those of one process and of the machine.
+func meters(pid int) (reading, error) {
+	used, err := machine.Used(pid)
+	if err != nil {
+		return reading{}, err
+	}
+	busy, stolen := machine.Spent()
+	return reading{at: time.Now(), cpu: used.CPU, resident: used.Resident, busy: busy, stolen: stolen}, nil
+}
+
+// pause waits, because load has a schedule and offsets are asked for.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
