@@ -37,6 +37,8 @@ type JobView struct {
 	Since       time.Time      `json:"since,omitzero" doc:"when the job came to its state"`
 	Cause       string         `json:"cause,omitempty" doc:"of that"`
 	Waiting     string         `json:"waiting,omitempty" doc:"what the job waits for, such as a broker that does not answer"`
+	Stalled     string         `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
+	Delays      []string       `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
 	Held        []string       `json:"held,omitempty" doc:"limits of its namespace's quota that have held its tasks back in the last seconds"`
 	Error       string         `json:"error,omitempty" doc:"why the last attempt ended"`
 	Version     int            `json:"version"`

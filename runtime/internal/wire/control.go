@@ -177,6 +177,8 @@ type (
 		Error   string   `json:"error"`
 		Fatal   bool     `json:"fatal"`
 		Refused *Refused `json:"refused,omitempty"` // a broker takes a committed record for no attempt: a person decides
+		// Denied is set, along with Fatal, if a broker refused authentication or authorization.
+		Denied bool `json:"denied,omitempty"`
 		// TaskManager is where it has failed, as its receiver knows.
 		TaskManager string `json:"-"`
 	}
@@ -314,6 +316,10 @@ type Stats struct {
 	P99Millis   float64 `json:"p99Millis"` // arrival to commit
 	Lanes       []Lane  `json:"lanes"`
 	Tenant      Usage   `json:"tenant"`
+	// Delays lists what currently slows the ingresses and egresses, such as a broker quota.
+	Delays []string `json:"delays,omitempty"`
+	// UnsentFor is how long at-least-once output has been waiting for an acknowledgement.
+	UnsentFor time.Duration `json:"unsentFor,omitempty"`
 }
 
 // Usage is what all tasks of a job's namespace in one TaskManager use: the state they keep, and what they spent in the last second.
@@ -338,6 +344,8 @@ func (s *Stats) Add(t *Stats) {
 	s.Lag += t.Lag
 	s.P99Millis = max(s.P99Millis, t.P99Millis)
 	s.Lanes = append(s.Lanes, t.Lanes...)
+	s.Delays = append(s.Delays, t.Delays...)
+	s.UnsentFor = max(s.UnsentFor, t.UnsentFor)
 }
 
 // Lane is the state of one lane's publisher.
