@@ -112,6 +112,8 @@ const (
 	TagAlone       Tag = 8  // KindRequest: no other message is in its guest call, so that what it spent is known exactly
 	TagEdit        Tag = 9  // KindRead: values that are written first, as JSON
 	TagErase       Tag = 10 // KindRead: values that go instead, as JSON
+	TagTombstone   Tag = 11 // empty: the input record has a null value
+	TagTimestamp   Tag = 12 // the timestamp of an egress record: i64 Unix milliseconds
 )
 
 // AppendExt appends one extension: u8 tag, u8 0, u16 0, u32 length, value.

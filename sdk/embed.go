@@ -14,7 +14,7 @@ import (
 //go:embed abi/memory.go abi/pass.go abi/pass_wasm.s abi/put.go abi/put_wasm.s abi/reader.go abi/result.go abi/sets.go abi/single.go abi/writer.go
 //go:embed go/broadcast.go go/operator.go
 //go:embed go/aggregate.go go/call.go go/codec.go go/doc.go go/exports.go go/guest.go go/handle.go go/later.go go/list.go go/map.go go/maphost.go go/maphost_wasm.go go/migrate.go
-//go:embed go/panic.go go/record.go go/sets.go go/slot.go go/state.go go/text.go go/ttl.go go/union.go
+//go:embed go/panic.go go/record.go go/sets.go go/slot.go go/source.go go/state.go go/text.go go/ttl.go go/union.go
 //go:embed go/weirtest/invoke.go go/weirtest/later.go go/weirtest/lists.go go/weirtest/maps.go go/weirtest/weirtest.go
 var source embed.FS
 

@@ -243,6 +243,7 @@ func letterOf(r *kafkaio.ConsumedRecord) jobLetter {
 			l.Key = value
 		case taskmanager.LetterWhere:
 			l.Source = value
+			l.Ext = taskmanager.AppendLetterSource(l.Ext, value, r.Value)
 		case taskmanager.LetterAttempts:
 			l.Attempts, _ = strconv.Atoi(value) // written by weir
 		case taskmanager.LetterJob:

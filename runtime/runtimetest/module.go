@@ -18,6 +18,7 @@ type Call struct {
 	Value    []byte
 	Kind     functions.Kind
 	Now      int64    // unix ms, as the batch says
+	Ext      []byte   // the message's extensions
 	States   [][]byte // by index; nil is absent. Set replaces
 	set      map[int][]byte
 	maps     *taskmanager.Maps
@@ -105,6 +106,11 @@ func (c *Call) SendWith(function, key string, value, ext []byte) {
 // Put writes a record to an egress.
 func (c *Call) Put(egress, key string, value []byte) {
 	c.writer.Op(&abi.Op{Kind: abi.Egress, Target: []byte(egress), Key: []byte(key), Value: value})
+}
+
+// PutWith writes a record with extensions to an egress.
+func (c *Call) PutWith(egress, key string, value, ext []byte) {
+	c.writer.Op(&abi.Op{Kind: abi.Egress, Target: []byte(egress), Key: []byte(key), Value: value, Ext: ext})
 }
 
 // Reply answers.
@@ -221,6 +227,7 @@ func (i *invoker) group(n int, reader *abi.Reader, writer *abi.Writer) {
 			continue
 		}
 		c.Value, c.Kind, c.spent = reader.Value, functions.Kind(reader.Kind()), 1
+		c.Ext = reader.Ext()
 		c.message++
 		before := append([][]byte(nil), c.States...)
 		c.set = map[int][]byte{}

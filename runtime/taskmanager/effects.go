@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -176,6 +177,9 @@ func (t *task) checkRecord(op *effect) error {
 	if len(op.Topic) > 0 && !op.egress.topics[string(op.Topic)] {
 		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", op.Target, op.Topic)
 	}
+	if at := recordTime(op.Ext, 0); at < 0 || at > maxRecordTime {
+		return fmt.Errorf("egress %q: record timestamp of %d ms is outside the years 1970 to 2261", op.Target, at)
+	}
 	op.egress.fill(&t.record, &op.Op)
 	if err := t.program.clusters[op.egress.cluster].egress.Check(&t.record); err != nil {
 		return fmt.Errorf("egress %q, topic %q: %w", op.Target, t.record.Topic, err)
@@ -184,6 +188,20 @@ func (t *task) checkRecord(op *effect) error {
 		last.fits = size
 	}
 	return nil
+}
+
+// maxRecordTime is the latest timestamp, in Unix milliseconds, that clients which count in
+// nanoseconds can represent.
+const maxRecordTime = math.MaxInt64 / 1_000_000
+
+// recordTime returns the timestamp that the guest set on an egress record, or now if it set none.
+func recordTime(ext []byte, now int64) int64 {
+	for tag, value := range functions.Exts(ext) {
+		if tag == functions.TagTimestamp && len(value) == 8 {
+			now = int64(binary.LittleEndian.Uint64(value))
+		}
+	}
+	return now
 }
 
 // fill makes r the record that op asks for, but for its time. Key and value of an op are never nil.
@@ -232,7 +250,7 @@ func (t *task) applyOps(b *batch, g *group) (answered uint64, err error) {
 		case abi.Egress:
 			egress := op.egress
 			egress.fill(&t.record, &op.Op)
-			t.record.Time = t.now
+			t.record.Time = recordTime(op.Ext, t.now)
 			if t.spans != nil {
 				t.spans.emitted(m, egress.delivery, &t.record, t.program.clusters[egress.cluster].egress)
 			}

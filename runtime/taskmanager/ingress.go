@@ -282,6 +282,9 @@ func repeat(b, part []byte, n int) []byte {
 func appendRecordExt(b, origin []byte, topic int, record *router.Record) []byte {
 	b = append(b, origin...)
 	binary.LittleEndian.PutUint64(b[offsetIn(b, topic):], uint64(record.Offset))
+	if record.Value == nil {
+		b = functions.AppendExt(b, functions.TagTombstone, nil)
+	}
 	for _, h := range record.Headers {
 		b = append(b, byte(functions.TagHeader), 0, 0, 0)
 		b = binary.LittleEndian.AppendUint32(b, uint32(2+len(h.Key)+len(h.Value)))

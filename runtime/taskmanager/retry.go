@@ -160,5 +160,8 @@ func (t *task) fail(m *functions.Message, cause string) error {
 		function: function.name.String(), address: string(m.Key), attempts: int(m.Attempts),
 		kind: m.Kind, idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), valueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
+	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
+		letter.value = nil // an encoded message has an empty value instead
+	}
 	return t.bury(&letter)
 }

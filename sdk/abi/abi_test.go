@@ -257,6 +257,8 @@ func TestTagsAndKindsAreThoseOfFunctions(t *testing.T) {
 		{abi.TagType, int(functions.TagType)},
 		{abi.TagHeader, int(functions.TagHeader)},
 		{abi.TagCoordinates, int(functions.TagCoordinates)},
+		{abi.TagTombstone, int(functions.TagTombstone)},
+		{abi.TagTimestamp, int(functions.TagTimestamp)},
 		{abi.KindSend, int(functions.KindSend)},
 		{abi.KindIngress, int(functions.KindIngress)},
 		{abi.KindRequest, int(functions.KindRequest)},

@@ -130,7 +130,7 @@
 // # Extensions
 //
 // An extension is u8 tag, u8 0, u16 0, u32 length, value, not padded inside a list of them; readers skip tags they do not
-// know. Messages and ops carry TagType, TagHeader, TagCoordinates; batches and groups have none yet, their place is kept for
+// know. Messages and ops carry TagType, TagHeader, TagCoordinates, TagTombstone, TagTimestamp; batches and groups have none yet, their place is kept for
 // watermarks.
 //
 // # State values

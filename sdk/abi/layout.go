@@ -42,6 +42,8 @@ const (
 	TagType        = 1
 	TagHeader      = 2
 	TagCoordinates = 3
+	TagTombstone   = 11 // on a message, empty: the input record has a null value
+	TagTimestamp   = 12 // on an egress op: the record's timestamp, i64 Unix milliseconds, at least 0
 )
 
 // OpKind is what an op asks for.

@@ -30,6 +30,13 @@ func (w *Writer) StageTopic(topic string) {
 	w.stage.topic = topic
 }
 
+// StageTimestamp sets the timestamp of the staged record, in Unix milliseconds. The last call wins.
+func (w *Writer) StageTimestamp(millis int64) {
+	var value [8]byte
+	le.PutUint64(value[:], uint64(millis))
+	w.stage.ext = AppendExt(w.stage.ext, TagTimestamp, value[:])
+}
+
 // StageHeader adds a header to the staged record.
 func (w *Writer) StageHeader(name, value string) {
 	if len(name) > MaxName {

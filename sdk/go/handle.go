@@ -104,7 +104,7 @@ func adaptInt(handle func(*Call, int64) error) func(*Call, []byte) error {
 		n, ok := parseDecimal(value)
 		if !ok || !c.pass.Untyped() {
 			var err error
-			if n, err = parseInt(c.pass.Type(), value); err != nil {
+			if n, err = parseInt(c.pass.Type(), value); err != nil && !c.Tombstone() {
 				return err
 			}
 		}
@@ -128,7 +128,7 @@ type jsonHandler[T any] func(*Call, T) error
 
 func (fn jsonHandler[T]) handle(c *Call, value []byte) error {
 	var v T
-	if err := json.Unmarshal(value, &v); err != nil {
+	if err := json.Unmarshal(value, &v); err != nil && !c.Tombstone() {
 		return &valueError{err.Error()}
 	}
 	return fn(c, v)

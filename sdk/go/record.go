@@ -2,6 +2,7 @@ package weir
 
 import (
 	"errors"
+	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -16,9 +17,10 @@ type Record struct {
 }
 
 var (
-	errUnput   = errors.New("a record got a topic or headers but was not put before the next one")
-	errPut     = errors.New("a record with a topic or headers was put twice, or after another was started")
-	errTooLong = errors.New("a function type, egress, topic, value type or header name is longer than 65535 bytes")
+	errTimestamp = errors.New("record timestamp is before 1970; omit Timestamp to use the current time")
+	errUnput     = errors.New("a record got a topic or headers but was not put before the next one")
+	errPut       = errors.New("a record with a topic or headers was put twice, or after another was started")
+	errTooLong   = errors.New("a function type, egress, topic, value type or header name is longer than 65535 bytes")
 )
 
 // Egress starts a record for the egress of that id, to its default topic.
@@ -35,6 +37,19 @@ func (r Record) Topic(topic string) Record {
 func (r Record) Header(name, value string) Record {
 	r = r.stage()
 	r.call.pass.StageHeader(name, value)
+	return r
+}
+
+// Timestamp sets the record's Kafka timestamp. The default is [Call.Now]. A time before 1970 fails
+// the invocation. If the topic rejects the timestamp (message.timestamp.before.max.ms or
+// message.timestamp.after.max.ms), Weir writes the record, and those batched with it, with the
+// current time instead.
+func (r Record) Timestamp(t time.Time) Record {
+	r = r.stage()
+	if t.UnixMilli() < 0 {
+		r.call.fail(errTimestamp)
+	}
+	r.call.pass.StageTimestamp(t.UnixMilli())
 	return r
 }
 

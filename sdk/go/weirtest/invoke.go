@@ -2,6 +2,8 @@ package weirtest
 
 import (
 	"bytes"
+	"encoding/binary"
+	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
 	weir "github.com/weir-run/weir/sdk/go"
@@ -123,6 +125,9 @@ func record(op *abi.Op) Record {
 		tag, v, after, ok := abi.NextExt(rest)
 		if !ok {
 			return r
+		}
+		if tag == abi.TagTimestamp {
+			r.Timestamp = time.UnixMilli(int64(binary.LittleEndian.Uint64(v)))
 		}
 		if tag == abi.TagHeader {
 			if k, value, ok := abi.SplitHeader(v); ok {

@@ -13,6 +13,7 @@
 package weirtest
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -44,6 +45,7 @@ type Harness struct {
 	now       time.Time
 	seed      uint64
 	ids       uint64
+	offsets   map[string]uint64 // next offset, by input topic
 	held      map[string]bool
 	output    int
 	batch     abi.Batch
@@ -89,6 +91,7 @@ type Record struct {
 	Egress, Topic, Key string
 	Headers            []Header
 	Tombstone          bool
+	Timestamp          time.Time // zero unless the function set one
 	Value
 }
 
@@ -116,7 +119,7 @@ func (f *Failure) Error() string { return f.Function + "/" + f.Key + ": " + f.Te
 // New starts a harness without state. It ends t when the module contradicts itself.
 func New(t testing.TB) *Harness {
 	t.Helper()
-	h := &Harness{t: t, state: map[place]stored{}, held: map[string]bool{}, now: Epoch, seed: 1, output: bufferBytes}
+	h := &Harness{t: t, state: map[place]stored{}, offsets: map[string]uint64{}, held: map[string]bool{}, now: Epoch, seed: 1, output: bufferBytes}
 	h.guest = weir.NewGuest(func(_ int32, line string) {
 		h.logs = append(h.logs, line)
 		t.Log("weir: " + line)
@@ -148,13 +151,13 @@ func (h *Harness) Hold(functions ...string) {
 // Invoke calls a function as an HTTP request does, and then everything that its messages set off.
 func (h *Harness) Invoke(function, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
-	return h.call(function, key, abi.KindRequest, "", value, headers)
+	return h.call(function, key, abi.KindRequest, "", value, appendHeaders(nil, headers))
 }
 
 // InvokeTyped is Invoke with a value type name, such as io.statefun.types/long.
 func (h *Harness) InvokeTyped(function, key, valueType string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
-	return h.call(function, key, abi.KindRequest, valueType, value, headers)
+	return h.call(function, key, abi.KindRequest, valueType, value, appendHeaders(nil, headers))
 }
 
 // Migrate moves the state of a key, as weir state migrate does for all.
@@ -170,11 +173,34 @@ func (h *Harness) Migrate(function, key string) *Outcome {
 // their messages set off. The outcome is that of the last such function. Topics of module.yaml are not known here.
 func (h *Harness) Deliver(topic, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
+	return h.deliverRecord(topic, key, value, appendHeaders(nil, headers))
+}
+
+// DeliverTombstone is like Deliver for a record with a null value, from an ingress that sets
+// invalid.tombstone to deliver.
+func (h *Harness) DeliverTombstone(topic, key string, headers ...Header) *Outcome {
+	h.t.Helper()
+	return h.deliverRecord(topic, key, nil, appendHeaders(abi.AppendExt(nil, abi.TagTombstone, nil), headers))
+}
+
+func appendHeaders(ext []byte, headers []Header) []byte {
+	for _, header := range headers {
+		ext = abi.AppendHeader(ext, header.Name, header.Value)
+	}
+	return ext
+}
+
+// deliverRecord delivers a record at the next offset of the topic's partition 0.
+func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outcome {
+	h.t.Helper()
+	source := binary.LittleEndian.AppendUint64(make([]byte, 4), h.offsets[topic])
+	ext = abi.AppendExt(ext, abi.TagCoordinates, append(source, topic...))
+	h.offsets[topic]++
 	var out *Outcome
 	for _, f := range h.functions {
 		for _, name := range f.Ingress {
 			if name == topic {
-				out = h.call(f.Type, key, abi.KindIngress, "", value, headers)
+				out = h.call(f.Type, key, abi.KindIngress, "", value, ext)
 			}
 		}
 	}
@@ -184,14 +210,10 @@ func (h *Harness) Deliver(topic, key string, value any, headers ...Header) *Outc
 	return out
 }
 
-func (h *Harness) call(function, key string, kind uint8, valueType string, value any, headers []Header) *Outcome {
+func (h *Harness) call(function, key string, kind uint8, valueType string, value any, ext []byte) *Outcome {
 	h.t.Helper()
 	if h.index(function) < 0 {
 		h.t.Fatalf("weirtest: no function %q is registered", function)
-	}
-	var ext []byte
-	for _, header := range headers {
-		ext = abi.AppendHeader(ext, header.Name, header.Value)
 	}
 	out := &Outcome{}
 	h.queue = append(h.queue, message{function, key, abi.Message{
