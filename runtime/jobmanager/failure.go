@@ -81,7 +81,9 @@ func (j *master) failedThen(f *wire.Failed, again func(context.Context) error) {
 		j.halt(j.suspendRefused)
 		return
 	}
-	if f.Fatal {
+	// Brokers refuse valid credentials during rolling restarts and authorizer outages, so a job that
+	// has run follows its restart strategy.
+	if hasRun := j.manifest != nil && j.manifest.LastEpoch() > 0; f.Fatal && !(f.Denied && hasRun) {
 		j.halt(func(context.Context) error {
 			j.giveUp("a restart cannot help: " + f.Error)
 			return nil
