@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -79,10 +78,7 @@ func (j *master) remember(ctx context.Context, next *deployedVersion) error {
 	}
 	r := before
 	kind, detail := deployment(&r, next)
-	if r.version(next.Number) == nil {
-		r.add(next)
-	}
-	r.Current, r.Desired, r.Refused, r.Discard = next.Number, wantRunning, nil, false
+	r.activate(next)
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
@@ -136,11 +132,8 @@ func (j *master) takeBack(ctx context.Context, cause error) error {
 		return err
 	}
 	r := *j.record
-	r.Current, r.Versions = c.previous, slices.Clone(r.Versions)
-	r.Desired, r.Refused, r.Discard = c.before.Desired, j.refusedRecord, c.before.Discard // what was refused may be out by now
-	if v := r.version(c.version); v != nil && c.before.version(c.version) == nil {        // else it is a rollback, to one that has run
-		v.TakenBack, v.Dictionary = true, v.Dictionary.Without(&r.version(c.previous).Dictionary)
-	}
+	r.revert(&c.before)
+	r.Refused = j.refusedRecord // the refused record may have been published by now
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}

@@ -158,18 +158,15 @@ func (r *record) older() (*deployedVersion, error) {
 		return nil, refusal(http.StatusConflict, "no-older-version", "there is nothing to roll back to",
 			fmt.Sprintf("version %d is the oldest that is kept of job %s", r.Current, r.Name))
 	}
-	versions := slices.Clone(r.Versions)
-	target, last := &versions[at], &versions[len(versions)-1]
+	target, last := r.Versions[at], &r.Versions[len(r.Versions)-1]
 	if err := last.Dictionary.Fits(&target.Job); err != nil {
 		return nil, incompatible(err, r.Current, target.Number, r.Current)
 	}
 	if err := last.Dictionary.Room(&target.Job); err != nil {
 		return nil, refusal(http.StatusConflict, "job-too-old", "the job has no numbers left", err.Error())
 	}
-	last.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
-	target.Dictionary = last.Dictionary
-	r.Versions = versions
-	return target, nil
+	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
+	return &target, nil
 }
 
 func functionNames(job *functions.Job) []string {

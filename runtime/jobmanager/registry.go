@@ -132,6 +132,34 @@ func (r *record) add(next *deployedVersion) {
 	r.Versions = append(versions, *next)
 }
 
+// activate makes a new version, or the target of a rollback, the current one.
+func (r *record) activate(next *deployedVersion) {
+	if r.version(next.Number) == nil {
+		r.add(next)
+	} else {
+		r.Versions = slices.Clone(r.Versions)
+		r.version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
+	}
+	r.Current, r.Desired, r.Refused, r.Discard = next.Number, wantRunning, nil, false
+}
+
+// revert undoes the activation of a version that could not run; before is the earlier record. The
+// state names that the version introduced are freed, but no version number or state ID is reused.
+func (r *record) revert(before *record) {
+	failed := *r.version(r.Current)
+	names := failed.Dictionary.Without(&before.version(before.Current).Dictionary)
+	// Restore the versions that activate evicted, unless they had been reverted themselves.
+	r.Versions = slices.DeleteFunc(slices.Clone(before.Versions), func(v deployedVersion) bool {
+		return v.TakenBack && r.version(v.Number) == nil
+	})
+	if r.version(failed.Number) == nil { // otherwise it was a rollback, which may be tried again
+		failed.TakenBack = true
+		r.Versions = append(r.Versions, failed)
+	}
+	r.Versions[len(r.Versions)-1].Dictionary = names
+	r.Current, r.Desired, r.Discard = before.Current, before.Desired, before.Discard
+}
+
 // complete looks for the current version. Where a record lacks it the latest one takes its place, so that the job can be looked at and
 // deployed, and the error says so: whether that version is to run is for a person to decide.
 func (r *record) complete() error {
