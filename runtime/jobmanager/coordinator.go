@@ -47,15 +47,16 @@ type coordinator struct {
 	drains      map[string]wire.Drain // by lane, what the last epoch has asked
 	unsettled   bool                  // publications not yet recorded in a manifest
 
-	wantSince time.Time // zero: nothing changed
-	urgent    bool
-	lone      bool
-	awaited   bool
-	asked     []ask
-	last      time.Time // the last trigger
-	floor     time.Duration
-	declines  int
-	ended     bool // a final epoch is committed, or the attempt is over
+	wantSince   time.Time // zero: nothing changed
+	urgent      bool
+	lone        bool
+	awaited     bool
+	asked       []ask
+	last        time.Time // the last trigger
+	floor       time.Duration
+	declines    int
+	lastDecline string
+	ended       bool // a final epoch is committed, or the attempt is over
 }
 
 // debt is a committed outbox that is not known to be published.
@@ -207,9 +208,14 @@ func (c *coordinator) await(now time.Time) []action {
 	if limit := c.open.since.Add(epochLimit); now.Before(limit) {
 		return []action{wake{at: limit}}
 	}
-	missing := slices.DeleteFunc(slices.Sorted(slices.Values(c.workers)), func(w string) bool { return c.open.acks[w] != nil })
+	missing := c.missing()
 	c.open, c.ended = nil, true
 	return []action{giveUp{reason: fmt.Sprintf("%s did not write one within %v", strings.Join(missing, " and "), epochLimit)}}
+}
+
+// missing returns the workers that have not acknowledged the open epoch.
+func (c *coordinator) missing() []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(c.workers)), func(w string) bool { return c.open.acks[w] != nil })
 }
 
 // decline gives the open epoch up. It takes no number, and its changes join the next.
@@ -217,6 +223,7 @@ func (c *coordinator) decline(now time.Time, reason string) []action {
 	failed := c.open
 	c.open = nil
 	c.declines++
+	c.lastDecline = reason
 	if c.declines >= maxDeclines || failed.ask.final {
 		c.ended = true
 		return []action{giveUp{reason: reason}}

@@ -369,6 +369,8 @@ func (j *master) show(answers []*wire.Answer) JobView {
 		j.stats, j.statsAt = total, now
 		view.InRate, view.OutRate = j.rates[0], j.rates[1]
 	}
+	p := j.progress(time.Now(), total)
+	view.Stalled, view.Delays = p.stall(), p.delays
 	j.showHistory(&view)
 	return view
 }
@@ -380,4 +382,25 @@ func medianMillis(took []time.Duration) float64 {
 	sorted := slices.Clone(took)
 	slices.Sort(sorted)
 	return float64(sorted[len(sorted)/2].Microseconds()) / 1000
+}
+
+// progress collects what is known about the job's progress.
+func (j *master) progress(now time.Time, stats *wire.Stats) *progress {
+	p := &progress{
+		state: j.state, lastError: j.lastError, waitingFor: j.waitingFor, outage: j.outage(),
+		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
+	}
+	c := j.coordinator
+	if c == nil {
+		return p
+	}
+	p.idleFor = now.Sub(later(j.committed, j.since)) - j.version().Job.Checkpoints.Interval
+	p.failures, p.lastFailure, p.unpublishedTo = c.declines, c.lastDecline, j.owedTo()
+	for _, owed := range c.unpublished {
+		p.unpublishedFor = max(p.unpublishedFor, now.Sub(owed[0].since))
+	}
+	if c.open != nil {
+		p.checkpointFor, p.unacknowledged = now.Sub(c.open.since), c.missing()
+	}
+	return p
 }

@@ -1,0 +1,61 @@
+package jobmanager
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// stallAfter is how long a checkpoint or output may be pending before the job is shown as stalled.
+// Both normally take milliseconds.
+const stallAfter = 10 * time.Second
+
+// progress is the evidence from which a stall is diagnosed. A duration is 0 if nothing is pending.
+type progress struct {
+	state      JobState
+	lastError  string
+	waitingFor string   // what keeps the attempt from starting
+	outage     string   // a Kafka cluster that a TaskManager cannot reach
+	delays     []string // reported by ingresses and egresses
+
+	unpublishedFor time.Duration // age of the oldest unpublished outbox
+	unpublishedTo  []string      // addresses of the clusters with unpublished outboxes
+	unsentFor      time.Duration // age of unacknowledged at-least-once output
+	checkpointFor  time.Duration // age of the checkpoint in progress
+	unacknowledged []string      // TaskManagers that have not acknowledged that checkpoint
+	failures       int           // consecutive failed checkpoints
+	lastFailure    string
+	idleFor        time.Duration // time since the last commit, less the checkpoint interval
+}
+
+// stall returns why the job makes no progress, or "" if it is healthy or not meant to run. Causes
+// are checked before their effects: an outage blocks output, and blocked output blocks checkpoints.
+func (p *progress) stall() string {
+	delays := ""
+	if len(p.delays) > 0 {
+		delays = ": " + strings.Join(p.delays, "; ")
+	}
+	switch {
+	case p.state.rests() || p.state == Reconciling:
+		return ""
+	case p.outage != "":
+		return p.outage
+	case p.waitingFor != "":
+		return "waiting for " + p.waitingFor
+	case p.unpublishedFor >= stallAfter:
+		return fmt.Sprintf("committed output has not been published to %s for %v%s",
+			strings.Join(p.unpublishedTo, ", "), p.unpublishedFor.Round(time.Second), delays)
+	case p.unsentFor >= stallAfter:
+		return fmt.Sprintf("at-least-once output has not been acknowledged for %v%s", p.unsentFor.Round(time.Second), delays)
+	case p.checkpointFor >= stallAfter:
+		return fmt.Sprintf("a checkpoint has been waiting for %s for %v%s",
+			strings.Join(p.unacknowledged, ", "), p.checkpointFor.Round(time.Second), delays)
+	case p.failures > 1:
+		return fmt.Sprintf("the last %d checkpoints failed: %s", p.failures, p.lastFailure)
+	case p.state != Running && p.lastError != "":
+		return "the last attempt failed: " + p.lastError
+	case p.idleFor >= stallAfter && delays != "":
+		return "no records are being processed" + delays
+	}
+	return ""
+}
