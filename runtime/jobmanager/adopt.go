@@ -154,13 +154,19 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 		return nil
 	}
 	j.answered[from] = true
+	if a.Unresolved != "" {
+		j.starts.update(a.Unresolved, time.Now())
+	}
 	for lane, number := range a.Published {
 		t.publish(lane, number)
 	}
 	if len(j.answered) < len(j.workers) {
 		return nil
 	}
-	j.takeover, j.state = nil, Running
+	j.takeover = nil
+	if j.starts.open() {
+		j.state = Running
+	}
 	j.runs()
 	j.coordinator.resume(time.Now(), j.manifest, t.published, t.trigger())
 	j.note(eventTakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
@@ -174,7 +180,7 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 		return j.endRunning(ctx)
 	}
 	// What tasks wanted was told to the leader before.
-	return j.step(ctx, wanted{urgent: true})
+	return j.step(ctx, wanted{urgent: true, now: !j.starts.open()})
 }
 
 // publish notes what a lane has published while the attempt is being taken over.

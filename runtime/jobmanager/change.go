@@ -38,8 +38,9 @@ type change struct {
 func (c *change) begun(r *record) bool { return c != nil && r.Current == c.version }
 
 type changed struct {
-	view DeployedView
-	err  error
+	view   DeployedView
+	err    error
+	starts startGate
 }
 
 func refusal(status int, kind, title, detail string) error {
@@ -67,7 +68,7 @@ func (j *master) finishChange(view DeployedView, err error) {
 	if !c.begun(j.record) {
 		j.cool(nil)
 	}
-	c.done <- changed{view: view, err: err}
+	c.done <- changed{view: view, err: err, starts: j.starts}
 }
 
 // remember makes a version the current one in the record; it survives a crash from here on.

@@ -94,7 +94,7 @@ type ask struct {
 type event any
 
 type (
-	wanted struct{ urgent, lone, awaited bool }
+	wanted struct{ urgent, lone, awaited, now bool }
 	asked  struct{ ask }
 	acked  struct {
 		worker string
@@ -163,6 +163,9 @@ func (c *coordinator) step(now time.Time, e event) []action {
 		}
 		c.urgent, c.awaited = c.urgent || e.urgent, c.awaited || e.awaited
 		c.lone = e.lone
+		if e.now && len(c.asked) == 0 {
+			c.asked = append(c.asked, ask{})
+		}
 	case asked:
 		c.asked = append(c.asked, e.ask)
 	case acked:

@@ -106,7 +106,12 @@ func (j *master) measure(e *openEpoch) {
 // epochCommitted follows up on a commit: a version that has taken over, a fold that is due, files to sweep.
 func (j *master) epochCommitted(ctx context.Context, e *openEpoch) {
 	j.widest = 0 // the manifest names every lane that may have written
-	if j.state != Running && j.afterFinal == nil && j.afterPublished == nil {
+	unresolved := ""
+	for _, ack := range e.acks {
+		unresolved = max(unresolved, ack.Unresolved)
+	}
+	j.starts.update(unresolved, time.Now())
+	if j.state != Running && j.starts.open() && j.afterFinal == nil && j.afterPublished == nil {
 		j.state, j.lastError = Running, ""
 		j.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.manifest.Number))
 	}

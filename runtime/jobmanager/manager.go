@@ -458,6 +458,9 @@ func (m *Manager) await(ctx context.Context, j *master, done <-chan changed) (De
 	case err != nil:
 		return DeployedView{}, err
 	case c.err == nil: // as in change
+		if c.view.Waiting == "" {
+			c.view.Waiting = c.starts.await(ctx)
+		}
 		c.err = m.leading(ctx)
 	}
 	return c.view, c.err

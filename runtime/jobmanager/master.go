@@ -65,6 +65,7 @@ type master struct {
 	phase       phase
 	state       JobState
 	waitingFor  string
+	starts      startGate
 	outages     map[way]*outage // of this attempt
 	lastError   string
 	attempt     wire.Attempt

@@ -156,7 +156,7 @@ func (j *master) settleDown(ctx context.Context) error {
 func (j *master) holdup() string {
 	switch {
 	case j.record.Desired == wantRunning && !j.draining:
-		return cmp.Or(j.outage(), j.waitingFor)
+		return cmp.Or(j.outage(), j.waitingFor, j.starts.waiting(time.Now()))
 	case j.phase == halting:
 		return "its tasks to end"
 	case j.phase != running || j.coordinator == nil:

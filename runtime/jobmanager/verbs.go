@@ -15,7 +15,7 @@ import (
 func (j *master) receive(ctx context.Context, from string, message wire.Message) error {
 	switch c := message.(type) {
 	case *wire.Want:
-		return j.step(ctx, wanted{urgent: c.Urgent, lone: c.Lone, awaited: c.Awaited})
+		return j.step(ctx, wanted{urgent: c.Urgent, lone: c.Lone, awaited: c.Awaited, now: c.Now})
 	case *wire.Acknowledge:
 		return j.step(ctx, acked{worker: from, ack: c})
 	case *wire.Running:

@@ -96,6 +96,7 @@ func (w *worker) persist(ctx context.Context, e *epoch) {
 	}
 	for _, s := range e.snapshots {
 		ack.Cost += s.sealing
+		ack.Unresolved = max(ack.Unresolved, s.unresolved)
 		ack.Seal = max(ack.Seal, s.sealing)
 	}
 	w.send(ack)
@@ -347,7 +348,9 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		s.delta.Release()
 	}
 	w.last = cut{e.file, c.Number, e.trigger}
+	w.unresolved = ""
 	for _, s := range e.snapshots {
+		w.unresolved = max(w.unresolved, s.unresolved)
 		w.final = w.final || s.final
 		w.commitPositions(s)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
 // epochSamples bounds how many arrivals an epoch is timed by.
@@ -28,6 +29,24 @@ type ingress struct {
 	alone    bool   // of a schedule: a run is left out while the one before it is not done
 	started  bool   // before this attempt: its starts were known then
 	settled  bool   // its starts are known, and in this epoch or an earlier one
+	missed   bool   // a snapshot was taken before its offsets were resolved
+}
+
+// timeDependent reports whether the ingress's start or end offsets depend on when they are resolved.
+func (in *ingress) timeDependent() bool {
+	start := in.spec.Start.Type
+	return in.spec.Bounded != nil || !in.started && start != "" && start != "earliest"
+}
+
+// unresolved returns the ID of a time-dependent ingress whose offsets are not resolved yet, or "".
+// The job is not reported as running until a checkpoint has no such ingress.
+func (t *task) unresolved() (id string) {
+	for i := range t.ingresses {
+		if in := &t.ingresses[i]; !in.settled && in.timeDependent() {
+			in.missed, id = true, in.spec.ID
+		}
+	}
+	return id
 }
 
 // settle makes an epoch of the starts of ingresses, as soon as they are resolved: until a checkpoint holds them a recovery
@@ -40,6 +59,9 @@ func (t *task) settle() {
 		}
 		if _, in.settled = in.source.Positions(); in.settled { // also without a partition: those that come are read from their beginning
 			t.changed()
+			if in.missed {
+				t.worker.want(wire.Want{Now: true})
+			}
 		}
 	}
 }

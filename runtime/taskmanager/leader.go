@@ -178,7 +178,7 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 		w.seal(wire.Barrier{Trigger: c.Trigger})
 		w.abort(c.Trigger)
 	}
-	answer := &wire.Adopted{Attempt: w.attempt, Published: map[string]uint64{}}
+	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.unresolved, Published: map[string]uint64{}}
 	for _, p := range w.publishers {
 		answer.Published[p.id] = p.through()
 	}

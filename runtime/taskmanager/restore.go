@@ -393,6 +393,9 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 				spec: spec, source: source, started: started, routes: w.program.routes(spec), cluster: w.program.cluster(spec.Cluster),
 				consumed: map[router.Partition]router.Position{}, lag: map[router.Partition]int64{},
 			})
+			if t.ingresses[i].timeDependent() {
+				w.unresolved = spec.ID
+			}
 		}
 		if err := w.openSchedules(t, byIngress); err != nil {
 			return err

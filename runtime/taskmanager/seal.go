@@ -13,25 +13,26 @@ import (
 
 // snapshot is what one task has at a barrier. The task fills it and hands it to the worker; from then on it is immutable.
 type snapshot struct {
-	task      int
-	trigger   uint64
-	final     bool
-	done      bool // the ingresses are done
-	delayed   bool // messages wait until they are due
-	positions []router.Position
-	unsettled []string // ingresses some of whose starts are not known
-	settled   []string // ingresses that have started, though no partition of theirs is here
-	delta     statestore.Sealed
-	mailbox   []part
-	recorded  [][]byte   // messages in flight to this task
-	queued    []part     // messages that this task could not send yet
-	outboxes  [][][]byte // by cluster
-	unacked   [][][]byte // at-least-once output not yet acknowledged, by cluster
-	replies   []reply
-	links     []functions.Trace // sampled invocations that wrote to the outboxes
-	samples   []int64           // arrival times (unix ms) of some of the epoch's messages
-	began     time.Time         // of the seal
-	sealing   time.Duration     // how long it took
+	task       int
+	trigger    uint64
+	final      bool
+	done       bool // the ingresses are done
+	delayed    bool // messages wait until they are due
+	positions  []router.Position
+	unsettled  []string // ingresses some of whose starts are not known
+	settled    []string // ingresses that have started, though no partition of theirs is here
+	unresolved string   // see task.unresolved
+	delta      statestore.Sealed
+	mailbox    []part
+	recorded   [][]byte   // messages in flight to this task
+	queued     []part     // messages that this task could not send yet
+	outboxes   [][][]byte // by cluster
+	unacked    [][][]byte // at-least-once output not yet acknowledged, by cluster
+	replies    []reply
+	links      []functions.Trace // sampled invocations that wrote to the outboxes
+	samples    []int64           // arrival times (unix ms) of some of the epoch's messages
+	began      time.Time         // of the seal
+	sealing    time.Duration     // how long it took
 }
 
 // seal ends the epoch of this task: it captures everything that belongs to it, then sends the barrier on every channel,
@@ -51,14 +52,15 @@ func (t *task) seal(barrier wire.Barrier) {
 	positions, unsettled, settled := t.positions()
 	t.sealed = &snapshot{
 		began: started, task: t.id, trigger: barrier.Trigger, final: barrier.Final, done: t.ingressesDone(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
-		delta:    t.state.Seal(),
-		mailbox:  append(t.retries.capture(), t.mailbox.capture()...),
-		queued:   t.captureQueued(),
-		outboxes: t.outboxes.take(),
-		unacked:  t.unacked.capture(),
-		replies:  t.replies,
-		samples:  t.samples,
-		links:    t.spans.take(),
+		unresolved: t.unresolved(),
+		delta:      t.state.Seal(),
+		mailbox:    append(t.retries.capture(), t.mailbox.capture()...),
+		queued:     t.captureQueued(),
+		outboxes:   t.outboxes.take(),
+		unacked:    t.unacked.capture(),
+		replies:    t.replies,
+		samples:    t.samples,
+		links:      t.spans.take(),
 	}
 	t.past.add(t.sealed)
 	t.samples = nil

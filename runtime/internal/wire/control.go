@@ -159,6 +159,8 @@ type (
 	Adopted struct {
 		Attempt
 		Published map[string]uint64 `json:"published"` // by lane of these tasks, the epoch up to which everything is out
+		// Unresolved is Acknowledge.Unresolved of the last committed epoch.
+		Unresolved string `json:"unresolved,omitempty"`
 	}
 	Prepared struct {
 		Attempt
@@ -200,6 +202,8 @@ type (
 		Lone   bool `json:"lone"` // nothing else is queued: the floor of auto epochs does not bind
 		// Awaited says that somebody waits for the answer to a call or a read. It is told where there may be a DrainUnlessAwaited.
 		Awaited bool `json:"awaited,omitempty"`
+		// Now requests an epoch regardless of the checkpoint interval.
+		Now bool `json:"now,omitempty"`
 	}
 	// Acknowledge tells that a trigger's file is durable. Error instead declines the trigger.
 	Acknowledge struct {
@@ -214,6 +218,9 @@ type (
 		Idle    bool               `json:"idle,omitempty"` // every ingress of these tasks is done, and the file holds no message
 		Error   string             `json:"error,omitempty"`
 		Drain   Drain              `json:"drain,omitempty"` // of Lanes
+		// Unresolved names an ingress whose start or end offsets are missing from File, and could
+		// differ if a recovery resolved them again.
+		Unresolved string `json:"unresolved,omitempty"`
 		// Inline holds File and Delta when they are small: the manifest is to hold them.
 		Inline map[string][]byte `json:"-"`
 		// Segments are files beside File that it refers to.
