@@ -105,6 +105,13 @@ type Ingress struct {
 	Start   Start          `json:"start"`
 	Bounded *Bound         `json:"bounded,omitempty"` // nil: it has no end
 	Invalid Invalid        `json:"invalid"`
+	// ExplicitID is set if the user chose an ID that equals the name of the only topic.
+	ExplicitID bool `json:"explicitId,omitempty"`
+}
+
+// DerivedID reports whether the ID was taken from the topic name, as FromDescription does.
+func (in *Ingress) DerivedID() bool {
+	return !in.ExplicitID && len(in.Topics) == 1 && in.ID == in.Topics[0].Topic
 }
 
 // IngressTopic routes the records of a topic, or of all topics that match Pattern, to its targets.

@@ -59,6 +59,7 @@ func (p *parsing) kafkaIngress(o *object) {
 	}
 	invalid.done()
 	o.done()
+	in.ExplicitID = in.DerivedID()
 	p.job.Ingresses = append(p.job.Ingresses, in)
 }
 

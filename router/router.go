@@ -110,8 +110,8 @@ type Egress interface {
 	// Run keeps metadata fresh until ctx is done.
 	Run(ctx context.Context) error
 	// Check says whether the broker would take the record: topic known, size within its limit. It is called when effects
-	// apply, from task goroutines, and must not block; an error fails the invocation. Of records of one batch that have the same
-	// topic and no headers, one that is no larger than another that has passed need not be asked for.
+	// apply, from task goroutines, and may wait only briefly, for the metadata of an undeclared topic; an error fails the invocation. Of records of one batch that have the same
+	// topic, a key and no headers, one that is no larger than another that has passed need not be asked for.
 	Check(r *EgressRecord) error
 	// Lane opens the exactly-once publisher with this id. Nothing is sent before Recover.
 	Lane(id string) (Lane, error)

@@ -98,6 +98,18 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 	return "topics exist on " + c.Address, nil
 }
 
+// clusterID returns the ID of the Kafka cluster that a job names.
+func (a *adapters) clusterID(ctx context.Context, c functions.Cluster) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
+	client, err := a.open(c)
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	return client.ClusterID(ctx)
+}
+
 // open makes a client of a cluster as a job names it.
 func (a *adapters) open(c functions.Cluster) (*kafkaio.Client, error) {
 	c, _, err := a.cluster(c)

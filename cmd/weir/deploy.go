@@ -253,6 +253,9 @@ func (d *deployed) changes() (rows [][2]string) {
 	if d.TasksBefore > 0 {
 		rows = append(rows, [2]string{"tasks", d.tasksText()})
 	}
+	for _, r := range d.Reread {
+		rows = append(rows, [2]string{"replay", fmt.Sprintf("topic %s is read again from %s, because ingress %s has no offsets for it", r.Topic, r.Start, r.Ingress)})
+	}
 	for rest := d.Dropped; len(rest) > 0; {
 		function := rest[0].Function
 		var names []string

@@ -275,6 +275,9 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 		d.line("built", all[i].summary()+"; ready "+ready+" later")
 	}
 	d.line("deployed", "job "+flow(done.job))
+	for _, change := range done.changes() {
+		d.line(change[0], change[1])
+	}
 	if before != "" {
 		d.line("beside", fmt.Sprintf("job %s, which has kept its state and runs on: weir stop %[1]s && weir delete %[1]s removes both", before))
 	}

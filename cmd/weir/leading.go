@@ -143,7 +143,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		others, dismiss = append(others, resources), resources.Dismiss
 	}
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
-		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
+		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
 		Superseded: reign.superseded, Resources: l.Config.member.resourceEndpoint(),
 		Meter: l.Telemetry.meter, Tracing: l.Telemetry.tracing,
 	})

@@ -93,7 +93,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
-		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, Forget: a.forget, Dispatch: tasks.Dispatch, Letters: a.letters, Log: w.Log,
+		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Forget: a.forget, Dispatch: tasks.Dispatch, Letters: a.letters, Log: w.Log,
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
 	})
 	return &node{

@@ -124,6 +124,16 @@ func (c *Client) Reach(ctx context.Context) error {
 	return nil
 }
 
+// ClusterID returns the ID that the brokers report for their cluster.
+func (c *Client) ClusterID(ctx context.Context) (id string, err error) {
+	err = c.guarded(ctx, func(ctx context.Context) error {
+		metadata, err := c.adm.BrokerMetadata(ctx)
+		id = metadata.Cluster
+		return err
+	})
+	return id, err
+}
+
 // guarded runs do until it is done or a broker turns out not to fit the settings, which some requests would wait out.
 func (c *Client) guarded(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)

@@ -36,6 +36,8 @@ type Config struct {
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
 	// Reach returns when some broker of a Kafka cluster answers, and when ctx ends with why none does. With it tasks leave one that alone misses it.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
+	// ClusterID returns the ID of a Kafka cluster. If it is nil, clusters are compared by address.
+	ClusterID func(ctx context.Context, cluster functions.Cluster) (string, error)
 	// Forget removes what backends keep outside of Weir of a job that is deleted, by its uid. It is called again until it does, and may be once more.
 	Forget func(ctx context.Context, job string) error
 	// Dispatch brings redriven dead letters to their functions; nil is Manager.Call, for tasks in other processes.

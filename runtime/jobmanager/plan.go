@@ -120,6 +120,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		return nil, err
 	}
 	p.view.Checked = append(p.view.Checked, checked...)
+	p.next.Offsets, p.view.Reread = planOffsets(ctx, &m.config, current, p.from, job, false)
 	p.view.Functions = functionNames(job)
 	return p, nil
 }

@@ -139,6 +139,7 @@ func (r *record) activate(next *deployedVersion) {
 	} else {
 		r.Versions = slices.Clone(r.Versions)
 		r.version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
+		r.version(next.Number).Offsets = next.Offsets
 	}
 	r.Current, r.Desired, r.Refused, r.Discard = next.Number, wantRunning, nil, false
 }

@@ -266,13 +266,26 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 	if err := m.leading(ctx); err != nil {
 		return JobView{}, err
 	}
+	planned, err := ask1(ctx, j, func() (record, error) { return *j.record, nil })
+	if err != nil {
+		return JobView{}, err
+	}
+	older, err := planned.older()
+	if err != nil {
+		return JobView{}, err
+	}
+	carry, _ := planOffsets(ctx, &m.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	done := make(chan changed, 1)
 	j.inbox.Put(func(ctx context.Context) error {
 		target, err := j.record.older()
+		if err == nil && j.record.Current != planned.Current {
+			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
+		}
 		if err != nil {
 			done <- changed{err: err}
 			return nil
 		}
+		target.Offsets = carry
 		return j.deploy(ctx, target, func(uint64, bool) DeployedView { return DeployedView{} }, done)
 	})
 	if _, err := m.await(ctx, j, done); err != nil {

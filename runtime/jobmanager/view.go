@@ -109,6 +109,7 @@ type DeployedView struct {
 	Plan        *PlanView            `json:"plan,omitempty" doc:"what becomes of the state; in a dry run of a scale alone"`
 	Checked     []string             `json:"checked"`
 	Functions   []string             `json:"functions"`
+	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
 	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"states of the version before that this one does not declare: their values stay, out of reach"`
 }
 

@@ -22,6 +22,8 @@ const (
 	unsettledSection = "unsettled/"
 	// settledSection names one of which a task knew them all, and had none: no position says that it has started.
 	settledSection = "settled/"
+	// retiredSection holds, for task 0, the positions of topics that only earlier versions read.
+	retiredSection = "retired"
 )
 
 // epoch is one trigger in this worker: the snapshots of its tasks, and those of epochs that failed before it.
@@ -254,6 +256,11 @@ func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
 			return err
 		}
 		if err := file.Section(checkpoint.KindPositions, s.task, 0, "", positions); err != nil {
+			return err
+		}
+	}
+	if s.task == 0 && w.retired != nil {
+		if err := file.Section(checkpoint.KindMeta, s.task, 0, retiredSection, w.retired); err != nil {
 			return err
 		}
 	}

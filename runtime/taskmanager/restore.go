@@ -357,32 +357,40 @@ func (w *worker) taskAt(id int) *task {
 }
 
 func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
-	byIngress := map[string][]router.Position{}
-	err := files.each(checkpoint.KindPositions, func(_ checkpoint.Section, body []byte) error {
+	var live, retired []router.Position
+	read := func(into *[]router.Position, body []byte) error {
 		var positions []router.Position
 		if err := json.Unmarshal(body, &positions); err != nil {
 			return fmt.Errorf("positions in checkpoint %d: %w", d.Manifest.Number, err)
 		}
-		for _, p := range positions {
-			byIngress[p.Ingress] = append(byIngress[p.Ingress], p)
+		*into = append(*into, positions...)
+		return nil
+	}
+	err := files.each(checkpoint.KindPositions, func(_ checkpoint.Section, body []byte) error { return read(&live, body) })
+	if err != nil {
+		return err
+	}
+	says := map[string]bool{} // by section
+	err = files.each(checkpoint.KindMeta, func(section checkpoint.Section, body []byte) error {
+		if says[section.Name] = true; section.Name == retiredSection {
+			return read(&retired, body)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	says := map[string]bool{} // by section
-	err = files.each(checkpoint.KindMeta, func(section checkpoint.Section, _ []byte) error {
-		says[section.Name] = true
-		return nil
-	})
-	if err != nil {
-		return err
+	restored := d.Version.Offsets.Restore(w.program.job, live, retired)
+	byIngress := restored.Positions
+	if len(restored.Retired) > 0 {
+		if w.retired, err = json.Marshal(restored.Retired); err != nil {
+			return err
+		}
 	}
 	for _, t := range w.local {
 		for i := range w.program.job.Ingresses {
 			spec := &w.program.job.Ingresses[i]
-			started := (len(byIngress[spec.ID]) > 0 || says[settledSection+spec.ID]) && !says[unsettledSection+spec.ID]
+			started := (len(byIngress[spec.ID]) > 0 || says[settledSection+spec.ID]) && !says[unsettledSection+spec.ID] && !restored.Partial[spec.ID]
 			source, err := w.config.Ingress(&IngressRequest{
 				Job: w.job, Spec: spec, Task: t.id, Tasks: t.tasks, Positions: byIngress[spec.ID], Started: started, Log: t.log,
 			})

@@ -69,6 +69,7 @@ type worker struct {
 
 	epochs      []*epoch // not yet decided, in the order of triggers; at most one is live
 	unresolved  string   // task.unresolved of the last committed epoch, or of the attempt's start
+	retired     []byte   // body of retiredSection; nil if there is none
 	lastTrigger uint64   // that the JobManager, or a barrier ahead of it, has told of
 	carried     []*snapshot
 	awaiting    *epoch // all its snapshots are here, and some segment that they name is not durable yet

@@ -38,12 +38,13 @@ var table = []row{
 	{"statestore/checkpoint/checkpointtest", []string{"statestore/checkpoint", "statestore", "functions"}},
 
 	{"runtime", []string{"runtime/internal/wire"}},
-	{"runtime/internal/wire", []string{"functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
+	{"runtime/internal/offsets", []string{"functions", "router"}},
+	{"runtime/internal/wire", []string{"runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -51,7 +52,7 @@ var table = []row{
 	{"runtime/resourcemanager/drivertest", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
-	{"runtime/taskmanager", []string{"runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs"}},

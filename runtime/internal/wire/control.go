@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -26,6 +27,7 @@ type Version struct {
 	Number     int                  `json:"number"`
 	Job        functions.Job        `json:"job"`
 	Dictionary functions.Dictionary `json:"dictionary"`
+	Offsets    offsets.Carry        `json:"offsets,omitempty"`
 }
 
 // From JobManager to TaskManager.
