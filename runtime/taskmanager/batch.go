@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -139,7 +140,7 @@ const mostOutput = 2 * callLimit
 
 // held tells that no message is to be run.
 func (t *task) held() bool {
-	return t.stalled() || t.account.messages > 0 || t.outboxes.bytes+t.unacked.bytes > mostOutput
+	return t.stalled() || t.account.InvocationsPaused() || t.outboxes.bytes+t.unacked.bytes > mostOutput
 }
 
 func (t *task) resetBatches() {
@@ -267,7 +268,7 @@ func (t *task) call(module int, b *batch) error {
 	if guest, ok := invoker.(metered); ok {
 		spent = guest.Fuel()
 		t.stats.fuel.Add(uint64(spent))
-		t.account.spent[fuel] += spent
+		t.account.Charge(quota.Fuel, spent)
 	}
 	t.share = spent / int64(b.n)
 	t.spans.spent(t.share)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -289,7 +290,7 @@ func (t *task) emit(cluster int, delivery functions.Delivery, record *router.Egr
 // outputRoom is where a record of that size is to be written. payload is how much of it are key and value.
 func (t *task) outputRoom(cluster int, delivery functions.Delivery, size, payload int) []byte {
 	t.emitted++
-	t.account.spent[egressBytes] += int64(payload)
+	t.account.Charge(quota.EgressBytes, int64(payload))
 	if delivery == functions.AtLeastOnce {
 		t.awaitOpenEpoch()
 		return t.unacked.room(cluster, size)

@@ -213,7 +213,7 @@ func (f *front) take(w *worker, call *router.Call, tell func(router.Answer)) (co
 func (f *front) enter(w *worker, call *router.Call, correlation uint64) *router.Answer {
 	var refused router.Answer
 	id, runs := w.callee(call.Type)
-	switch over := w.tenant.turnsAway(time.Now().UnixMilli()); {
+	switch over := w.tenant.Exhausted(time.Now().UnixMilli()); {
 	case over != "":
 		refused = refusal(http.StatusTooManyRequests, "quota-used-up", "the namespace has used up its quota",
 			fmt.Sprintf("namespace %s is over its %s (weir quota %s shows it): try again later, or have the quota raised", call.Namespace, over, call.Namespace))

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
 
 // epochSamples bounds how many arrivals an epoch is timed by.
@@ -77,7 +78,7 @@ type route struct {
 // what it sends to one address goes one way. With nothing in the mailbox the task's own messages pass it by: they go into
 // batches as views of the fetch and have all been run when poll returns, which leaves nothing of them to snapshots.
 func (t *task) poll(in *ingress) error {
-	fetch := in.source.Poll(t.account.pollLimit())
+	fetch := in.source.Poll(t.fetchLimit())
 	if fetch == nil {
 		return nil
 	}
@@ -164,7 +165,7 @@ func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Reco
 		}
 		b.join(hash)
 	}
-	t.account.spent[ingressBytes] += int64(spent)
+	t.account.Charge(quota.IngressBytes, int64(spent))
 	return n
 }
 
@@ -174,7 +175,7 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 		t.stats.skipped.Add(1)
 		return nil
 	}
-	t.account.spent[ingressBytes] += int64(len(record.Key) + len(record.Value))
+	t.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
 	route := &in.routes[fetch.Topic]
 	key, bad, policy := admit(in.spec, route, record)
 	if bad != "" {

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -114,8 +115,8 @@ type Manager struct {
 	kept        map[string]*kept    // by job: state of tasks that have ended, for the next attempt
 	standbys    map[string]*standby // by job
 	resting     resting
-	tenants     map[string]*tenant  // by namespace: all that had a task here
-	lookouts    map[string]*lookout // by the keys of their clusters
+	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
+	lookouts    map[string]*lookout      // by the keys of their clusters
 	sightings   *wire.Inbox[sighting]
 	group       *errgroup.Group
 
@@ -141,7 +142,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m := &Manager{
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		workers: map[wire.Attempt]*worker{}, kept: map[string]*kept{}, standbys: map[string]*standby{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
-		tenants: map[string]*tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
+		tenants: map[string]*quota.Tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
 		leave: make(chan struct{}, 1), left: make(chan struct{}),
 	}
 	if config.Host == nil {
@@ -272,7 +273,7 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.freed++
 		m.sayLeft()
 	case *wire.Share:
-		m.tenant(c.Namespace).limit(time.Now().UnixMilli(), &c.Quota)
+		m.tenant(c.Namespace).SetQuota(time.Now().UnixMilli(), &c.Quota)
 	case *wire.Forget:
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
@@ -401,4 +402,12 @@ func (m *Manager) bury() {
 // Dispatch brings a call to the task that owns its address, and waits for the answer; it is a router.Dispatch.
 func (m *Manager) Dispatch(ctx context.Context, call *router.Call) (router.Answer, error) {
 	return m.front.dispatch(ctx, call)
+}
+
+// tenant returns the quota state of a namespace, creating it on first use.
+func (m *Manager) tenant(namespace string) *quota.Tenant {
+	if m.tenants[namespace] == nil {
+		m.tenants[namespace] = &quota.Tenant{}
+	}
+	return m.tenants[namespace]
 }

@@ -275,7 +275,7 @@ type letterLog struct {
 func (l *letterLog) next(now int64) (untold int, logged bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now >= l.began+1000 || now < l.began-setBack {
+	if now >= l.began+1000 || now < l.began-1000 {
 		l.began, l.lines = now, 0
 	}
 	if l.lines == letterLines {

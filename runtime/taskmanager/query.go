@@ -120,7 +120,7 @@ func (l *latency) p99() float64 {
 }
 
 func (w *worker) stats() *wire.Stats {
-	s := &wire.Stats{P99Millis: w.latency.p99(), Tenant: w.tenant.usage(time.Now().UnixMilli())}
+	s := &wire.Stats{P99Millis: w.latency.p99(), Tenant: w.tenant.Usage(time.Now().UnixMilli())}
 	if running := w.running.Load(); running != nil {
 		s.Tasks = len(*running)
 	}

@@ -51,7 +51,7 @@ func (t *task) holdsExpiring() bool {
 func (t *task) reclaim() error {
 	r := &t.reclaiming
 	due := r.pause > 0 && t.steady >= r.due
-	if !due && !r.asked && t.account.records == 0 {
+	if !due && !r.asked && !t.account.IngressPaused() {
 		return nil
 	}
 	r.asked = false

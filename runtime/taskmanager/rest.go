@@ -3,6 +3,8 @@ package taskmanager
 import (
 	"fmt"
 	"sync/atomic"
+
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
 
 // restBeats is how many heartbeats lie between two looks for tasks at rest, which are those without a batch from one to the
@@ -28,7 +30,7 @@ func (m *Manager) relieve() {
 		if tasks == nil {
 			continue
 		}
-		crowded := w.tenant.crowded()
+		crowded := w.tenant.StateFull()
 		for _, t := range *tasks {
 			if crowded { // what expires in one that has nothing to do makes room for others
 				t.commands.Put(command{})
@@ -100,7 +102,7 @@ func (t *task) invoker(module int) (Invoker, error) {
 			return nil, fmt.Errorf("instance of module %s: %w", t.program.job.Modules[module].File, err)
 		}
 		if guest, ok := fresh.(metered); ok { // a function that always fails begins anew for each message
-			t.account.spent[fuel] += guest.Fuel()
+			t.account.Charge(quota.Fuel, guest.Fuel())
 		}
 		t.invokers[module] = fresh
 		t.stats.warm.Store(true)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -139,7 +140,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			in: make([]inbound, job.Parallelism), out: make([]outbound, job.Parallelism),
 			state: state, program: w.program, alarms: newAlarms(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
-			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: account{tenant: w.tenant}, meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
+			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox

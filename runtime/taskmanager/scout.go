@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -78,13 +79,13 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 			return 0, 0
 		}
 		s.invoker = fresh
-		t.account.spent[fuel] += fuelOf(fresh)
+		t.account.Charge(quota.Fuel, fuelOf(fresh))
 	}
 	t.maps.serve(t, b, s.invoker)
 	t.maps.scouting = true
 	_, err := s.invoker.Call(b.encoder.Bytes(), t.now, t.seed())
 	t.maps.scouting, spent = false, fuelOf(s.invoker)
-	t.account.spent[fuel] += spent
+	t.account.Charge(quota.Fuel, spent)
 	if err != nil { // if it is not for what the scout was told, the batch fails as well
 		s.fail()
 	}

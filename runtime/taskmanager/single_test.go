@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -127,8 +128,8 @@ func done(t *testing.T, task *task) map[string]any {
 	return map[string]any{
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
 		"messages": bytes.Join(task.mailbox.chunks, nil),
-		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.spent[ingressBytes],
-		"records": task.emitted, "egress bytes": task.account.spent[egressBytes],
+		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.Unsettled(quota.IngressBytes),
+		"records": task.emitted, "egress bytes": task.account.Unsettled(quota.EgressBytes),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -99,7 +100,7 @@ type task struct {
 	urgent      bool   // and that something waits
 	pressing    bool   // and that this is an answer
 	dirty       bool   // something changed since the last seal
-	account     account
+	account     *quota.Account
 	reclaiming  reclaiming
 	done        bool // the ingresses are done, and an epoch will say so
 	waiting     bool // something waits for the commit point
@@ -142,7 +143,7 @@ func (t *task) run(ctx context.Context) error {
 	defer timer.Stop()
 	t.meter.begin(ctx, t)
 	t.spans.attach(ctx)
-	defer func() { t.account.close(time.Now().UnixMilli()) }()
+	defer func() { t.account.Close(time.Now().UnixMilli()) }()
 	t.yielder.resume(0)
 	defer t.yielder.close()
 	began := time.Now()
@@ -160,7 +161,7 @@ func (t *task) run(ctx context.Context) error {
 			t.yielder.pace(now)
 			continue
 		}
-		timer.Reset(t.account.wait(t.wait()))
+		timer.Reset(t.account.Wait(t.wait()))
 		t.meter.rest(t.hasRoom())
 		select {
 		case <-t.wake:
@@ -206,7 +207,7 @@ func (t *task) turn() error {
 	if err := t.reclaim(); err != nil {
 		return err
 	}
-	t.account.settle(t.now, t.stats.stateBytes.Load())
+	t.account.Settle(t.now, t.stats.stateBytes.Load())
 	if err := t.process(); err != nil {
 		return err
 	}
@@ -265,7 +266,7 @@ func (t *task) drainsFirst() bool {
 
 // hasRoom tells that the ingress is not to be held back. What lifts it makes another turn.
 func (t *task) hasRoom() bool {
-	return t.takesMessages() && t.account.records == 0 && t.alarms.due() > t.now-lateMillis
+	return t.takesMessages() && !t.account.IngressPaused() && t.alarms.due() > t.now-lateMillis
 }
 
 // takesMessages tells that nothing waits in such amounts that more is to stay where it is: in the ingress, or in the state until
@@ -288,7 +289,7 @@ func (t *task) obey() {
 		t.worked = true
 		switch {
 		case c.message != nil:
-			t.account.spent[ingressBytes] += int64(len(c.message.Key) + len(c.message.Value))
+			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
 			t.mailbox.append(c.message)
 		case c.acked != nil:
 			t.unacked.remove(c.acked)
@@ -359,4 +360,13 @@ func (t *task) deliver(m *functions.Message) {
 	}
 	t.awaitOpenEpoch() // who gets it may tell the outside
 	t.send(owner, m)
+}
+
+// fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
+// the overdraft small.
+func (t *task) fetchLimit() int {
+	if t.account.Limited() {
+		return batchMessages
+	}
+	return pollRecords
 }

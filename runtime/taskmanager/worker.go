@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -75,7 +76,7 @@ type worker struct {
 	awaiting    *epoch // all its snapshots are here, and some segment that they name is not durable yet
 	spiller     *spiller
 	limits      spillLimits
-	tenant      *tenant
+	tenant      *quota.Tenant
 	unpublished int
 	shares      bool         // the last output went through the lanes of the first task, see chooseLanes
 	final       bool         // the final epoch is committed
