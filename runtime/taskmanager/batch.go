@@ -130,7 +130,7 @@ func (t *task) process() error {
 		return err
 	}
 	t.mailbox.recycle()
-	t.timers.recycle()
+	t.timerBytes.recycle()
 	return nil
 }
 
@@ -291,7 +291,8 @@ func (t *task) call(module int, b *batch) error {
 	if t.program.maps {
 		t.maps.resolve()
 	}
-	t.writes, t.written, t.named = t.writes[:0], t.written[:0], named{}
+	t.writes, t.named = t.writes[:0], named{}
+	t.timers.Recycle()
 	if err := t.applyAll(b); err != nil {
 		return err
 	}

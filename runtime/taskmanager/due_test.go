@@ -7,21 +7,22 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/memory"
 )
 
 // twinTokens are two under which the timers of an address have the same tag. It takes some 80,000 tries.
-func twinTokens(tags tagger, address string) (one, other string) {
+func twinTokens(tags *memory.Backend, address string) (one, other string) {
 	seen := map[uint32]string{}
 	for i := 0; ; i++ {
-		d := delayed{message: functions.Message{SenderKey: []byte(address)}, token: strconv.AppendInt(nil, int64(i), 10)}
-		tag, _ := tags.Tag(d.appendName(nil))
+		d := timers.Delayed{Message: functions.Message{SenderKey: []byte(address)}, Token: strconv.AppendInt(nil, int64(i), 10)}
+		tag, _ := tags.Tag(d.AppendKey(nil))
 		if first, ok := seen[tag]; ok {
-			return first, string(d.token)
+			return first, string(d.Token)
 		}
-		seen[tag] = string(d.token)
+		seen[tag] = string(d.Token)
 	}
 }
 
@@ -48,13 +49,11 @@ func TestTimersWithTheSameTagComeOnceEachAndOnTime(t *testing.T) {
 			}
 			writeDelayed(t, task)
 			if test.prune {
-				for task.alarms.hand = task.groups; task.alarms.hand > 0; {
-					turnDue(t, task)
-				}
+				forcePrune(t, task)
 			}
 			var came []string
 			for ms := 1; ms <= 30; ms++ {
-				for task.now++; task.alarms.due() <= task.now; {
+				for task.now++; task.timers.Due() <= task.now; {
 					for _, m := range turnDue(t, task) {
 						came = append(came, fmt.Sprintf("%s at %d", m.Value, ms))
 					}
@@ -75,7 +74,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 		t.Run(fmt.Sprint("tags=", tags), func(t *testing.T) {
 			task := benchTask(t, functions.ExactlyOnce)
 			if !tags {
-				task.alarms = newAlarms(0, task.groups, untagged{task.state})
+				task.timers = timers.New(0, task.groups, untagged{task.state})
 			}
 			const messages = 3000
 			var came, want []string
@@ -90,7 +89,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 				want = append(want, strconv.Itoa(i))
 			}
 			writeDelayed(t, task)
-			for task.now += messages; task.alarms.count > 0; {
+			for task.now += messages; task.timers.Len() > 0; {
 				for _, m := range turnDue(t, task) {
 					came = append(came, string(m.Value))
 				}
@@ -104,21 +103,21 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 
 func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
-	k := kept{groups: from.groups, width: 1, states: map[int]*left{0: {Backend: from.state, alarms: &from.alarms}}}
+	k := kept{groups: from.groups, width: 1, states: map[int]*left{0: {Backend: from.state, timers: from.timers}}}
 	if !k.give(0, to) {
 		t.Error("a key group is not given to a backend with tags")
 	}
-	if to.alarms = newAlarms(0, to.groups, untagged{to.state}); k.give(1, to) {
+	if to.timers = timers.New(0, to.groups, untagged{to.state}); k.give(1, to) {
 		t.Error("a key group is given to a backend that would never find its timers")
 	}
 }
 
 func TestATaskAtRestGivesBackWhatItsTimersHaveLeft(t *testing.T) {
-	const timers = 200_000
+	const count = 200_000
 	task := benchTask(t, functions.ExactlyOnce)
 	task.ingresses = nil
 	for _, cancel := range []bool{false, true} {
-		for i := range timers {
+		for i := range count {
 			if key := numberedKey(i); cancel {
 				task.cancelDelayed(0, key, []byte("close"))
 			} else {
@@ -132,5 +131,18 @@ func TestATaskAtRestGivesBackWhatItsTimersHaveLeft(t *testing.T) {
 	task.commands.Put(command{rest: true})
 	if err := task.turn(); err != nil || task.state.Stats().Bytes >= before {
 		t.Errorf("%d of %d bytes stay, error %v", task.state.Stats().Bytes, before, err)
+	}
+}
+
+// forcePrune adds enough stale alarms to start a pruning pass, and completes the pass.
+func forcePrune(t *testing.T, task *task) {
+	t.Helper()
+	live := task.timers.Len()
+	task.timers.Requeue(slices.Repeat([]timers.Alarm{{Due: abi.MaxDelay, Name: []byte("stale")}}, timers.PruneThreshold))
+	for range task.groups {
+		turnDue(t, task)
+	}
+	if task.timers.Len() > live {
+		t.Fatalf("%d alarms after pruning, want at most %d", task.timers.Len(), live)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -50,7 +51,7 @@ func cutOf(m *checkpoint.Manifest) cut {
 // left is the state of one task, and what has changed in it since the last epoch that was committed.
 type left struct {
 	statestore.Backend
-	alarms  *alarms
+	timers  *timers.Index
 	changes []change // in their order
 }
 
@@ -73,7 +74,7 @@ func (w *worker) leaveState() {
 		k.lanes = nil
 	}
 	for _, t := range w.local {
-		k.states[t.id] = &left{Backend: t.state, alarms: &t.alarms}
+		k.states[t.id] = &left{Backend: t.state, timers: t.timers}
 	}
 	undecided := append(w.undecided(), w.snapshots.Take(nil)...)
 	for _, t := range w.local {
@@ -124,7 +125,7 @@ func (s *left) load(group functions.KeyGroup, block []byte) error {
 	if err := s.Load(group, block); err != nil {
 		return err
 	}
-	return s.alarms.load(group, block)
+	return s.timers.Load(group, block)
 }
 
 // drop frees the state of a task.
@@ -189,7 +190,7 @@ func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error
 		if err := t.restore(ctx, m, missing[i], ahead); err != nil {
 			return fmt.Errorf("restore state of task %d: %w", t.id, err)
 		}
-		t.alarms.begin()
+		t.timers.Start()
 	}
 	w.loaded = true
 	return nil
@@ -200,7 +201,7 @@ func (t *task) load(group functions.KeyGroup, block []byte) error {
 	if planted.Is(planted.AlarmsNotRestored) {
 		return t.state.Load(group, block)
 	}
-	return (&left{Backend: t.state, alarms: &t.alarms}).load(group, block)
+	return (&left{Backend: t.state, timers: t.timers}).load(group, block)
 }
 
 // groupRange is a range of key groups, half open.
@@ -240,10 +241,10 @@ func (w *worker) adoptState(m *checkpoint.Manifest) [][]groupRange {
 // give has a task adopt a key group, if it is here.
 func (k *kept) give(group functions.KeyGroup, to *task) bool {
 	from, here := k.states[functions.Owner(group, k.groups, k.width)]
-	if !here || from.alarms.tags != nil && to.alarms.tags == nil || !to.state.Adopt(group, from.Backend) {
+	if !here || !to.timers.CanAdopt(from.timers) || !to.state.Adopt(group, from.Backend) {
 		return false
 	}
-	to.alarms.adopt(group, from.alarms)
+	to.timers.Adopt(group, from.timers)
 	return true
 }
 

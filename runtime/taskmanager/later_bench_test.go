@@ -30,8 +30,8 @@ func BenchmarkDelayed(b *testing.B) {
 				t, began := benchTask(b, functions.ExactlyOnce), processor.Time()
 				delayAll(b, t, run.messages, run.token, run.key)
 				delaying += processor.Time() - began
-				b.ReportMetric(float64(t.state.Stats().Bytes+int64(t.alarms.bytes))/float64(run.messages), "B/message")
-				b.ReportMetric(float64(t.alarms.bytes)/float64(run.messages), "B/alarm")
+				b.ReportMetric(float64(t.state.Stats().Bytes+int64(t.timers.Bytes()))/float64(run.messages), "B/message")
+				b.ReportMetric(float64(t.timers.Bytes())/float64(run.messages), "B/alarm")
 				began = processor.Time()
 				sendAll(b, t)
 				sending += processor.Time() - began
@@ -70,7 +70,8 @@ func writeDelayed(b testing.TB, t *task) {
 	if err := t.state.Write(t.writes); err != nil {
 		b.Fatal(err)
 	}
-	t.writes, t.written = t.writes[:0], t.written[:0]
+	t.writes = t.writes[:0]
+	t.timers.Recycle()
 }
 
 // epochMessages are delayed or sent in one epoch.
@@ -96,16 +97,16 @@ func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int)
 // sendAll has all delayed messages be due, and takes them away as they come.
 func sendAll(b *testing.B, t *task) {
 	t.now += abi.MaxDelay
-	for sealed := t.alarms.count; t.alarms.count > 0; {
+	for sealed := t.timers.Len(); t.timers.Len() > 0; {
 		t.resetBatches()
 		if err := t.sendDue(); err != nil {
 			b.Fatal(err)
 		}
 		drain(b, t)
 		t.mailbox.recycle()
-		t.timers.recycle()
-		if sealed-t.alarms.count >= epochMessages {
-			sealed = t.alarms.count
+		t.timerBytes.recycle()
+		if sealed-t.timers.Len() >= epochMessages {
+			sealed = t.timers.Len()
 			t.state.Seal().Release()
 		}
 	}

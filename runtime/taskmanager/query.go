@@ -148,7 +148,7 @@ func (w *worker) stats() *wire.Stats {
 func (t *task) observe() {
 	s := t.state.Stats()
 	t.stats.keys.Store(s.Keys)
-	t.stats.stateBytes.Store(s.Bytes + int64(t.alarms.bytes))
+	t.stats.stateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
 	t.meter.sealed(t)
 	t.planReclaim()
 }

@@ -59,7 +59,7 @@ func (t *task) reclaim() error {
 		return err
 	}
 	if !due { // no epoch may come that measures it
-		t.stats.stateBytes.Store(t.state.Stats().Bytes + int64(t.alarms.bytes))
+		t.stats.stateBytes.Store(t.state.Stats().Bytes + int64(t.timers.Bytes()))
 		return nil
 	}
 	before := t.stats.keys.Load()

@@ -86,11 +86,11 @@ func (t *task) rest() {
 	clear(t.invokers)
 	clear(t.batches)
 	t.mailbox.rest()
-	t.alarms.rest()
+	t.timers.Shrink()
 	t.yielder.close()
-	t.timers = nil
+	t.timerBytes = nil
 	t.ahead.entries = nil
-	t.due, t.writes, t.written, t.effects, t.ext, t.maps = dueEntries{}, nil, nil, nil, nil, Maps{}
+	t.fired, t.writes, t.effects, t.ext, t.maps = nil, nil, nil, nil, Maps{}
 	t.stats.warm.Store(false)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -139,7 +140,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			in: make([]inbound, job.Parallelism), out: make([]outbound, job.Parallelism),
-			state: state, program: w.program, alarms: newAlarms(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
+			state: state, program: w.program, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
 			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		w.local = append(w.local, t)

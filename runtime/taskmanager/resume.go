@@ -77,7 +77,7 @@ func (t *task) resume(group functions.KeyGroup, m *checkpoint.Manifest) (since u
 	var damaged error
 	if err = t.state.Each(group, 0, func(e statestore.Entry) bool {
 		if e.State == functions.DelayedState {
-			damaged = t.alarms.loadEntry(group, &e)
+			damaged = t.timers.LoadEntry(group, &e)
 		}
 		return damaged == nil
 	}); damaged != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -159,8 +160,8 @@ func (s *standby) open(ctx context.Context, config *Config, order *wire.Warm) er
 		if err != nil {
 			return fmt.Errorf("open state of task %d: %w", task, err)
 		}
-		alarms := newAlarms(int(request.From), int(request.To), state)
-		w.states[task], w.ranges = &left{Backend: state, alarms: &alarms}, append(w.ranges, groupRange{group, group + 1})
+		alarms := timers.New(int(request.From), int(request.To), state)
+		w.states[task], w.ranges = &left{Backend: state, timers: alarms}, append(w.ranges, groupRange{group, group + 1})
 	}
 	return nil
 }

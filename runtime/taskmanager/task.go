@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -57,32 +58,31 @@ type task struct {
 	writing     int // bytes that the spiller has not let go of
 	adopted     int // bytes in segments of earlier attempts, or less, see overrun
 
-	state     statestore.Backend
-	program   *program
-	invokers  []Invoker // per module of program; nil while the task rests
-	ahead     ahead
-	scouts    []scout   // per module of program, once a batch has had a remote backend
-	upcoming  *prepared // made ready for a switch
-	batches   []batch   // per module
-	part      *batch    // see callParts
-	leftovers []functions.Message
-	reads     []functions.Message
-	glances   []*wire.Query
-	writes    []statestore.Entry
-	written   []byte   // keys and values of writes that are made here
-	effects   []effect // of the group that is applied
-	named     named
-	renewals  renewals
-	maps      Maps
-	copies    [][]byte // see copyKeys
-	passing   []byte   // see passOn; empty between batches
-	ext       []byte   // of the message that is being sent
-	alarms    alarms
-	due       dueEntries
-	timers    scratch // see ring; empty between batches
-	sequence  uint64
-	emitted   uint64 // records that stats.out does not have yet
-	share     int64  // fuel that each message of the last guest call spent, in the mean
+	state      statestore.Backend
+	program    *program
+	invokers   []Invoker // per module of program; nil while the task rests
+	ahead      ahead
+	scouts     []scout   // per module of program, once a batch has had a remote backend
+	upcoming   *prepared // made ready for a switch
+	batches    []batch   // per module
+	part       *batch    // see callParts
+	leftovers  []functions.Message
+	reads      []functions.Message
+	glances    []*wire.Query
+	writes     []statestore.Entry
+	effects    []effect // of the group that is applied
+	named      named
+	renewals   renewals
+	maps       Maps
+	copies     [][]byte // see copyKeys
+	passing    []byte   // see passOn; empty between batches
+	ext        []byte   // of the message that is being sent
+	timers     *timers.Index
+	fired      []statestore.Entry
+	timerBytes scratch // see ring; empty between batches
+	sequence   uint64
+	emitted    uint64 // records that stats.out does not have yet
+	share      int64  // fuel that each message of the last guest call spent, in the mean
 
 	ingresses []ingress
 	outboxes  outboxes
@@ -182,9 +182,9 @@ func (t *task) wait() time.Duration {
 	wait := min(t.retries.wait(t.steady), t.reclaiming.wait(t.steady))
 	switch {
 	case t.takesMessages():
-		wait = min(wait, t.alarms.wait(t.now))
+		wait = t.timers.Wait(t.now, wait)
 	case t.roomForLate():
-		wait = min(wait, t.alarms.wait(t.now-lateMillis))
+		wait = t.timers.Wait(t.now-lateMillis, wait)
 	}
 	return wait
 }
@@ -266,7 +266,7 @@ func (t *task) drainsFirst() bool {
 
 // hasRoom tells that the ingress is not to be held back. What lifts it makes another turn.
 func (t *task) hasRoom() bool {
-	return t.takesMessages() && !t.account.IngressPaused() && t.alarms.due() > t.now-lateMillis
+	return t.takesMessages() && !t.account.IngressPaused() && t.timers.Due() > t.now-lateMillis
 }
 
 // takesMessages tells that nothing waits in such amounts that more is to stay where it is: in the ingress, or in the state until
@@ -302,7 +302,7 @@ func (t *task) obey() {
 			c.arrived.arrive()
 		case c.rest:
 			t.rest()
-			t.reclaiming.asked = t.reclaiming.asked || t.alarms.first != nil // timers that have come leave memory behind
+			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // timers that have come leave memory behind
 		case c.crowds:
 			t.reclaiming.asked = true
 		case c.glance != nil:

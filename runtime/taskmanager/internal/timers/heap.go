@@ -1,4 +1,4 @@
-package taskmanager
+package timers
 
 import (
 	"bytes"
@@ -8,38 +8,44 @@ import (
 )
 
 const (
-	// alarmBytes is what a place in a heap of alarms takes, beside the bytes of its name and run.
+	// alarmBytes is the size of a heap slot, excluding its name and run.
 	alarmBytes = 80
-	// mergeRuns of a level become one. With fewer an alarm would be merged more often, and each time costs as much as its entry in the state.
+	// mergeRuns is the number of runs of one level that are merged into one. A lower value would
+	// merge each alarm more often, and a merge costs as much as writing the state entry.
 	mergeRuns = 64
-	// minRuns have room in a heap that ever had as many.
+	// minRuns is the capacity below which a heap does not shrink.
 	minRuns = 4
-	// longRun is the bytes from which on a run takes no more alarms: it is copied when it grows, and when half of it is gone.
+	// longRun is the size in bytes at which a run is closed, because runs are copied as they grow
+	// and shrink.
 	longRun = 16 << 10
-	// soonAlarms are taken out of their runs at once.
+	// soonAlarms is the number of alarms decoded from their runs at once.
 	soonAlarms = 32
-	// taggedBytes is what each of these takes.
+	// taggedBytes is the size of a taggedAlarm.
 	taggedBytes = 16
 )
 
-// levelBytes is how long runs of a level are at most. Longer ones are never merged, so merging holds the task up for a millisecond or two.
+// levelBytes is the maximum size of a run at each level. Longer runs are never merged, which limits
+// a merge to 1 or 2 ms.
 var levelBytes = [...]int{256, 4 << 10}
 
-// groupAlarms are those of one key group, in runs: each is in order, and a heap has their first alarms. An alarm goes behind the one that was added
-// before it, as all do whose delays are the same, or else begins a run. Short runs are merged as in a log-structured tree, so that the heap stays in the processor's
-// cache. With a place in a heap for each of ten million, an alarm took 43 bytes, and thrice as long to come (BenchmarkDelayed).
+// groupAlarms holds one key group's alarms as sorted runs, with a heap of each run's first alarm.
+//
+// A new alarm extends the open run if it is not earlier than the previous alarm, which is always
+// true for equal delays. Otherwise it starts a run. Short runs are merged as in an LSM tree, so the
+// heap stays in the CPU cache. A plain heap of 10 million alarms needs 43 bytes per alarm and fires
+// them 3 times slower (BenchmarkDelayed).
 type groupAlarms struct {
 	heap   alarmHeap
-	open   *alarmRun // that ends with the last alarm that was added; nil when that is gone, or merged
+	open   *alarmRun // the run that ends with last; nil once consumed or merged
 	last   lastAlarm
-	levels [len(levelBytes) + 1]int // how many runs there are of each
-	count  int                      // of alarms
-	bytes  int                      // of names and runs
-	number uint64                   // that the last message without a token got
-	// soon has alarms whose names are tags, and that were the first of the runs; the last one is the earliest. Groups take turns, so each would
-	// find its runs gone from the processor's caches for every alarm that it takes out alone (BenchmarkDelayed).
+	levels [len(levelBytes) + 1]int // number of runs per level
+	count  int                      // number of alarms
+	bytes  int                      // size of names and runs
+	number uint64                   // last number given to a message without a token
+	// soon holds the next tagged alarms, decoded, with the earliest last. Groups take turns, so
+	// decoding one alarm at a time would miss the CPU cache each time (BenchmarkDelayed).
 	soon []taggedAlarm
-	sink int // keeps the loads of warmRuns
+	sink int // keeps the compiler from removing the loads in warmRuns
 }
 
 type taggedAlarm struct {
@@ -47,25 +53,27 @@ type taggedAlarm struct {
 	tag [tagBytes]byte
 }
 
-// alarmHeap is binary: its first alarm is the earliest. Places are only ever swapped, so those behind its end have runs to be used again.
+// alarmHeap is a binary min-heap. Slots are only swapped, so those past its length hold reusable
+// runs.
 type alarmHeap []alarm
 
-// alarm is the due time in unix ms of the first alarm of a run.
+// alarm is a run with the due time of its first alarm, in Unix milliseconds.
 type alarm struct {
 	due int64
 	*alarmRun
 }
 
-// alarmRun has the name of its first alarm. The others are told by how they differ from the one before, as names begin and end alike:
+// alarmRun stores its first alarm's name in full. Each later alarm is encoded relative to its
+// predecessor, in one of two forms:
 //
-//	uvarint ms later, doubled   uvarint bytes alike at the beginning   uvarint at the end   uvarint bytes between   these
-//	uvarint ms later, doubled, and 1   a tag, which is like no other
+//	key: uvarint 2*delay, uvarint common prefix, uvarint common suffix, uvarint n, n bytes
+//	tag: uvarint 2*delay+1, tag
 type alarmRun struct {
 	name   []byte
 	others []byte
-	read   int32 // of others
+	read   int32 // offset in others
 	level  int32
-	short  [8]byte // room for a name that is a tag, in the same cache line
+	short  [8]byte // inline storage for a tag, in the same cache line
 }
 
 // lastAlarm is the end of a run that is being written.
@@ -74,9 +82,9 @@ type lastAlarm struct {
 	name []byte
 }
 
-// first is the time of the first alarm, or never.
+// first returns the earliest due time, or Never.
 func (g *groupAlarms) first() int64 {
-	due := int64(never)
+	due := int64(Never)
 	if len(g.heap) > 0 {
 		due = g.heap[0].due
 	}
@@ -103,26 +111,26 @@ func (g *groupAlarms) add(due int64, name []byte) {
 	}
 }
 
-// next takes the first alarm off, and appends its name.
+// next removes the earliest alarm and appends its name to names.
 func (g *groupAlarms) next(names []byte) []byte {
 	if len(g.soon) == 0 {
 		g.takeSoon()
 	}
 	g.count--
-	if last := len(g.soon) - 1; last >= 0 && g.soon[last].due == g.first() { // of alarms at one time those with tokens come first
+	if last := len(g.soon) - 1; last >= 0 && g.soon[last].due == g.first() { // tokens win ties
 		names = append(names, g.soon[last].tag[:]...)
 		g.soon = g.soon[:last]
 	} else {
 		names = append(names, g.heap[0].name...)
 		g.drop(&g.heap)
 	}
-	if cap(g.heap) > max(4*len(g.heap), minRuns) { // what a burst has left would count as state
+	if cap(g.heap) > max(4*len(g.heap), minRuns) { // unused capacity would count as state
 		g.heap = append(alarmHeap(nil), g.heap...)
 	}
 	return names
 }
 
-// takeSoon fills soon, which is empty, up to the first alarm whose name is no tag. A group with few alarms has no room for it.
+// takeSoon refills soon up to the first untagged alarm. Small groups do not use soon.
 func (g *groupAlarms) takeSoon() {
 	if g.count <= soonAlarms {
 		g.soon = nil
@@ -140,10 +148,10 @@ func (g *groupAlarms) takeSoon() {
 	slices.Reverse(g.soon)
 }
 
-// warmRuns loads the first alarms of runs and those behind them, all at once: one by one, each waits for memory, which was a fifth
-// of the time that a timer takes to come (BenchmarkDelayed).
+// warmRuns touches the start of several runs so that their cache misses overlap. Sequential misses
+// take 20% of the time to fire a timer (BenchmarkDelayed).
 func warmRuns(runs []alarm) (sum int) {
-	const likelyBytes = 16 // of the few that are taken from a run, which may end in the next cache line
+	const likelyBytes = 16 // the next few alarms may reach into the next cache line
 	for _, r := range runs {
 		sum += int(r.read)
 	}
@@ -157,7 +165,8 @@ func warmRuns(runs []alarm) (sum int) {
 
 // push begins a run.
 func (g *groupAlarms) push(due int64, name []byte) *alarmRun {
-	a := extend((*[]alarm)(&g.heap))
+	g.heap = slices.Grow(g.heap, 1)[:len(g.heap)+1]
+	a := &g.heap[len(g.heap)-1]
 	if a.alarmRun == nil {
 		a.alarmRun = &alarmRun{}
 		a.name = a.short[:0]
@@ -170,7 +179,7 @@ func (g *groupAlarms) push(due int64, name []byte) *alarmRun {
 	return r
 }
 
-// lengthen gives a run more alarms behind its first one.
+// lengthen replaces a run's encoded alarms with a longer sequence and updates its level.
 func (g *groupAlarms) lengthen(r *alarmRun, others []byte) {
 	g.bytes += len(others) - len(r.others)
 	r.others = others
@@ -180,7 +189,7 @@ func (g *groupAlarms) lengthen(r *alarmRun, others []byte) {
 	}
 }
 
-// drop takes the first alarm off a heap of the group's runs.
+// drop removes the earliest alarm from a heap of this group's runs.
 func (g *groupAlarms) drop(heap *alarmHeap) {
 	h := *heap
 	g.bytes -= len(h[0].name) + len(h[0].others)
@@ -197,7 +206,7 @@ func (g *groupAlarms) drop(heap *alarmHeap) {
 	heap.sink(0)
 }
 
-// merge makes one run of all of a level.
+// merge combines all runs of a level into one.
 func (g *groupAlarms) merge(level int) {
 	stay := 0
 	for i, a := range g.heap {
@@ -231,7 +240,8 @@ func (l *lastAlarm) append(others []byte, due int64, name []byte) []byte {
 	return others
 }
 
-// appendDifference appends how a name differs from another one. It compares words, and so may take up to seven bytes for different that are not.
+// appendDifference encodes to relative to from. It compares whole words, so it may miss up to 7
+// common bytes.
 func appendDifference(b, from, to []byte) []byte {
 	begin, end, most := 0, 0, min(len(from), len(to))
 	for alike := 8; alike == 8 && begin+8 <= most; begin += alike {
@@ -246,9 +256,9 @@ func appendDifference(b, from, to []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(between))), between...)
 }
 
-// advance makes an alarm the next one of its run.
+// advance moves to the next alarm of the run.
 func (a *alarm) advance() {
-	r := parts{b: a.others[a.read:]}
+	r := decoder{b: a.others[a.read:]}
 	later := r.uvarint()
 	if a.due += int64(later >> 1); later&1 != 0 {
 		a.name = append(a.name[:0], r.take(tagBytes)...)
@@ -258,9 +268,9 @@ func (a *alarm) advance() {
 	}
 	switch a.read = int32(len(a.others) - len(r.b)); {
 	case int(a.read) <= len(r.b):
-	case cap(a.others) <= levelBytes[0]: // stays for the next run in this place
+	case cap(a.others) <= levelBytes[0]: // small enough to keep for reuse
 		a.others, a.read = append(a.others[:0], r.b...), 0
-	default: // a few that are due much later would keep all of it
+	default: // a few late alarms must not pin the whole buffer
 		a.others, a.read = append([]byte(nil), r.b...), 0
 	}
 }
@@ -269,10 +279,10 @@ func (a alarm) before(b alarm) bool {
 	return a.due < b.due || a.due == b.due && sentBefore(a.name, b.name)
 }
 
-// sentBefore tells which of two messages that are due at once is to come first.
+// sentBefore orders two messages that are due at the same time.
 func sentBefore(name, other []byte) bool { return numberIn(name) < numberIn(other) }
 
-// order makes a heap of alarms in any order.
+// order establishes the heap invariant.
 func (h alarmHeap) order() {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		h.sink(i)
