@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 )
 
 // TestATaskIsAbreastWhenNothingElseIsQueued holds when the floor of auto epochs does not bind: records that pass the mailbox
 // by are queued in Kafka.
 func TestATaskIsAbreastWhenNothingElseIsQueued(t *testing.T) {
-	task := &task{stats: &taskStats{}}
+	task := &task{queue: queue.New(nil), stats: &taskStats{}}
 	for _, step := range []struct {
 		lag  int64
 		want bool
@@ -19,7 +20,7 @@ func TestATaskIsAbreastWhenNothingElseIsQueued(t *testing.T) {
 			t.Errorf("%d records behind: abreast %v", step.lag, got)
 		}
 	}
-	task.mailbox.append(&functions.Message{Key: []byte("k")})
+	task.queue.Append(&functions.Message{Key: []byte("k")})
 	if task.abreast() {
 		t.Error("abreast with a message in the mailbox")
 	}

@@ -35,14 +35,14 @@ func (t *task) readAheadOfRecords(in *ingress, fetch *router.Fetch) error {
 
 // readAheadOfMailbox is readAhead for the oldest messages, as many as a fetch has, once those of the last time have run.
 func (t *task) readAheadOfMailbox() error {
-	if t.mailbox.place < t.ahead.place {
+	if t.queue.Position() < t.ahead.place {
 		return nil
 	}
-	t.ahead.place = t.mailbox.place
+	t.ahead.place = t.queue.Position()
 	return t.readAhead(func(yield func(uint16, []byte) bool) {
 		var m functions.Message
 		left := pollRecords
-		for _, chunk := range t.mailbox.chunks {
+		for _, chunk := range t.queue.Chunks() {
 			for ; len(chunk) > 0; left-- {
 				n, err := functions.ParseMessage(chunk, &m)
 				if err != nil || int(m.Target) >= len(t.program.functions) { // collect says so

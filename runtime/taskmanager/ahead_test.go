@@ -21,7 +21,7 @@ func unseenKeys(t *testing.T, queued bool) *task {
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "n"}}},
 	}})
 	if queued {
-		task.mailbox.append(&functions.Message{Kind: functions.KindSend, Key: []byte("first"), Value: make([]byte, benchValue)})
+		task.queue.Append(&functions.Message{Kind: functions.KindSend, Key: []byte("first"), Value: make([]byte, benchValue)})
 	}
 	return task
 }
@@ -34,7 +34,7 @@ func runRecords(t *testing.T, task *task) map[entryName]string {
 			t.Fatal(err)
 		}
 	}
-	for task.mailbox.bytes > 0 {
+	for task.queue.Bytes() > 0 {
 		if err := task.process(); err != nil {
 			t.Fatal(err)
 		}

@@ -116,7 +116,7 @@ func (t *task) process() error {
 	if err := t.sendDue(); err != nil {
 		return err
 	}
-	t.wakeRetries()
+	t.worked = t.queue.Release(t.steady) || t.worked
 	if err := t.readAheadOfMailbox(); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (t *task) process() error {
 	if err := t.serveReads(); err != nil {
 		return err
 	}
-	t.mailbox.recycle()
+	t.queue.Recycle()
 	t.timerBytes.recycle()
 	return nil
 }
@@ -140,7 +140,7 @@ const mostOutput = 2 * callLimit
 
 // held tells that no message is to be run.
 func (t *task) held() bool {
-	return t.stalled() || t.account.InvocationsPaused() || t.outboxes.bytes+t.unacked.bytes > mostOutput
+	return t.spill.Stalled() || t.account.InvocationsPaused() || t.outboxes.bytes+t.unacked.bytes > mostOutput
 }
 
 func (t *task) resetBatches() {
@@ -189,7 +189,7 @@ const noModule = "no module of the job's version has this function"
 func (t *task) collect() error {
 	var m functions.Message
 	for range scanMessages {
-		ok, err := t.mailbox.next(&m)
+		ok, err := t.queue.Next(&m)
 		if err != nil || !ok {
 			return err
 		}
@@ -205,7 +205,7 @@ func (t *task) collect() error {
 			t.worked = true
 			continue
 		}
-		if t.retries.holds(&m) {
+		if t.queue.ParkIfBlocked(&m) {
 			t.worked = true
 			continue
 		}
@@ -335,7 +335,7 @@ func (t *task) settleLeftovers(module int) error {
 	b := &t.batches[module]
 	for i := 0; i < len(t.leftovers); i++ {
 		m := t.leftovers[i]
-		if t.retries.holds(&m) {
+		if t.queue.ParkIfBlocked(&m) {
 			continue
 		}
 		b.reset()
@@ -483,7 +483,7 @@ func (t *task) repeated(b *batch, m *functions.Message) (bool, error) {
 	}
 	for i := range b.n {
 		if b.messages[i].Target == m.Target && string(b.messages[i].Key) == string(m.Key) && string(functions.Ext(b.messages[i].Ext, functions.TagIdempotency)) == string(key) {
-			t.mailbox.append(m)
+			t.queue.Append(m)
 			return true, nil
 		}
 	}

@@ -18,28 +18,28 @@ func TestATaskStaysAwakeWhileMessagesForAFunctionThatIsGoneWait(t *testing.T) {
 	gone := uint16(len(task.program.functions))
 	task.program.functions = append(task.program.functions, function{module: -1})
 	for range 3 * scanMessages {
-		task.mailbox.append(&functions.Message{Target: gone, Sender: functions.NoSender, Key: []byte("ann")})
+		task.queue.Append(&functions.Message{Target: gone, Sender: functions.NoSender, Key: []byte("ann")})
 	}
-	for task.mailbox.bytes > 0 {
+	for task.queue.Bytes() > 0 {
 		task.worked = false
 		if err := task.process(); err != nil {
 			t.Fatal(err)
 		}
 		if !task.worked {
-			t.Fatalf("it would sleep, and %d bytes of messages wait", task.mailbox.bytes)
+			t.Fatalf("it would sleep, and %d bytes of messages wait", task.queue.Bytes())
 		}
 	}
 }
 
 func TestNoMessageRunsWhileMuchOutputWaits(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
-	task.mailbox.append(&functions.Message{Key: []byte("ann"), Value: []byte("1")})
+	task.queue.Append(&functions.Message{Key: []byte("ann"), Value: []byte("1")})
 	for _, waiting := range []int{mostOutput + 1, 0} {
 		task.outboxes.bytes = waiting
 		if err := task.process(); err != nil {
 			t.Fatal(err)
 		}
-		if ran := task.mailbox.bytes == 0; ran != (waiting == 0) {
+		if ran := task.queue.Bytes() == 0; ran != (waiting == 0) {
 			t.Errorf("with %d bytes of output that wait a message runs: %v", waiting, ran)
 		}
 	}

@@ -13,8 +13,8 @@ func TestCallsSendNoLoadThroughTheMailbox(t *testing.T) {
 	for range rounds {
 		keepWaiting(t, task, 1)
 	}
-	if task.mailbox.bytes > 0 {
-		t.Errorf("%d bytes wait in the mailbox behind the last call", task.mailbox.bytes)
+	if task.queue.Bytes() > 0 {
+		t.Errorf("%d bytes wait in the mailbox behind the last call", task.queue.Bytes())
 	}
 	if in := task.stats.in.Load(); in != rounds*pollRecords {
 		t.Errorf("%d records came beside %d calls, want %d", in, rounds, rounds*pollRecords)
@@ -27,8 +27,8 @@ func TestManyCallsSendTheLoadThroughTheMailboxOnlyOnce(t *testing.T) {
 	keepWaiting(t, task, 3*batchMessages)
 	keepWaiting(t, task, 0)
 	keepWaiting(t, task, 0)
-	if task.mailbox.bytes > 0 {
-		t.Errorf("%d bytes wait in the mailbox three turns after the calls", task.mailbox.bytes)
+	if task.queue.Bytes() > 0 {
+		t.Errorf("%d bytes wait in the mailbox three turns after the calls", task.queue.Bytes())
 	}
 }
 
@@ -50,8 +50,8 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 func keepWaiting(t *testing.T, task *task, n int) {
 	t.Helper()
 	m := functions.Message{Target: task.program.ids[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
-	for task.mailbox.bytes < n*m.Size() {
-		task.mailbox.append(&m)
+	for task.queue.Bytes() < n*m.Size() {
+		task.queue.Append(&m)
 	}
 	if err := task.turn(); err != nil {
 		t.Fatal(err)

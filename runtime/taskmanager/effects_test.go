@@ -50,9 +50,9 @@ func TestATypeOfASentMessageIsNoAllocation(t *testing.T) {
 	message := functions.Message{Sender: functions.NoSender, Key: []byte("ann"), Value: []byte("x")}
 	allocations := testing.AllocsPerRun(100, func() {
 		for range batchMessages {
-			task.mailbox.append(&message)
+			task.queue.Append(&message)
 		}
-		for task.mailbox.bytes > 0 {
+		for task.queue.Bytes() > 0 {
 			if err := task.process(); err != nil {
 				t.Fatal(err)
 			}
@@ -83,7 +83,7 @@ func TestOfABatchEveryRecordIsCheckedThatIsLargerThanThoseThatPassed(t *testing.
 	task, egress := benchTask(t, functions.ExactlyOnce), &shortKeys{}
 	task.program.clusters[0].egress = egress
 	for _, key := range []string{"bo", "al", "x", "ann", "bert", "cy", "carl", "dan"} {
-		task.mailbox.append(&functions.Message{Sender: functions.NoSender, Key: []byte(key)})
+		task.queue.Append(&functions.Message{Sender: functions.NoSender, Key: []byte(key)})
 	}
 	if err := task.process(); err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func benchEngine(b *testing.B, module loaded, s shape) {
 		if err := t.turn(); err != nil {
 			b.Fatal(err)
 		}
-		for t.mailbox.bytes > 0 {
+		for t.queue.Bytes() > 0 {
 			if err := t.process(); err != nil {
 				b.Fatal(err)
 			}

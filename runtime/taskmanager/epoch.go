@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -284,8 +285,8 @@ func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
 	}
 	for _, queue := range []struct {
 		kind  checkpoint.SectionKind
-		parts []part
-	}{{checkpoint.KindMailbox, s.mailbox}, {checkpoint.KindRecorded, runParts(nil, s.recorded)}, {checkpoint.KindQueued, s.queued}} {
+		parts []queue.Part
+	}{{checkpoint.KindMailbox, s.mailbox}, {checkpoint.KindRecorded, queue.AppendRuns(nil, s.recorded)}, {checkpoint.KindQueued, s.queued}} {
 		if err := writeQueue(file, s.task, queue.kind, queue.parts); err != nil {
 			return err
 		}
@@ -294,12 +295,12 @@ func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
 }
 
 // writeQueue writes a queue, oldest first: a section of each run of messages, and one of references where segments stand.
-func writeQueue(file *checkpoint.Writer, task int, kind checkpoint.SectionKind, parts []part) error {
+func writeQueue(file *checkpoint.Writer, task int, kind checkpoint.SectionKind, parts []queue.Part) error {
 	var runs [][]byte
 	for len(parts) > 0 {
 		runs = runs[:0]
-		for len(parts) > 0 && parts[0].segment == nil {
-			runs = append(runs, parts[0].run)
+		for len(parts) > 0 && !parts[0].Spilled() {
+			runs = append(runs, parts[0].Run)
 			parts = parts[1:]
 		}
 		if len(runs) > 0 {
@@ -308,8 +309,8 @@ func writeQueue(file *checkpoint.Writer, task int, kind checkpoint.SectionKind, 
 			}
 		}
 		var references []checkpoint.Segment
-		for len(parts) > 0 && parts[0].segment != nil {
-			references = append(references, parts[0].reference())
+		for len(parts) > 0 && parts[0].Spilled() {
+			references = append(references, parts[0].Reference())
 			parts = parts[1:]
 		}
 		if len(references) == 0 {

@@ -84,7 +84,7 @@ func (t *task) poll(in *ingress) error {
 	}
 	t.worked = true
 	t.changed()
-	straight := t.mailbox.bytes == 0
+	straight := t.queue.Bytes() == 0
 	if straight {
 		t.resetBatches()
 		if err := t.readAheadOfRecords(in, fetch); err != nil {
@@ -122,7 +122,7 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	}
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
-		if module >= 0 && len(t.retries.blocked) == 0 && usual(&records[0]) {
+		if module >= 0 && t.queue.ParkedBytes() == 0 && usual(&records[0]) {
 			n = t.takeUsual(in, fetch, records[:t.spans.unsampled(len(records))], &t.batches[module])
 		}
 		var err error
@@ -160,7 +160,7 @@ func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Reco
 		spent += len(r.Key) + len(r.Value)
 		hash := functions.Hash(r.Key)
 		if group := functions.GroupOf(hash, t.groups); int(group) < first || int(group) >= last {
-			t.send(functions.Owner(group, t.groups, t.tasks), m)
+			t.exchange.Send(functions.Owner(group, t.groups, t.tasks), m)
 			continue
 		}
 		b.join(hash)
@@ -200,9 +200,9 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 		message.Target = target
 		switch {
 		case owner != t.id:
-			t.send(owner, &message)
+			t.exchange.Send(owner, &message)
 		case !straight:
-			t.mailbox.append(&message)
+			t.queue.Append(&message)
 		default:
 			if err := t.place(&message, hash); err != nil {
 				return err
@@ -214,7 +214,7 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 
 // place puts a record's message into its batch, and runs the batch when it is full.
 func (t *task) place(m *functions.Message, hash uint64) error {
-	if t.retries.holds(m) {
+	if t.queue.ParkIfBlocked(m) {
 		return nil
 	}
 	module := t.program.functions[m.Target].module

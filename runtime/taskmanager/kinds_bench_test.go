@@ -42,7 +42,7 @@ func BenchmarkKinds(b *testing.B) {
 			if err := t.turn(); err != nil {
 				b.Fatal(err)
 			}
-			for t.mailbox.bytes > 0 {
+			for t.queue.Bytes() > 0 {
 				if err := t.process(); err != nil {
 					b.Fatal(err)
 				}
@@ -82,7 +82,7 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 			if err := task.turn(); err != nil {
 				t.Fatal(err)
 			}
-			for task.mailbox.bytes > 0 {
+			for task.queue.Bytes() > 0 {
 				if err := task.process(); err != nil {
 					t.Fatal(err)
 				}

@@ -6,6 +6,8 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -58,7 +60,7 @@ func (t *task) cancelDelayed(function uint16, key, token []byte) {
 // the time do not keep timers out. A full mailbox takes late messages once all has run that it held at the last ones, up to t.lap:
 // those who keep it full do not keep them out, and it does not grow by them.
 func (t *task) sendDue() error {
-	if t.returning() > 0 {
+	if t.queue.Released() > 0 {
 		return nil
 	}
 	for range pollRecords / timers.Burst {
@@ -70,7 +72,7 @@ func (t *task) sendDue() error {
 		if err != nil {
 			return err
 		}
-		t.lap = t.mailbox.end()
+		t.lap = t.queue.End()
 		if rang { // the batches run before the next timers
 			break
 		}
@@ -84,7 +86,7 @@ func (t *task) takesLate() bool { return t.timers.Due() <= t.now-lateMillis && t
 // roomForLate tells that late messages may come. One address that fails, and for which peers send all that they have credit for, does
 // not keep those of others out: as much again may be parked of late ones.
 func (t *task) roomForLate() bool {
-	return t.mailbox.place >= t.lap && t.retries.bytes < 2*parkedLimit+len(t.in)*window() && t.drains()
+	return t.queue.Position() >= t.lap && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.tasks*exchange.Window() && t.drains()
 }
 
 // sendRung sends the messages of alarms, and deletes them. It tells whether timers were among them.
@@ -93,7 +95,7 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	sent, room := t.fired[:0], max(pollLimit, t.mailbox.bytes+dueBytes)
+	sent, room := t.fired[:0], max(queue.IngressLimit, t.queue.Bytes()+dueBytes)
 	last, earlier := int64(0), 0 // the time of the last one, and how many of sent were due before it
 	var d timers.Delayed
 	for _, f := range found {
@@ -111,7 +113,7 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 			continue
 		}
 		b, hash := t.timerBatch(&d), functions.Hash(d.Message.Key)
-		if b != nil && !b.takesTimer(&d.Message, hash) || b == nil && t.mailbox.bytes >= room {
+		if b != nil && !b.takesTimer(&d.Message, hash) || b == nil && t.queue.Bytes() >= room {
 			t.timers.Requeue(alarms[f.Alarm:])
 			break
 		}
@@ -156,7 +158,7 @@ func (b *batch) takesTimer(m *functions.Message, hash uint64) bool {
 // ring puts a timer into the batch that is being made, ahead of the mailbox. So whatever ran before it was in time to take it back.
 // Only behind a failed message that is tried again it waits as others do.
 func (t *task) ring(b *batch, m *functions.Message, hash uint64) {
-	if t.retries.holds(m) {
+	if t.queue.ParkIfBlocked(m) {
 		return
 	}
 	m.Key, m.Value, m.Ext = t.timerBytes.keep(m.Key), t.timerBytes.keep(m.Value), t.timerBytes.keep(m.Ext) // views that outlive the entry

@@ -103,7 +103,7 @@ func sendAll(b *testing.B, t *task) {
 			b.Fatal(err)
 		}
 		drain(b, t)
-		t.mailbox.recycle()
+		t.queue.Recycle()
 		t.timerBytes.recycle()
 		if sealed-t.timers.Len() >= epochMessages {
 			sealed = t.timers.Len()
@@ -116,7 +116,7 @@ func sendAll(b *testing.B, t *task) {
 func drain(b *testing.B, t *task) {
 	var m functions.Message
 	for {
-		if more, err := t.mailbox.next(&m); err != nil {
+		if more, err := t.queue.Next(&m); err != nil {
 			b.Fatal(err)
 		} else if !more {
 			return

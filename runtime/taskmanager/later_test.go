@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -117,41 +118,18 @@ func TestTimersThatAreLateDoNotFillTheMailbox(t *testing.T) {
 			}
 			writeDelayed(t, task)
 			task.now += 10 * lateMillis
-			for task.timers.Due() != timers.Never || task.mailbox.bytes > 0 {
+			for task.timers.Due() != timers.Never || task.queue.Bytes() > 0 {
 				if err := task.process(); err != nil {
 					t.Fatal(err)
 				}
-				if task.mailbox.bytes > pollLimit+pollLimit/8 {
-					t.Fatalf("%d bytes of messages wait, and %d timers", task.mailbox.bytes, task.timers.Len())
+				if task.queue.Bytes() > queue.IngressLimit+queue.IngressLimit/8 {
+					t.Fatalf("%d bytes of messages wait, and %d timers", task.queue.Bytes(), task.timers.Len())
 				}
 			}
 			if n := task.stats.invocations.Load(); n != 3*count {
 				t.Errorf("%d invocations of %d timers", n, count)
 			}
 		})
-	}
-}
-
-func TestPeersGetNoCreditWhileParkedMessagesRunBack(t *testing.T) {
-	task := benchTask(t, functions.ExactlyOnce)
-	message := functions.Message{Key: []byte("hot"), Value: make([]byte, 1<<20)}
-	task.retries.block(&message, task.steady+1)
-	for task.retries.bytes <= parkedLimit {
-		task.retries.holds(&message)
-	}
-	task.steady++
-	task.wakeRetries()
-	for task.mailbox.bytes > mailboxLimit {
-		if more, err := task.mailbox.next(&message); err != nil || !more {
-			t.Fatal(more, err)
-		}
-		if !task.retries.holds(&message) { // the first fails again
-			task.retries.block(&message, task.steady+1000)
-		}
-	}
-	task.in[0].owed = window()
-	if task.repay(0); task.in[0].owed == 0 || task.returning() == 0 {
-		t.Errorf("credit was given with %d bytes parked and %d on their way back", task.retries.bytes, task.returning())
 	}
 }
 
@@ -168,7 +146,7 @@ func turnDue(t testing.TB, task *task) (sent []functions.Message) {
 	}
 	for {
 		var m functions.Message
-		more, err := task.mailbox.next(&m)
+		more, err := task.queue.Next(&m)
 		if err != nil {
 			t.Fatal(err)
 		}

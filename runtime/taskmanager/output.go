@@ -321,3 +321,9 @@ func headersOf(ext []byte) []byte {
 	}
 	return headers
 }
+
+// Output chunks double from firstChunkBytes to chunkBytes.
+const (
+	firstChunkBytes = 4 << 10
+	chunkBytes      = 64 << 10
+)

@@ -79,13 +79,13 @@ func (m *Manager) makeRoom() {
 
 // rest gives instances and the buffers of batches back.
 func (t *task) rest() {
-	if t.mailbox.bytes > 0 {
+	if t.queue.Bytes() > 0 {
 		return // it has got something to do since
 	}
 	t.closeInstances()
 	clear(t.invokers)
 	clear(t.batches)
-	t.mailbox.rest()
+	t.queue.Shrink()
 	t.timers.Shrink()
 	t.yielder.close()
 	t.timerBytes = nil

@@ -14,6 +14,8 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -31,8 +33,9 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 		return nil, err
 	}
 	w.callable.Store(w.program)
-	group.Go(func() error { return w.spiller.runWrites(ctx) })
-	group.Go(func() error { return w.report(w.spiller.runReads(ctx)) })
+	w.spiller = w.newSpiller(ctx)
+	group.Go(func() error { return w.spiller.RunWrites(ctx) })
+	group.Go(func() error { return w.report(w.spiller.RunReads(ctx)) })
 	if err := w.openEgresses(ctx, group, d); err != nil {
 		return nil, err
 	}
@@ -139,10 +142,12 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t := &task{
 			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
-			in: make([]inbound, job.Parallelism), out: make([]outbound, job.Parallelism),
 			state: state, program: w.program, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
 			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
+		t.spill = queue.NewStore(w.spiller, w.limits, id, t.tasks, t.groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
+		t.queue = queue.New(t.spill)
+		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.tasks, Groups: t.groups, Attempt: t.attempt, Queue: t.queue, Store: t.spill})
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
 		invokers, err := w.program.instances(w.guestLog(id))
@@ -153,14 +158,14 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t.stats.warm.Store(true)
 	}
 	for _, t := range w.local {
-		for i := range t.out {
-			t.out[i] = outbound{inbox: w.inboxes[i], credit: window()}
+		for i, inbox := range w.inboxes {
 			switch {
 			case w.config.Link != nil:
-				t.out[i].inbox = w.config.Link(w.attempt, t.id, i, w.inboxes[i])
+				inbox = w.config.Link(w.attempt, t.id, i, w.inboxes[i])
 			case w.exchange != nil:
-				t.out[i].inbox = w.exchange.Link(t.id, i, w.inboxes[i])
+				inbox = w.exchange.Link(t.id, i, inbox)
 			}
+			t.exchange.Connect(i, inbox)
 		}
 	}
 	return nil
@@ -272,14 +277,11 @@ func (w *worker) restoreRun(section *checkpoint.Section, body []byte) (count int
 		if m.Kind == functions.KindRead {
 			continue // who asked is gone
 		}
-		forgetCaller(&m)
+		queue.ForgetCaller(&m)
 		if t := w.owner(m.Key); t != nil {
-			t.mailbox.append(&m)
 			parked = parked || m.Attempts > 0
 			own := m.Kind == functions.KindSend && m.Sender == m.Target && string(m.SenderKey) == string(m.Key)
-			if (parked || own) && t.mailbox.over == nil {
-				t.woken = t.mailbox.end()
-			}
+			t.queue.Restore(&m, parked || own)
 			t.changed()
 			count++
 		}
@@ -294,18 +296,12 @@ func (w *worker) restoreSegments(file *checkpoint.Snapshot, body []byte) error {
 	}
 	for _, place := range segments {
 		for _, t := range w.local {
-			t.adopt(place)
+			if t.queue.Adopt(place) {
+				t.changed()
+			}
 		}
 	}
 	return nil
-}
-
-// forgetCaller makes a request or a read one that nobody waits for: who did was told that the attempt ended, and its
-// correlation may by now be somebody else's.
-func forgetCaller(m *functions.Message) {
-	if m.Kind == functions.KindRequest || m.Kind == functions.KindRead {
-		clear(functions.Ext(m.Ext, functions.TagCorrelation))
-	}
 }
 
 // restoreUnsent queues the at-least-once output that the snapshots hold.

@@ -34,11 +34,10 @@ func (w *worker) openSchedules(t *task, positions map[string][]router.Position) 
 // overlaps says whether the message of an earlier run still waits here, for its turn or for another attempt. It takes a look at
 // the whole mailbox, which is small when an ingress is polled.
 func (t *task) overlaps(in *ingress, record *router.Record) bool {
-	if waits(in, record.Key, t.mailbox.chunks) {
+	if waits(in, record.Key, t.queue.Chunks()) {
 		return true
 	}
-	address := t.retries.blocked[string(addressKey(nil, &functions.Message{Target: in.routes[0].targets[0], Key: record.Key}))]
-	return address != nil && waits(in, record.Key, address.queue.chunks)
+	return waits(in, record.Key, t.queue.Parked(in.routes[0].targets[0], record.Key))
 }
 
 func waits(in *ingress, key []byte, queued [][]byte) bool {

@@ -71,7 +71,7 @@ func runFetches(t *testing.T, task *task, n int) map[entryName]string {
 		if err := task.turn(); err != nil {
 			t.Fatal(err)
 		}
-		for task.mailbox.bytes > 0 {
+		for task.queue.Bytes() > 0 {
 			if err := task.process(); err != nil {
 				t.Fatal(err)
 			}

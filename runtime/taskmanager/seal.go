@@ -5,9 +5,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/failpoint"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -23,11 +23,11 @@ type snapshot struct {
 	settled    []string // ingresses that have started, though no partition of theirs is here
 	unresolved string   // see task.unresolved
 	delta      statestore.Sealed
-	mailbox    []part
-	recorded   [][]byte   // messages in flight to this task
-	queued     []part     // messages that this task could not send yet
-	outboxes   [][][]byte // by cluster
-	unacked    [][][]byte // at-least-once output not yet acknowledged, by cluster
+	mailbox    []queue.Part
+	recorded   [][]byte     // messages in flight to this task
+	queued     []queue.Part // messages that this task could not send yet
+	outboxes   [][][]byte   // by cluster
+	unacked    [][][]byte   // at-least-once output not yet acknowledged, by cluster
 	replies    []reply
 	links      []functions.Trace // sampled invocations that wrote to the outboxes
 	samples    []int64           // arrival times (unix ms) of some of the epoch's messages
@@ -43,9 +43,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	if t.sealed != nil {
 		t.submit() // its epoch was aborted before all barriers came in
 	}
-	for i := range t.out {
-		t.closeFrame(&t.out[i])
-	}
+	t.exchange.Flush()
 	if barrier.Final {
 		t.unacked.flush(t) // there is no later turn
 	}
@@ -54,8 +52,8 @@ func (t *task) seal(barrier wire.Barrier) {
 		began: started, task: t.id, trigger: barrier.Trigger, final: barrier.Final, done: t.ingressesDone(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
 		unresolved: t.unresolved(),
 		delta:      t.state.Seal(),
-		mailbox:    append(t.retries.capture(), t.mailbox.capture()...),
-		queued:     t.captureQueued(),
+		mailbox:    t.queue.Capture(),
+		queued:     t.exchange.Capture(),
 		outboxes:   t.outboxes.take(),
 		unacked:    t.unacked.capture(),
 		replies:    t.replies,
@@ -68,17 +66,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.replies, t.replied = nil, 0
 	t.lastTrigger = barrier.Trigger
 	t.wanted, t.urgent, t.pressing, t.dirty, t.waiting = false, false, false, false, false
-	for i := range t.in {
-		if i == t.id {
-			continue
-		}
-		t.in[i].recording, t.in[i].recorded = true, nil
-		if planted.Is(planted.BarrierBehindQueuedOutput) {
-			t.out[i].credit += t.queuedBytes
-			t.drain(&t.out[i])
-		}
-		t.out[i].inbox.Put(wire.AppendBarrier(nil, uint16(t.id), uint16(i), t.attempt, barrier))
-	}
+	t.exchange.SendBarrier(barrier)
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)
 	}
@@ -86,20 +74,6 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.sealed.sealing = time.Since(started)
 	failpoint.Hit("sealed")
 	t.submitWhenComplete()
-}
-
-func (t *task) captureQueued() []part {
-	var queued []part
-	for i := range t.out {
-		t.out[i].seen = len(t.out[i].queue)
-		for _, frame := range t.out[i].queue {
-			queued = append(queued, part{run: frame[wire.FrameHeader:]})
-		}
-		if t.out[i].over != nil {
-			queued = t.out[i].over.capture(queued)
-		}
-	}
-	return queued
 }
 
 // receiveBarrier ends the recording of a channel. The first barrier of a trigger that is not known yet seals.
@@ -113,19 +87,14 @@ func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
 	if barrier.Trigger < t.lastTrigger || t.sealed == nil {
 		return // of an epoch that was aborted before it came
 	}
-	t.in[from].recording = false
-	t.sealed.recorded = append(t.sealed.recorded, t.in[from].recorded...)
-	t.in[from].recorded = nil
+	t.sealed.recorded = append(t.sealed.recorded, t.exchange.StopRecording(from)...)
 	t.submitWhenComplete()
 }
 
 func (t *task) submitWhenComplete() {
-	for i := range t.in {
-		if t.in[i].recording {
-			return
-		}
+	if !t.exchange.Recording() {
+		t.submit()
 	}
-	t.submit()
 }
 
 func (t *task) submit() {

@@ -13,13 +13,7 @@ func TestAnAttemptThatHasEndedBeginsNothingThatWaits(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	for range 64 {
-		s, p := newSpiller(&worker{}), &publisher{lane: idleLane{}, inbox: wire.NewInbox[publication](nil)}
-		if wrong := waitsStill(ended, s.write, s.runWrites); wrong != "" {
-			t.Fatalf("a segment to write %s", wrong)
-		}
-		if wrong := waitsStill(ended, s.read, s.runReads); wrong != "" {
-			t.Fatalf("a segment to read %s", wrong)
-		}
+		p := &publisher{lane: idleLane{}, inbox: wire.NewInbox[publication](nil)}
 		if wrong := waitsStill(ended, p.inbox, func(ctx context.Context) error { return p.run(ctx, nil) }); wrong != "" {
 			t.Fatalf("an outbox %s", wrong)
 		}

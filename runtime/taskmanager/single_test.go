@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -114,11 +114,11 @@ func done(t *testing.T, task *task) map[string]any {
 		output[letter] = append(output[letter], fmt.Sprint(*r, err))
 	}
 	slices.Sort(output[true]) // a record that is refused does not wait for the batch of those before it
-	task.closeFrame(&task.out[1])
+	task.exchange.Flush()
 	away := map[functions.Kind][]string{} // nor does one for the other task
-	for _, frame := range task.out[1].queue {
+	for _, part := range task.exchange.Capture() {
 		var m functions.Message
-		for rest := frame[wire.FrameHeader:]; len(rest) > 0; rest = rest[m.Size():] {
+		for rest := part.Run; len(rest) > 0; rest = rest[m.Size():] {
 			if _, err := functions.ParseMessage(rest, &m); err != nil {
 				t.Fatal(err)
 			}
@@ -127,7 +127,7 @@ func done(t *testing.T, task *task) map[string]any {
 	}
 	return map[string]any{
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
-		"messages": bytes.Join(task.mailbox.chunks, nil),
+		"messages": bytes.Join(task.queue.Chunks(), nil),
 		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.Unsettled(quota.IngressBytes),
 		"records": task.emitted, "egress bytes": task.account.Unsettled(quota.EgressBytes),
 	}
@@ -141,7 +141,7 @@ func made(t *testing.T, give func(*task, *ingress) error) map[string]any {
 		{Type: functions.TypeName{Namespace: "bench", Name: "x"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 	}})
-	task.tasks, task.out = 2, make([]outbound, 2) // without credit
+	task.tasks, task.exchange = 2, exchange.New(exchange.Config{Tasks: 2, Groups: task.groups, Queue: task.queue, Store: task.spill}) // without credit
 	task.now, task.program.clusters[0].egress = 1e6, &shortKeys{}
 	if err := errors.Join(give(task, &task.ingresses[0]), task.callAll()); err != nil {
 		t.Fatal(err)

@@ -9,17 +9,14 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 )
 
 const (
-	// mailboxLimit is where a task stops giving credit: some thousand messages, for every peer that has frames on the way.
-	mailboxLimit = 4 << 20
-	// pollLimit is where a task stops polling its ingress: room for some batches, so that one is always full and a cycle
-	// between functions does not keep the ingress out, and little to write at a barrier.
-	pollLimit = 256 << 10
 	// turnoverMillis is how long records wait for what is in the mailbox: functions may be slow, and other tasks live on these records.
 	turnoverMillis = 100
 	// outputLimit is how much output may wait, for the commit point or for a broker, before the ingress is held back: an
@@ -43,20 +40,13 @@ type task struct {
 	inbox    *wire.Inbox[[]byte]
 	commands *wire.Inbox[command]
 
-	mailbox     mailbox
-	retries     retries
-	turnover    turnover
-	woken       int // place in the mailbox behind the parked messages that came back, see sendDue
-	served      int // place in the mailbox up to which it runs before parked messages come back again, see wakeRetries
-	lap         int // place in the mailbox that was its end when delayed messages were sent last, see sendDue
-	in          []inbound
-	out         []outbound
-	frames      [][]byte
-	orders      []command
-	queuedBytes int // of all out queues
-	queuedAway  int // of these, in segments
-	writing     int // bytes that the spiller has not let go of
-	adopted     int // bytes in segments of earlier attempts, or less, see overrun
+	queue    *queue.Queue
+	spill    *queue.Store
+	exchange *exchange.Exchange
+	turnover turnover
+	lap      int // place in the mailbox that was its end when delayed messages were sent last, see sendDue
+	frames   [][]byte
+	orders   []command
 
 	state      statestore.Backend
 	program    *program
@@ -126,15 +116,14 @@ type taskStats struct {
 
 // command is an order of the worker to a task.
 type command struct {
-	barrier  wire.Barrier       // seal when Trigger is not 0
-	message  *functions.Message // enqueue
-	acked    *sending           // at-least-once output that the broker has
-	ready    *prepared          // modules for an upcoming switch
-	released *segment           // which the spiller has done with
-	arrived  *arrival           // messages that were out of memory
-	rest     bool               // give back what the next batch makes again
-	crowds   bool               // give up memory for state that others need
-	glance   *wire.Query        // for what is committed
+	barrier wire.Barrier       // seal when Trigger is not 0
+	message *functions.Message // enqueue
+	acked   *sending           // at-least-once output that the broker has
+	ready   *prepared          // modules for an upcoming switch
+	spilled *queue.Event       // a segment was written or read
+	rest    bool               // give back what the next batch makes again
+	crowds  bool               // give up memory for state that others need
+	glance  *wire.Query        // for what is committed
 }
 
 // run is the task's loop. It returns nil after a final barrier, or when ctx is done.
@@ -179,7 +168,7 @@ func (t *task) wait() time.Duration {
 	if t.stopped || t.held() { // others have to pass the last barrier, or what is due would not run
 		return idleWait
 	}
-	wait := min(t.retries.wait(t.steady), t.reclaiming.wait(t.steady))
+	wait := t.queue.Wait(t.steady, t.reclaiming.wait(t.steady))
 	switch {
 	case t.takesMessages():
 		wait = t.timers.Wait(t.now, wait)
@@ -224,15 +213,12 @@ func (t *task) turn() error {
 	}
 	t.stats.out.Add(t.emitted)
 	t.emitted = 0
-	t.flush()
+	t.exchange.Flush()
 	t.unacked.flush(t)
-	for i := range t.in {
-		if i != t.id {
-			t.repay(i)
-		}
-	}
-	t.spill()
-	t.stats.held.Store(int64(t.mailbox.bytes + t.retries.bytes + t.queuedBytes + t.outboxes.bytes + t.unacked.bytes + t.replied))
+	t.exchange.GrantCredit()
+	t.worked = t.queue.Spill() || t.worked
+	t.worked = t.exchange.Spill() || t.worked
+	t.stats.held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.outboxes.bytes + t.unacked.bytes + t.replied))
 	t.meter.publish()
 	if !t.worked { // else the next turn does
 		t.tell()
@@ -251,16 +237,16 @@ type turnover struct {
 // a fourth less: else one moment with many calls would send the load behind it through the mailbox, for as long as it lasts (scenario
 // reads). Where functions keep it from becoming empty, records fill it between two turnovers.
 func (t *task) drainsFirst() bool {
-	switch m := &t.mailbox; {
-	case m.head() == 0 || t.held(): // what is on its way back from disk is not waited for
+	switch m := t.queue; {
+	case m.Ready() == 0 || t.held(): // what is on its way back from disk is not waited for
 		t.turnover = turnover{}
 		return false
-	case t.turnover.filling && m.place < t.turnover.end+pollLimit:
+	case t.turnover.filling && m.Position() < t.turnover.end+queue.IngressLimit:
 		return false
 	case t.turnover.filling || !t.turnover.begun:
-		t.turnover = turnover{begun: true, end: m.end(), since: t.steady}
+		t.turnover = turnover{begun: true, end: m.End(), since: t.steady}
 	}
-	t.turnover.filling = t.mailbox.place >= t.turnover.end || t.steady-t.turnover.since > turnoverMillis
+	t.turnover.filling = t.queue.Position() >= t.turnover.end || t.steady-t.turnover.since > turnoverMillis
 	return !t.turnover.filling
 }
 
@@ -271,14 +257,14 @@ func (t *task) hasRoom() bool {
 
 // takesMessages tells that nothing waits in such amounts that more is to stay where it is: in the ingress, or in the state until
 // it is due. A quota holds the ingress only, since what is delayed is in the job already, and may be what takes state away.
-func (t *task) takesMessages() bool { return t.mailbox.bytes < pollLimit && t.flows() }
+func (t *task) takesMessages() bool { return t.queue.Bytes() < queue.IngressLimit && t.flows() }
 
 // flows tells the same, but for the mailbox.
-func (t *task) flows() bool { return t.retries.bytes < parkedLimit && t.drains() }
+func (t *task) flows() bool { return t.queue.ParkedBytes() < queue.ParkedLimit && t.drains() }
 
 // drains tells the same of output alone.
 func (t *task) drains() bool {
-	return t.queuedBytes < queuedLimit && t.outboxes.bytes+t.unacked.bytes < outputLimit
+	return !t.exchange.Congested() && t.outboxes.bytes+t.unacked.bytes < outputLimit
 }
 
 // obey carries out the worker's orders.
@@ -290,16 +276,14 @@ func (t *task) obey() {
 		switch {
 		case c.message != nil:
 			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
-			t.mailbox.append(c.message)
+			t.queue.Append(c.message)
 		case c.acked != nil:
 			t.unacked.remove(c.acked)
 		case c.ready != nil:
 			t.upcoming.close() // one that was prepared and not switched to
 			t.upcoming = c.ready
-		case c.released != nil:
-			t.released(c.released)
-		case c.arrived != nil:
-			c.arrived.arrive()
+		case c.spilled != nil:
+			t.spill.Handle(c.spilled)
 		case c.rest:
 			t.rest()
 			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // timers that have come leave memory behind
@@ -329,7 +313,7 @@ func (t *task) tell() {
 }
 
 // abreast says that nothing else is queued: neither here nor, beyond what the next turn takes, where records come from.
-func (t *task) abreast() bool { return t.mailbox.bytes == 0 && t.stats.lag.Load() <= pollRecords }
+func (t *task) abreast() bool { return t.queue.Bytes() == 0 && t.stats.lag.Load() <= pollRecords }
 
 // positions are where each partition resumes: what this task has consumed, else where it started. unsettled are the
 // ingresses of which some partition's start is not known yet, and settled those that have no partition here.
@@ -351,15 +335,11 @@ func (t *task) positions() (all []router.Position, unsettled, settled []string) 
 	return all, unsettled, settled
 }
 
-// deliver routes a message to the task that owns its key: this one's mailbox, or a frame.
+// deliver routes a message to the task that owns its key.
 func (t *task) deliver(m *functions.Message) {
-	owner := functions.Owner(functions.GroupOf(functions.Hash(m.Key), t.groups), t.groups, t.tasks)
-	if owner == t.id {
-		t.mailbox.append(m)
-		return
+	if t.exchange.Route(m) {
+		t.awaitOpenEpoch() // the receiver may make it visible outside
 	}
-	t.awaitOpenEpoch() // who gets it may tell the outside
-	t.send(owner, m)
 }
 
 // fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
@@ -369,4 +349,26 @@ func (t *task) fetchLimit() int {
 		return batchMessages
 	}
 	return pollRecords
+}
+
+// receive handles the frames that other tasks have sent.
+func (t *task) receive() error {
+	t.frames = t.inbox.Take(t.frames)
+	for i, b := range t.frames {
+		t.frames[i] = nil
+		frame, ok, err := t.exchange.Receive(b)
+		switch {
+		case err != nil:
+			return err
+		case !ok:
+			t.stats.stale.Add(1)
+			continue
+		case frame.Kind == wire.FrameData:
+			t.changed()
+		case frame.Kind == wire.FrameBarrier:
+			t.receiveBarrier(int(frame.From), frame.Barrier())
+		}
+		t.worked = true
+	}
+	return nil
 }

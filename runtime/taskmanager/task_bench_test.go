@@ -56,7 +56,7 @@ func benchLoop(b *testing.B, t *task) {
 		if err := t.turn(); err != nil {
 			b.Fatal(err)
 		}
-		for t.mailbox.bytes > 0 {
+		for t.queue.Bytes() > 0 {
 			if err := t.process(); err != nil {
 				b.Fatal(err)
 			}

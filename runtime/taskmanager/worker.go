@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -74,8 +75,8 @@ type worker struct {
 	lastTrigger uint64   // that the JobManager, or a barrier ahead of it, has told of
 	carried     []*snapshot
 	awaiting    *epoch // all its snapshots are here, and some segment that they name is not durable yet
-	spiller     *spiller
-	limits      spillLimits
+	spiller     *queue.Spiller
+	limits      queue.Limits
 	tenant      *quota.Tenant
 	unpublished int
 	shares      bool         // the last output went through the lanes of the first task, see chooseLanes
@@ -100,11 +101,10 @@ func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
 		slots: len(d.Tasks), group: d.Version.Job.Placement.Group(), width: d.Version.Job.Parallelism, groups: d.Version.Job.KeyGroups, places: d.Places, needs: wire.Clusters(&d.Version.Job), cancel: cancel, wake: wake,
 		log:     m.log.With("job", d.Version.Job.Name, "attempt", d.Attempt.Attempt),
 		control: wire.NewInbox[wire.Message](wake), snapshots: wire.NewInbox[*snapshot](wake), events: wire.NewInbox[func() error](wake),
-		ready: lanes{}, began: d.Manifest.Number, last: cutOf(d.Manifest), failure: make(chan error, 1), logs: newLogRing(), limits: newSpillLimits(m.config.Spill), tenant: m.tenant(d.Version.Job.Namespace),
+		ready: lanes{}, began: d.Manifest.Number, last: cutOf(d.Manifest), failure: make(chan error, 1), logs: newLogRing(), limits: queue.NewLimits(m.config.Spill.Memory, m.config.Spill.Disk), tenant: m.tenant(d.Version.Job.Namespace),
 	}
 	w.storage.Storage, w.config.Storage = m.config.Storage, &w.storage
 	w.term.Store(d.Term)
-	w.spiller = newSpiller(w)
 	return w
 }
 
