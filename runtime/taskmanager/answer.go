@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore"
 )
@@ -90,7 +91,7 @@ func decodeAnswer(b []byte) (router.Answer, error) {
 
 // failureAnswer cuts the cause as dead letters do: a guest wrote it, and the answer may be kept in the state.
 func failureAnswer(function string, attempts uint8, cause string) router.Answer {
-	cause = firstLine(cause)
+	cause = stacktrace.Strip(cause)
 	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
 		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
 		Detail: fmt.Sprintf("%s failed in %d attempts, and nothing of it applied: %s", function, attempts, cause[:min(len(cause), maxCauseBytes)]),

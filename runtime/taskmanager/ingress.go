@@ -248,7 +248,9 @@ func admit(spec *functions.Ingress, route *route, record *router.Record) (key []
 		}
 	}
 	switch {
-	case record.Oversized || len(key) > maxKeyBytes:
+	case len(key) > maxKeyBytes:
+		return nil, fmt.Sprintf("record key has %d bytes; the limit for keys is %d", len(key), maxKeyBytes), spec.Invalid.Oversize
+	case record.Oversized:
 		return nil, fmt.Sprintf("record of %d bytes is larger than the %d of ingress %s", len(record.Key)+len(record.Value), spec.Invalid.MaxBytes, spec.ID), spec.Invalid.Oversize
 	case len(key) == 0:
 		return nil, "record has no key", spec.Invalid.NoKey

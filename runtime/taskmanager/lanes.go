@@ -183,7 +183,13 @@ func (w *worker) brokers() string {
 	for _, c := range w.program.clusters {
 		addresses = append(addresses, addressOf(c.spec))
 	}
-	return "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
+	text := "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
+	for _, c := range w.program.clusters {
+		if cause := delayOf(c.egress); cause != "" {
+			return text + ": " + cause
+		}
+	}
+	return text
 }
 
 // divert writes an outbox anew with one record on its way to the dead-letter topic: in the same transaction as the rest, so

@@ -356,7 +356,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 
 // failure words the end of an attempt for the JobManager, which branches on what a restart can heal.
 func failure(attempt wire.Attempt, err error) *wire.Failed {
-	failed := &wire.Failed{Attempt: attempt, Error: err.Error()}
+	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
 	for _, lasting := range []error{errFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrMarker, router.ErrAuth, router.ErrStart,
 		statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
 )
 
@@ -105,7 +106,7 @@ func (u *unacked) flush(t *task) {
 func (t *task) transmit(s *sending) {
 	var left atomic.Int64
 	left.Store(int64(len(s.batch)))
-	t.worker.unsent.Add(1)
+	t.worker.unsent.add()
 	published := t.spans.publish(t)
 	for _, chunk := range s.batch {
 		t.program.clusters[s.cluster].egress.Send(chunk, func(err error) {
@@ -118,7 +119,7 @@ func (t *task) transmit(s *sending) {
 			}
 			published()
 			t.commands.Put(command{acked: s})
-			if w := t.worker; w.unsent.Add(-1) == 0 && w.ending.Load() {
+			if w := t.worker; w.unsent.done() && w.ending.Load() {
 				w.events.Put(func() error { w.reportFinished(); return nil })
 			}
 		})
@@ -204,7 +205,7 @@ func (l *letter) strip() {
 		return
 	}
 	l.cause = fmt.Sprintf("%s (%s: its value of %d bytes does not fit into the dead-letter topic and is left out)",
-		short(firstLine(l.cause)), l.function, len(l.value))
+		short(stacktrace.Strip(l.cause)), l.function, len(l.value))
 	l.value, l.ext, l.function, l.idempotency, l.valueType, l.bare = []byte{}, nil, "", "", "", true
 	l.where = short(l.where) // what is longer is no place of a record
 }
@@ -288,7 +289,7 @@ func (l *letterLog) next(now int64) (untold int, logged bool) {
 }
 
 func (t *task) logLetter(l *letter) {
-	t.logMessage("dead letter", "address", short(l.function+"/"+l.address), "from", short(l.where), "cause", short(firstLine(l.cause)))
+	t.logMessage("dead letter", "address", short(l.function+"/"+l.address), "from", short(l.where), "cause", short(stacktrace.Strip(l.cause)))
 }
 
 // logMessage writes a line about one message, unless there are too many.
@@ -300,15 +301,6 @@ func (t *task) logMessage(line string, args ...any) {
 	if logged {
 		t.log.Warn(line, args...)
 	}
-}
-
-func firstLine(s string) string {
-	for i := range len(s) {
-		if s[i] == '\n' {
-			return s[:i]
-		}
-	}
-	return s
 }
 
 // headersOf copies the headers among a message's extensions.

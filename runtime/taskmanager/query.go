@@ -121,6 +121,7 @@ func (l *latency) p99() float64 {
 
 func (w *worker) stats() *wire.Stats {
 	s := &wire.Stats{P99Millis: w.latency.p99(), Tenant: w.tenant.Usage(time.Now().UnixMilli())}
+	s.Delays, s.UnsentFor = w.delays(), w.unsent.waited()
 	if running := w.running.Load(); running != nil {
 		s.Tasks = len(*running)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
 )
 
 // idleWait is how long a task with nothing due sleeps: it is woken by events, so any long time does.
@@ -16,7 +17,7 @@ func (t *task) fail(m *functions.Message, cause string) error {
 	t.spans.failed(m, cause)
 	function := &t.program.functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values stay as they were, and whoever asked looks for what is left
-		t.logMessage("state is not migrated", "address", short(function.name.String()+"/"+string(m.Key)), "cause", short(firstLine(cause)))
+		t.logMessage("state is not migrated", "address", short(function.name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))
 		t.changed()
 		return nil
 	}

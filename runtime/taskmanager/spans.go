@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 )
@@ -194,7 +195,7 @@ func (s *spans) any() bool { return s != nil && len(s.open) > 0 }
 // failed marks the span of a message whose invocation failed, or is to be made again alone.
 func (s *spans) failed(m *functions.Message, cause string) {
 	if open := s.of(m); open != nil {
-		cause = firstLine(cause)
+		cause = stacktrace.Strip(cause)
 		open.span.SetStatus(codes.Error, cause[:min(len(cause), maxCauseAttribute)])
 	}
 }

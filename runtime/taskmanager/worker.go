@@ -79,15 +79,15 @@ type worker struct {
 	limits      queue.Limits
 	tenant      *quota.Tenant
 	unpublished int
-	shares      bool         // the last output went through the lanes of the first task, see chooseLanes
-	final       bool         // the final epoch is committed
-	last        cut          // the last epoch that is known to be committed
-	loaded      bool         // the tasks have their state
-	inherited   *kept        // what the attempt before has left here; nil once tasks have it
-	standby     *standby     // has read ahead for this attempt; nil: nobody
-	kept        *kept        // at the end: for the next attempt
-	ending      atomic.Bool  // the same, for the egress's goroutines
-	unsent      atomic.Int64 // batches of at-least-once output that no broker has yet; of any goroutine
+	shares      bool        // the last output went through the lanes of the first task, see chooseLanes
+	final       bool        // the final epoch is committed
+	last        cut         // the last epoch that is known to be committed
+	loaded      bool        // the tasks have their state
+	inherited   *kept       // what the attempt before has left here; nil once tasks have it
+	standby     *standby    // has read ahead for this attempt; nil: nobody
+	kept        *kept       // at the end: for the next attempt
+	ending      atomic.Bool // the same, for the egress's goroutines
+	unsent      inFlight    // batches of at-least-once output that no broker has yet; of any goroutine
 	reported    bool
 	restored    bool // everything that the manifest holds for these tasks is in them
 	sent        bool // at the end: no snapshot holds at-least-once output of theirs that is not acknowledged
