@@ -44,12 +44,10 @@ func (r result) verdict() string {
 	return fmt.Sprintf("missed by %.2fx", max(r.Value/target, target/r.Value))
 }
 
-// Of a run with large state there are documents beside those of the usual run, whose figures are not to be mixed.
+// Runs with large state are stored separately, because they reuse scenario names.
 const (
-	resultsFile       = "bench/results.json"
-	documentFile      = "docs/benchmarks.md"
-	largeResultsFile  = "bench/large.json"
-	largeDocumentFile = "docs/benchmarks-large.md"
+	resultsFile      = "bench/results.json"
+	largeResultsFile = "bench/large.json"
 )
 
 // chapter is what a scenario has measured when it was last run for the documents.
@@ -78,11 +76,11 @@ func (b *bench) chapter(scenario string, figures []result) chapter {
 	}
 }
 
-// write puts the figures of this run in the place of those that its scenarios had, for programs and for people.
+// write replaces the stored results of the scenarios that have run.
 func (b *bench) write() error {
-	resultsFile, documentFile := resultsFile, documentFile
+	resultsFile := resultsFile
 	if b.large {
-		resultsFile, documentFile = largeResultsFile, largeDocumentFile
+		resultsFile = largeResultsFile
 	}
 	var before []chapter
 	text, err := os.ReadFile(resultsFile)
@@ -101,9 +99,6 @@ func (b *bench) write() error {
 	}
 	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write results: %w", err)
-	}
-	if err := os.WriteFile(documentFile, []byte(document(chapters)), 0o644); err != nil {
-		return fmt.Errorf("write %s: %w", documentFile, err)
 	}
 	return nil
 }
@@ -124,25 +119,3 @@ func merge(before, now []chapter) (all []chapter) {
 // othersTook names the time of the processors that this machine did not get: figures of runs in which it differs much do not
 // compare, least of all the slowest hundredth.
 const othersTook = "CPU taken by other machines meanwhile"
-
-func document(chapters []chapter) string {
-	var d strings.Builder
-	d.WriteString("# Benchmarks\n\nWritten by `make bench` or `make bench-large`; do not edit. The output of every run from Kafka to Kafka is checked record by record: a run that loses or doubles one has no figure.\n" +
-		"Broker and load run on the same machine as weir. A CPU-second counts user and system time of the weir process alone.\n" +
-		"Figures of one table come from one run; those of two may be of different versions, and of hours in which other machines took more or less.\n")
-	last := ""
-	for _, c := range chapters {
-		fmt.Fprintf(&d, "\n## %s\n\n%s: %s, %s", c.Scenario, c.Date, c.Versions, c.Machine)
-		if c.Load != last {
-			fmt.Fprintf(&d, "; %s", c.Load)
-		}
-		last = c.Load
-		d.WriteString("\n\n| metric | value | unit | target | |\n|---|---:|---|---|---|\n")
-		for _, r := range c.Figures {
-			fmt.Fprintf(&d, "| %s | %s | %s | %s | %s |\n", r.Metric, page.Figure(r.Value), r.Unit, r.Target, r.verdict())
-		}
-	}
-	d.WriteString("\nExactly-once latency is the time from the scheduled sending of a record to its arrival at a `read_committed` consumer, in an open\nloop: a stall counts for every record that should have been sent in it.\n")
-	d.WriteString("\nWhere the time goes, and what is to be done next about each figure that is missed: [profiles](benchmark-profiles.md). How cost grows, with plots: [sweeps](benchmark-sweeps.md).\n")
-	return d.String()
-}

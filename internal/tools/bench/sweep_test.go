@@ -2,16 +2,12 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"math"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/weir-run/weir/internal/tools/bench/page"
 )
 
 // grown is a growth over powers of ten.
@@ -93,11 +89,6 @@ func TestEngineSweepTakesTheCheapestRound(t *testing.T) {
 
 func TestSweepTakesThePlaceOfItsEarlierFiguresAlone(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const above, below = "above\n", "below\n"
-	document := above + page.FiguresBegin + "old\n" + page.FiguresEnd + below
-	if err := errors.Join(os.MkdirAll(filepath.Dir(sweepDocumentFile), 0o755), os.WriteFile(sweepDocumentFile, []byte(document), 0o644)); err != nil {
-		t.Fatal(err)
-	}
 	flat, steep := grown(0, 100, 100, 100), grown(0, 100, 1000, 10_000)
 	flat.Name, flat.Taken, steep.Taken = "flat", "earlier", "later"
 	for _, run := range [][]growth{{grown(0, 7, 7), flat}, {steep}} {
@@ -114,24 +105,11 @@ func TestSweepTakesThePlaceOfItsEarlierFiguresAlone(t *testing.T) {
 	if err := json.Unmarshal(text, &read); err != nil || !reflect.DeepEqual(read, r) {
 		t.Errorf("read back %+v, %v", read, err)
 	}
-	written, err := os.ReadFile(sweepDocumentFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := string(written)
-	if !strings.HasPrefix(got, above+page.FiguresBegin) || !strings.HasSuffix(got, page.FiguresEnd+below) || strings.Contains(got, "old") {
-		t.Errorf("the page is %s", got)
-	}
-	for _, want := range []string{
-		"- **ns by keys grows faster than its cause** over all points with exponent 1.00\n", "![ns by keys](plots/sweep-flat.svg)", "| 10 | 1000 | 1.00 |  |\n",
-		"\nearlier\n", "\nlater\n",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is not in\n%s", want, got)
-		}
+	if got, want := steep.lines(), "| 10 | 1000 | 1.00 |  |\n"; !strings.Contains(got, want) {
+		t.Errorf("%q is not in\n%s", want, got)
 	}
 	for _, g := range r {
-		if _, err := os.Stat(filepath.Join(filepath.Dir(sweepDocumentFile), g.plotFile())); err != nil {
+		if _, err := os.Stat(g.plotFile()); err != nil {
 			t.Error(err)
 		}
 	}

@@ -17,9 +17,8 @@ import (
 )
 
 const (
-	sweepResultsFile  = "bench/sweep.json"
-	sweepDocumentFile = "docs/benchmark-sweeps.md"
-	plotsDir          = "plots" // beside the document
+	sweepResultsFile = "bench/sweep.json"
+	plotsDir         = "docs/plots"
 )
 
 const (
@@ -121,7 +120,7 @@ func (g growth) plot() (string, error) {
 	return svg, nil
 }
 
-// plotFile is where the plot is, as the document has it.
+// plotFile returns the path of the plot, relative to the repository root.
 func (g growth) plotFile() string { return plotsDir + "/sweep-" + g.Name + ".svg" }
 
 // taken tells what it takes to read the figures of a sweep that has just ended.
@@ -162,7 +161,7 @@ func (r sweepReport) write() error {
 	}
 	files := map[string]string{sweepResultsFile: string(text) + "\n"}
 	for _, g := range r {
-		if files[filepath.Join(filepath.Dir(sweepDocumentFile), g.plotFile())], err = g.plot(); err != nil {
+		if files[g.plotFile()], err = g.plot(); err != nil {
 			return err
 		}
 	}
@@ -171,24 +170,5 @@ func (r sweepReport) write() error {
 			return err
 		}
 	}
-	return page.Splice(sweepDocumentFile, r.figures())
-}
-
-// figures is the report as Markdown: what grows faster than its cause comes first.
-func (r sweepReport) figures() string {
-	var d strings.Builder
-	fast := 0
-	for _, g := range r {
-		for _, what := range g.faster() {
-			fmt.Fprintf(&d, "- **%s grows faster than its cause** %s\n", g.title(), what)
-			fast++
-		}
-	}
-	if fast == 0 {
-		d.WriteString("Nothing grows faster than its cause.\n")
-	}
-	for _, g := range r {
-		fmt.Fprintf(&d, "\n### %s\n\n%s\n\n![%s](%s)\n\n%s\n%s\n", g.title(), g.Taken, g.title(), g.plotFile(), g.table(), g.verdict())
-	}
-	return d.String()
+	return nil
 }

@@ -1,6 +1,5 @@
-// Package page is what pages of figures say alike: a number, the machine, the version of the source, and where figures stand.
-//
-// It hides how they are found and written. What a page says beside its figures is written by people.
+// Package page generates docs/benchmarks.md and the README's figures from the results in bench/,
+// and formats the numbers, machine and version that the benchmark commands report.
 package page
 
 import (

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/weir-run/weir/internal/tools/bench/page"
 )
 
 func TestChosenRunsAlwaysHaveWeirBesideThem(t *testing.T) {
@@ -152,10 +150,8 @@ func TestStateOnDiskIsComparedWithStateOnDisk(t *testing.T) {
 
 func TestRunTakesThePlaceOfOneWithTheSameFlagsAndOfNoOther(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, text := range map[string]string{resultsFile: "[]", documentFile: "above\n" + page.FiguresBegin + page.FiguresEnd} {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+	if err := errors.Join(os.Mkdir(filepath.Dir(resultsFile), 0o755), os.WriteFile(resultsFile, []byte("[]"), 0o644)); err != nil {
+		t.Fatal(err)
 	}
 	rows := map[string][]row{}
 	for i, flags := range []string{"-only=flink", "", "-only=flink"} {
@@ -167,21 +163,6 @@ func TestRunTakesThePlaceOfOneWithTheSameFlagsAndOfNoOther(t *testing.T) {
 	runs, err := readRuns(resultsFile)
 	if err != nil || len(runs) != 2 || !reflect.DeepEqual(runs[0].Rows, rows[""]) || !reflect.DeepEqual(runs[1].Rows, rows["-only=flink"]) {
 		t.Errorf("read back %+v, %v", runs, err)
-	}
-	written, err := os.ReadFile(documentFile)
-	if err != nil || string(written) != "above\n"+page.FiguresBegin+sections(runs)+page.FiguresEnd {
-		t.Errorf("the page is %q, %v", written, err)
-	}
-}
-
-func TestThePageShowsTheRunsThatAreKept(t *testing.T) {
-	t.Chdir("../../../..")
-	runs, err := readRuns(resultsFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if written, err := os.ReadFile(documentFile); err != nil || !strings.Contains(string(written), page.FiguresBegin+sections(runs)+page.FiguresEnd) {
-		t.Errorf("%v; the figures of %s should be\n%s", err, documentFile, sections(runs))
 	}
 }
 

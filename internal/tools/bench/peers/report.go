@@ -15,10 +15,7 @@ import (
 	"github.com/weir-run/weir/internal/tools/bench/page"
 )
 
-const (
-	resultsFile  = "bench/peers.json"
-	documentFile = "docs/peers.md"
-)
+const resultsFile = "bench/peers.json"
 
 // report is one run with all that it takes to read its figures.
 type report struct {
@@ -46,7 +43,7 @@ func (c *contest) report(now time.Time) report {
 	}
 }
 
-// write keeps the figures, for programs and for people, beside those of runs with other flags.
+// write stores the run, replacing an earlier one with the same flags.
 func (c *contest) write() error {
 	runs, err := readRuns(resultsFile)
 	if err != nil {
@@ -62,7 +59,7 @@ func (c *contest) write() error {
 	if err := os.WriteFile(resultsFile, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("write results: %w", err)
 	}
-	return page.Splice(documentFile, sections(runs))
+	return nil
 }
 
 func readRuns(path string) (runs []report, err error) {
@@ -76,27 +73,14 @@ func readRuns(path string) (runs []report, err error) {
 	return runs, nil
 }
 
-// sections is all runs as Markdown, each under its flags.
-func sections(runs []report) string {
-	var d strings.Builder
-	for _, r := range runs {
-		title := "Everything"
-		if r.Flags != "" {
-			title = "`" + r.Flags + "`"
-		}
-		fmt.Fprintf(&d, "### %s\n\n%s\n", title, r.figures())
-	}
-	return d.String()
-}
-
-// figures is the run as Markdown.
+// figures returns the detailed tables that are printed at the end of a run.
 func (r report) figures() string {
 	var d strings.Builder
 	fmt.Fprintf(&d, "- date: %s\n- machine: %s\n- versions: %s\n", r.Date, r.Machine, r.Versions)
 	fmt.Fprintf(&d, "- load: %d keys, values of %d bytes, %d partitions; %d tasks of each system\n", r.Keys, feed.ValueBytes, feed.Partitions, r.Tasks)
 	if r.Records > 0 && len(r.Rows) > 0 {
 		if r.Large {
-			fmt.Fprintf(&d, "\nThroughput with [large state](#large-state), a pass of %d records behind one for each key. *x* is the mean of Weir's over the row's.\n\n", r.Records)
+			fmt.Fprintf(&d, "\nThroughput with large state, a pass of %d records behind one for each key. *x* is the mean of Weir's over the row's.\n\n", r.Records)
 		} else {
 			fmt.Fprintf(&d, "\nThroughput, second of two passes of %d records (of %d where a system is slow). *x* is the mean of Weir's with the same guarantee over the row's, "+
 				"for a row with state on disk that of Weir with state on disk, and *x in C* that of its guest in C.\n\n", r.Records, max(1, r.Records/slowPart))
