@@ -126,11 +126,12 @@ kind: io.statefun.kafka.v1/ingress
 spec: {id: clicks, address: embedded, topics: [{topic: clicks, targets: [ads/impression], create: true}]}
 ---
 kind: io.statefun.kafka.v1/egress
-spec: {id: counts, address: embedded, create: true}
+spec: {id: counts, address: embedded, topic: counts, create: true}
 `, nil)
 	if err := written.Bind([]*functions.Description{d}); err != nil {
 		t.Fatal(err)
 	}
+	written.Ingresses[0].ExplicitID = false
 	same(t, job, written)
 
 	d.Functions[0].Ingress = nil

@@ -29,6 +29,9 @@ type Job struct {
 	Ingresses   []Ingress   `json:"ingresses"`
 	Schedules   []Schedule  `json:"schedules,omitempty"`
 	Egresses    []Egress    `json:"egresses"`
+	// KafkaPrefix starts the topics, groups and transactional IDs that Weir names for this job.
+	// It is fixed when the job is created.
+	KafkaPrefix string `json:"kafkaPrefix,omitempty"`
 
 	Warnings []Problem `json:"-"` // what ParseJob took, but its author should know
 	source   *source   // of a parsed job: the places of its parts
@@ -169,6 +172,9 @@ type Egress struct {
 	Create      int           `json:"create,omitempty"`
 	Compression string        `json:"compression"` // none, gzip, snappy, lz4, zstd; lz4
 	TxnTimeout  time.Duration `json:"transactionTimeout"`
+	// AnyTopic lets functions write to any existing topic except Weir's own. It is set if
+	// module.yaml has neither topic nor topics.
+	AnyTopic bool `json:"anyTopic,omitempty"`
 }
 
 // Cluster is one Kafka cluster and how to reach it. Two with equal fields share connections and lanes.

@@ -290,7 +290,7 @@ func (j *Job) fillNames() {
 		base := filepath.Base(j.Modules[0].File)
 		j.Name = strings.TrimSuffix(base, filepath.Ext(base))
 	}
-	deadLetters := j.Name + "-dead-letters"
+	deadLetters := j.Name + deadLetterSuffix
 	for i := range j.Modules {
 		fallback(&j.Modules[i].DeadLetter, deadLetters)
 	}

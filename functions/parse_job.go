@@ -45,6 +45,7 @@ func (p *parsing) parseJobSpec(o *object) {
 		}
 	}
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
+	j.KafkaPrefix = o.field("kafkaPrefix").text("")
 	j.Delivery = Delivery(o.field("delivery").text(string(ExactlyOnce)))
 	j.Checkpoints = p.checkpoints(o.field("checkpoints").object())
 	state := o.field("state").object()

@@ -217,6 +217,7 @@ func (p *parsing) kafkaEgress(o *object) {
 	out.Create = partitions(o.field("create"))
 	out.Compression = o.field("compression").text(properties.compression)
 	o.done()
+	out.AnyTopic = out.Topic == "" && len(out.Topics) == 0
 	out.fillTopics()
 	p.job.Egresses = append(p.job.Egresses, out)
 }

@@ -66,7 +66,7 @@ func TestTheDocumentedJobIsReadWithEveryDefault(t *testing.T) {
 		}},
 		Egresses: []functions.Egress{{
 			ID: "ads/charges", Cluster: functions.Cluster{Address: "broker:9092"}, Delivery: functions.ExactlyOnce,
-			Topic: "charges", Topics: []string{"charges"}, Compression: "lz4", TxnTimeout: time.Minute,
+			Topic: "charges", Topics: []string{"charges"}, AnyTopic: true, Compression: "lz4", TxnTimeout: time.Minute,
 		}},
 	}
 	same(t, job, &want)
@@ -172,7 +172,7 @@ func TestEveryFieldOfEveryKindIsRead(t *testing.T) {
 		},
 		{
 			ID: "plain", Cluster: functions.Cluster{Address: "embedded"}, Delivery: functions.AtLeastOnce, Topic: "plain",
-			Topics: []string{"plain"}, Compression: "lz4", TxnTimeout: time.Minute,
+			Topics: []string{"plain"}, AnyTopic: true, Compression: "lz4", TxnTimeout: time.Minute,
 		},
 	})
 	if len(job.Warnings) > 0 {

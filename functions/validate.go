@@ -94,6 +94,9 @@ func (j *Job) checkSettings(f *findings) {
 	if err := checkName(j.Namespace); err != nil {
 		f.add("namespace", "", "namespace %q: %v", j.Namespace, err)
 	}
+	if err := CheckKafkaPrefix(j.KafkaPrefix); err != nil {
+		f.add("kafkaPrefix", "", "kafkaPrefix %q: %v", j.KafkaPrefix, err)
+	}
 	switch {
 	case j.KeyGroups < 1 || j.KeyGroups > MaxKeyGroups || bits.OnesCount(uint(j.KeyGroups)) != 1:
 		f.add("keyGroups", fmt.Sprintf("take a power of two from 1 to %d; %d suits most jobs", MaxKeyGroups, DefaultKeyGroups),

@@ -30,6 +30,7 @@ type Config struct {
 	Data           string `koanf:"data"`            // directory of modules, checkpoints and the log
 	Kafka          string `koanf:"kafka"`           // broker of jobs that name none; in dev, where the embedded one listens
 	KafkaRecords   string `koanf:"kafka-records"`   // who fetches and writes those of jobs
+	KafkaPrefix    string `koanf:"kafka-prefix"`    // starts the Kafka names that Weir chooses
 	Slots          int    `koanf:"slots"`           // tasks that this process runs at most
 	StateMemory    string `koanf:"state-memory"`    // for the state of jobs that may have it on disk
 	SecretsDir     string `koanf:"secrets-dir"`     // files that jobs may refer to
@@ -72,6 +73,7 @@ func configFlags(data, kafka, kafkaUse string) *pflag.FlagSet {
 	flags.String("data", data, "directory of modules, checkpoints and state")
 	flags.String("kafka", kafka, kafkaUse)
 	flags.String("kafka-records", ownRecords, "how jobs fetch and write records: "+ownRecords+", or "+libraryRecords+": by the consumer and producer of the Kafka client library, which is slower")
+	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
 	flags.Int("slots", defaultSlots, "tasks that this process runs at most")
 	flags.String(keyStateMemory, defaultStateMemory, "memory that jobs with the state backend disk share, unless they reserve their own; what does not fit is on disk")
 	flags.String("secrets-dir", "", "directory of the files that jobs may refer to in credentials; without it none")
@@ -210,6 +212,9 @@ func (set *settings) check() error {
 	if set.KafkaRecords != ownRecords && set.KafkaRecords != libraryRecords {
 		return failed(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", set.KafkaRecords, ownRecords, libraryRecords))
 	}
+	if err := functions.CheckKafkaPrefix(set.KafkaPrefix); err != nil {
+		return failed(fmt.Sprintf("configuration: kafka-prefix %q: %v", set.KafkaPrefix, err))
+	}
 	if set.LogFormat != "text" && set.LogFormat != "json" {
 		return failed(fmt.Sprintf("configuration: log-format is %q; want text or json", set.LogFormat))
 	}
@@ -231,6 +236,9 @@ func (c *Config) values() map[string]any {
 	}
 	if c.KafkaRecords != ownRecords {
 		values["kafka-records"] = c.KafkaRecords
+	}
+	if c.KafkaPrefix != "" {
+		values["kafka-prefix"] = c.KafkaPrefix
 	}
 	if c.SecretsDir != "" {
 		values["secrets-dir"] = c.SecretsDir
