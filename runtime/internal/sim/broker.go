@@ -62,6 +62,9 @@ type ingress struct {
 	logs        *logs
 	topics      []functions.IngressTopic
 	limit       int // of records per Poll
+	process     *process
+	lane        string
+	unresolved  []router.Position // partitions that start at their end, which is not known yet
 	start, next []router.Position
 	ready       chan struct{}
 	turn        int
@@ -74,15 +77,18 @@ func (p *process) ingress(r *taskmanager.IngressRequest) (router.Ingress, error)
 	}
 	b := p.world.logs
 	in := &ingress{logs: b, topics: r.Spec.Topics, limit: p.world.plan.poll, ready: make(chan struct{}, 1)}
+	in.process, in.lane = p, fmt.Sprintf("%d/offsets/%s/%d", p.number, r.Spec.ID, r.Task)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, t := range r.Spec.Topics {
 		for id := r.Task; id < len(b.topics[t.Topic]); id += r.Tasks {
 			position := router.Position{Partition: router.Partition{Ingress: r.Spec.ID, Topic: t.Topic, ID: int32(id)}}
-			for _, known := range r.Positions {
-				if known.Partition == position.Partition {
-					position = known
-				}
+			at := slices.IndexFunc(r.Positions, func(known router.Position) bool { return known.Partition == position.Partition })
+			if at >= 0 {
+				position = r.Positions[at]
+			} else if r.Spec.Start.Type == "latest" && !r.Started {
+				in.unresolved = append(in.unresolved, position)
+				continue
 			}
 			in.next = append(in.next, position)
 		}
@@ -100,11 +106,9 @@ func (i *ingress) signal() {
 	}
 }
 
-func (i *ingress) Run(ctx context.Context) error        { <-ctx.Done(); return nil }
-func (i *ingress) Ready() <-chan struct{}               { return i.ready }
-func (i *ingress) Positions() ([]router.Position, bool) { return i.start, true }
-func (i *ingress) Committed([]router.Position)          {}
-func (i *ingress) Done() bool                           { return false }
+func (i *ingress) Ready() <-chan struct{}      { return i.ready }
+func (i *ingress) Committed([]router.Position) {}
+func (i *ingress) Done() bool                  { return false }
 
 func (i *ingress) Poll(limit int) *router.Fetch {
 	i.logs.mu.Lock()

@@ -146,6 +146,9 @@ func (w *world) revive() {
 			_, err = jobs.Deploy(ctx, w.job(w.plan.parallelism, 1), jobmanager.DeployOptions{})
 			return err
 		}
+		if view.State == jobmanager.Running {
+			w.seenRunning.Store(true)
+		}
 		if view.State != jobmanager.Failed && view.State != jobmanager.Suspended && view.State != jobmanager.Canceled {
 			return nil
 		}

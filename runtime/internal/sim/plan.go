@@ -62,6 +62,10 @@ type plan struct {
 	// Of the ninth generation.
 	lacking int64 // bytes of changes that state which is read ahead may lack at the barrier; below 0 none is read
 
+	// Of the tenth generation.
+	latest    bool // the ingress starts at the end of its partitions
+	redeploys int  // rollbacks, and deployments that change the ingress IDs
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -91,11 +95,12 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 		generation int
 		stream     uint64
 		draw       func(*rand.Rand)
-	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}, {9, 0x3958, p.ninth}} {
+	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}, {9, 0x3958, p.ninth}, {10, 0x3a59, p.tenth}} {
 		if options.Generation == 0 || options.Generation >= later.generation {
 			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
 		}
 	}
+	p.latest = p.latest && options.Workload == 0 // a fixed workload must be produced whole
 	p.omit(options.Without)
 	p.elects = p.elects && p.takeovers > 0
 	return p
@@ -198,6 +203,16 @@ func (p *plan) eighth(r *rand.Rand) {
 
 // ninth draws what the ninth generation has more than the eighth: key groups are read ahead of a move, in half of the runs in several rounds.
 func (p *plan) ninth(r *rand.Rand) { p.lacking = r.Int64N(2) }
+
+// tenth adds start positions, redeploys and rollbacks.
+func (p *plan) tenth(r *rand.Rand) {
+	if p.latest = r.IntN(6) == 0; p.latest {
+		p.kills, p.weights[client] = p.kills+2, 1
+	}
+	if r.IntN(5) == 0 {
+		p.redeploys = 2 + r.IntN(5)
+	}
+}
 
 // String tells everything that the seed has drawn ahead of the run.
 func (p plan) String() string {

@@ -168,8 +168,8 @@ func (w *world) event(left *plan) bool {
 		do   func()
 	}
 	choices := []choice{
-		{&left.inputs, w.produceInput},
-		{&left.inputs, w.produceInput}, // inputs come with the calls, not before or behind everything
+		{&left.inputs, w.onceRunning(&left.inputs, w.produceInput)},
+		{&left.inputs, w.onceRunning(&left.inputs, w.produceInput)}, // inputs come with the calls, not before or behind everything
 		{&left.calls, func() { w.request(left.calls) }},
 		{&left.kills, w.kill},
 		{&left.pauses, func() {
@@ -199,10 +199,11 @@ func (w *world) event(left *plan) bool {
 		{&left.saves, w.save},
 		{&left.moves, w.beginMove},
 		{&left.cancels, func() { w.cancels, w.owes = true, w.random.IntN(2) == 0 }},
-		{&left.orders, w.produceOrder},
+		{&left.orders, w.onceRunning(&left.orders, w.produceOrder)},
 		{&left.misfits, w.deployMisfit},
 		{&left.reads, w.read},
 		{&left.tears, w.tear},
+		{&left.redeploys, func() { w.redeploy(left) }},
 	}
 	total := 0
 	for _, c := range choices {
@@ -287,7 +288,7 @@ func (w *world) quiet() {
 	if front := w.front.Load(); len(front.leaders) > 1 || front.leader.Load().dead.Load() {
 		w.succeed(front, false)
 	}
-	if w.plan.orders > 0 && w.options.Broker == nil && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
+	if w.plan.orders > 0 && w.options.Broker == nil && (!w.plan.latest || w.seenRunning.Load()) && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
 		w.poisonOne()
 	}
 	if !w.until(w.complete) {

@@ -116,7 +116,7 @@ func (w *world) move() {
 				return err
 			}
 		}
-		_, err = jobs.Deploy(ctx, w.job(parallelism, 1), jobmanager.DeployOptions{Savepoint: made})
+		_, err = jobs.Deploy(ctx, w.job(parallelism, 1), jobmanager.DeployOptions{Savepoint: made, AllowNonRestoredState: w.plan.redeploys > 0})
 		return err
 	})
 }

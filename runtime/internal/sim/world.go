@@ -40,7 +40,7 @@ type Options struct {
 	Workload uint64
 	// Broker, when there is one, is where inputs come from and outputs go, instead of the run's own model.
 	Broker Broker
-	// Generation is which runs seeds make: 1 to 8 are those of before there was more to draw, 9 and 0 those of today. Seeds that
+	// Generation is which runs seeds make: 1 to 9 are those of before there was more to draw, 10 and 0 those of today. Seeds that
 	// are kept stay what they were.
 	Generation int
 	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
@@ -94,6 +94,8 @@ func (r *Result) Good() bool { return r.Check == "" }
 
 // world is one run.
 type world struct {
+	seenRunning atomic.Bool // the job has been reported as running
+
 	options   Options
 	random    *rand.Rand
 	drawn     *rand.Rand // of the inputs
@@ -211,6 +213,10 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		topics = append(topics, functions.IngressTopic{Topic: Orders, Targets: []functions.TypeName{typeName(clerkType)}})
 		retry.Backoff, retry.MaxBackoff = backoff, backoff
 	}
+	var start functions.Start
+	if w.plan.latest {
+		start.Type = "latest"
+	}
 	digest := fmt.Sprintf("proof-%d", version)
 	return &functions.Job{
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: keyGroups, Delivery: functions.ExactlyOnce,
@@ -221,7 +227,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		}},
 		Egresses: egresses,
 		Ingresses: []functions.Ingress{{
-			ID: "in", Cluster: cluster, Topics: topics,
+			ID: "in", Cluster: cluster, Topics: topics, Start: start,
 			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: Dead},
 		}},
 	}
