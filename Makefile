@@ -2,7 +2,11 @@
 
 SHELL   := /bin/sh
 VERSION ?= $(shell git describe --tags --match 'v*' 2>/dev/null | sed 's/^v//' | grep . || echo 0.1.0)
-TOOL     = GOFLAGS= go tool -modfile=tools/go.mod
+TOOL     = go tool -modfile=tools/go.mod
+
+# Tests and tools compile as the binary does, so that they share its entries in the build cache.
+export CGO_ENABLED = 0
+export GOFLAGS    += -trimpath
 
 FUZZTIME    ?= 20s
 FUZZOTHERS  ?= $(FUZZTIME)
@@ -44,21 +48,31 @@ test: ## every test that needs no server
 	go test -timeout $(TESTTIMEOUT) -tags planted -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim # a change of what tasks do in which order makes other runs of them
 
 .PHONY: check
-check: vet staticcheck rules ## vet, staticcheck, gofmt and the rules of the repository
+check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticcheck and API compatibility
 
-.PHONY: vet staticcheck rules
+.PHONY: vet staticcheck rules apidiff
 vet:
 	go vet ./...
 	go vet -tags e2e,docs,failpoint,planted ./...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
 	$(TOOL) staticcheck -tags e2e,docs,failpoint,planted ./...
+apidiff:
+	sh tools/apidiff.sh
 rules:
 	go test -count=1 ./internal/tools/repo
 
 .PHONY: race
 race: ## the same tests under the race detector
-	go test -race -timeout $(TESTTIMEOUT) ./...
+	CGO_ENABLED=1 go test -race -timeout $(TESTTIMEOUT) ./...
+
+.PHONY: race-short
+race-short: ## the runtime and the routers under the race detector, without the simulation
+	CGO_ENABLED=1 go test -race -short -timeout $(TESTTIMEOUT) $$(go list ./runtime/... ./router/... | grep -v -e /sim -e /etcd)
+
+.PHONY: ci-full
+ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for releases and for protocol or format changes
+	.ci/run full
 
 .PHONY: e2e
 e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched with Maven); E2EFLAGS='-kafka 3.9.1'

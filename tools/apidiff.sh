@@ -1,0 +1,31 @@
+#!/bin/sh
+# Fails if an exported Go API has changed incompatibly since the release commit.
+set -eu
+
+release=956d86a6
+module=$(go list -m)
+baseline=$PWD/.cache/api-$release
+apidiff=$(go tool -modfile=tools/go.mod -n apidiff)
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+
+if [ ! -s "$baseline" ]; then
+	if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
+		echo "apidiff: not run, because this checkout lacks commit $release; use a full clone" >&2
+		exit 0
+	fi
+	mkdir -p .cache
+	git archive "$release" | tar -x -C "$dir"
+	(cd "$dir" && "$apidiff" -m -w api "$module")
+	mv "$dir/api" "$baseline"
+fi
+
+if ! "$apidiff" -m -incompatible "$baseline" "$module" >"$dir/changes" 2>"$dir/log"; then
+	cat "$dir/log" >&2
+	exit 1
+fi
+if [ -s "$dir/changes" ]; then
+	echo "apidiff: incompatible changes since $release:" >&2
+	cat "$dir/changes" >&2
+	exit 1
+fi
