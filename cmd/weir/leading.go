@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router/kafkaio"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/election"
@@ -22,13 +23,13 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// errNotLeading ends a JobManager that led: what it knows may be old, and a new process stands by without any of it.
+// errNotLeading ends the term of a JobManager that has been replaced.
 var errNotLeading = &failure{
 	code: exitNotLeading, what: "this JobManager does not lead any more: another one does, or will",
 	todo: []string{"start it again, as a supervisor does, and it stands by"},
 }
 
-// leading is a JobManager in its two lives: it stands by until it is chosen, and then leads until it ends.
+// leading runs a JobManager as a standby or as the leader.
 type leading struct {
 	wiring
 	member  *member
@@ -102,13 +103,26 @@ func (l *leading) endStreams() {
 	}
 }
 
-// run stands by and leads, until ctx is done.
+// run stands by and leads until ctx is done. A Kafka election can replace a healthy leader when a
+// broker stalls, so that leader becomes a standby again. With other elections the process exits.
 func (l *leading) run(ctx context.Context) error {
 	if l.elector == nil {
 		return l.lead(ctx, nil)
 	}
+	for {
+		err := l.term(ctx)
+		if !errors.Is(err, errNotLeading) || l.Config.member.ha != haKafka {
+			return err
+		}
+		l.Log.Warn("jobmanager lost leadership and is now a standby")
+	}
+}
+
+// term waits to be elected and then leads. Each term builds its roles from storage, so no state
+// of an earlier term survives.
+func (l *leading) term(ctx context.Context) error {
 	bound := l.member.rpc.Addr().String()
-	_ = l.member.rpc.Close() // that the port is free was all to know: others find who leads by who listens
+	_ = l.member.rpc.Close() // only the leader listens, which is how other processes find it
 	lost, resign, err := l.elector.Campaign(ctx)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -142,10 +156,12 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		resources := resourcemanager.New(l.member.host.Join(roles.LeaderName(roles.ResourceManager, number)), resourcemanager.Config{Log: l.Log, Fleet: l.fleet})
 		others, dismiss = append(others, resources), resources.Dismiss
 	}
+	meter, unregister := telemetry.Scoped(l.Telemetry.meter)
+	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
 		Superseded: reign.superseded, Resources: l.Config.member.resourceEndpoint(),
-		Meter: l.Telemetry.meter, Tracing: l.Telemetry.tracing,
+		Meter: meter, Tracing: l.Telemetry.tracing,
 	})
 	api, err := l.serve(jobs)
 	if err != nil {

@@ -47,12 +47,11 @@ type ElectorConfig struct {
 // after 6 s.
 type Elector struct {
 	config ElectorConfig
-	self   standing
 }
 
 // NewElector makes an Elector; nothing connects before Campaign.
 func NewElector(config ElectorConfig) *Elector {
-	return &Elector{config, standing{config.Process, config.ID, rand.Text()}}
+	return &Elector{config}
 }
 
 // Campaign waits until this process is chosen. lost is closed when another one may be; a process that is cut off from Kafka is not
@@ -60,7 +59,9 @@ func NewElector(config ElectorConfig) *Elector {
 // meanwhile: when they are back, the group says who leads. resign leaves the group, and is called once.
 func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign func(), err error) {
 	c := &candidate{chosen: make(chan struct{}), lost: make(chan struct{}), log: e.config.Log}
-	opts, err := options(e.config.Cluster, e.config.Secrets, e.self.clientID(), newWatch(e.config.Log), e.config.Dial)
+	// A new life per campaign lets the witness remove a member that an earlier one left behind.
+	self := standing{e.config.Process, e.config.ID, rand.Text()}
+	opts, err := options(e.config.Cluster, e.config.Secrets, self.clientID(), newWatch(e.config.Log), e.config.Dial)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -89,7 +90,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 		_ = client.LeaveGroupContext(ctx) // a coordinator that does not hear of it waits for the session to end
 		client.Close()
 	}
-	w := &witness{group: e.config.Name, self: e.self, client: client, log: e.config.Log}
+	w := &witness{group: e.config.Name, self: self, client: client, log: e.config.Log}
 	again := time.NewTicker(electionHeartbeat)
 	defer again.Stop()
 	for {

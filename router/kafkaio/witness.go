@@ -124,7 +124,7 @@ func (w *witness) remove(ctx context.Context, member string) error {
 type standing struct {
 	process string // host:port, at which it listens while it leads, and only then
 	id      string // the same after a restart
-	life    string // from the start of the process to its end
+	life    string // unique to one campaign
 }
 
 const standingPrefix = "weir-election"
