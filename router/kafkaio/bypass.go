@@ -103,9 +103,9 @@ type bypassedConn struct {
 
 // Write notes which request is a fetch: i32 length, i16 key, i16 version, i32 correlation id.
 func (c *bypassedConn) Write(p []byte) (int, error) {
-	if be := binary.BigEndian; len(p) >= 12 && int16(be.Uint16(p[4:])) == kmsg.Fetch.Int16() {
+	if isFetchRequest(p) {
 		c.mu.Lock()
-		c.fetches = append(c.fetches, be.Uint32(p[8:]))
+		c.fetches = append(c.fetches, binary.BigEndian.Uint32(p[8:]))
 		c.mu.Unlock()
 	}
 	return c.Conn.Write(p)

@@ -72,7 +72,8 @@ func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, di
 	if err != nil {
 		return nil, err
 	}
-	opts = append(opts, kgo.Dialer(dial))
+	live := newLiveness(dial)
+	opts = append(opts, kgo.Dialer(live.dial), kgo.WithHooks(live))
 	if c.SASL != nil {
 		m, err := mechanism(c.SASL, secrets)
 		if err != nil {
@@ -165,8 +166,11 @@ func newWatch(log *slog.Logger) *watch {
 
 // OnBrokerConnect is the client's hook after each attempt to connect. conn is nil when no connection came about.
 func (w *watch) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
-	if errors.Is(err, context.Canceled) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, errExpiredBeforeDial) {
 		return
+	}
+	if timed, ok := conn.(*timedConn); ok {
+		conn = timed.Conn
 	}
 	addr := net.JoinHostPort(meta.Host, fmt.Sprint(meta.Port))
 	state := reached

@@ -4,14 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
 )
@@ -87,18 +84,14 @@ type asker struct {
 // ask says whether the broker answers before ctx ends. When that does end, the asker is of no use any more.
 func (a *asker) ask(ctx context.Context) bool {
 	stop := context.AfterFunc(ctx, a.close)
-	// Of no topic: nil would be all.
-	answer, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, a.cl.SeedBrokers()[0])
+	named, err := brokerAddresses(ctx, a.cl.SeedBrokers()[0])
 	if !stop() || ctx.Err() != nil {
 		return false
 	}
 	if a.err = err; err != nil {
 		return isAuth(err) // that is an answer, which ends the tasks that get it
 	}
-	a.named = nil
-	for _, b := range answer.Brokers {
-		a.named = append(a.named, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
+	a.named = named
 	return true
 }
 
