@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -59,8 +61,12 @@ func openTelemetry(ctx context.Context, c *Config, marks []attribute.KeyValue, l
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry is not delivered", "err", err) }))
 	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(), resource.WithProcessPID(),
 		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", releaseVersion())),
+		// Prometheus derives the instance label from this. Without it, the series of all processes collide.
+		resource.WithAttributes(attribute.String("service.instance.id", rand.Text())),
 		resource.WithAttributes(marks...), resource.WithFromEnv())
-	if err != nil {
+	if errors.Is(err, resource.ErrPartialResource) {
+		log.Warn("ignoring invalid resource attributes; check OTEL_RESOURCE_ATTRIBUTES", "err", err)
+	} else if err != nil {
 		return nil, err
 	}
 	if err := out.openMetrics(ctx, c, about); err != nil {

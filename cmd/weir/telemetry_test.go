@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"regexp"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -302,5 +303,23 @@ func TestProfilesAreServedOnThisMachineOnly(t *testing.T) {
 	args := []string{"server", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--pprof", "0.0.0.0:0", "--insecure-listen"}
 	if code := elsewhere.run(t.Context(), args); code != exitFailed || !strings.Contains(stderr.String(), "--pprof 0.0.0.0:0") {
 		t.Errorf("exit %d: %s", code, &stderr)
+	}
+}
+
+func TestEachProcessHasAnInstanceIDDespiteInvalidResourceAttributes(t *testing.T) {
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "a=b,")
+	ids := map[string]bool{}
+	for range 2 {
+		s, _ := servedRoles(t)
+		server := begin(t, s, "stderr", "server", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0")
+		server.until(t, `check OTEL_RESOURCE_ATTRIBUTES`)
+		control := server.until(t, `server is listening.* control=(\S+)`)[1]
+		follow(server.lines)
+		_, text := send(t, http.MethodGet, "http://"+control+"/metrics", "")
+		found := regexp.MustCompile(`target_info\{a="b".*service_instance_id="(\w+)"`).FindStringSubmatch(text)
+		if found == nil || ids[found[1]] {
+			t.Fatalf("no unique instance ID in:\n%s", text)
+		}
+		ids[found[1]] = true
 	}
 }
