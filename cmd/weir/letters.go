@@ -9,10 +9,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -235,7 +235,7 @@ func letterOf(r *kafkaio.ConsumedRecord) jobLetter {
 		value := string(h.Value)
 		switch h.Key {
 		case taskmanager.LetterCause:
-			l.Cause, _, _ = strings.Cut(value, "\n")
+			l.Cause = stacktrace.Strip(value)
 			l.Where = place.FindString(value)
 		case taskmanager.LetterFunction:
 			l.Function = value

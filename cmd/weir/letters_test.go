@@ -130,3 +130,11 @@ func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkai
 		t.Errorf("%d letters are read by the id of the oldest: %v", len(oldest), err)
 	}
 }
+
+func TestADeadLetterKeepsAllLinesOfItsCause(t *testing.T) {
+	const cause = "validation failed:\nqty must be positive"
+	record := &kafkaio.ConsumedRecord{Headers: []router.Header{{Key: taskmanager.LetterCause, Value: []byte(cause)}}}
+	if got := letterOf(record).Cause; got != cause {
+		t.Errorf("got %q", got)
+	}
+}

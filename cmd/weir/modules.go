@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
@@ -278,7 +279,7 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	}
 	out, err := i.instance.Call(in)
 	if failure, ok := errors.AsType[*wasm.Failure](err); ok {
-		err = fmt.Errorf("%w%s\n%s%s", err, raise(err), failure.Stderr, failure.Stack) // for the dead letter
+		err = fmt.Errorf("%w%s%s", err, raise(err), stacktrace.Suffix(failure.Stderr+failure.Stack)) // for the dead letter
 	}
 	return out, err
 }
