@@ -43,18 +43,20 @@ func (s *shell) build() *cobra.Command {
 			if len(args) == 1 {
 				folder = s.path(args[0])
 			}
-			if file == "" {
-				file = filepath.Join(folder, filepath.Base(folder)+".wasm")
+			if file != "" {
+				file = s.path(file)
 			}
-			var b built
+			plan := s.planBuild(folder, file)
+			s.warn(plan.warnings...)
+			var all []built
 			err := s.during("compiling "+filepath.Base(folder), func() (err error) {
-				b, err = s.compile(cmd.Context(), folder, s.path(file), "")
+				all, err = plan.build(cmd.Context(), s)
 				return err
 			})
-			if err != nil {
-				return err
+			for _, b := range all {
+				err = errors.Join(err, s.show(b, func(t *table) { t.row("built", b.summary()) }))
 			}
-			return s.show(b, func(t *table) { t.row("built", b.summary()) })
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "where to write the module; FOLDER/FOLDER.wasm by default")

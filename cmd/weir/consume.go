@@ -7,33 +7,22 @@ import (
 	"fmt"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
 // consumed is one record as weir consume shows it.
 type consumed struct {
-	Topic     string            `json:"topic"`
-	Partition int32             `json:"partition"`
-	Offset    int64             `json:"offset"`
-	Time      time.Time         `json:"time"`
-	Key       *content          `json:"key"`   // null: no key
-	Value     *content          `json:"value"` // null: a tombstone
-	Headers   map[string]string `json:"headers,omitempty"`
-}
-
-// content is text as a JSON string, and other bytes as {"base64": …}.
-type content []byte
-
-// MarshalJSON never loses a byte.
-func (c content) MarshalJSON() ([]byte, error) {
-	if utf8.Valid(c) {
-		return json.Marshal(string(c))
-	}
-	return json.Marshal(map[string][]byte{"base64": c})
+	Topic     string                      `json:"topic"`
+	Partition int32                       `json:"partition"`
+	Offset    int64                       `json:"offset"`
+	Time      time.Time                   `json:"time"`
+	Key       recordtext.Bytes            `json:"key"`   // null: no key
+	Value     recordtext.Bytes            `json:"value"` // null: a tombstone
+	Headers   map[string]recordtext.Bytes `json:"headers,omitempty"`
 }
 
 func (s *shell) consume() *cobra.Command {
@@ -101,21 +90,15 @@ func offsetOf(from string) (int64, error) {
 // printRecord writes one record on one line; as YAML, as one element of a list.
 func (s *shell) printRecord(r *kafkaio.ConsumedRecord) error {
 	if s.output == "table" {
-		_, err := fmt.Fprintf(s.out, "%s  %s\n", bytesText(r.Key), bytesText(r.Value))
+		_, err := fmt.Fprintf(s.out, "%s  %s\n", bytesText(r.Key, recordtext.FormatKey), bytesText(r.Value, printable))
 		return err
 	}
-	c := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Time}
-	if r.Key != nil {
-		c.Key = (*content)(&r.Key)
-	}
-	if r.Value != nil {
-		c.Value = (*content)(&r.Value)
-	}
+	c := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Time, Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		if c.Headers == nil {
-			c.Headers = map[string]string{}
+			c.Headers = map[string]recordtext.Bytes{}
 		}
-		c.Headers[h.Key] = string(h.Value)
+		c.Headers[h.Key] = h.Value
 	}
 	if s.output == "yaml" {
 		return s.show([]consumed{c}, nil)
@@ -124,9 +107,9 @@ func (s *shell) printRecord(r *kafkaio.ConsumedRecord) error {
 }
 
 // bytesText is text for a terminal: absent bytes are (none).
-func bytesText(b []byte) string {
+func bytesText(b []byte, format func(string) string) string {
 	if b == nil {
 		return "(none)"
 	}
-	return printable(string(b))
+	return format(string(b))
 }

@@ -39,6 +39,7 @@ type deployed struct {
 
 func (s *shell) deploy() *cobra.Command {
 	var file string
+	var noConfig bool
 	var options jobmanager.DeployOptions
 	cmd := &cobra.Command{
 		Use:   "deploy [PATH]",
@@ -60,19 +61,25 @@ runs switches to the new version at a checkpoint; its state is kept.`,
 			case file != "":
 				path = s.path(file)
 			}
+			if noConfig && !isModule(path) {
+				return misused("--no-config requires a .wasm file")
+			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
 				return err
 			}
-			plan, err := s.planFor(path)
+			plan, err := interruptible(ctx, func() (*plan, error) {
+				if noConfig {
+					return planWithoutDocument(path)
+				}
+				return s.planFor(path)
+			})
 			if err != nil {
 				return err
 			}
-			for _, w := range plan.warnings() {
-				fmt.Fprintln(s.err, "warning:", w)
-			}
+			s.warn(plan.warnings...)
 			if err := s.during("compiling", func() error { _, err := plan.build(ctx, s); return err }); err != nil {
 				return err
 			}
@@ -88,23 +95,12 @@ runs switches to the new version at a checkpoint; its state is kept.`,
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the module.yaml to deploy, instead of PATH")
+	cmd.Flags().BoolVar(&noConfig, "no-config", false, "deploy a .wasm file without the module.yaml next to it")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check everything and change nothing")
 	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint that a new job starts from")
 	cmd.Flags().BoolVar(&options.AllowNonRestoredState, "allow-non-restored-state", false,
 		"start although the job lacks functions or ingresses that the savepoint has")
 	return cmd
-}
-
-// warnings are what the document's reader noticed.
-func (p *plan) warnings() []string {
-	if p.job == nil {
-		return nil
-	}
-	var texts []string
-	for i := range p.job.Warnings {
-		texts = append(texts, p.job.Warnings[i].Error())
-	}
-	return texts
 }
 
 // deploy uploads the modules of a plan, has everything checked, and makes it the next version. It waits for that as settled does.
@@ -161,16 +157,16 @@ func placed(job *functions.Job, err error) error {
 	if !errors.As(err, &p) || p.Type != "unknown-topic" {
 		return err
 	}
-	mentions := func(topic string) bool { return topic != "" && strings.Contains(p.Detail, fmt.Sprintf("%q", topic)) }
+	mentions := func(topic string) bool { return strings.HasPrefix(p.Detail, fmt.Sprintf("topic %q ", topic)) }
 	for i := range job.Ingresses {
 		for t := range job.Ingresses[i].Topics {
-			if mentions(job.Ingresses[i].Topics[t].Topic) {
+			if topic := &job.Ingresses[i].Topics[t]; topic.Create == 0 && mentions(topic.Topic) {
 				return at(job.Place(fmt.Sprintf("ingresses[%d].topics[%d].topic", i, t)), p)
 			}
 		}
 	}
 	for i := range job.Egresses {
-		if slices.ContainsFunc(job.Egresses[i].Topics, mentions) {
+		if e := &job.Egresses[i]; e.Create == 0 && !e.AnyTopic && slices.ContainsFunc(e.Topics, mentions) {
 			return at(job.Place(fmt.Sprintf("egresses[%d]", i)), p)
 		}
 	}

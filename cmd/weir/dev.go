@@ -152,7 +152,7 @@ func (d *developer) loop(ctx context.Context) error {
 }
 
 func (d *developer) line(word, text string) {
-	d.said = fmt.Sprintf("  %-9s %s", word, text)
+	d.said = fmt.Sprintf("  %-9s %s", word, escaped(text))
 	fmt.Fprintln(d.out, d.said)
 }
 
@@ -241,6 +241,7 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 	if err != nil {
 		return err
 	}
+	d.warn(p.warnings...)
 	for i := range p.modules {
 		if p.modules[i].source {
 			w.ignore[p.modules[i].file] = true

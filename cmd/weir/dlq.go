@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -20,7 +21,7 @@ func (s *shell) dlq() *cobra.Command {
 // shownLetter is a dead letter whose value is text where it can be, as weir consume shows it.
 type shownLetter struct {
 	jobmanager.DeadLetterView
-	Value content `json:"value,omitempty"`
+	Value recordtext.Bytes `json:"value,omitempty"`
 }
 
 func (s *shell) dlqList() *cobra.Command {
@@ -39,17 +40,17 @@ func (s *shell) dlqList() *cobra.Command {
 			}
 			shown := make([]shownLetter, len(letters))
 			for i := range letters {
-				shown[i] = shownLetter{DeadLetterView: letters[i], Value: content(letters[i].Value)}
+				shown[i] = shownLetter{DeadLetterView: letters[i], Value: letters[i].Value}
 			}
 			return s.show(shown, func(t *table) {
-				t.row("TIME", "ID", "FUNCTION AND KEY", "RECORD", "ATTEMPTS", "REDRIVEN", "CAUSE", "WHERE")
+				t.row("TIME", "ID", "FUNCTION", "KEY", "RECORD", "ATTEMPTS", "REDRIVEN", "CAUSE", "WHERE")
 				for i := range letters {
 					l := &letters[i]
 					function := l.Function
 					if function == "" {
 						function = "(none)" // it is not redriven
 					}
-					t.row(clock(l.Time), l.ID, fmt.Sprintf("%s %q", function, l.Key), l.Source,
+					t.row(clock(l.Time), l.ID, function, recordtext.FormatKey(l.Key), l.Source,
 						l.Attempts, redriven(l), l.Cause, l.Where)
 				}
 			})

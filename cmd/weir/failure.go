@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
@@ -41,8 +42,25 @@ func misused(format string, args ...any) error {
 	return &failure{code: exitUsage, what: fmt.Sprintf(format, args...)}
 }
 
+// hinted is an error with advice to print after it.
+type hinted struct {
+	error
+	hints []string
+}
+
+func (h *hinted) Unwrap() error { return h.error }
+
+// withHint adds advice to an error, which keeps its exit code.
+func withHint(err error, hints ...string) error { return &hinted{err, hints} }
+
 // failures turns any error into what is shown.
 func failures(err error) []*failure {
+	if h, ok := errors.AsType[*hinted](err); ok {
+		all := failures(h.error)
+		last := *all[len(all)-1]
+		last.todo = slices.Concat(last.todo, h.hints)
+		return append(all[:len(all)-1], &last)
+	}
 	var f *failure
 	var p *router.Problem
 	var parse *functions.ParseError
@@ -107,9 +125,9 @@ func report(w io.Writer, colour bool, err error) int {
 	}
 	code := exitFailed
 	for _, f := range failures(err) {
-		fmt.Fprintf(w, "%s %s\n", label, f.what)
+		fmt.Fprintf(w, "%s %s\n", label, escaped(f.what))
 		for _, line := range f.todo {
-			fmt.Fprintf(w, "  %s\n", line)
+			fmt.Fprintf(w, "  %s\n", escaped(line))
 		}
 		code = f.code
 	}

@@ -14,10 +14,12 @@ import (
 // every one before with this identity is gone.
 const identityName = "id"
 
+const maxIdentityBytes = 4 << 10
+
 // identity reads the file, or makes it. The caller holds the lock.
 func identity(dir string) (string, error) {
 	path := filepath.Join(dir, identityName)
-	text, err := os.ReadFile(path)
+	text, err := readAtMost(path, maxIdentityBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the identity of the data directory: %w", err)
 	}

@@ -79,6 +79,7 @@ While the job starts or recovers the call waits, for at most --timeout.`,
 	cmd.Flags().StringVar(&in.idempotency, "idempotency-key", "", "the same key runs the call once, however often it is sent")
 	cmd.Flags().BoolVar(&in.async, "async", false, "do not wait for the reply, only until the call cannot be lost")
 	cmd.Flags().BoolVarP(&in.verbose, "verbose", "v", false, "tell the epoch that committed the call, and the fuel that it spent")
+	acceptKeys(cmd)
 	return cmd
 }
 

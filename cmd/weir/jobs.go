@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -31,19 +32,30 @@ func (s *shell) jobs() *cobra.Command {
 			if err := api.get(ctx, &jobs, "v1", "jobs"); err != nil {
 				return err
 			}
-			return s.show(jobs, func(t *table) {
-				t.row("JOB", "STATE", "VER", "TASKS", "IN/s", "OUT/s", "LAG", "EPOCH", "P99", "DLQ", "RESTARTS")
-				for i := range jobs {
-					t.row(jobCells(&jobs[i])...)
-				}
-			})
+			return s.show(jobs, func(t *table) { jobsTable(t, jobs) })
 		}),
 	}
 }
 
+func jobsTable(t *table, jobs []jobmanager.JobView) {
+	t.row("JOB", "STATE", "VER", "TASKS", "IN/s", "OUT/s", "LAG", "EPOCH", "P99", "DLQ", "RESTARTS")
+	for i := range jobs {
+		t.row(jobCells(&jobs[i])...)
+	}
+	for i := range jobs {
+		if j := &jobs[i]; j.Stalled != "" {
+			t.row(j.Name + " is stalled: " + printable(j.Stalled))
+		}
+	}
+}
+
 func jobCells(j *jobmanager.JobView) []any {
+	state := string(j.State)
+	if j.Stalled != "" {
+		state += " (stalled)"
+	}
 	return []any{
-		j.Name, j.State, j.Version, fmt.Sprintf("%d/%d", j.Tasks, j.Parallelism), count(int64(j.InRate)), count(int64(j.OutRate)),
+		j.Name, state, j.Version, fmt.Sprintf("%d/%d", j.Tasks, j.Parallelism), count(int64(j.InRate)), count(int64(j.OutRate)),
 		count(j.Lag), millis(j.EpochMillis), millis(j.P99Millis), count(j.DeadLetters), j.Restarts,
 	}
 }
@@ -79,6 +91,12 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Waiting != "" {
 		t.row("waits for", d.Waiting)
 	}
+	if d.Stalled != "" && d.Stalled != d.Waiting {
+		t.row("stalled", d.Stalled)
+	}
+	for _, delay := range d.Delays {
+		t.row("delayed by", delay)
+	}
 	if len(d.Held) > 0 {
 		t.row("held back by", fmt.Sprintf("the quota of namespace %s: %s", d.Namespace, strings.Join(d.Held, ", ")))
 	}
@@ -97,7 +115,7 @@ func jobRows(t *table, d *jobDescription) {
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), count(d.Lag), count(d.DeadLetters)))
 	for _, next := range d.Schedules {
-		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, next.Key))
+		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))
 	}
 	for i := range d.Versions {
 		v := &d.Versions[i]

@@ -133,3 +133,18 @@ func TestAChangeIsWaitedForThroughAttemptsThatFail(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestAStalledJobIsShownWithItsCause(t *testing.T) {
+	job := jobmanager.JobView{Name: "ads", State: jobmanager.Running, Stalled: "NOT_ENOUGH_REPLICAS", Delays: []string{"throttled"}}
+	var out bytes.Buffer
+	s := &shell{out: &out, output: "table"}
+	err := s.show(nil, func(t *table) {
+		jobsTable(t, []jobmanager.JobView{job})
+		jobRows(t, &jobDescription{JobView: job})
+	})
+	for _, want := range []string{"ads  running (stalled)", "\nads is stalled: NOT_ENOUGH_REPLICAS\n", "stalled     NOT_ENOUGH_REPLICAS", "delayed by  throttled"} {
+		if err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("missing %q in:\n%s%v", want, &out, err)
+		}
+	}
+}

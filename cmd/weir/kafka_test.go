@@ -41,7 +41,7 @@ func TestRecordsAreProducedAndConsumed(t *testing.T) {
 		{"", "produce click ann 5", "[exit 1] error: topic \"click\" does not exist\n  the broker has clicks\n  weir topics click --create 1 makes it\n"},
 		{"", "produce clicks ann 5", "produced  clicks[0]@0\n"},
 		{"\xff\xfe", "produce clicks ann - --header source=test -o json", "{\n  \"topic\": \"clicks\",\n  \"partition\": 0,\n  \"offset\": 1\n}\n"},
-		{"", "produce clicks bob", "produced  clicks[0]@2\n"},
+		{"", "produce clicks bob", "produced  clicks[0]@2  tombstone (no VALUE given; use - to read the value from standard input)\n"},
 		{"", "consume clicks -n 3", "ann  5\nann  \"\\xff\\xfe\"\nbob  (none)\n"},
 		{"", "consume clicks --to-end --from 2 -o json",
 			`{"topic":"clicks","partition":0,"offset":2,"time":"T","key":"bob","value":null}` + "\n"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -90,7 +91,7 @@ func printLines[V any](s *shell, stream io.Reader, show func(*V) string) error {
 func logText(line *jobmanager.LogLine) string {
 	address := ""
 	if line.Function != "" {
-		address = fmt.Sprintf("%s %q  ", line.Function, line.Key)
+		address = fmt.Sprintf("%s %s  ", line.Function, recordtext.FormatKey(line.Key))
 	}
 	return fmt.Sprintf("%s  %-5s  %s%s", clock(line.Time), line.Level, address, printable(line.Text))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -12,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goccy/go-yaml"
+	"github.com/weir-run/weir/internal/recordtext"
 )
 
 // show writes an answer: the value itself as JSON or YAML, or the table that draw makes of it.
@@ -60,15 +62,46 @@ func (t *table) row(cells ...any) {
 
 // printable is text as it is, or quoted when it holds what a terminal would obey.
 func printable(text string) string {
-	if !utf8.ValidString(text) {
-		return strconv.Quote(text)
+	if recordtext.Printable(text) {
+		return text
 	}
-	for _, r := range text {
-		if !strconv.IsPrint(r) {
-			return strconv.Quote(text)
+	return strconv.Quote(text)
+}
+
+// escaped makes a message safe for a terminal. It escapes control characters, and indents further
+// lines so that they cannot pass for a separate message.
+func escaped(text string) string {
+	var b strings.Builder
+	for text != "" {
+		r, n := utf8.DecodeRuneInString(text)
+		switch {
+		case r == '\n':
+			b.WriteString("\n  ")
+		case r == '\t' || recordtext.Printable(text[:n]):
+			b.WriteString(text[:n])
+		default:
+			b.WriteString(strings.Trim(strconv.Quote(text[:n]), `"`))
 		}
+		text = text[n:]
 	}
-	return text
+	return b.String()
+}
+
+// warn prints warnings on standard error.
+func (s *shell) warn(warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintln(s.err, "warning:", escaped(w))
+	}
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:@-]+$`)
+
+// shellWord quotes text so that it can be pasted into a POSIX shell.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // count groups the digits of a number in threes: 20 113.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,23 +13,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 )
 
-// documentName is the file that describes a job.
-const documentName = "module.yaml"
-
 // plan is what is to be deployed: a module.yaml, or a lone module whose own description makes the job.
 type plan struct {
-	folder   string
-	document string         // path of module.yaml; empty for a lone module
 	job      *functions.Job // nil for a lone module, until it is described
 	modules  []planned
+	warnings []string
 }
 
 // planned is one module of a plan.
 type planned struct {
 	file    string // absolute
+	folder  string // where the build runs
 	command string // of module.yaml; empty: the Go compiler
 	source  bool   // it is built before it is deployed
 }
@@ -43,20 +42,81 @@ func (s *shell) planFor(path string) (*plan, error) {
 		return nil, failed("there is no "+s.shown(path), "name the folder of a function, a module.yaml, or a .wasm file; weir new NAME makes one")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("deploy: %w", err)
+		return nil, err
 	}
-	switch {
-	case stat.IsDir():
-		document := filepath.Join(path, documentName)
-		if _, err := os.Stat(document); err == nil {
-			return s.planDocument(document)
+	folder := path
+	if !stat.IsDir() {
+		if !isModule(path) {
+			return s.planDocument(path)
 		}
-		return planFolder(path)
-	case strings.HasSuffix(path, ".wasm"):
-		return &plan{folder: filepath.Dir(path), modules: []planned{{file: path}}}, nil
+		folder = filepath.Dir(path)
 	}
-	return s.planDocument(path)
+	document, warnings, err := findDocument(folder)
+	if err != nil {
+		return nil, err
+	}
+	var p *plan
+	switch {
+	case document == "":
+		p, err = planWithoutDocument(path)
+	case stat.IsDir():
+		p, err = s.planDocument(document)
+	default:
+		p, err = s.planModule(path, stat, document)
+	}
+	if err != nil {
+		return nil, withHint(err, warnings...)
+	}
+	p.warnings = append(warnings, p.warnings...)
+	return p, nil
 }
+
+func isModule(path string) bool { return strings.HasSuffix(path, ".wasm") }
+
+// planModule plans a built module with the document next to it, if that lists the module.
+func (s *shell) planModule(path string, module fs.FileInfo, document string) (*plan, error) {
+	p, err := s.planDocument(document)
+	if err != nil {
+		return nil, withHint(err, "pass --no-config to deploy the module without "+s.shown(document))
+	}
+	listed := false
+	for i := range p.modules {
+		stat, err := os.Stat(p.modules[i].file)
+		listed = listed || err == nil && os.SameFile(stat, module)
+		p.modules[i].source = false
+	}
+	if listed {
+		return p, nil
+	}
+	warning := fmt.Sprintf("%s is ignored because it does not list %s", s.shown(document), filepath.Base(path))
+	return &plan{modules: []planned{{file: path}}, warnings: []string{warning}}, nil
+}
+
+// planBuild plans to build the modules of folder's module.yaml. If file is set, or module.yaml
+// builds nothing, it plans to compile the Go package in folder. An unreadable module.yaml is only a
+// warning, because it may refer to variables that are not set until deployment.
+func (s *shell) planBuild(folder, file string) *plan {
+	direct := &plan{modules: []planned{{file: cmp.Or(file, defaultModule(folder)), folder: folder, source: true}}}
+	document, warnings, err := findDocument(folder)
+	if direct.warnings = warnings; err != nil || document == "" {
+		return direct // the build reports a missing folder
+	}
+	p, err := s.planDocument(document)
+	reason := "none of its modules has a build command or a main.go"
+	switch {
+	case file != "":
+		reason = "--file is set"
+	case err != nil:
+		reason = "it cannot be read: " + err.Error()
+	case slices.ContainsFunc(p.modules, func(m planned) bool { return m.source }):
+		p.warnings = append(warnings, p.warnings...)
+		return p
+	}
+	direct.warnings = append(warnings, s.shown(document)+" is ignored because "+reason)
+	return direct
+}
+
+func defaultModule(folder string) string { return filepath.Join(folder, filepath.Base(folder)+".wasm") }
 
 // holdsFunction refuses a path where there is nothing to run. What is wrong within the files can be mended later.
 func (s *shell) holdsFunction(path string) error {
@@ -68,41 +128,51 @@ func (s *shell) holdsFunction(path string) error {
 	case !stat.IsDir():
 		return failed(s.shown(path)+" is no folder", "name the folder that holds "+documentName+" or main.go; weir deploy takes a lone file")
 	}
-	if _, err := os.Stat(filepath.Join(path, documentName)); err == nil {
-		return nil
+	if document, _, err := findDocument(path); err != nil || document != "" {
+		return err
 	}
-	_, err = planFolder(path)
+	_, err = s.planFor(path)
 	return err
 }
 
-// planFolder is a folder without module.yaml: source whose module describes itself.
-func planFolder(folder string) (*plan, error) {
-	if _, err := os.Stat(filepath.Join(folder, "main.go")); errors.Is(err, fs.ErrNotExist) {
-		return nil, failed(fmt.Sprintf("%s holds neither %s nor main.go", folder, documentName),
-			"name the folder of a function, or a .wasm file; weir new NAME makes one")
+// planWithoutDocument plans a .wasm file or a Go package whose module describes the job.
+func planWithoutDocument(path string) (*plan, error) {
+	if _, err := os.Stat(filepath.Join(path, "main.go")); err == nil {
+		return &plan{modules: []planned{{file: defaultModule(path), folder: path, source: true}}}, nil
 	}
-	file := filepath.Join(folder, filepath.Base(folder)+".wasm")
-	return &plan{folder: folder, modules: []planned{{file: file, source: true}}}, nil
+	if isModule(path) {
+		return &plan{modules: []planned{{file: path}}}, nil
+	}
+	return nil, failed(fmt.Sprintf("%s holds neither %s nor main.go", path, documentName),
+		"name the folder of a function, or a .wasm file; weir new NAME makes one")
 }
 
 func (s *shell) planDocument(document string) (*plan, error) {
-	source, err := os.ReadFile(document)
+	source, err := readAtMost(document, maxDocumentBytes)
 	if err != nil {
-		return nil, fmt.Errorf("deploy: %w", err)
+		return nil, err
 	}
 	folder := filepath.Dir(document)
 	job, err := functions.ParseJob(source, s.shown(document), functions.FromHost(folder))
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{folder: folder, document: document, job: job}
+	p := &plan{job: job}
+	for i := range job.Warnings {
+		p.warnings = append(p.warnings, job.Warnings[i].Error())
+	}
 	for _, m := range job.Modules {
 		file := m.File
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(folder, file)
 		}
-		_, err := os.Stat(filepath.Join(filepath.Dir(file), "main.go"))
-		p.modules = append(p.modules, planned{file: file, command: m.Build, source: m.Build != "" || err == nil})
+		module := planned{file: file, folder: folder, command: m.Build, source: true}
+		if m.Build == "" {
+			module.folder = filepath.Dir(file)
+			_, err := os.Stat(filepath.Join(module.folder, "main.go"))
+			module.source = err == nil
+		}
+		p.modules = append(p.modules, module)
 	}
 	return p, nil
 }
@@ -124,11 +194,7 @@ func (p *plan) build(ctx context.Context, s *shell) ([]built, error) {
 		if !m.source {
 			continue
 		}
-		folder := p.folder
-		if m.command == "" {
-			folder = filepath.Dir(m.file)
-		}
-		b, err := s.compile(ctx, folder, m.file, m.command)
+		b, err := s.compile(ctx, m.folder, m.file, m.command)
 		if err != nil {
 			return all, err
 		}
@@ -139,7 +205,7 @@ func (p *plan) build(ctx context.Context, s *shell) ([]built, error) {
 
 // read returns the bytes of a module and their digest.
 func (p *planned) read() (module []byte, digest string, err error) {
-	module, err = os.ReadFile(p.file)
+	module, err = readAtMost(p.file, deploy.MaxModuleBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, "", failed("there is no "+p.file, "build it, or put main.go beside it: weir deploy then builds it")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -89,6 +90,7 @@ func (s *shell) stateGet() *cobra.Command {
 	cmd.Flags().StringVar(&name, "state", "", "only this state")
 	cmd.Flags().BoolVar(&committed, "committed", false, "as the last checkpoint has it; the job need not run")
 	cmd.Flags().BoolVar(&raw, "raw", false, "print the bytes of one state, as the function finds them")
+	acceptKeys(cmd)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
 		consistency := ""
@@ -160,6 +162,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with it")
 	cmd.Flags().StringVar(&after, "after", "", "only keys behind this one")
 	cmd.Flags().IntVar(&limit, "limit", 100, "keys to list, 1 to 10000")
+	acceptKeys(cmd, &prefix, &after)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
 		if limit < 1 {
@@ -183,7 +186,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 		}
 		err := s.show(all, func(t *table) { keyRows(t, all.Keys) })
 		if err == nil && all.More && s.output == "table" {
-			fmt.Fprintf(s.err, "others follow: --after %s\n", printable(all.Keys[len(all.Keys)-1].Key)) // the keys count, not this
+			fmt.Fprintf(s.err, "others follow: --after %s\n", shellWord(keyText(&all.Keys[len(all.Keys)-1]))) // the keys count, not this
 		}
 		return err
 	})
@@ -217,7 +220,9 @@ func keyRows(t *table, keys []jobmanager.KeyView) {
 	}
 }
 
-func keyText(k *jobmanager.KeyView) string { return cmp.Or(string(k.Bytes), k.Key) }
+func keyText(k *jobmanager.KeyView) string {
+	return recordtext.FormatKey(cmp.Or(string(k.Bytes), k.Key))
+}
 
 func (s *shell) stateCount() *cobra.Command {
 	var at string
@@ -257,6 +262,7 @@ func (s *shell) stateExport() *cobra.Command {
 		Args:    arguments(1, 1),
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with it")
+	acceptKeys(cmd, &prefix)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
 		return s.copyState(ctx, api, path+query("prefix", prefix, "at", at, "values", "true"), "application/x-ndjson")
@@ -272,6 +278,7 @@ A VALUE of - is read from standard input. The job's events say who asked: weir e
 		Example: "  weir state set example/counter ann count 12",
 		Args:    arguments(4, 4),
 	}
+	acceptKeys(cmd)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
 		value, err := s.argument(ctx, args[2])
 		if err != nil {
@@ -288,6 +295,7 @@ func (s *shell) stateDelete() *cobra.Command {
 		Example: "  weir state delete example/counter ann",
 		Args:    arguments(2, 3),
 	}
+	acceptKeys(cmd)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
 		name := ""
 		if len(args) == 2 {
@@ -419,5 +427,5 @@ func diffText(d *jobmanager.ValueDiff) string {
 		}
 		return printable(stateText(value))
 	}
-	return fmt.Sprintf("%s  %s  %s  %s -> %s", d.Function, printable(keyText(&d.KeyView)), d.State, side(d.Before), side(d.After))
+	return fmt.Sprintf("%s  %s  %s  %s -> %s", d.Function, keyText(&d.KeyView), d.State, side(d.Before), side(d.After))
 }
