@@ -24,7 +24,7 @@ func (t *task) readAheadOfRecords(in *ingress, fetch *router.Fetch) error {
 	return t.readAhead(func(yield func(uint16, []byte) bool) {
 		for i := range fetch.Records {
 			key, bad, _ := admit(in.spec, route, &fetch.Records[i])
-			for _, target := range route.targets {
+			for _, target := range route.Targets {
 				if bad == "" && !yield(target, key) {
 					return
 				}
@@ -45,7 +45,7 @@ func (t *task) readAheadOfMailbox() error {
 		for _, chunk := range t.queue.Chunks() {
 			for ; len(chunk) > 0; left-- {
 				n, err := functions.ParseMessage(chunk, &m)
-				if err != nil || int(m.Target) >= len(t.program.functions) { // collect says so
+				if err != nil || int(m.Target) >= len(t.program.Functions) { // collect says so
 					return
 				}
 				if left == 0 || !yield(m.Target, m.Key) {
@@ -71,7 +71,7 @@ func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 		if functions.Owner(group, t.groups, t.tasks) != t.id {
 			continue
 		}
-		reads := t.program.functions[target].reads
+		reads := t.program.Functions[target].Reads
 		for _, id := range reads {
 			size += len(key) + remote.Largest(id)
 		}

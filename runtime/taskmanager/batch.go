@@ -182,9 +182,6 @@ func (t *task) callModule(i int) error {
 	return t.settleLeftovers(i)
 }
 
-// noModule is the cause of failure of messages that outlived the function they are for.
-const noModule = "no module of the job's version has this function"
-
 // collect takes messages off the mailbox until a batch is full.
 func (t *task) collect() error {
 	var m functions.Message
@@ -193,10 +190,10 @@ func (t *task) collect() error {
 		if err != nil || !ok {
 			return err
 		}
-		if int(m.Target) >= len(t.program.functions) {
-			return fmt.Errorf("message for function id %d, but version %d of the job has %d functions", m.Target, t.program.version, len(t.program.functions))
+		if int(m.Target) >= len(t.program.Functions) {
+			return fmt.Errorf("message for function id %d, but version %d of the job has %d functions", m.Target, t.program.Version, len(t.program.Functions))
 		}
-		function := &t.program.functions[m.Target]
+		function := &t.program.Functions[m.Target]
 		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
 			t.awaitOpenEpoch()
 		}
@@ -209,14 +206,14 @@ func (t *task) collect() error {
 			t.worked = true
 			continue
 		}
-		if refused := function.refuses(&m); refused != "" {
+		if refused := function.Rejects(&m); refused != "" {
 			t.worked = true
 			if err := t.fail(&m, refused); err != nil {
 				return err
 			}
 			continue
 		}
-		b := &t.batches[function.module]
+		b := &t.batches[function.Module]
 		if m.Kind == functions.KindRequest {
 			done, err := t.repeated(b, &m)
 			if err != nil {
@@ -241,7 +238,7 @@ func (t *task) call(module int, b *batch) error {
 	if err := t.readStates(b); err != nil {
 		return err
 	}
-	if b.states > partBytes && b.groupN > 1 || t.program.gathers && t.sharesLists(b) {
+	if b.states > partBytes && b.groupN > 1 || t.program.HasOperatorLists && t.sharesLists(b) {
 		return t.callParts(module, b)
 	}
 	if cause := t.encode(b); cause != "" {
@@ -259,7 +256,7 @@ func (t *task) call(module int, b *batch) error {
 		return err
 	}
 	var out []byte
-	if t.program.maps {
+	if t.program.HasCollections {
 		out, err = t.callWithMaps(module, b, invoker)
 	} else {
 		out, err = invoker.Call(b.encoder.Bytes(), t.now, t.seed())
@@ -284,11 +281,11 @@ func (t *task) call(module int, b *batch) error {
 	if err != nil {
 		return t.discard(module, b, err)
 	}
-	if t.program.maps && t.maps.full && b.n > 1 {
+	if t.program.HasCollections && t.maps.full && b.n > 1 {
 		t.leaveAll(b)
 		return nil
 	}
-	if t.program.maps {
+	if t.program.HasCollections {
 		t.maps.resolve()
 	}
 	t.writes, t.named = t.writes[:0], named{}
@@ -364,7 +361,7 @@ func (t *task) readStates(b *batch) error {
 	b.entries = b.entries[:0]
 	for groups := b.groups[:b.groupN]; len(groups) > 0; {
 		n := alike(groups)
-		reads, from := t.program.functions[groups[0].target].reads, len(b.entries)
+		reads, from := t.program.Functions[groups[0].target].Reads, len(b.entries)
 		b.entries = slices.Grow(b.entries, n*len(reads))[:from+n*len(reads)]
 		for i, id := range reads {
 			b.name(b.entries[from+i:], len(reads), groups[:n], id, t.groups)
@@ -398,22 +395,22 @@ func (t *task) encode(b *batch) (refused string) {
 		return b.oversized(size)
 	}
 	t.renewals.list = t.renewals.list[:0]
-	if t.program.renews {
+	if t.program.Renews {
 		t.findRenewals(b)
 	}
 	b.encoder.Reset(t.now, t.seed())
 	entries := b.entries
 	for i := 0; i < b.groupN; i++ {
 		g := &b.groups[i]
-		function := &t.program.functions[g.target]
+		function := &t.program.Functions[g.target]
 		if n := t.encodeSingles(b, function, b.groups[i:b.groupN], entries); n > 0 {
-			i, entries = i+n-1, entries[n*len(function.reads):]
+			i, entries = i+n-1, entries[n*len(function.Reads):]
 			continue
 		}
 		states := entries
-		entries = entries[len(function.reads):]
-		b.encoder.Group(function.index, b.message(g).Key)
-		for state := range function.travelling {
+		entries = entries[len(function.Reads):]
+		b.encoder.Group(function.Index, b.message(g).Key)
+		for state := range function.Inline {
 			b.encoder.State(states[state].Value, states[state].Present)
 		}
 		for at := g.first; at >= 0; at = b.next[at] {
@@ -450,7 +447,7 @@ func (t *task) convert(m *functions.Message, to *abi.Message) {
 	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, t.sequence, nil
 	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
 	if m.Sender != functions.NoSender {
-		to.SenderType = t.program.functions[m.Sender].nameBytes
+		to.SenderType = t.program.Functions[m.Sender].NameBytes
 	}
 }
 

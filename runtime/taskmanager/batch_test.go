@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 func TestACallIsBoundedAsInstancesAre(t *testing.T) {
@@ -15,8 +16,8 @@ func TestACallIsBoundedAsInstancesAre(t *testing.T) {
 
 func TestATaskStaysAwakeWhileMessagesForAFunctionThatIsGoneWait(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
-	gone := uint16(len(task.program.functions))
-	task.program.functions = append(task.program.functions, function{module: -1})
+	gone := uint16(len(task.program.Functions))
+	task.program.Functions = append(task.program.Functions, plan.Function{Module: -1})
 	for range 3 * scanMessages {
 		task.queue.Append(&functions.Message{Target: gone, Sender: functions.NoSender, Key: []byte("ann")})
 	}

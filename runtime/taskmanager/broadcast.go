@@ -17,12 +17,9 @@ type askedChange struct {
 	value          []byte // see appendChange
 }
 
-// shares tells whether keys share a state: it is a broadcast one, or an operator list.
-func (p *program) shares(state uint16) bool { return slices.Contains(p.shared, state) }
-
 // home is the address at which an address finds a map or a list: itself, or that of its key group.
 func (t *task) home(address []byte, state uint16) []byte {
-	if !t.program.shares(state) {
+	if !t.program.Shared(state) {
 		return address
 	}
 	return t.copyKeys()[functions.GroupOf(functions.Hash(address), t.groups)]

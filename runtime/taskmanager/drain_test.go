@@ -49,7 +49,7 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 // keepWaiting makes one turn with at least n messages in the mailbox.
 func keepWaiting(t *testing.T, task *task, n int) {
 	t.Helper()
-	m := functions.Message{Target: task.program.ids[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
+	m := functions.Message{Target: task.program.IDs[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
 	for task.queue.Bytes() < n*m.Size() {
 		task.queue.Append(&m)
 	}

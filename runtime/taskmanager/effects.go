@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -21,15 +22,15 @@ const longType = "the name of its type has more than 65535 bytes"
 // effect is an op that was checked, with what it names.
 type effect struct {
 	abi.Op
-	target uint16        // of Send and Later
-	egress *egressTarget // of Egress
+	target uint16       // of Send and Later
+	egress *plan.Egress // of Egress
 }
 
 // named is what the last effects of the guest call at hand have named, which most of the others name too.
 type named struct {
-	function *function
+	function *plan.Function
 	id       uint16 // of that
-	egress   *egressTarget
+	egress   *plan.Egress
 	fits     int // bytes of key and value of the largest record that it has taken for its own topic, without headers; -1: none
 }
 
@@ -81,19 +82,19 @@ func (t *task) applyGroup(b *batch, i int) error {
 // readGroup puts what a group writes into t.writes, and its ops into t.effects, if all of it can be applied; bad is the message
 // at fault.
 func (t *task) readGroup(b *batch, g *group) (bad int16, err error) {
-	r, function, written := &b.result, &t.program.functions[g.target], 0
+	r, function, written := &b.result, &t.program.Functions[g.target], 0
 	var write abi.StateWrite
 	for r.NextState(&write) {
-		if write.Index >= function.travelling {
-			return g.first, fmt.Errorf("guest wrote state %d of a function that declares %d", write.Index, function.travelling)
+		if write.Index >= function.Inline {
+			return g.first, fmt.Errorf("guest wrote state %d of a function that declares %d", write.Index, function.Inline)
 		}
 		if len(write.Value) > statestore.MaxValueBytes {
 			return g.first, fmt.Errorf("state %d of %d bytes is larger than the limit of %d", write.Index, len(write.Value), statestore.MaxValueBytes)
 		}
 		written += len(write.Value)
 		e := extend(&t.writes)
-		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.groups), function.states[write.Index], g.hash, b.messages[g.first].Key
-		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.lifetimes.expiry(write.Index, t.now)
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.groups), function.States[write.Index], g.hash, b.messages[g.first].Key
+		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, t.now)
 	}
 	if b.states+written > maxStateBytes {
 		if err := t.checkStates(b, g); err != nil {
@@ -142,12 +143,12 @@ func (t *task) checkOp(op *effect) error {
 }
 
 func (t *task) checkSend(op *effect) error {
-	if last := &t.named; last.function == nil || string(last.function.nameBytes) != string(op.Target) {
-		id, known := t.program.ids[string(op.Target)]
+	if last := &t.named; last.function == nil || string(last.function.NameBytes) != string(op.Target) {
+		id, known := t.program.IDs[string(op.Target)]
 		if !known {
 			return fmt.Errorf("send to %s: no module of the job has this function type", op.Target)
 		}
-		last.function, last.id = &t.program.functions[id], id
+		last.function, last.id = &t.program.Functions[id], id
 	}
 	op.target = t.named.id
 	if len(op.Key) == 0 || len(op.Key) > maxKeyBytes {
@@ -165,8 +166,8 @@ func (t *task) checkSend(op *effect) error {
 // checkRecord asks the egress whether it takes a record, unless it has just taken a larger one.
 func (t *task) checkRecord(op *effect) error {
 	last := &t.named
-	if last.egress == nil || last.egress.id != string(op.Target) {
-		if last.egress, last.fits = t.program.egresses[string(op.Target)], -1; last.egress == nil {
+	if last.egress == nil || last.egress.ID != string(op.Target) {
+		if last.egress, last.fits = t.program.Egresses[string(op.Target)], -1; last.egress == nil {
 			return fmt.Errorf("egress %q is not declared by the job", op.Target)
 		}
 	}
@@ -175,14 +176,14 @@ func (t *task) checkRecord(op *effect) error {
 	if plain && size <= last.fits {
 		return nil
 	}
-	if len(op.Topic) > 0 && !op.egress.topics[string(op.Topic)] {
+	if len(op.Topic) > 0 && !op.egress.Allows(op.Topic) {
 		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", op.Target, op.Topic)
 	}
 	if at := recordTime(op.Ext, 0); at < 0 || at > maxRecordTime {
 		return fmt.Errorf("egress %q: record timestamp of %d ms is outside the years 1970 to 2261", op.Target, at)
 	}
-	op.egress.fill(&t.record, &op.Op)
-	if err := t.program.clusters[op.egress.cluster].egress.Check(&t.record); err != nil {
+	fillRecord(op.egress, &t.record, &op.Op)
+	if err := t.program.Clusters[op.egress.Cluster].Egress.Check(&t.record); err != nil {
 		return fmt.Errorf("egress %q, topic %q: %w", op.Target, t.record.Topic, err)
 	}
 	if plain {
@@ -206,10 +207,10 @@ func recordTime(ext []byte, now int64) int64 {
 }
 
 // fill makes r the record that op asks for, but for its time. Key and value of an op are never nil.
-func (e *egressTarget) fill(r *router.EgressRecord, op *abi.Op) {
+func fillRecord(e *plan.Egress, r *router.EgressRecord, op *abi.Op) {
 	r.Topic, r.Key, r.Value, r.Ext = op.Topic, op.Key, op.Value, op.Ext
 	if len(r.Topic) == 0 {
-		r.Topic = e.topic
+		r.Topic = e.Topic
 	}
 	if op.NoKey {
 		r.Key = nil
@@ -250,12 +251,12 @@ func (t *task) applyOps(b *batch, g *group) (answered uint64, err error) {
 			t.cancelDelayed(g.target, m.Key, op.Topic)
 		case abi.Egress:
 			egress := op.egress
-			egress.fill(&t.record, &op.Op)
+			fillRecord(egress, &t.record, &op.Op)
 			t.record.Time = recordTime(op.Ext, t.now)
 			if t.spans != nil {
-				t.spans.emitted(m, egress.delivery, &t.record, t.program.clusters[egress.cluster].egress)
+				t.spans.emitted(m, egress.Delivery, &t.record, t.program.Clusters[egress.Cluster].Egress)
 			}
-			t.emit(egress.cluster, egress.delivery, &t.record)
+			t.emit(egress.Cluster, egress.Delivery, &t.record)
 		case abi.Reply:
 			if m.Kind == functions.KindRequest {
 				answered |= 1 << at

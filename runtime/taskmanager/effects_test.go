@@ -81,7 +81,7 @@ func (s *shortKeys) Check(r *router.EgressRecord) error {
 
 func TestOfABatchEveryRecordIsCheckedThatIsLargerThanThoseThatPassed(t *testing.T) {
 	task, egress := benchTask(t, functions.ExactlyOnce), &shortKeys{}
-	task.program.clusters[0].egress = egress
+	task.program.Clusters[0].Egress = egress
 	for _, key := range []string{"bo", "al", "x", "ann", "bert", "cy", "carl", "dan"} {
 		task.queue.Append(&functions.Message{Sender: functions.NoSender, Key: []byte(key)})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -279,7 +280,7 @@ func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
 		if len(chunks) == 0 {
 			continue
 		}
-		if err := file.Section(checkpoint.KindOutbox, s.task, 0, wire.SendSection+w.program.clusters[cluster].key, chunks...); err != nil {
+		if err := file.Section(checkpoint.KindOutbox, s.task, 0, wire.SendSection+w.program.Clusters[cluster].Key, chunks...); err != nil {
 			return err
 		}
 	}
@@ -362,13 +363,13 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		w.final = w.final || s.final
 		w.commitPositions(s)
 	}
-	if w.upcoming != nil && w.switched == w.upcoming.version {
-		w.linked = slices.DeleteFunc(w.linked, func(p *program) bool { return p == w.program })
-		w.program.unload() // every task has closed its instances, and switched
+	if w.upcoming != nil && w.switched == w.upcoming.Version {
+		w.linked = slices.DeleteFunc(w.linked, func(p *plan.Plan) bool { return p == w.program })
+		w.program.Close() // every task has closed its instances, and switched
 		w.program, w.upcoming = w.upcoming, nil
 	}
-	if w.settled != w.program.version {
-		w.settled = w.program.version
+	if w.settled != w.program.Version {
+		w.settled = w.program.Version
 		w.manager.front.settle(w)
 	}
 	w.reportFinished()

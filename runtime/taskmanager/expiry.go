@@ -5,73 +5,9 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
-
-// lifetimes are how long values of a function's states stay, in the order of the states; nil when all stay.
-type lifetimes []lifetime
-
-type lifetime struct {
-	millis int64 // 0: for ever
-	idle   bool  // counted from the last use, not from the last write
-}
-
-// idleShare is which part of its time a value that expires after use may stay longer. So calls that only look at it write it
-// 16 times at most in that time, and not each time.
-const idleShare = 16
-
-func lifetimesOf(specs []functions.StateSpec) (l lifetimes) {
-	for i, s := range specs {
-		if s.Expires == nil {
-			continue
-		}
-		if l == nil {
-			l = make(lifetimes, len(specs))
-		}
-		l[i] = lifetimeOf(s.Expires)
-	}
-	return l
-}
-
-func lifetimeOf(e *functions.Expiry) lifetime {
-	if e == nil {
-		return lifetime{}
-	}
-	return lifetime{e.Millis, e.After == functions.AfterUse}
-}
-
-// expiry is when a value of a state goes that is written now, by the time of its batch; 0 is never.
-func (l lifetimes) expiry(state int, now int64) int64 {
-	if l == nil {
-		return 0
-	}
-	return l[state].expiry(now)
-}
-
-func (l lifetime) expiry(now int64) int64 {
-	if l.millis == 0 {
-		return 0
-	}
-	if l.idle {
-		now += l.millis / idleShare
-	}
-	return now + l.millis
-}
-
-// covers tells that a value which is used now need not be written again: it stays for its time, and no longer than one that is.
-func (l lifetime) covers(expires, now int64) bool {
-	return expires >= now+l.millis && expires <= l.expiry(now)
-}
-
-// renewed tells that a state's values stay while they are in use.
-func (l lifetimes) renewed() bool {
-	for _, state := range l {
-		if state.idle {
-			return true
-		}
-	}
-	return false
-}
 
 // renewals are the values of a batch that are to stay longer when the calls of their keys succeed.
 type renewals struct {
@@ -91,23 +27,23 @@ func (t *task) findRenewals(b *batch) {
 	entries := b.entries
 	for i := range b.groupN {
 		g := &b.groups[i]
-		function := &t.program.functions[g.target]
+		function := &t.program.Functions[g.target]
 		used := g.count > 1 || b.messages[g.first].Kind != functions.KindMigrate
-		for state, l := range function.lifetimes {
-			if !l.idle || !used {
+		for state, l := range function.Lifetimes {
+			if !l.AfterUse || !used {
 				continue
 			}
 			e := &entries[state]
-			if !e.Present || l.covers(e.Expires, t.now) {
+			if !e.Present || l.Covers(e.Expires, t.now) {
 				continue
 			}
 			from := len(t.renewals.values)
 			t.renewals.values = append(t.renewals.values, e.Value...)
 			again := *e
-			again.Value, again.Expires = t.renewals.values[from:], l.expiry(t.now)
+			again.Value, again.Expires = t.renewals.values[from:], l.Expiry(t.now)
 			t.renewals.list = append(t.renewals.list, renewal{group: i, entry: again})
 		}
-		entries = entries[len(function.reads):]
+		entries = entries[len(function.Reads):]
 	}
 }
 
@@ -128,9 +64,9 @@ func wrote(writes []statestore.Entry, state uint16) bool {
 
 // use has an entry stay longer that get has just found, in a map whose entries expire after use. A read does not say which message it is of, so
 // the entry is written again as by the first of its group. The result is that of abi.Maps.
-func (m *Maps) use(group, index int, s *mapped, key []byte) int {
+func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
 	e := &m.reads[group]
-	if m.written(s.state|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.covers(e.Expires, m.task.now) {
+	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.task.now) {
 		return 0
 	}
 	m.used |= 1 << group
@@ -156,7 +92,7 @@ func latestOf(entries []statestore.Entry) (latest int64) {
 }
 
 // idleTime is how long the list of a map's keys stays behind an entry that is set, by the time to live of that.
-func idleTime(millis int64) int64 { return max(millis/idleShare, clockGrace) }
+func idleTime(millis int64) int64 { return max(millis/plan.SlackDivisor, clockGrace) }
 
 // renewIndex has the list of a map's keys stay longer than any of its entries, of which those that are set now go at latest, and takes those keys out whose entries were gone at a time. It
 // stays for an idleTime more, so that the map is seldom looked through.

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // front brings calls to tasks and answers back to who waits. One serves all workers of a TaskManager.
@@ -62,13 +63,13 @@ func (f *front) gone(uid string) {
 }
 
 // open lets calls in for the functions of a worker that has started, or that switches to another version.
-func (f *front) open(w *worker, p *program) {
+func (f *front) open(w *worker, p *plan.Plan) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.disown(w)
-	for i := range p.functions {
-		if p.functions[i].module >= 0 {
-			key := ownerKey(p.job.Namespace, p.functions[i].name.String())
+	for i := range p.Functions {
+		if p.Functions[i].Module >= 0 {
+			key := ownerKey(p.Job.Namespace, p.Functions[i].Name.String())
 			f.owners[key], f.known[key] = w, w.attempt.Job
 		}
 	}

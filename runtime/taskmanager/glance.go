@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -145,12 +146,12 @@ func (t *task) takeGlances() error {
 
 // glance answers with the committed state of an address, if it is known. It says whether it has read any.
 func (t *task) glance(q *wire.Query, answer *wire.Answer) (read bool, err error) {
-	id, ok := t.program.ids[q.Function.String()]
+	id, ok := t.program.IDs[q.Function.String()]
 	if !ok {
 		return false, nil
 	}
-	function := &t.program.functions[id]
-	if function.module < 0 || len(function.maps) > 0 {
+	function := &t.program.Functions[id]
+	if function.Module < 0 || len(function.Maps) > 0 {
 		return false, nil
 	}
 	entries := t.places(function, q.Key)
@@ -165,11 +166,11 @@ func (t *task) glance(q *wire.Query, answer *wire.Answer) (read bool, err error)
 }
 
 // valuesOf are copies of what a function has in its places.
-func valuesOf(function *function, entries []statestore.Entry, now int64) []wire.Value {
+func valuesOf(function *plan.Function, entries []statestore.Entry, now int64) []wire.Value {
 	values := make([]wire.Value, len(entries))
 	for i := range entries {
 		e := &entries[i]
-		values[i] = wire.Value{Name: function.specs[i].Name, Type: function.specs[i].Type}
+		values[i] = wire.Value{Name: function.Specs[i].Name, Type: function.Specs[i].Type}
 		if e.Present && (e.Expires == 0 || e.Expires > now) {
 			values[i].Present, values[i].Bytes = true, bytes.Clone(e.Value)
 		}

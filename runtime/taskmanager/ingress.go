@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
 
@@ -19,7 +20,7 @@ const epochSamples = 16
 type ingress struct {
 	spec     *functions.Ingress
 	source   router.Ingress
-	routes   []route                              // per topic of spec
+	routes   []plan.Route                         // per topic of spec
 	consumed map[router.Partition]router.Position // past the last record taken
 	lag      map[router.Partition]int64
 	cluster  int // for dead letters; index into program.clusters
@@ -67,13 +68,6 @@ func (t *task) settle() {
 	}
 }
 
-// route is where the records of one ingress topic go.
-type route struct {
-	targets   []uint16
-	typeExt   []byte // the value type as an extension
-	keyHeader string
-}
-
 // poll takes one fetch and makes messages of its records. Ingress order is kept: a partition belongs to one task, and
 // what it sends to one address goes one way. With nothing in the mailbox the task's own messages pass it by: they go into
 // batches as views of the fetch and have all been run when poll returns, which leaves nothing of them to snapshots.
@@ -116,8 +110,8 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	route := &in.routes[fetch.Topic]
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // of usual records
-	if straight && !in.alone && route.keyHeader == "" && len(route.targets) == 1 {
-		module = t.program.functions[route.targets[0]].module
+	if straight && !in.alone && route.KeyHeader == "" && len(route.Targets) == 1 {
+		module = t.program.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batchMessages))
 	}
 	for records := fetch.Records; len(records) > 0; {
@@ -148,7 +142,7 @@ func usual(r *router.Record) bool {
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
 // holds them back, and none is sampled. It takes a fifteenth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
-	target, size, offset := in.routes[fetch.Topic].targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
+	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := functions.Range(t.id, t.groups, t.tasks)
 	spent := 0
 	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
@@ -196,7 +190,7 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 	}
 	hash := functions.Hash(key)
 	owner := functions.Owner(functions.GroupOf(hash, t.groups), t.groups, t.tasks)
-	for _, target := range route.targets {
+	for _, target := range route.Targets {
 		message.Target = target
 		switch {
 		case owner != t.id:
@@ -217,9 +211,9 @@ func (t *task) place(m *functions.Message, hash uint64) error {
 	if t.queue.ParkIfBlocked(m) {
 		return nil
 	}
-	module := t.program.functions[m.Target].module
+	module := t.program.Functions[m.Target].Module
 	if module < 0 {
-		return t.fail(m, noModule)
+		return t.fail(m, plan.NoModule)
 	}
 	t.batches[module].add(m, hash)
 	return t.callFull(module)
@@ -237,12 +231,12 @@ func (t *task) callFull(module int) error {
 }
 
 // admit finds a record's key, or says what is wrong with the record and what its ingress does about that.
-func admit(spec *functions.Ingress, route *route, record *router.Record) (key []byte, bad string, policy functions.InvalidPolicy) {
+func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (key []byte, bad string, policy functions.InvalidPolicy) {
 	key = record.Key
-	if route.keyHeader != "" {
+	if route.KeyHeader != "" {
 		key = nil
 		for _, h := range record.Headers {
-			if h.Key == route.keyHeader {
+			if h.Key == route.KeyHeader {
 				key = h.Value
 			}
 		}
@@ -268,7 +262,7 @@ func (t *task) reject(in *ingress, fetch *router.Fetch, record *router.Record, b
 		t.stats.skipped.Add(1)
 		return nil
 	case functions.InvalidFail:
-		return fatal(fmt.Errorf("ingress %s, %s: %s; its policy is fail", in.spec.ID, where, bad))
+		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; its policy is fail", in.spec.ID, where, bad))
 	}
 	letter := letter{topic: in.spec.Invalid.DeadLetter, cluster: in.cluster, key: record.Key, value: record.Value, cause: bad, where: where}
 	for _, h := range record.Headers {
@@ -282,8 +276,8 @@ func coordinates(topic string, partition int32, offset int64) string {
 }
 
 // appendOrigin appends what travels with every record of a partition: value type, and coordinates with an offset of 0.
-func appendOrigin(b []byte, route *route, from *router.Partition) []byte {
-	b = append(b, route.typeExt...)
+func appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
+	b = append(b, route.TypeExt...)
 	b = append(b, byte(functions.TagCoordinates), 0, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, uint32(12+len(from.Topic)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(from.ID))

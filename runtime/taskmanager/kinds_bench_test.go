@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -88,7 +89,7 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 				}
 			}
 		}
-		function := &task.program.functions[slices.IndexFunc(task.program.functions, func(f function) bool { return f.name == benchCounter })]
+		function := &task.program.Functions[slices.IndexFunc(task.program.Functions, func(f plan.Function) bool { return f.Name == benchCounter })]
 		sum := 0
 		for n := range keys {
 			key := make([]byte, drawnKeyBytes)
@@ -97,10 +98,10 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 			entries := []statestore.Entry{{Group: functions.GroupOf(hash, task.groups), Hash: hash, Key: key}}
 			var err error
 			if kind == "sum" {
-				entries[0].State = function.states[0]
+				entries[0].State = function.States[0]
 				err = task.state.Read(task.now, entries)
 			} else {
-				entries, err = task.mapEntries(key, function.maps[0])
+				entries, err = task.mapEntries(key, function.Maps[0])
 			}
 			if err != nil || len(entries) == 0 {
 				t.Fatalf("%s: %s has %d entries, error %v", kind, key, len(entries), err)

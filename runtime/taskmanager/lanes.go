@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -33,7 +34,7 @@ const (
 type laneRecovery struct {
 	id      string
 	task    int
-	cluster *cluster
+	cluster *plan.Cluster
 	known   *checkpoint.Lane // as the manifest names it; nil for one that it does not name
 	own     bool
 }
@@ -79,7 +80,7 @@ func (w *worker) openLane(ctx context.Context, d *wire.Deploy, r *laneRecovery) 
 	if err != nil {
 		return nil, nil, err
 	}
-	lane, err := r.cluster.egress.Lane(r.id)
+	lane, err := r.cluster.Egress.Lane(r.id)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open lane %s: %w", r.id, err)
 	}
@@ -108,15 +109,15 @@ func (w *worker) lanes(d *wire.Deploy) ([]laneRecovery, error) {
 	}
 	var lanes []laneRecovery
 	for _, t := range w.local {
-		for _, c := range w.program.clusters {
-			id := w.laneID(c, t.id)
+		for _, c := range w.program.Clusters {
+			id := c.LaneID(t.id)
 			lanes = append(lanes, laneRecovery{id: id, task: t.id, cluster: c, known: known[id], own: true})
 		}
 	}
 	// Tasks of a scale that was taken back may have left transactions open, in lanes that no manifest names. Who has the first task ends them.
 	for task := d.Version.Job.Parallelism; task < d.Widest && slices.Contains(d.Tasks, 0); task++ {
-		for _, c := range w.program.clusters {
-			if id := w.laneID(c, task); known[id] == nil {
+		for _, c := range w.program.Clusters {
+			if id := c.LaneID(task); known[id] == nil {
 				lanes = append(lanes, laneRecovery{id: id, task: task, cluster: c})
 			}
 		}
@@ -124,14 +125,14 @@ func (w *worker) lanes(d *wire.Deploy) ([]laneRecovery, error) {
 	for i := range d.Orphans {
 		orphan := &d.Orphans[i]
 		found := false
-		for _, c := range w.program.clusters {
-			if c.key == orphan.Cluster {
+		for _, c := range w.program.Clusters {
+			if c.Key == orphan.Cluster {
 				lanes = append(lanes, laneRecovery{id: orphan.ID, task: orphan.Task, cluster: c, known: orphan})
 				found = true
 			}
 		}
 		if !found && len(orphan.Outboxes) > 0 {
-			return nil, fatal(fmt.Errorf("lane %s owes %d outboxes to a Kafka cluster that version %d no longer names: roll back, let it publish, deploy again",
+			return nil, plan.Fatal(fmt.Errorf("lane %s owes %d outboxes to a Kafka cluster that version %d no longer names: roll back, let it publish, deploy again",
 				orphan.ID, len(orphan.Outboxes), d.Version.Number))
 		}
 	}
@@ -180,12 +181,12 @@ func (w *worker) pendingOutboxes(ctx context.Context, d *wire.Deploy, r *laneRec
 
 func (w *worker) brokers() string {
 	var addresses []string
-	for _, c := range w.program.clusters {
-		addresses = append(addresses, addressOf(c.spec))
+	for _, c := range w.program.Clusters {
+		addresses = append(addresses, addressOf(c.Spec))
 	}
 	text := "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
-	for _, c := range w.program.clusters {
-		if cause := delayOf(c.egress); cause != "" {
+	for _, c := range w.program.Clusters {
+		if cause := delayOf(c.Egress); cause != "" {
 			return text + ": " + cause
 		}
 	}
@@ -212,7 +213,7 @@ func (w *worker) divert(outbox [][]byte, refusals []wire.Refused) ([][]byte, err
 		}
 	}
 	if d.Record > index { // the one behind the last is the marker, as earlier releases named it: nothing is to be diverted then
-		return nil, fatal(fmt.Errorf("outbox %d of lane %s has %d records, record %d cannot be diverted", d.Number, d.Lane, index, d.Record))
+		return nil, plan.Fatal(fmt.Errorf("outbox %d of lane %s has %d records, record %d cannot be diverted", d.Number, d.Lane, index, d.Record))
 	}
 	return rewritten, nil
 }
@@ -222,7 +223,7 @@ func (w *worker) divert(outbox [][]byte, refusals []wire.Refused) ([][]byte, err
 // and what is left out is nowhere else.
 func (w *worker) diverted(r router.EgressRecord, refusals []wire.Refused) router.EgressRecord {
 	l := letter{
-		topic: w.program.letterTopic(), key: r.Key, value: r.Value, ext: slices.Clone(r.Ext),
+		topic: w.program.DefaultDeadLetter(), key: r.Key, value: r.Value, ext: slices.Clone(r.Ext),
 		cause: refusals[0].Cause, where: "egress topic " + string(r.Topic), function: "diverted",
 	}
 	for _, refused := range refusals {
@@ -250,13 +251,4 @@ func header(ext []byte, name string) (last string) {
 		}
 	}
 	return last
-}
-
-// letterTopic is where a diverted record goes, and a message for a function that no module has any more: the dead-letter
-// topic of the job's first module.
-func (p *program) letterTopic() string {
-	if len(p.job.Modules) == 0 {
-		return ""
-	}
-	return p.job.Modules[0].DeadLetter
 }

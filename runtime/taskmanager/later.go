@@ -140,10 +140,10 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 // timerBatch is the batch for a timer, which is what an address sends to itself under a token, and nil for other messages.
 func (t *task) timerBatch(d *timers.Delayed) *batch {
 	m := &d.Message
-	if !d.IsTimer() || int(m.Target) >= len(t.program.functions) {
+	if !d.IsTimer() || int(m.Target) >= len(t.program.Functions) {
 		return nil
 	}
-	module := t.program.functions[m.Target].module
+	module := t.program.Functions[m.Target].Module
 	if module < 0 {
 		return nil // the mailbox is where such messages fail
 	}

@@ -138,7 +138,7 @@ func (w *worker) introduce() {
 		r.Tasks = append(r.Tasks, t.id)
 	}
 	if w.program != nil {
-		r.Version = w.program.version
+		r.Version = w.program.Version
 	}
 	w.send(r)
 }

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -27,59 +28,59 @@ type living struct {
 }
 
 // home is the address at which a group finds a list, with its hash: its own, or the one that its key group shares.
-func (m *Maps) home(group int, s *mapped) (address []byte, hash uint64) {
-	if address, hash = m.address(group), m.batch.groups[group].hash; m.task.program.shares(s.state) {
-		address = m.task.home(address, s.state)
+func (m *Maps) home(group int, s *plan.Collection) (address []byte, hash uint64) {
+	if address, hash = m.address(group), m.batch.groups[group].hash; m.task.program.Shared(s.State) {
+		address = m.task.home(address, s.State)
 		hash = functions.Hash(address)
 	}
 	return address, hash
 }
 
 // span is where a list is, as the running message sees it.
-func (m *Maps) span(group int, s *mapped) (first, length int64) {
+func (m *Maps) span(group int, s *plan.Collection) (first, length int64) {
 	address, hash := m.home(group, s)
-	value, _ := m.look(group, s.state, hash, address)
+	value, _ := m.look(group, s.State, hash, address)
 	first, length = functions.ParseSpan(value)
-	if s.millis == 0 || length == 0 {
+	if s.Millis == 0 || length == 0 {
 		return first, length
 	}
-	if a := m.alive; a.group == group && a.state == s.state && first >= a.from { // one call may take all away
+	if a := m.alive; a.group == group && a.state == s.State && first >= a.from { // one call may take all away
 		return first, length
 	}
 	// Entries go in the order in which they came, and where the list is with the last one.
 	gone := func(n int) bool {
 		number := functions.MapNumber(first + int64(n))
-		_, present := m.get(group, s.state, number[:])
+		_, present := m.get(group, s.State, number[:])
 		return !present
 	}
 	n := 0
 	if gone(0) {
 		n = sort.Search(int(length), func(n int) bool { return !gone(n) })
 	}
-	m.alive = living{group: group, state: s.state, from: first + int64(n)}
+	m.alive = living{group: group, state: s.State, from: first + int64(n)}
 	return first + int64(n), length - int64(n)
 }
 
 // listExpires is when the last entry of a list goes, which may be one that is appended: not ahead of those in front of it, also when their time to live was longer.
-func (m *Maps) listExpires(group int, s *mapped, appends bool) int64 {
-	if s.millis == 0 {
+func (m *Maps) listExpires(group int, s *plan.Collection, appends bool) int64 {
+	if s.Millis == 0 {
 		return 0
 	}
 	address, hash := m.home(group, s)
 	expires := int64(0)
-	if w := m.written(s.state, hash, address); w != nil {
+	if w := m.written(s.State, hash, address); w != nil {
 		expires = w.expires
-	} else if _, present := m.read(group, s.state, hash, address); present {
+	} else if _, present := m.read(group, s.State, hash, address); present {
 		expires = m.reads[group].Expires
 	}
 	if appends {
-		expires = max(expires, s.expiry(m.task.now))
+		expires = max(expires, s.Expiry(m.task.now))
 	}
 	return expires
 }
 
 // getListed is an entry by its place, or the length of a list, without a key.
-func (m *Maps) getListed(group int, s *mapped, key []byte) (value []byte, present bool) {
+func (m *Maps) getListed(group int, s *plan.Collection, key []byte) (value []byte, present bool) {
 	first, length := m.span(group, s)
 	if len(key) == 0 {
 		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(length))
@@ -90,11 +91,11 @@ func (m *Maps) getListed(group int, s *mapped, key []byte) (value []byte, presen
 		return nil, false
 	}
 	number := functions.MapNumber(first + at)
-	return m.get(group, s.state, number[:])
+	return m.get(group, s.State, number[:])
 }
 
 // writeList appends an entry to a list, or takes the first one away.
-func (m *Maps) writeList(group, message int, s *mapped, key, value []byte, appends bool) int {
+func (m *Maps) writeList(group, message int, s *plan.Collection, key, value []byte, appends bool) int {
 	address, hash := m.home(group, s)
 	first, length := m.span(group, s)
 	number := functions.MapNumber(first)
@@ -115,7 +116,7 @@ func (m *Maps) writeList(group, message int, s *mapped, key, value []byte, appen
 	}
 	expires := m.listExpires(group, s, appends)
 	m.name = functions.AppendMapEntry(m.name[:0], address, number[:])
-	result := m.put(&mapWrite{group: group, message: message, state: s.state | functions.MapEntries, present: appends, expires: expires,
+	result := m.put(&mapWrite{group: group, message: message, state: s.State | functions.MapEntries, present: appends, expires: expires,
 		hash: functions.Hash(m.name), name: m.name, value: value})
 	if result != 0 {
 		return result
@@ -124,24 +125,24 @@ func (m *Maps) writeList(group, message int, s *mapped, key, value []byte, appen
 	if length > 0 {
 		m.measure = functions.AppendSpan(m.measure, first, length)
 	}
-	return m.put(&mapWrite{group: group, message: message, state: s.state, present: length > 0, expires: expires,
+	return m.put(&mapWrite{group: group, message: message, state: s.State, present: length > 0, expires: expires,
 		hash: hash, name: address, value: m.measure})
 }
 
 // nextListed is MapNext for lists.
-func (m *Maps) nextListed(group int, s *mapped, from []byte, behind bool, out []byte) (n int, work int64) {
+func (m *Maps) nextListed(group int, s *plan.Collection, from []byte, behind bool, out []byte) (n int, work int64) {
 	first, length := m.span(group, s)
 	at, ok := functions.ParseMapNumber(from)
 	if ok && behind {
 		at++
 	}
 	for ; at >= 0 && at < length; at++ {
-		if m.remote != nil && !m.lookAhead(group, s.state, int(length-at), numbersFrom(first+at), &work) {
+		if m.remote != nil && !m.lookAhead(group, s.State, int(length-at), numbersFrom(first+at), &work) {
 			break
 		}
 		work += listedWrite
 		number, place := functions.MapNumber(first+at), functions.MapNumber(at)
-		value, present := m.get(group, s.state, number[:])
+		value, present := m.get(group, s.State, number[:])
 		if !present { // a clock was set back, and others behind it are gone
 			continue
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -357,7 +358,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 // failure words the end of an attempt for the JobManager, which branches on what a restart can heal.
 func failure(attempt wire.Attempt, err error) *wire.Failed {
 	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
-	for _, lasting := range []error{errFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrMarker, router.ErrAuth, router.ErrStart,
+	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrMarker, router.ErrAuth, router.ErrStart,
 		statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
 	}

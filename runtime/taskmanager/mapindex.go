@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -136,19 +137,19 @@ func appendIndex(b, index []byte, moved []statestore.Entry) []byte {
 }
 
 // mapEntries are the entries of an address's map or list that are there, in order.
-func (t *task) mapEntries(address []byte, m mapped) ([]statestore.Entry, error) {
+func (t *task) mapEntries(address []byte, m plan.Collection) ([]statestore.Entry, error) {
 	hash := functions.Hash(address)
 	group := functions.GroupOf(hash, t.groups)
-	index := []statestore.Entry{{Group: group, State: m.state, Hash: hash, Key: address}}
+	index := []statestore.Entry{{Group: group, State: m.State, Hash: hash, Key: address}}
 	if err := t.state.Read(t.now, index); err != nil {
 		return nil, err
 	}
 	var entries []statestore.Entry
 	add := func(key []byte) {
 		name := functions.AppendMapEntry(nil, address, key)
-		entries = append(entries, statestore.Entry{Group: group, State: m.state | functions.MapEntries, Hash: functions.Hash(name), Key: name})
+		entries = append(entries, statestore.Entry{Group: group, State: m.State | functions.MapEntries, Hash: functions.Hash(name), Key: name})
 	}
-	if m.list {
+	if m.List {
 		first, length := functions.ParseSpan(index[0].Value)
 		for n := range length {
 			key := functions.MapNumber(first + n)
@@ -164,7 +165,7 @@ func (t *task) mapEntries(address []byte, m mapped) ([]statestore.Entry, error) 
 }
 
 // clearMap returns what is to be written so that an address's map or list has no entry.
-func (t *task) clearMap(address []byte, m mapped) ([]statestore.Entry, error) {
+func (t *task) clearMap(address []byte, m plan.Collection) ([]statestore.Entry, error) {
 	entries, err := t.mapEntries(address, m)
 	if err != nil || len(entries) == 0 {
 		return nil, err
@@ -172,5 +173,5 @@ func (t *task) clearMap(address []byte, m mapped) ([]statestore.Entry, error) {
 	for i := range entries {
 		entries[i].Present, entries[i].Value = false, nil
 	}
-	return append(entries, statestore.Entry{Group: entries[0].Group, State: m.state, Hash: functions.Hash(address), Key: address}), nil
+	return append(entries, statestore.Entry{Group: entries[0].Group, State: m.State, Hash: functions.Hash(address), Key: address}), nil
 }

@@ -52,14 +52,14 @@ func (k *mapKeys) add(w *mapWrite) {
 // MapNext copies entries in the order of their keys.
 func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (n int, work int64) {
 	s, ok := m.find(group, index)
-	if !ok || s.aggregate != "" {
+	if !ok || s.Aggregate != "" {
 		return abi.MapUnknown, 0
 	}
-	if s.list {
+	if s.List {
 		return m.nextListed(group, s, from, behind, out)
 	}
-	if !m.keys.of(group, s.state) {
-		work = m.list(group, s.state)
+	if !m.keys.of(group, s.State) {
+		work = m.list(group, s.State)
 	}
 	at, found := slices.BinarySearchFunc(m.keys.sorted, from, bytes.Compare)
 	if found && behind {
@@ -67,11 +67,11 @@ func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (
 	}
 	keys := m.keys.sorted[at:]
 	for i, key := range keys {
-		if m.remote != nil && !m.lookAhead(group, s.state, len(keys)-i, func(n int) []byte { return keys[i+n] }, &work) {
+		if m.remote != nil && !m.lookAhead(group, s.State, len(keys)-i, func(n int) []byte { return keys[i+n] }, &work) {
 			break
 		}
 		work += listedWrite
-		value, present := m.get(group, s.state, key)
+		value, present := m.get(group, s.State, key)
 		if !present {
 			continue
 		}

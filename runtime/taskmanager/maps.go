@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -101,21 +102,12 @@ func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
 	}
 }
 
-// mapped is a state that a guest calls for: a map, a list or an aggregate.
-type mapped struct {
-	state     uint16
-	list      bool
-	aggregate string // its type
-	at        int    // its place among the function's aggregates
-	lifetime         // of the entries of a map or a list
-}
-
 // find tells which map a guest means.
-func (m *Maps) find(group, index int) (s *mapped, ok bool) {
+func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
 	if group < 0 || group >= m.batch.groupN {
 		return nil, false
 	}
-	called := m.task.program.functions[m.batch.groups[group].target].called
+	called := m.task.program.Functions[m.batch.groups[group].target].Collections
 	if index < 0 || index >= len(called) {
 		return nil, false
 	}
@@ -211,12 +203,12 @@ func (m *Maps) MapGet(group, index int, key, out []byte) int {
 	var value []byte
 	present := false
 	switch {
-	case s.list:
+	case s.List:
 		value, present = m.getListed(group, s, key)
-	case s.aggregate != "":
-		value, present = m.look(group, s.state, m.batch.groups[group].hash, m.address(group))
+	case s.Aggregate != "":
+		value, present = m.look(group, s.State, m.batch.groups[group].hash, m.address(group))
 	default:
-		if value, present = m.get(group, s.state, key); present && s.idle {
+		if value, present = m.get(group, s.State, key); present && s.AfterUse {
 			if refused := m.use(group, index, s, key); refused != 0 {
 				return refused
 			}
@@ -249,18 +241,18 @@ func (m *Maps) write(group, message, index int, key, value []byte, present bool)
 	if len(key) > functions.MaxMapKey {
 		return abi.MapKey
 	}
-	if s.list {
+	if s.List {
 		return m.writeList(group, message, s, key, value, present)
 	}
-	if s.aggregate != "" {
+	if s.Aggregate != "" {
 		return m.give(group, message, s, value, present)
 	}
-	if m.task.program.shares(s.state) {
-		return m.ask(group, message, s.state, key, value, present)
+	if m.task.program.Shared(s.State) {
+		return m.ask(group, message, s.State, key, value, present)
 	}
 	var w mapWrite // field by field, as in batch.add
-	w.group, w.message, w.state, w.listed = group, message, s.state|functions.MapEntries, true
-	w.present, w.expires, w.value = present, s.expiry(m.task.now), value
+	w.group, w.message, w.state, w.listed = group, message, s.State|functions.MapEntries, true
+	w.present, w.expires, w.value = present, s.Expiry(m.task.now), value
 	w.name, w.hash = m.nameOf(group, w.state, key)
 	return m.put(&w)
 }

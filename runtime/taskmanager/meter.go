@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // meter is what one task counts for telemetry beside taskStats: in plain fields of the task's goroutine, published once
@@ -31,7 +32,7 @@ type meter struct {
 
 // counts are the numbers of a task. As published they are immutable but for their slices, which read copies.
 type counts struct {
-	program   *program
+	program   *plan.Plan
 	batches   uint64
 	functions []functionCounts  // by id
 	fuel      map[string]*int64 // by file of the module
@@ -99,18 +100,18 @@ func (m *meter) called(t *task, module int, b *batch, spent int64) {
 }
 
 // fit makes room for the functions of a program.
-func (m *meter) fit(p *program) {
+func (m *meter) fit(p *plan.Plan) {
 	if m.counted.program == p {
 		return
 	}
 	m.counted.program = p
-	if missing := len(p.functions) - len(m.counted.functions); missing > 0 {
+	if missing := len(p.Functions) - len(m.counted.functions); missing > 0 {
 		m.counted.functions = append(m.counted.functions, make([]functionCounts, missing)...)
 	}
-	m.rates = make([]rate, len(p.functions)) // code of another version costs something else
+	m.rates = make([]rate, len(p.Functions)) // code of another version costs something else
 	m.spent = m.spent[:0]
-	for i := range p.job.Modules {
-		m.spent = append(m.spent, m.counted.spentOn(p.job.Modules[i].File))
+	for i := range p.Job.Modules {
+		m.spent = append(m.spent, m.counted.spentOn(p.Job.Modules[i].File))
 	}
 }
 
@@ -167,16 +168,16 @@ func (m *meter) sealed(t *task) {
 	for id := range m.counted.functions {
 		f := &m.counted.functions[id]
 		f.keys, f.bytes = 0, 0
-		for _, state := range t.program.functions[id].states {
+		for _, state := range t.program.Functions[id].States {
 			kept := t.state.State(state)
 			f.keys += kept.Keys
 			f.bytes += kept.Bytes
 		}
-		for _, m := range t.program.functions[id].maps {
-			if t.program.shares(m.state) {
+		for _, m := range t.program.Functions[id].Maps {
+			if t.program.Shared(m.State) {
 				continue // it is no function's
 			}
-			index, entries := t.state.State(m.state), t.state.State(m.state|functions.MapEntries)
+			index, entries := t.state.State(m.State), t.state.State(m.State|functions.MapEntries)
 			f.keys += entries.Keys
 			f.bytes += index.Bytes + entries.Bytes
 		}

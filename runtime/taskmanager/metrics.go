@@ -161,9 +161,9 @@ func (i *instruments) observeTask(o metric.Observer, t *task) {
 	if shown.program == nil {
 		return // it has made no turn yet
 	}
-	tenant := telemetry.Tenant.String(shown.program.job.Namespace)
+	tenant := telemetry.Tenant.String(shown.program.Job.Namespace)
 	for id := range shown.functions {
-		f, name := &shown.functions[id], telemetry.Function.String(shown.program.functions[id].name.String())
+		f, name := &shown.functions[id], telemetry.Function.String(shown.program.Functions[id].Name.String())
 		i.count(o, "weir.function.in", int64(f.messages), job, number, name)
 		i.count(o, "weir.function.failures", int64(f.failures), job, number, name)
 		i.count(o, "weir.function.fuel", f.fuel, job, number, name, tenant)

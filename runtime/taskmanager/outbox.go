@@ -1,11 +1,10 @@
 package taskmanager
 
 import (
-	"fmt"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -40,8 +39,8 @@ func (w *worker) chooseLanes(e *epoch) wire.Drain {
 }
 
 // drainsLittle says that epochs of a version wait for little output before them: those with a fixed interval keep to that.
-func (w *worker) drainsLittle(p *program) bool {
-	return p.job.Checkpoints.Interval == 0 && w.config.LittleBytes > 0
+func (w *worker) drainsLittle(p *plan.Plan) bool {
+	return p.Job.Checkpoints.Interval == 0 && w.config.LittleBytes > 0
 }
 
 // apart says that an epoch's changes and its output are not to share a file.
@@ -74,18 +73,12 @@ func (w *worker) carrier(e *epoch, s *snapshot) int {
 	return s.task
 }
 
-// laneID is the transactional id and marker key of a task's lane in a cluster. It holds the job's uid, so that a job made
-// again under the same name never meets the markers of its predecessor.
-func (w *worker) laneID(c *cluster, task int) string {
-	return fmt.Sprintf("weir-%s-%s-%d", w.attempt.Job, c.key, task)
-}
-
 func (w *worker) laneOutputs(e *epoch) []wire.LaneOutput {
 	outputs := make([]wire.LaneOutput, 0, len(w.publishers))
 	for _, p := range w.publishers {
 		published := p.through() // before the cookie, which may then know of more outboxes but not of fewer
 		outputs = append(outputs, wire.LaneOutput{
-			ID: p.id, Cluster: p.cluster.key, Task: p.task, Cookie: p.lane.Cookie(), Output: len(w.outbox(e, p)) > 0, Published: published,
+			ID: p.id, Cluster: p.cluster.Key, Task: p.task, Cookie: p.lane.Cookie(), Output: len(w.outbox(e, p)) > 0, Published: published,
 		})
 	}
 	return outputs
@@ -99,7 +92,7 @@ func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
 			continue
 		}
 		for cluster, chunks := range s.outboxes {
-			if w.program.clusters[cluster] == p.cluster {
+			if w.program.Clusters[cluster] == p.cluster {
 				outbox = append(outbox, chunks...)
 			}
 		}
@@ -114,7 +107,7 @@ func (w *worker) writeOutboxes(file *checkpoint.Writer, e *epoch) error {
 				continue
 			}
 			task := w.carrier(e, s)
-			if err := file.Section(checkpoint.KindOutbox, task, 0, w.laneID(w.program.clusters[cluster], task), chunks...); err != nil {
+			if err := file.Section(checkpoint.KindOutbox, task, 0, w.program.Clusters[cluster].LaneID(task), chunks...); err != nil {
 				return err
 			}
 		}

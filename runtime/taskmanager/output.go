@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // outboxes collects an epoch's exactly-once output, by cluster, in chunks that are never moved.
@@ -109,7 +110,7 @@ func (t *task) transmit(s *sending) {
 	t.worker.unsent.add()
 	published := t.spans.publish(t)
 	for _, chunk := range s.batch {
-		t.program.clusters[s.cluster].egress.Send(chunk, func(err error) {
+		t.program.Clusters[s.cluster].Egress.Send(chunk, func(err error) {
 			if err != nil {
 				t.worker.fail(fmt.Errorf("send at-least-once output: %w", err))
 				return
@@ -248,14 +249,14 @@ func (t *task) bury(l *letter) error {
 		}
 	}
 	record := router.EgressRecord{Topic: []byte(l.topic), Key: l.key, Value: l.value, Time: t.now, Ext: ext}
-	err := t.program.clusters[l.cluster].egress.Check(&record)
+	err := t.program.Clusters[l.cluster].Egress.Check(&record)
 	if errors.Is(err, router.ErrTooLarge) && !l.cut {
 		less := *l
 		less.strip()
 		return t.bury(&less)
 	}
 	if err != nil {
-		return fatal(fmt.Errorf("dead letter of %s %s to topic %s: %w", l.function, l.where, l.topic, err))
+		return plan.Fatal(fmt.Errorf("dead letter of %s %s to topic %s: %w", l.function, l.where, l.topic, err))
 	}
 	t.emit(l.cluster, functions.ExactlyOnce, &record)
 	return nil

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // reachLimit is how long a Kafka cluster may take to answer before a version that needs it is refused: a broker that restarts is back,
@@ -17,12 +18,12 @@ const reachLimit = 10 * time.Second
 // prepare loads another version's modules and makes every task's instances, so that the switch at the barrier is a swap.
 // It runs beside the worker's loop, which takes what it made.
 func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
-	p, err := w.link(ctx, &c.Version)
+	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.config.Modules)
 	ready := make([]*prepared, len(w.local))
 	for i := range ready {
 		if err == nil {
 			ready[i] = &prepared{program: p}
-			ready[i].invokers, err = p.instances(w.guestLog(w.local[i].id))
+			ready[i].invokers, err = instances(p, w.guestLog(w.local[i].id))
 		}
 	}
 	w.events.Put(func() error {
@@ -35,7 +36,7 @@ func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 			return nil
 		}
 		if err == nil {
-			err = w.program.fitting(p)
+			err = w.program.HandOver(p)
 		}
 		if err == nil && w.asked != c.ID { // it would take the place of a later one
 			err = errors.New("another version was deployed meanwhile")
@@ -63,7 +64,7 @@ func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 // loop, and leaves the tasks alone.
 func (w *worker) rehearse(ctx context.Context, c *wire.Prepare) {
 	answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
-	p, err := w.link(ctx, &c.Version)
+	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.config.Modules)
 	if err != nil {
 		answer.Error = err.Error()
 	} else if err := w.reach(ctx, p); err != nil {
@@ -71,28 +72,28 @@ func (w *worker) rehearse(ctx context.Context, c *wire.Prepare) {
 	}
 	switch {
 	case ctx.Err() != nil: // what it has found says nothing
-		p.unload()
+		p.Close()
 		return
 	case err == nil && answer.Away == "": // the modules stay loaded for that attempt
 		w.events.Put(func() error { w.linked = append(w.linked, p); return nil })
 	default:
-		p.unload()
+		p.Close()
 	}
 	w.send(answer)
 }
 
 // reach returns when every Kafka cluster of a version has answered, or names one that does not.
-func (w *worker) reach(ctx context.Context, p *program) error {
+func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
 	if w.config.Reach == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
 	group, ctx := errgroup.WithContext(ctx)
-	for _, c := range p.clusters {
+	for _, c := range p.Clusters {
 		group.Go(func() error {
-			if err := w.config.Reach(ctx, c.spec); err != nil {
-				return w.manager.noAnswer(c.spec, err)
+			if err := w.config.Reach(ctx, c.Spec); err != nil {
+				return w.manager.noAnswer(c.Spec, err)
 			}
 			return nil
 		})

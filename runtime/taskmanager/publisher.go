@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 type publisher struct {
 	id      string
 	task    int
-	cluster *cluster
+	cluster *plan.Cluster
 	lane    router.Lane
 	inbox   *wire.Inbox[publication]
 	tracing *telemetry.Tracing

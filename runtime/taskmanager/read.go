@@ -48,13 +48,13 @@ func (t *task) awaitOpenEpoch() { t.awaited = t.lastTrigger + 1 }
 // ingress: nobody can tell that the task has not been a little further behind. The value of the read is the last checkpoint of which who asks may have
 // heard, and the task may not have yet. With a fixed interval what is committed may be an hour old.
 func (t *task) mayOvertake(read *functions.Message) bool {
-	return len(read.Value) == 8 && t.program.job.Checkpoints.Interval == 0 && t.stats.lag.Load() > pollRecords &&
+	return len(read.Value) == 8 && t.program.Job.Checkpoints.Interval == 0 && t.stats.lag.Load() > pollRecords &&
 		t.past.has(t.awaited, binary.LittleEndian.Uint64(read.Value))
 }
 
 // committedValues are those of an address in the last checkpoint, with its number; nil when they are not known.
 func (t *task) committedValues(m *functions.Message) (values []wire.Value, number uint64, err error) {
-	function := &t.program.functions[m.Target]
+	function := &t.program.Functions[m.Target]
 	entries := t.places(function, m.Key)
 	known, err := t.state.ReadSealed(t.now, entries)
 	if err != nil || !known {
@@ -66,7 +66,7 @@ func (t *task) committedValues(m *functions.Message) (values []wire.Value, numbe
 	values = valuesOf(function, entries, t.now)
 	for i := range values {
 		// It may have expired behind a record that has found it, also by the time to live that a version before has given it.
-		if !values[i].Present && (t.program.version > 1 || i < len(function.lifetimes) && function.lifetimes[i].millis != 0) {
+		if !values[i].Present && (t.program.Version > 1 || i < len(function.Lifetimes) && function.Lifetimes[i].Millis != 0) {
 			return nil, 0, nil
 		}
 	}

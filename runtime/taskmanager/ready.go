@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -36,7 +37,7 @@ func (l lanes) discard(ctx context.Context) {
 
 // equip recovers lanes of tasks that the next attempt is to have here and this one has not, while this one runs. What cannot be done
 // ahead is for that attempt to meet.
-func (w *worker) equip(ctx context.Context, p *wire.Prepare, clusters []*cluster) {
+func (w *worker) equip(ctx context.Context, p *wire.Prepare, clusters []*plan.Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
 	var mu sync.Mutex // guards ready
@@ -46,8 +47,8 @@ func (w *worker) equip(ctx context.Context, p *wire.Prepare, clusters []*cluster
 	for _, task := range p.Tasks {
 		for _, c := range clusters {
 			group.Go(func() error {
-				id := w.laneID(c, task)
-				lane, err := c.egress.Lane(id)
+				id := c.LaneID(task)
+				lane, err := c.Egress.Lane(id)
 				if err != nil {
 					return err
 				}
@@ -90,9 +91,9 @@ func (w *worker) takeLanes(group *errgroup.Group, m *checkpoint.Manifest) {
 		owing[m.Lanes[i].ID] = len(m.Lanes[i].Outboxes) > 0
 	}
 	for _, t := range w.local {
-		for _, c := range w.program.clusters {
-			id := w.laneID(c, t.id)
-			if lane := left[id]; lane != nil && !owing[id] && c.egress.Adopt(lane) {
+		for _, c := range w.program.Clusters {
+			id := c.LaneID(t.id)
+			if lane := left[id]; lane != nil && !owing[id] && c.Egress.Adopt(lane) {
 				w.ready[id] = lane
 				delete(left, id)
 			}

@@ -43,7 +43,7 @@ func (t *task) planReclaim() {
 // holdsExpiring tells that there are entries of a state that has a time to live in the version that runs, or answers to requests.
 func (t *task) holdsExpiring() bool {
 	held := func(state uint16) bool { return t.state.State(state).Keys > 0 }
-	return held(functions.AnswersState) || slices.ContainsFunc(t.program.expiring, held)
+	return held(functions.AnswersState) || slices.ContainsFunc(t.program.Expiring, held)
 }
 
 // reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back, and memory that others need.

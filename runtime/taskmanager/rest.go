@@ -97,9 +97,9 @@ func (t *task) rest() {
 // invoker is the task's instance of a module, made when it has none.
 func (t *task) invoker(module int) (Invoker, error) {
 	if t.invokers[module] == nil {
-		fresh, err := t.program.modules[module].NewInvoker(t.worker.guestLog(t.id))
+		fresh, err := t.program.Modules[module].NewInvoker(t.worker.guestLog(t.id))
 		if err != nil {
-			return nil, fmt.Errorf("instance of module %s: %w", t.program.job.Modules[module].File, err)
+			return nil, fmt.Errorf("instance of module %s: %w", t.program.Job.Modules[module].File, err)
 		}
 		if guest, ok := fresh.(metered); ok { // a function that always fails begins anew for each message
 			t.account.Charge(quota.Fuel, guest.Fuel())

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -27,7 +28,7 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	started := time.Now()
 	deployed := &wire.Deployed{Attempt: w.attempt}
 	var err error
-	w.program, err = w.link(ctx, &d.Version)
+	w.program, err = plan.Link(ctx, w.attempt.Job, &d.Version, w.config.Modules)
 	w.linked = append(w.linked, w.program)
 	if err != nil {
 		return nil, err
@@ -89,12 +90,12 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 }
 
 func (w *worker) openEgresses(ctx context.Context, group *errgroup.Group, d *wire.Deploy) error {
-	for i, c := range w.program.clusters {
+	for i, c := range w.program.Clusters {
 		compression := map[string]string{}
 		var timeout time.Duration
-		for j := range w.program.job.Egresses {
-			e := &w.program.job.Egresses[j]
-			if wire.ClusterKey(e.Cluster) == c.key {
+		for j := range w.program.Job.Egresses {
+			e := &w.program.Job.Egresses[j]
+			if wire.ClusterKey(e.Cluster) == c.Key {
 				timeout = max(timeout, e.TxnTimeout)
 				for _, topic := range e.Topics {
 					compression[topic] = e.Compression
@@ -102,12 +103,12 @@ func (w *worker) openEgresses(ctx context.Context, group *errgroup.Group, d *wir
 			}
 		}
 		egress, err := w.config.Egress(&EgressRequest{
-			Job: w.job, Cluster: c.spec, Topics: w.program.topics(i), Compression: compression, TxnTimeout: timeout, Tasks: len(d.Tasks), Log: w.log,
+			Job: w.job, Cluster: c.Spec, Topics: w.program.Topics(i), Compression: compression, TxnTimeout: timeout, Tasks: len(d.Tasks), Log: w.log,
 		})
 		if err != nil {
-			return fmt.Errorf("open egress to %s: %w", c.spec.Address, err)
+			return fmt.Errorf("open egress to %s: %w", c.Spec.Address, err)
 		}
-		c.egress = egress
+		c.Egress = egress
 		group.Go(func() error { return w.report(egress.Run(ctx)) })
 	}
 	return nil
@@ -127,7 +128,7 @@ func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.L
 
 // makeTasks makes the tasks with empty state, connected to one another.
 func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.Deploy) error {
-	job := w.program.job
+	job := w.program.Job
 	w.inboxes = make([]*wire.Inbox[[]byte], job.Parallelism)
 	for _, id := range d.Tasks {
 		wake := make(chan struct{}, 1)
@@ -142,15 +143,15 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t := &task{
 			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
-			state: state, program: w.program, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.modules)),
-			outboxes: newOutboxes(len(w.program.clusters)), unacked: newUnacked(len(w.program.clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
+			state: state, program: w.program, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.Modules)),
+			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		t.spill = queue.NewStore(w.spiller, w.limits, id, t.tasks, t.groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
 		t.queue = queue.New(t.spill)
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.tasks, Groups: t.groups, Attempt: t.attempt, Queue: t.queue, Store: t.spill})
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
-		invokers, err := w.program.instances(w.guestLog(id))
+		invokers, err := instances(w.program, w.guestLog(id))
 		if err != nil {
 			return err
 		}
@@ -320,8 +321,8 @@ func (w *worker) restoreUnsent(files snapshots) error {
 // no longer names its cluster is refused, as with a lane that owes output.
 func (w *worker) resend(t *task, key string, body []byte) error {
 	known := false
-	for cluster, c := range w.program.clusters {
-		if c.key != key {
+	for cluster, c := range w.program.Clusters {
+		if c.Key != key {
 			continue
 		}
 		known = true
@@ -334,14 +335,14 @@ func (w *worker) resend(t *task, key string, body []byte) error {
 		}
 	}
 	if !known && len(body) > 0 {
-		return fatal(fmt.Errorf("task %d owes at-least-once output to a Kafka cluster that version %d no longer names: roll back, let it be sent, deploy again",
-			t.id, w.program.version))
+		return plan.Fatal(fmt.Errorf("task %d owes at-least-once output to a Kafka cluster that version %d no longer names: roll back, let it be sent, deploy again",
+			t.id, w.program.Version))
 	}
 	return nil
 }
 
 func (w *worker) owner(key []byte) *task {
-	groups := w.program.job.KeyGroups
+	groups := w.program.Job.KeyGroups
 	return w.taskAt(functions.Owner(functions.GroupOf(functions.Hash(key), groups), groups, w.width))
 }
 
@@ -378,7 +379,7 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 	if err != nil {
 		return err
 	}
-	restored := d.Version.Offsets.Restore(w.program.job, live, retired)
+	restored := d.Version.Offsets.Restore(w.program.Job, live, retired)
 	byIngress := restored.Positions
 	if len(restored.Retired) > 0 {
 		if w.retired, err = json.Marshal(restored.Retired); err != nil {
@@ -386,8 +387,8 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 		}
 	}
 	for _, t := range w.local {
-		for i := range w.program.job.Ingresses {
-			spec := &w.program.job.Ingresses[i]
+		for i := range w.program.Job.Ingresses {
+			spec := &w.program.Job.Ingresses[i]
 			started := (len(byIngress[spec.ID]) > 0 || says[settledSection+spec.ID]) && !says[unsettledSection+spec.ID] && !restored.Partial[spec.ID]
 			source, err := w.config.Ingress(&IngressRequest{
 				Job: w.job, Spec: spec, Task: t.id, Tasks: t.tasks, Positions: byIngress[spec.ID], Started: started, Log: t.log,
@@ -396,7 +397,7 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)
 			}
 			t.ingresses = append(t.ingresses, ingress{
-				spec: spec, source: source, started: started, routes: w.program.routes(spec), cluster: w.program.cluster(spec.Cluster),
+				spec: spec, source: source, started: started, routes: w.program.Routes(spec), cluster: w.program.ClusterIndex(spec.Cluster),
 				consumed: map[router.Partition]router.Position{}, lag: map[router.Partition]int64{},
 			})
 			if t.ingresses[i].timeDependent() {
@@ -408,19 +409,4 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 		}
 	}
 	return nil
-}
-
-func (p *program) routes(spec *functions.Ingress) []route {
-	routes := make([]route, 0, len(spec.Topics))
-	for _, topic := range spec.Topics {
-		r := route{keyHeader: topic.KeyHeader}
-		if topic.ValueType != "" {
-			r.typeExt = functions.AppendExt(nil, functions.TagType, []byte(topic.ValueType))
-		}
-		for _, target := range topic.Targets {
-			r.targets = append(r.targets, p.ids[target.String()])
-		}
-		routes = append(routes, r)
-	}
-	return routes
 }

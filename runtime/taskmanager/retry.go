@@ -15,32 +15,32 @@ func (t *task) fail(m *functions.Message, cause string) error {
 	t.stats.failures.Add(1)
 	t.meter.failed(t, m.Target)
 	t.spans.failed(m, cause)
-	function := &t.program.functions[m.Target]
+	function := &t.program.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values stay as they were, and whoever asked looks for what is left
-		t.logMessage("state is not migrated", "address", short(function.name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))
+		t.logMessage("state is not migrated", "address", short(function.Name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))
 		t.changed()
 		return nil
 	}
 	m.Attempts++
-	if int(m.Attempts) < function.retry.Attempts {
-		wait := function.retry.Backoff << (m.Attempts - 1)
-		if wait > function.retry.MaxBackoff || wait <= 0 {
-			wait = function.retry.MaxBackoff
+	if int(m.Attempts) < function.Retry.Attempts {
+		wait := function.Retry.Backoff << (m.Attempts - 1)
+		if wait > function.Retry.MaxBackoff || wait <= 0 {
+			wait = function.Retry.MaxBackoff
 		}
 		t.queue.Park(m, t.steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
 	text := cause
 	if m.Kind == functions.KindRequest {
-		answer := failureAnswer(function.name.String(), m.Attempts, text)
+		answer := failureAnswer(function.Name.String(), m.Attempts, text)
 		answer.Fuel = t.share
 		if err := t.answer(m, answer); err != nil {
 			return err
 		}
 	}
 	letter := letter{
-		topic: function.deadLetter, cluster: t.program.deadLetterCluster, key: m.Key, value: m.Value, ext: headersOf(m.Ext), cause: text, where: origin(m.Ext),
-		function: function.name.String(), address: string(m.Key), attempts: int(m.Attempts),
+		topic: function.DeadLetter, cluster: t.program.DeadLetterCluster, key: m.Key, value: m.Value, ext: headersOf(m.Ext), cause: text, where: origin(m.Ext),
+		function: function.Name.String(), address: string(m.Key), attempts: int(m.Attempts),
 		kind: m.Kind, idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), valueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {

@@ -9,7 +9,7 @@ import (
 
 func TestAClockThatIsSetBackHoldsNoFailedMessageUp(t *testing.T) {
 	task := relayTask(t)
-	task.program.functions[0].retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
+	task.program.Functions[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
 	if err := task.fail(&functions.Message{Key: []byte("ann")}, "busy"); err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,8 @@ import (
 // openSchedules opens the schedules that a task reads: those whose address it owns. So one task has each, however many there
 // are, and a run never leaves it.
 func (w *worker) openSchedules(t *task, positions map[string][]router.Position) error {
-	for i := range w.program.job.Schedules {
-		s := &w.program.job.Schedules[i]
+	for i := range w.program.Job.Schedules {
+		s := &w.program.Job.Schedules[i]
 		if w.owner([]byte(s.Key)) != t {
 			continue
 		}
@@ -24,7 +24,7 @@ func (w *worker) openSchedules(t *task, positions map[string][]router.Position) 
 			return fmt.Errorf("open schedule %s: %w", s.ID, err)
 		}
 		t.ingresses = append(t.ingresses, ingress{
-			spec: spec, source: source, routes: w.program.routes(spec), timed: true, alone: s.Overlap == functions.OverlapSkip,
+			spec: spec, source: source, routes: w.program.Routes(spec), timed: true, alone: s.Overlap == functions.OverlapSkip,
 			consumed: map[router.Partition]router.Position{}, lag: map[router.Partition]int64{},
 		})
 	}
@@ -37,7 +37,7 @@ func (t *task) overlaps(in *ingress, record *router.Record) bool {
 	if waits(in, record.Key, t.queue.Chunks()) {
 		return true
 	}
-	return waits(in, record.Key, t.queue.Parked(in.routes[0].targets[0], record.Key))
+	return waits(in, record.Key, t.queue.Parked(in.routes[0].Targets[0], record.Key))
 }
 
 func waits(in *ingress, key []byte, queued [][]byte) bool {
@@ -49,7 +49,7 @@ func waits(in *ingress, key []byte, queued [][]byte) bool {
 				return false // who takes it out says so
 			}
 			// A topic may have the schedule's name.
-			if m.Kind == functions.KindIngress && m.Target == in.routes[0].targets[0] && bytes.Equal(m.Key, key) && originTopic(m.Ext) == in.spec.ID {
+			if m.Kind == functions.KindIngress && m.Target == in.routes[0].Targets[0] && bytes.Equal(m.Key, key) && originTopic(m.Ext) == in.spec.ID {
 				return true
 			}
 			chunk = chunk[n:]

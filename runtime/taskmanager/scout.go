@@ -62,7 +62,7 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 		return 0, 0
 	}
 	if t.scouts == nil {
-		t.scouts = make([]scout, len(t.program.modules))
+		t.scouts = make([]scout, len(t.program.Modules))
 	}
 	s := &t.scouts[module]
 	if s.paused > 0 {
@@ -73,7 +73,7 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 		return 0, 0
 	}
 	if s.invoker == nil {
-		fresh, err := t.program.modules[module].NewInvoker(func(int, []byte) {})
+		fresh, err := t.program.Modules[module].NewInvoker(func(int, []byte) {})
 		if err != nil { // the batch needs none
 			s.fail()
 			return 0, 0

@@ -168,7 +168,7 @@ func failScouts(t *testing.T, module loaded) {
 	near, far := kindOf(t, module, "entry", afarKeys), kindOf(t, module, "entry", afarKeys)
 	moveAfar(far)
 	scouts := &counted{Module: module, broken: true}
-	far.program.modules[0] = scouts
+	far.program.Modules[0] = scouts
 	const fetches = 2 * scoutPause / fetchBatches
 	if got, want := runFetches(t, far, fetches), runFetches(t, near, fetches); !maps.Equal(got, want) || far.stats.failures.Load() > 0 {
 		t.Errorf("the state differs from that without a scout, or %d messages have failed", far.stats.failures.Load())
@@ -182,7 +182,7 @@ func restWithScout(t *testing.T, module loaded) {
 	far := kindOf(t, module, "entry", afarKeys)
 	moveAfar(far)
 	scouts := &counted{Module: module}
-	far.program.modules[0] = scouts
+	far.program.Modules[0] = scouts
 	runFetches(t, far, 1)
 	if lines := far.worker.logs.from(1); len(lines) > 0 {
 		t.Errorf("a scout has logged %v", lines)
@@ -196,7 +196,7 @@ func restWithScout(t *testing.T, module loaded) {
 func walkAfar(t *testing.T, task *task) {
 	runFetches(t, task, 1)
 	var b batch
-	m := functions.Message{Target: task.program.ids[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
+	m := functions.Message{Target: task.program.IDs[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
 	putKey(m.Key, 0)
 	b.add(&m, functions.Hash(m.Key))
 	walk := func() string {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -17,8 +18,8 @@ func untyped(m *functions.Message) bool {
 
 // encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message. It says how many these were.
 // BenchmarkEngine pays for it: see abi.Batch.Single.
-func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []statestore.Entry) int {
-	if f.travelling != 1 {
+func (t *task) encodeSingles(b *batch, f *plan.Function, groups []group, entries []statestore.Entry) int {
+	if f.Inline != 1 {
 		return 0
 	}
 	var single abi.Message
@@ -27,7 +28,7 @@ func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []st
 		if g.count != 1 || g.target != groups[0].target {
 			return i
 		}
-		m, state := b.message(g), &entries[i*len(f.reads)]
+		m, state := b.message(g), &entries[i*len(f.Reads)]
 		if single.Type = nil; !untyped(m) {
 			single.Type = functions.Ext(m.Ext, functions.TagType)
 		}
@@ -35,7 +36,7 @@ func (t *task) encodeSingles(b *batch, f *function, groups []group, entries []st
 			return i
 		}
 		t.convert(m, &single)
-		b.encoder.Single(f.index, m.Key, state.Value, &single)
+		b.encoder.Single(f.Index, m.Key, state.Value, &single)
 	}
 	return len(groups)
 }
@@ -81,9 +82,9 @@ func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
 	if !ok || from == to {
 		return 0, nil
 	}
-	function := &t.program.functions[b.groups[from].target]
+	function := &t.program.Functions[b.groups[from].target]
 	if first.Sets() {
-		if index, value := first.State(); index >= function.travelling || len(value) > partBytes {
+		if index, value := first.State(); index >= function.Inline || len(value) > partBytes {
 			return 0, nil
 		}
 	}
@@ -118,11 +119,11 @@ func (t *task) carryOut(b *batch, run []abi.Single, from int) {
 }
 
 func (t *task) setAll(b *batch, run []abi.Single, groups []group) {
-	function, before := &t.program.functions[groups[0].target], len(t.writes)
+	function, before := &t.program.Functions[groups[0].target], len(t.writes)
 	index, _ := run[0].State()
 	t.writes = slices.Grow(t.writes, len(run))[:before+len(run)]
-	writes, expires := t.writes[before:][:len(run)], function.lifetimes.expiry(index, t.now)
-	b.name(writes, 1, groups, function.states[index], t.groups)
+	writes, expires := t.writes[before:][:len(run)], function.Lifetimes.Expiry(index, t.now)
+	b.name(writes, 1, groups, function.States[index], t.groups)
 	for i, s := range run {
 		e := &writes[i]
 		_, e.Value = s.State()
@@ -136,8 +137,8 @@ func (t *task) emitAll(run []abi.Single) {
 		payload += s.Payload()
 	}
 	t.emitted += uint64(len(run) - 1)
-	records := router.NewPlainEgress(to.topic, t.now)
-	room := t.outputRoom(to.cluster, to.delivery, records.Size(len(run), payload), payload)
+	records := router.NewPlainEgress(to.Topic, t.now)
+	room := t.outputRoom(to.Cluster, to.Delivery, records.Size(len(run), payload), payload)
 	at := 0
 	for _, s := range run {
 		both, key := s.KeyValue()
@@ -161,9 +162,9 @@ func (n *named) room(s abi.Single) int {
 	switch kind := s.Kind(); {
 	case kind == 0:
 		return 0
-	case kind == abi.Egress && n.egress != nil && n.egress.id == string(s.Target()):
+	case kind == abi.Egress && n.egress != nil && n.egress.ID == string(s.Target()):
 		return n.fits
-	case kind == abi.Send && n.function != nil && string(n.function.nameBytes) == string(s.Target()):
+	case kind == abi.Send && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
 		return maxKeyBytes
 	}
 	return -1

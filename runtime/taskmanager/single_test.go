@@ -142,7 +142,7 @@ func made(t *testing.T, give func(*task, *ingress) error) map[string]any {
 		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 	}})
 	task.tasks, task.exchange = 2, exchange.New(exchange.Config{Tasks: 2, Groups: task.groups, Queue: task.queue, Store: task.spill}) // without credit
-	task.now, task.program.clusters[0].egress = 1e6, &shortKeys{}
+	task.now, task.program.Clusters[0].Egress = 1e6, &shortKeys{}
 	if err := errors.Join(give(task, &task.ingresses[0]), task.callAll()); err != nil {
 		t.Fatal(err)
 	}

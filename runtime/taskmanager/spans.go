@@ -139,7 +139,7 @@ func (s *spans) begin(t *task, b *batch) {
 
 // invocation begins the span of a message in a batch of so many.
 func (s *spans) invocation(t *task, m *functions.Message, batch int, parent functions.Trace, since time.Time) trace.Span {
-	function := t.program.functions[m.Target].name.String()
+	function := t.program.Functions[m.Target].Name.String()
 	attributes := make([]attribute.KeyValue, 0, 11)
 	attributes = append(attributes, jobKey.String(t.worker.job), taskKey.Int(t.id), functionKey.String(function),
 		attemptKey.Int(int(m.Attempts)+1), waitKey.Float64(time.Since(since).Seconds()), batchKey.Int(batch))

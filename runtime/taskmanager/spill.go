@@ -1,6 +1,10 @@
 package taskmanager
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+)
 
 // SpillConfig says when messages that wait leave memory for files of the checkpoint storage, and how many may.
 type SpillConfig struct {
@@ -19,9 +23,9 @@ func (t *task) overrun() error {
 		id, ok = t.exchange.LastSpilled()
 	}
 	target := "an unknown function"
-	if ok && int(id) < len(t.program.functions) {
-		target = t.program.functions[id].name.String()
+	if ok && int(id) < len(t.program.Functions) {
+		target = t.program.Functions[id].Name.String()
 	}
-	return fatal(fmt.Errorf("task %d has spilled more than %d bytes of messages to disk (most recently for %s); check for a cycle between functions that produces more messages than it consumes",
+	return plan.Fatal(fmt.Errorf("task %d has spilled more than %d bytes of messages to disk (most recently for %s); check for a cycle between functions that produces more messages than it consumes",
 		t.id, limit, target))
 }

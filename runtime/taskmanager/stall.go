@@ -21,8 +21,8 @@ func (w *worker) delays() (causes []string) {
 			causes = append(causes, cause)
 		}
 	}
-	for _, c := range w.program.clusters {
-		add(c.egress)
+	for _, c := range w.program.Clusters {
+		add(c.Egress)
 	}
 	for _, t := range w.local {
 		for i := range t.ingresses {

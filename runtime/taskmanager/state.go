@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -122,14 +123,14 @@ func (t *task) settleState() error { return t.state.Write(nil) }
 
 // serveState makes the edits that a message asks for, all or none, and answers with the state that there is then.
 func (t *task) serveState(m *functions.Message) error {
-	function := &t.program.functions[m.Target]
-	if function.module < 0 {
-		t.hold(m, router.Answer{Status: http.StatusNotFound, Problem: unknownFunction(function.name)})
+	function := &t.program.Functions[m.Target]
+	if function.Module < 0 {
+		t.hold(m, router.Answer{Status: http.StatusNotFound, Problem: unknownFunction(function.Name)})
 		return nil
 	}
 	edits := functions.Ext(m.Ext, functions.TagEdit)
 	if edits != nil {
-		refused, err := t.edit(m, edits, function.specs, t.places(function, m.Key))
+		refused, err := t.edit(m, edits, function.Specs, t.places(function, m.Key))
 		if err != nil {
 			return err
 		}
@@ -143,18 +144,18 @@ func (t *task) serveState(m *functions.Message) error {
 		return err
 	}
 	values := valuesOf(function, places, t.now)
-	if edits == nil && len(function.maps) == 0 {
+	if edits == nil && len(function.Maps) == 0 {
 		return t.answerRead(m, places, values)
 	}
-	for _, id := range function.maps {
-		items, err := t.mapEntries(t.home(m.Key, id.state), id)
+	for _, id := range function.Maps {
+		items, err := t.mapEntries(t.home(m.Key, id.State), id)
 		if err != nil {
 			return err
 		}
-		v := wire.Value{Name: function.specs[len(values)].Name, Type: function.specs[len(values)].Type, Present: len(items) > 0}
+		v := wire.Value{Name: function.Specs[len(values)].Name, Type: function.Specs[len(values)].Type, Present: len(items) > 0}
 		if size := sizeOf(items); size > shownBytes { // ahead of any copy of it
 			if edits == nil {
-				t.hold(m, router.Answer{Status: http.StatusUnprocessableEntity, Problem: tooLarge(function.name, size)})
+				t.hold(m, router.Answer{Status: http.StatusUnprocessableEntity, Problem: tooLarge(function.Name, size)})
 				return nil
 			}
 			items = nil // who edits another state is not told of this one
@@ -170,10 +171,10 @@ func (t *task) serveState(m *functions.Message) error {
 }
 
 // places are where a function has its values for a key, in the order of its states.
-func (t *task) places(function *function, key []byte) []statestore.Entry {
+func (t *task) places(function *plan.Function, key []byte) []statestore.Entry {
 	hash := functions.Hash(key)
-	entries := make([]statestore.Entry, len(function.states))
-	for i, id := range function.states {
+	entries := make([]statestore.Entry, len(function.States))
+	for i, id := range function.States {
 		entries[i] = statestore.Entry{Group: functions.GroupOf(hash, t.groups), State: id, Hash: hash, Key: key}
 	}
 	return entries
@@ -233,7 +234,7 @@ func (t *task) edit(m *functions.Message, edits []byte, specs []functions.StateS
 				Detail: fmt.Sprintf("the version that runs has no state %q in this function; nothing was changed", v.Name)}, nil
 		}
 		if at >= len(places) { // the JobManager lets maps be deleted only
-			cleared, err := t.clearMap(m.Key, t.program.functions[m.Target].maps[at-len(places)])
+			cleared, err := t.clearMap(m.Key, t.program.Functions[m.Target].Maps[at-len(places)])
 			if err != nil {
 				return nil, err
 			}
@@ -241,7 +242,7 @@ func (t *task) edit(m *functions.Message, edits []byte, specs []functions.StateS
 			continue
 		}
 		write := places[at]
-		write.Present, write.Value, write.Expires = v.Present, v.Bytes, t.program.functions[m.Target].lifetimes.expiry(at, t.now)
+		write.Present, write.Value, write.Expires = v.Present, v.Bytes, t.program.Functions[m.Target].Lifetimes.Expiry(at, t.now)
 		writes = append(writes, write)
 	}
 	t.changed()

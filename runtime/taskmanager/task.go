@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -49,7 +50,7 @@ type task struct {
 	orders   []command
 
 	state      statestore.Backend
-	program    *program
+	program    *plan.Plan
 	invokers   []Invoker // per module of program; nil while the task rests
 	ahead      ahead
 	scouts     []scout   // per module of program, once a batch has had a remote backend

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -94,11 +95,11 @@ func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingres
 	d := &wire.Deploy{Version: wire.Version{Job: job, Dictionary: new(functions.Dictionary).Extend(&job)}, Tasks: []int{0}, Manifest: &checkpoint.Manifest{}}
 	w := newWorker(m, d, func() {})
 	var err error
-	if w.program, err = w.link(b.Context(), &d.Version); err != nil {
+	if w.program, err = plan.Link(b.Context(), w.attempt.Job, &d.Version, w.config.Modules); err != nil {
 		b.Fatal(err)
 	}
-	for _, c := range w.program.clusters {
-		c.egress = sink{}
+	for _, c := range w.program.Clusters {
+		c.Egress = sink{}
 	}
 	if err := errors.Join(w.makeTasks(b.Context(), new(errgroup.Group), d), w.openIngresses(d, nil)); err != nil {
 		b.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -49,21 +50,21 @@ type worker struct {
 	events    *wire.Inbox[func() error] // from goroutines of this worker, to be run in its loop
 	failure   chan error                // capacity 1: the first error ends the attempt
 
-	program    *program
-	callable   atomic.Pointer[program] // that calls are for, for the front
-	running    atomic.Pointer[[]*task] // all tasks by number, for the front; nil before Start
+	program    *plan.Plan
+	callable   atomic.Pointer[plan.Plan] // that calls are for, for the front
+	running    atomic.Pointer[[]*task]   // all tasks by number, for the front; nil before Start
 	local      []*task
 	inboxes    []*wire.Inbox[[]byte] // by task number; nil of tasks elsewhere
 	exchange   *wire.Exchange        // with tasks in other processes; nil without
 	publishers []*publisher
 	ready      lanes  // of no task yet
 	began      uint64 // the manifest that the attempt began from
-	upcoming   *program
-	preparing  int        // versions that are being prepared
-	asked      uint64     // which of them is to take over: the last
-	linked     []*program // all whose modules are held
-	switched   int        // version that a trigger has switched the tasks to
-	settled    int        // version that has a commit of this attempt
+	upcoming   *plan.Plan
+	preparing  int          // versions that are being prepared
+	asked      uint64       // which of them is to take over: the last
+	linked     []*plan.Plan // all whose modules are held
+	switched   int          // version that a trigger has switched the tasks to
+	settled    int          // version that has a commit of this attempt
 	logs       *logRing
 	letters    letterLog
 	latency    latency
@@ -183,7 +184,7 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.start(ctx, group)
 	case *wire.Prepare:
 		if c.Restart {
-			clusters, before := w.program.clusters, w.ready
+			clusters, before := w.program.Clusters, w.ready
 			w.ready = lanes{} // those of a plan that came to nothing may be fenced by now
 			group.Go(func() error {
 				before.close(w.log)
@@ -235,7 +236,7 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 // may be told of the commit before this worker is. When the epoch fails tasks keep the version, and the next one commits it.
 func (w *worker) switchTo(version int) {
 	w.switched = version
-	if w.upcoming != nil && w.upcoming.version == version {
+	if w.upcoming != nil && w.upcoming.Version == version {
 		w.callable.Store(w.upcoming)
 		w.manager.front.open(w, w.upcoming)
 	}
@@ -358,7 +359,7 @@ func (w *worker) functionID(name string) (uint16, bool) {
 	if p == nil {
 		return 0, false
 	}
-	id, ok := p.ids[name]
+	id, ok := p.IDs[name]
 	return id, ok
 }
 
@@ -368,8 +369,8 @@ func (w *worker) callee(name string) (uint16, bool) {
 	if p == nil {
 		return 0, false
 	}
-	id, known := p.ids[name]
-	return id, known && p.functions[id].module >= 0
+	id, known := p.IDs[name]
+	return id, known && p.Functions[id].Module >= 0
 }
 
 // fold makes one base, or one delta, out of files, in background and within its own goroutine.
@@ -427,15 +428,15 @@ func (w *worker) close(ctx context.Context) {
 	}
 	w.leaveState()
 	for _, p := range w.linked {
-		p.unload()
+		p.Close()
 	}
 	if w.program != nil {
-		for _, c := range w.program.clusters {
-			if c.egress == nil {
+		for _, c := range w.program.Clusters {
+			if c.Egress == nil {
 				continue
 			}
-			if err := c.egress.Close(); err != nil {
-				w.log.Warn("egress left open", "cluster", c.key, "err", err)
+			if err := c.Egress.Close(); err != nil {
+				w.log.Warn("egress left open", "cluster", c.Key, "err", err)
 			}
 		}
 	}

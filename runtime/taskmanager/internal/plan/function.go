@@ -1,0 +1,107 @@
+package plan
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// Function is one function type of a job.
+type Function struct {
+	Name      functions.TypeName
+	NameBytes []byte
+	Module    int    // index into Plan.Modules; -1 if only earlier versions have the function
+	Index     uint16 // position in the module's description
+
+	States    []uint16              // IDs of the value states in declaration order, then of the aggregates
+	Inline    int                   // number of value states, which are sent with each batch
+	Reads     []uint16              // the States to read before a call; aggregates only to renew their TTL
+	Lifetimes Lifetimes             // parallel to States
+	Specs     []functions.StateSpec // parallel to States, followed by Maps
+
+	Maps             []Collection // maps and lists
+	Collections      []Collection // maps, lists and aggregates in declaration order
+	HasOperatorLists bool
+
+	Retry      functions.Retry
+	DeadLetter string
+	migrates   bool // accepts messages of KindMigrate
+}
+
+// Collection is a state that a guest accesses through host calls: a map, a list or an aggregate.
+type Collection struct {
+	State     uint16
+	List      bool
+	Aggregate string // the aggregate's type; empty for maps and lists
+	At        int    // position among the function's aggregates
+	Lifetime         // of map and list entries
+}
+
+// NoModule is the failure cause of a message whose function was removed while it waited.
+const NoModule = "no module in the job's current version has this function"
+
+// Rejects returns why a message, which may predate this version, cannot run. It returns "" if it
+// can.
+func (f *Function) Rejects(m *functions.Message) string {
+	switch {
+	case f.Module < 0:
+		return NoModule
+	case m.Kind == functions.KindMigrate && !f.migrates: // the module might treat it as a call
+		return "the job's current version has no migration for this function"
+	}
+	return ""
+}
+
+func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions.Dictionary) error {
+	if module.Description == nil {
+		return fmt.Errorf("module %s has no description", module.File)
+	}
+	for index, spec := range module.Description.Functions {
+		id, known := dictionary.FunctionID(spec.Type)
+		if !known {
+			return fmt.Errorf("function %s is not in the job's dictionary", spec.Type)
+		}
+		f := &p.Functions[id]
+		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
+		if override, ok := module.Overrides[spec.Type.String()]; ok {
+			f.Retry = override
+		}
+		var aggregates, maps []functions.StateSpec
+		var ids []uint16
+		for _, state := range spec.States {
+			stateID, known := dictionary.StateID(state.Owner(spec.Type), state.Name)
+			if !known {
+				return fmt.Errorf("state %q of %s is not in the job's dictionary", state.Name, spec.Type)
+			}
+			if state.Expires != nil {
+				p.Expiring = append(p.Expiring, stateID, stateID|functions.MapEntries)
+			}
+			if state.Shared() {
+				p.shared = append(p.shared, stateID)
+				f.HasOperatorLists = f.HasOperatorLists || !state.Broadcast()
+			}
+			if functions.Aggregated(state.Type) {
+				f.Collections = append(f.Collections, Collection{State: stateID, Aggregate: state.Type, At: len(ids)})
+				ids, aggregates = append(ids, stateID), append(aggregates, state)
+				continue
+			}
+			if key, _, ok := state.Map(); ok {
+				m := Collection{State: stateID, List: key == functions.List, Lifetime: lifetimeOf(state.Expires)}
+				f.Collections, f.Maps, maps = append(f.Collections, m), append(f.Maps, m), append(maps, state)
+				continue
+			}
+			f.States = append(f.States, stateID)
+			f.Specs = append(f.Specs, state)
+		}
+		f.Inline = len(f.States)
+		f.States, f.Specs = append(f.States, ids...), append(f.Specs, aggregates...)
+		f.Lifetimes, f.Reads = lifetimesOf(f.Specs), f.States[:f.Inline]
+		if f.Lifetimes != nil && f.Lifetimes[f.Inline:].renewed() {
+			f.Reads = f.States
+		}
+		f.Specs = append(f.Specs, maps...)
+		p.HasCollections, p.HasOperatorLists = p.HasCollections || len(f.Collections) > 0, p.HasOperatorLists || f.HasOperatorLists
+		p.Renews = p.Renews || f.Lifetimes.renewed()
+	}
+	return nil
+}

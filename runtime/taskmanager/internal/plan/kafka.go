@@ -1,0 +1,132 @@
+package plan
+
+import (
+	"strconv"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// Egress is a destination that functions address by ID.
+type Egress struct {
+	ID       string
+	Cluster  int
+	Delivery functions.Delivery
+	Topic    []byte
+	topics   map[string]bool
+}
+
+// Allows reports whether functions may write to topic through this egress.
+func (e *Egress) Allows(topic []byte) bool { return e.topics[string(topic)] }
+
+// Cluster is a Kafka cluster that a job writes to.
+type Cluster struct {
+	Key    string
+	Spec   functions.Cluster
+	Egress router.Egress // set by the worker before tasks start
+
+	lanePrefix string
+}
+
+// LaneID returns the transactional ID and marker key of a task's lane. It contains the job's UID,
+// so a job that is recreated under the same name never sees its predecessor's markers.
+func (c *Cluster) LaneID(task int) string { return c.lanePrefix + strconv.Itoa(task) }
+
+// linkEgresses collects the clusters of the egresses, then those of the ingresses, which receive
+// dead letters.
+func (p *Plan) linkEgresses(job *functions.Job) {
+	for i := range job.Egresses {
+		e := &job.Egresses[i]
+		target := &Egress{ID: e.ID, Cluster: p.ClusterIndex(e.Cluster), Delivery: e.Delivery, Topic: []byte(e.Topic), topics: map[string]bool{}}
+		for _, topic := range e.Topics {
+			target.topics[topic] = true
+		}
+		p.Egresses[e.ID] = target
+	}
+	for i := range job.Ingresses {
+		p.ClusterIndex(job.Ingresses[i].Cluster)
+	}
+	if len(p.Clusters) > 0 {
+		p.DeadLetterCluster = 0
+	}
+}
+
+// ClusterIndex returns the position in Clusters of a cluster that the job names.
+func (p *Plan) ClusterIndex(spec functions.Cluster) int {
+	key := wire.ClusterKey(spec)
+	for i, c := range p.Clusters {
+		if c.Key == key {
+			return i
+		}
+	}
+	p.Clusters = append(p.Clusters, &Cluster{Key: key, Spec: spec})
+	return len(p.Clusters) - 1
+}
+
+// Topics returns the topics that the job writes to in a cluster, including dead-letter topics, with
+// the number of partitions to create. Zero means that the topic must exist.
+func (p *Plan) Topics(cluster int) map[string]int {
+	topics := map[string]int{}
+	for i := range p.Job.Egresses {
+		e := &p.Job.Egresses[i]
+		if p.Clusters[cluster].Key != wire.ClusterKey(e.Cluster) {
+			continue
+		}
+		for _, topic := range e.Topics {
+			topics[topic] = e.Create
+		}
+	}
+	// Every cluster needs these topics, because a refused record is diverted within its own
+	// cluster.
+	letters := map[string]bool{}
+	for i := range p.Job.Modules {
+		letters[p.Job.Modules[i].DeadLetter] = true
+	}
+	for i := range p.Job.Ingresses {
+		if p.Clusters[cluster].Key == wire.ClusterKey(p.Job.Ingresses[i].Cluster) {
+			letters[p.Job.Ingresses[i].Invalid.DeadLetter] = true
+		}
+	}
+	for topic := range letters {
+		if _, declared := topics[topic]; !declared && topic != "" {
+			topics[topic] = deadLetterPartitions
+		}
+	}
+	return topics
+}
+
+// deadLetterPartitions is 1 because order matters more than throughput for dead letters.
+const deadLetterPartitions = 1
+
+// DefaultDeadLetter returns the first module's dead-letter topic. It receives diverted records and
+// messages for removed functions.
+func (p *Plan) DefaultDeadLetter() string {
+	if len(p.Job.Modules) == 0 {
+		return ""
+	}
+	return p.Job.Modules[0].DeadLetter
+}
+
+// Route says where the records of one ingress topic go.
+type Route struct {
+	Targets   []uint16
+	TypeExt   []byte // the value type as an extension
+	KeyHeader string
+}
+
+// Routes returns a Route for each topic of an ingress.
+func (p *Plan) Routes(spec *functions.Ingress) []Route {
+	routes := make([]Route, 0, len(spec.Topics))
+	for _, topic := range spec.Topics {
+		r := Route{KeyHeader: topic.KeyHeader}
+		if topic.ValueType != "" {
+			r.TypeExt = functions.AppendExt(nil, functions.TagType, []byte(topic.ValueType))
+		}
+		for _, target := range topic.Targets {
+			r.Targets = append(r.Targets, p.IDs[target.String()])
+		}
+		routes = append(routes, r)
+	}
+	return routes
+}

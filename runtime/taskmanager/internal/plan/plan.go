@@ -1,0 +1,115 @@
+// Package plan resolves one version of a job into the form that tasks execute: loaded modules, and
+// functions, states and egresses addressed by index instead of by name.
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// Invoker runs batches on one instance of a module. It is used by one goroutine.
+type Invoker interface {
+	// Call passes a batch (see sdk/abi) to the guest and returns its result, which is valid until
+	// the next Call or Close. now (Unix milliseconds) and seed feed the guest's clock and random
+	// source. Call must not modify in. After an error, the instance is discarded.
+	Call(in []byte, now int64, seed uint64) ([]byte, error)
+	// Close frees the instance.
+	Close()
+}
+
+// Module is a compiled module from which instances are created.
+type Module interface {
+	// NewInvoker creates an instance. log receives the guest's output and must not block.
+	NewInvoker(log func(level int, text []byte)) (Invoker, error)
+	// Close releases the module after all its instances have been closed.
+	Close()
+}
+
+// Plan is a linked version of a job. It is immutable once tasks use it.
+type Plan struct {
+	Version           int
+	Job               *functions.Job
+	Modules           []Module
+	Functions         []Function // indexed by dictionary ID
+	IDs               map[string]uint16
+	Egresses          map[string]*Egress
+	Clusters          []*Cluster
+	DeadLetterCluster int
+	Expiring          []uint16 // states with a TTL, and the entries of such maps and lists
+	Renews            bool     // some state's TTL restarts when it is used
+	HasCollections    bool     // some function has a Collection
+	shared            []uint16 // broadcast states and operator lists
+	HasOperatorLists  bool
+}
+
+// ErrFatal marks an error that a restart cannot fix. The job fails whatever its restart strategy.
+var ErrFatal = errors.New("unrecoverable error")
+
+// Fatal wraps err in ErrFatal.
+func Fatal(err error) error { return fmt.Errorf("%w: %w", ErrFatal, err) }
+
+// Loader loads a compiled module.
+type Loader = func(context.Context, *functions.Module) (Module, error)
+
+// Link loads the modules of a version of the job with the given UID and resolves its names. The
+// caller must close the returned plan even if there is an error.
+func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan, error) {
+	p := &Plan{Version: v.Number, Job: &v.Job, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
+	for id, name := range v.Dictionary.Functions {
+		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), Module: -1})
+		p.IDs[name.String()] = uint16(id)
+	}
+	p.linkEgresses(&v.Job)
+	for _, c := range p.Clusters {
+		c.lanePrefix = "weir-" + uid + "-" + c.Key + "-"
+	}
+	for i := range v.Job.Modules {
+		module, err := load(ctx, &v.Job.Modules[i])
+		if err != nil {
+			return p, fmt.Errorf("load module %s: %w", v.Job.Modules[i].File, err)
+		}
+		p.Modules = append(p.Modules, module)
+		if err := p.linkModule(i, &v.Job.Modules[i], &v.Dictionary); err != nil {
+			return p, err
+		}
+	}
+	for i := range p.Functions {
+		if p.Functions[i].Module < 0 {
+			p.Functions[i].DeadLetter = p.DefaultDeadLetter()
+		}
+	}
+	return p, nil
+}
+
+// Close releases the modules.
+func (p *Plan) Close() {
+	for _, module := range p.Modules {
+		module.Close()
+	}
+}
+
+// Shared reports whether keys share a state, which is true of broadcast state and operator lists.
+func (p *Plan) Shared(state uint16) bool { return slices.Contains(p.shared, state) }
+
+// HandOver checks that a running attempt can switch from p to next at a barrier, and gives next the
+// open egresses.
+func (p *Plan) HandOver(next *Plan) error {
+	if len(next.Functions) < len(p.Functions) {
+		return errors.New("a version with fewer functions requires a restart")
+	}
+	if len(next.Clusters) != len(p.Clusters) {
+		return errors.New("a version with different Kafka clusters requires a restart")
+	}
+	for i := range p.Clusters {
+		if p.Clusters[i].Key != next.Clusters[i].Key {
+			return errors.New("a version with different Kafka clusters requires a restart")
+		}
+		next.Clusters[i] = p.Clusters[i]
+	}
+	return nil
+}
