@@ -5,17 +5,18 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 )
 
 // TestATaskIsAbreastWhenNothingElseIsQueued holds when the floor of auto epochs does not bind: records that pass the mailbox
 // by are queued in Kafka.
 func TestATaskIsAbreastWhenNothingElseIsQueued(t *testing.T) {
-	task := &task{queue: queue.New(nil), stats: &taskStats{}}
+	task := &task{queue: queue.New(nil), scope: &scope.Scope{}}
 	for _, step := range []struct {
 		lag  int64
 		want bool
 	}{{0, true}, {pollRecords, true}, {pollRecords + 1, false}, {3, true}} {
-		task.stats.lag.Store(step.lag)
+		task.scope.Stats.Lag.Store(step.lag)
 		if got := task.abreast(); got != step.want {
 			t.Errorf("%d records behind: abreast %v", step.lag, got)
 		}

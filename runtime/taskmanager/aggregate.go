@@ -17,8 +17,8 @@ func (m *Maps) give(group, message int, s *plan.Collection, value []byte, presen
 		n := int64(binary.LittleEndian.Uint64(value))
 		old, _ := m.look(group, s.State, w.hash, w.name)
 		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(abi.Aggregate(s.Aggregate, old, n)))
-		function := &m.task.program.Functions[m.batch.groups[group].target]
-		w.value, w.expires = m.measure, function.Lifetimes.Expiry(function.Inline+s.At, m.task.now)
+		function := &m.task.scope.Plan.Functions[m.batch.groups[group].target]
+		w.value, w.expires = m.measure, function.Lifetimes.Expiry(function.Inline+s.At, m.task.scope.Now)
 	}
 	return m.put(&w)
 }

@@ -45,7 +45,7 @@ func (t *task) readAheadOfMailbox() error {
 		for _, chunk := range t.queue.Chunks() {
 			for ; len(chunk) > 0; left-- {
 				n, err := functions.ParseMessage(chunk, &m)
-				if err != nil || int(m.Target) >= len(t.program.Functions) { // collect says so
+				if err != nil || int(m.Target) >= len(t.scope.Plan.Functions) { // collect says so
 					return
 				}
 				if left == 0 || !yield(m.Target, m.Key) {
@@ -61,17 +61,17 @@ func (t *task) readAheadOfMailbox() error {
 // many key groups as they are entries, and Redis is asked once for each group: the scenario stores pays for it.
 func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 	remote, ok := t.state.(statestore.Remote)
-	if !ok || t.lastTrigger < t.ahead.from {
+	if !ok || t.scope.Trigger < t.ahead.from {
 		return nil
 	}
 	entries, messages, size, missing := t.ahead.entries[:0], 0, 0, false
 	for target, key := range addresses {
 		hash := functions.Hash(key)
-		group := functions.GroupOf(hash, t.groups)
-		if functions.Owner(group, t.groups, t.tasks) != t.id {
+		group := functions.GroupOf(hash, t.scope.Groups)
+		if functions.Owner(group, t.scope.Groups, t.scope.Tasks) != t.scope.ID {
 			continue
 		}
-		reads := t.program.Functions[target].Reads
+		reads := t.scope.Plan.Functions[target].Reads
 		for _, id := range reads {
 			size += len(key) + remote.Largest(id)
 		}
@@ -89,11 +89,11 @@ func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 	if !missing || messages <= batchMessages {
 		return nil
 	}
-	if err := t.state.Read(t.now, entries); err != nil {
+	if err := t.state.Read(t.scope.Now, entries); err != nil {
 		return err
 	}
 	if !remote.Cached(&entries[0]) && !remote.Cached(&entries[len(entries)-1]) { // it is full of changes, and all would be fetched twice
-		t.ahead.from = t.lastTrigger + 1
+		t.ahead.from = t.scope.Trigger + 1
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
 		trigger uint64
 		read    int
 	}{{0, pollRecords}, {0, pollRecords}, {1, 2 * pollRecords}} {
-		task.lastTrigger = fetch.trigger
+		task.scope.Trigger = fetch.trigger
 		if err := task.readAheadOfRecords(in, in.source.Poll(pollRecords)); err != nil || state.read != fetch.read {
 			t.Errorf("fetch %d: %d entries read by then, %v; want %d", i, state.read, err, fetch.read)
 		}
@@ -98,11 +98,11 @@ func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
 func TestNothingIsReadAheadForOtherTasks(t *testing.T) {
 	task := unseenKeys(t, false)
 	state := moveAfar(task)
-	task.tasks = 2
+	task.scope.Tasks = 2
 	in, own := &task.ingresses[0], 0
 	fetch := in.source.Poll(pollRecords)
 	for _, r := range fetch.Records {
-		if int(functions.GroupOf(functions.Hash(r.Key), task.groups)) < task.groups/2 {
+		if int(task.scope.GroupOf(r.Key)) < task.scope.Groups/2 {
 			own++
 		}
 	}

@@ -57,14 +57,14 @@ func (t *task) answer(m *functions.Message, answer router.Answer) error {
 			}
 			answer.Redriven = before.Redriven + 1
 		}
-		entry.Present, entry.Value, entry.Expires = true, encodeAnswer(answer), t.now+idempotencyTTL.Milliseconds()
+		entry.Present, entry.Value, entry.Expires = true, encodeAnswer(answer), t.scope.Now+idempotencyTTL.Milliseconds()
 		if redriven(m) {
 			entry.Expires = 0 // its letter stays in the dead-letter topic for as long as its owner likes
 		}
 		if err := t.state.Write([]statestore.Entry{entry}); err != nil {
 			return fmt.Errorf("keep the answer to a request: %w", err)
 		}
-		t.changed()
+		t.scope.Changed()
 	}
 	t.hold(m, answer)
 	return nil

@@ -116,7 +116,7 @@ func (t *task) process() error {
 	if err := t.sendDue(); err != nil {
 		return err
 	}
-	t.worked = t.queue.Release(t.steady) || t.worked
+	t.scope.Worked = t.queue.Release(t.scope.Steady) || t.scope.Worked
 	if err := t.readAheadOfMailbox(); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (t *task) callAll() error {
 
 // callModule runs the batch of one module, to the last message.
 func (t *task) callModule(i int) error {
-	t.worked = true
+	t.scope.Worked = true
 	b := &t.batches[i]
 	var err error
 	switch {
@@ -190,24 +190,24 @@ func (t *task) collect() error {
 		if err != nil || !ok {
 			return err
 		}
-		if int(m.Target) >= len(t.program.Functions) {
-			return fmt.Errorf("message for function id %d, but version %d of the job has %d functions", m.Target, t.program.Version, len(t.program.Functions))
+		if int(m.Target) >= len(t.scope.Plan.Functions) {
+			return fmt.Errorf("message for function id %d, but version %d of the job has %d functions", m.Target, t.scope.Plan.Version, len(t.scope.Plan.Functions))
 		}
-		function := &t.program.Functions[m.Target]
+		function := &t.scope.Plan.Functions[m.Target]
 		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
-			t.awaitOpenEpoch()
+			t.scope.Expose()
 		}
 		if m.Kind == functions.KindRead || m.Kind == functions.KindChange {
 			t.reads = append(t.reads, m)
-			t.worked = true
+			t.scope.Worked = true
 			continue
 		}
 		if t.queue.ParkIfBlocked(&m) {
-			t.worked = true
+			t.scope.Worked = true
 			continue
 		}
 		if refused := function.Rejects(&m); refused != "" {
-			t.worked = true
+			t.scope.Worked = true
 			if err := t.fail(&m, refused); err != nil {
 				return err
 			}
@@ -220,7 +220,7 @@ func (t *task) collect() error {
 				return err
 			}
 			if done {
-				t.worked = true
+				t.scope.Worked = true
 				continue
 			}
 			b.alone = b.alone || functions.Ext(m.Ext, functions.TagAlone) != nil
@@ -238,7 +238,7 @@ func (t *task) call(module int, b *batch) error {
 	if err := t.readStates(b); err != nil {
 		return err
 	}
-	if b.states > partBytes && b.groupN > 1 || t.program.HasOperatorLists && t.sharesLists(b) {
+	if b.states > partBytes && b.groupN > 1 || t.scope.Plan.HasOperatorLists && t.sharesLists(b) {
 		return t.callParts(module, b)
 	}
 	if cause := t.encode(b); cause != "" {
@@ -249,22 +249,22 @@ func (t *task) call(module int, b *batch) error {
 		t.spans.begin(t, b)
 		defer t.spans.end()
 	}
-	t.stats.invocations.Add(uint64(b.n))
+	t.scope.Stats.Invocations.Add(uint64(b.n))
 	t.sequence++
 	invoker, err := t.invoker(module)
 	if err != nil {
 		return err
 	}
 	var out []byte
-	if t.program.HasCollections {
+	if t.scope.Plan.HasCollections {
 		out, err = t.callWithMaps(module, b, invoker)
 	} else {
-		out, err = invoker.Call(b.encoder.Bytes(), t.now, t.seed())
+		out, err = invoker.Call(b.encoder.Bytes(), t.scope.Now, t.seed())
 	}
 	var spent int64
 	if guest, ok := invoker.(metered); ok {
 		spent = guest.Fuel()
-		t.stats.fuel.Add(uint64(spent))
+		t.scope.Stats.Fuel.Add(uint64(spent))
 		t.account.Charge(quota.Fuel, spent)
 	}
 	t.share = spent / int64(b.n)
@@ -281,11 +281,11 @@ func (t *task) call(module int, b *batch) error {
 	if err != nil {
 		return t.discard(module, b, err)
 	}
-	if t.program.HasCollections && t.maps.full && b.n > 1 {
+	if t.scope.Plan.HasCollections && t.maps.full && b.n > 1 {
 		t.leaveAll(b)
 		return nil
 	}
-	if t.program.HasCollections {
+	if t.scope.Plan.HasCollections {
 		t.maps.resolve()
 	}
 	t.writes, t.named = t.writes[:0], named{}
@@ -296,7 +296,7 @@ func (t *task) call(module int, b *batch) error {
 	if cap(t.effects) > manyEffects {
 		t.effects = nil
 	}
-	t.changed()
+	t.scope.Changed()
 	if t.maps.err != nil {
 		return t.maps.err
 	}
@@ -361,14 +361,14 @@ func (t *task) readStates(b *batch) error {
 	b.entries = b.entries[:0]
 	for groups := b.groups[:b.groupN]; len(groups) > 0; {
 		n := alike(groups)
-		reads, from := t.program.Functions[groups[0].target].Reads, len(b.entries)
+		reads, from := t.scope.Plan.Functions[groups[0].target].Reads, len(b.entries)
 		b.entries = slices.Grow(b.entries, n*len(reads))[:from+n*len(reads)]
 		for i, id := range reads {
-			b.name(b.entries[from+i:], len(reads), groups[:n], id, t.groups)
+			b.name(b.entries[from+i:], len(reads), groups[:n], id, t.scope.Groups)
 		}
 		groups = groups[n:]
 	}
-	err := t.state.Read(t.now, b.entries)
+	err := t.state.Read(t.scope.Now, b.entries)
 	b.states = valueBytes(b.entries)
 	return err
 }
@@ -395,14 +395,14 @@ func (t *task) encode(b *batch) (refused string) {
 		return b.oversized(size)
 	}
 	t.renewals.list = t.renewals.list[:0]
-	if t.program.Renews {
+	if t.scope.Plan.Renews {
 		t.findRenewals(b)
 	}
-	b.encoder.Reset(t.now, t.seed())
+	b.encoder.Reset(t.scope.Now, t.seed())
 	entries := b.entries
 	for i := 0; i < b.groupN; i++ {
 		g := &b.groups[i]
-		function := &t.program.Functions[g.target]
+		function := &t.scope.Plan.Functions[g.target]
 		if n := t.encodeSingles(b, function, b.groups[i:b.groupN], entries); n > 0 {
 			i, entries = i+n-1, entries[n*len(function.Reads):]
 			continue
@@ -447,13 +447,13 @@ func (t *task) convert(m *functions.Message, to *abi.Message) {
 	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, t.sequence, nil
 	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
 	if m.Sender != functions.NoSender {
-		to.SenderType = t.program.Functions[m.Sender].NameBytes
+		to.SenderType = t.scope.Plan.Functions[m.Sender].NameBytes
 	}
 }
 
 // seed makes random numbers differ between batches; it travels with the batch, so a guest stays deterministic.
 func (t *task) seed() uint64 {
-	x := t.worker.seed + uint64(t.id)<<48 + t.sequence
+	x := t.worker.seed + uint64(t.scope.ID)<<48 + t.sequence
 	x ^= x >> 30
 	x *= 0xbf58476d1ce4e5b9
 	x ^= x >> 27
@@ -468,7 +468,7 @@ func (t *task) idempotencyEntry(m *functions.Message, key []byte) statestore.Ent
 	name = binary.LittleEndian.AppendUint16(name, uint16(len(m.Key)))
 	name = append(append(name, m.Key...), key...)
 	return statestore.Entry{
-		Group: functions.GroupOf(functions.Hash(m.Key), t.groups), State: functions.AnswersState, Hash: functions.Hash(name), Key: name,
+		Group: t.scope.GroupOf(m.Key), State: functions.AnswersState, Hash: functions.Hash(name), Key: name,
 	}
 }
 

@@ -16,17 +16,17 @@ func TestACallIsBoundedAsInstancesAre(t *testing.T) {
 
 func TestATaskStaysAwakeWhileMessagesForAFunctionThatIsGoneWait(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
-	gone := uint16(len(task.program.Functions))
-	task.program.Functions = append(task.program.Functions, plan.Function{Module: -1})
+	gone := uint16(len(task.scope.Plan.Functions))
+	task.scope.Plan.Functions = append(task.scope.Plan.Functions, plan.Function{Module: -1})
 	for range 3 * scanMessages {
 		task.queue.Append(&functions.Message{Target: gone, Sender: functions.NoSender, Key: []byte("ann")})
 	}
 	for task.queue.Bytes() > 0 {
-		task.worked = false
+		task.scope.Worked = false
 		if err := task.process(); err != nil {
 			t.Fatal(err)
 		}
-		if !task.worked {
+		if !task.scope.Worked {
 			t.Fatalf("it would sleep, and %d bytes of messages wait", task.queue.Bytes())
 		}
 	}

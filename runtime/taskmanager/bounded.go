@@ -19,7 +19,7 @@ func (t *task) ingressesDone() bool {
 func (t *task) noticeEnd() {
 	if !t.done && t.ingressesDone() {
 		t.done = true
-		t.changed()
+		t.scope.Changed()
 	}
 }
 

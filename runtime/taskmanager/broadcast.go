@@ -19,16 +19,16 @@ type askedChange struct {
 
 // home is the address at which an address finds a map or a list: itself, or that of its key group.
 func (t *task) home(address []byte, state uint16) []byte {
-	if !t.program.Shared(state) {
+	if !t.scope.Plan.Shared(state) {
 		return address
 	}
-	return t.copyKeys()[functions.GroupOf(functions.Hash(address), t.groups)]
+	return t.copyKeys()[t.scope.GroupOf(address)]
 }
 
 // copyKeys are made once a state is shared.
 func (t *task) copyKeys() [][]byte {
 	if t.copies == nil {
-		t.copies = functions.CopyKeys(t.groups)
+		t.copies = functions.CopyKeys(t.scope.Groups)
 	}
 	return t.copies
 }
@@ -51,9 +51,9 @@ func (m *Maps) ask(group, message int, state uint16, key, value []byte, present 
 	if present {
 		after = len(key) + len(value)
 	}
-	from, to := functions.Range(m.task.id, m.task.groups, m.task.tasks)
+	from, to := m.task.scope.Range()
 	kept := int(m.task.state.State(state|functions.MapEntries).Bytes) / (to - from)
-	if grows := after - before; grows > 0 && kept+m.grown+grows > functions.BroadcastLimit(m.task.groups) {
+	if grows := after - before; grows > 0 && kept+m.grown+grows > functions.BroadcastLimit(m.task.scope.Groups) {
 		return abi.MapShared
 	}
 	if m.sizes == nil {
@@ -76,7 +76,7 @@ func (m *Maps) broadcast(group, done int) {
 }
 
 func (t *task) sendChanges(to, changes []byte) {
-	t.deliver(&functions.Message{Sender: functions.NoSender, Kind: functions.KindChange, Time: t.now, Key: to, Value: changes})
+	t.deliver(&functions.Message{Sender: functions.NoSender, Kind: functions.KindChange, Time: t.scope.Now, Key: to, Value: changes})
 }
 
 // passedBytes bounds what is passed on in one message, of which there is one for each key group.
@@ -110,7 +110,7 @@ func (t *task) passOn() error {
 
 // change makes changes in one copy. Of those to the same entry the last counts.
 func (t *task) change(address, changes []byte) error {
-	group := functions.GroupOf(functions.Hash(address), t.groups)
+	group := t.scope.GroupOf(address)
 	var entries []statestore.Entry
 	places := map[string]int{}
 	for len(changes) > 0 {
@@ -129,7 +129,7 @@ func (t *task) change(address, changes []byte) error {
 		e.Hash = functions.Hash(e.Key)
 		entries = append(entries, e)
 	}
-	t.changed()
+	t.scope.Changed()
 	slices.SortStableFunc(entries, func(a, b statestore.Entry) int { return int(a.State) - int(b.State) })
 	for len(entries) > 0 { // each on its own: one that is full leaves the others alone
 		n := 1
@@ -147,7 +147,7 @@ func (t *task) change(address, changes []byte) error {
 // changeOne makes changes to one broadcast state in one copy.
 func (t *task) changeOne(address []byte, entries []statestore.Entry) error {
 	before := slices.Clone(entries)
-	if err := t.state.Read(t.now, before); err != nil {
+	if err := t.state.Read(t.scope.Now, before); err != nil {
 		return err
 	}
 	existed := make([]bool, len(before))
@@ -158,7 +158,7 @@ func (t *task) changeOne(address []byte, entries []statestore.Entry) error {
 	writes, err := made.make(t, address, entries, existed, new([]byte))
 	if errors.Is(err, errMapKeys) { // who asked could not see what was on its way; all copies leave the same out
 		if entries[0].Group == 0 {
-			t.log.Warn("a broadcast state is full, and new keys of it are left out", "keys", len(made.moved))
+			t.scope.Log.Warn("a broadcast state is full, and new keys of it are left out", "keys", len(made.moved))
 		}
 		known := entries[:0]
 		for i := range entries {

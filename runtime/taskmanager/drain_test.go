@@ -16,7 +16,7 @@ func TestCallsSendNoLoadThroughTheMailbox(t *testing.T) {
 	if task.queue.Bytes() > 0 {
 		t.Errorf("%d bytes wait in the mailbox behind the last call", task.queue.Bytes())
 	}
-	if in := task.stats.in.Load(); in != rounds*pollRecords {
+	if in := task.scope.Stats.In.Load(); in != rounds*pollRecords {
 		t.Errorf("%d records came beside %d calls, want %d", in, rounds, rounds*pollRecords)
 	}
 }
@@ -41,7 +41,7 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 	for range rounds {
 		keepWaiting(t, task, 2*batchMessages)
 	}
-	if in := task.stats.in.Load(); in < rounds*batchMessages/2 {
+	if in := task.scope.Stats.In.Load(); in < rounds*batchMessages/2 {
 		t.Errorf("%d records came in %d turns", in, rounds)
 	}
 }
@@ -49,7 +49,7 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 // keepWaiting makes one turn with at least n messages in the mailbox.
 func keepWaiting(t *testing.T, task *task, n int) {
 	t.Helper()
-	m := functions.Message{Target: task.program.IDs[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
+	m := functions.Message{Target: task.scope.Plan.IDs[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
 	for task.queue.Bytes() < n*m.Size() {
 		task.queue.Append(&m)
 	}

@@ -53,7 +53,7 @@ func TestTimersWithTheSameTagComeOnceEachAndOnTime(t *testing.T) {
 			}
 			var came []string
 			for ms := 1; ms <= 30; ms++ {
-				for task.now++; task.timers.Due() <= task.now; {
+				for task.scope.Now++; task.timers.Due() <= task.scope.Now; {
 					for _, m := range turnDue(t, task) {
 						came = append(came, fmt.Sprintf("%s at %d", m.Value, ms))
 					}
@@ -74,7 +74,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 		t.Run(fmt.Sprint("tags=", tags), func(t *testing.T) {
 			task := benchTask(t, functions.ExactlyOnce)
 			if !tags {
-				task.timers = timers.New(0, task.groups, untagged{task.state})
+				task.timers = timers.New(0, task.scope.Groups, untagged{task.state})
 			}
 			const messages = 3000
 			var came, want []string
@@ -89,7 +89,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 				want = append(want, strconv.Itoa(i))
 			}
 			writeDelayed(t, task)
-			for task.now += messages; task.timers.Len() > 0; {
+			for task.scope.Now += messages; task.timers.Len() > 0; {
 				for _, m := range turnDue(t, task) {
 					came = append(came, string(m.Value))
 				}
@@ -103,11 +103,11 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 
 func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
-	k := kept{groups: from.groups, width: 1, states: map[int]*left{0: {Backend: from.state, timers: from.timers}}}
+	k := kept{groups: from.scope.Groups, width: 1, states: map[int]*left{0: {Backend: from.state, timers: from.timers}}}
 	if !k.give(0, to) {
 		t.Error("a key group is not given to a backend with tags")
 	}
-	if to.timers = timers.New(0, to.groups, untagged{to.state}); k.give(1, to) {
+	if to.timers = timers.New(0, to.scope.Groups, untagged{to.state}); k.give(1, to) {
 		t.Error("a key group is given to a backend that would never find its timers")
 	}
 }
@@ -139,7 +139,7 @@ func forcePrune(t *testing.T, task *task) {
 	t.Helper()
 	live := task.timers.Len()
 	task.timers.Requeue(slices.Repeat([]timers.Alarm{{Due: abi.MaxDelay, Name: []byte("stale")}}, timers.PruneThreshold))
-	for range task.groups {
+	for range task.scope.Groups {
 		turnDue(t, task)
 	}
 	if task.timers.Len() > live {

@@ -82,7 +82,7 @@ func (t *task) applyGroup(b *batch, i int) error {
 // readGroup puts what a group writes into t.writes, and its ops into t.effects, if all of it can be applied; bad is the message
 // at fault.
 func (t *task) readGroup(b *batch, g *group) (bad int16, err error) {
-	r, function, written := &b.result, &t.program.Functions[g.target], 0
+	r, function, written := &b.result, &t.scope.Plan.Functions[g.target], 0
 	var write abi.StateWrite
 	for r.NextState(&write) {
 		if write.Index >= function.Inline {
@@ -93,8 +93,8 @@ func (t *task) readGroup(b *batch, g *group) (bad int16, err error) {
 		}
 		written += len(write.Value)
 		e := extend(&t.writes)
-		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.groups), function.States[write.Index], g.hash, b.messages[g.first].Key
-		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, t.now)
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.scope.Groups), function.States[write.Index], g.hash, b.messages[g.first].Key
+		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, t.scope.Now)
 	}
 	if b.states+written > maxStateBytes {
 		if err := t.checkStates(b, g); err != nil {
@@ -144,11 +144,11 @@ func (t *task) checkOp(op *effect) error {
 
 func (t *task) checkSend(op *effect) error {
 	if last := &t.named; last.function == nil || string(last.function.NameBytes) != string(op.Target) {
-		id, known := t.program.IDs[string(op.Target)]
+		id, known := t.scope.Plan.IDs[string(op.Target)]
 		if !known {
 			return fmt.Errorf("send to %s: no module of the job has this function type", op.Target)
 		}
-		last.function, last.id = &t.program.Functions[id], id
+		last.function, last.id = &t.scope.Plan.Functions[id], id
 	}
 	op.target = t.named.id
 	if len(op.Key) == 0 || len(op.Key) > maxKeyBytes {
@@ -167,7 +167,7 @@ func (t *task) checkSend(op *effect) error {
 func (t *task) checkRecord(op *effect) error {
 	last := &t.named
 	if last.egress == nil || last.egress.ID != string(op.Target) {
-		if last.egress, last.fits = t.program.Egresses[string(op.Target)], -1; last.egress == nil {
+		if last.egress, last.fits = t.scope.Plan.Egresses[string(op.Target)], -1; last.egress == nil {
 			return fmt.Errorf("egress %q is not declared by the job", op.Target)
 		}
 	}
@@ -183,7 +183,7 @@ func (t *task) checkRecord(op *effect) error {
 		return fmt.Errorf("egress %q: record timestamp of %d ms is outside the years 1970 to 2261", op.Target, at)
 	}
 	fillRecord(op.egress, &t.record, &op.Op)
-	if err := t.program.Clusters[op.egress.Cluster].Egress.Check(&t.record); err != nil {
+	if err := t.scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&t.record); err != nil {
 		return fmt.Errorf("egress %q, topic %q: %w", op.Target, t.record.Topic, err)
 	}
 	if plain {
@@ -252,9 +252,9 @@ func (t *task) applyOps(b *batch, g *group) (answered uint64, err error) {
 		case abi.Egress:
 			egress := op.egress
 			fillRecord(egress, &t.record, &op.Op)
-			t.record.Time = recordTime(op.Ext, t.now)
+			t.record.Time = recordTime(op.Ext, t.scope.Now)
 			if t.spans != nil {
-				t.spans.emitted(m, egress.Delivery, &t.record, t.program.Clusters[egress.Cluster].Egress)
+				t.spans.emitted(m, egress.Delivery, &t.record, t.scope.Plan.Clusters[egress.Cluster].Egress)
 			}
 			t.emit(egress.Cluster, egress.Delivery, &t.record)
 		case abi.Reply:
@@ -293,10 +293,10 @@ func (t *task) outputRoom(cluster int, delivery functions.Delivery, size, payloa
 	t.emitted++
 	t.account.Charge(quota.EgressBytes, int64(payload))
 	if delivery == functions.AtLeastOnce {
-		t.awaitOpenEpoch()
+		t.scope.Expose()
 		return t.unacked.room(cluster, size)
 	}
 	t.waiting = true
-	t.changed()
+	t.scope.Changed()
 	return t.outboxes.room(cluster, size)
 }

@@ -81,14 +81,14 @@ func (s *shortKeys) Check(r *router.EgressRecord) error {
 
 func TestOfABatchEveryRecordIsCheckedThatIsLargerThanThoseThatPassed(t *testing.T) {
 	task, egress := benchTask(t, functions.ExactlyOnce), &shortKeys{}
-	task.program.Clusters[0].Egress = egress
+	task.scope.Plan.Clusters[0].Egress = egress
 	for _, key := range []string{"bo", "al", "x", "ann", "bert", "cy", "carl", "dan"} {
 		task.queue.Append(&functions.Message{Sender: functions.NoSender, Key: []byte(key)})
 	}
 	if err := task.process(); err != nil {
 		t.Fatal(err)
 	}
-	if failed := task.stats.failures.Load(); failed != 2 || egress.asked != 4 {
+	if failed := task.scope.Stats.Failures.Load(); failed != 2 || egress.asked != 4 {
 		t.Errorf("%d invocations failed after %d questions, want 2 after 4", failed, egress.asked)
 	}
 }

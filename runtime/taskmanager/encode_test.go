@@ -36,7 +36,7 @@ func TestAGroupThatIsWrittenAtOnceIsWhatItWouldBeElse(t *testing.T) {
 	}
 	got := bytes.Clone(b.encoder.Bytes())
 	task.sequence = 0
-	b.encoder.Reset(task.now, task.seed())
+	b.encoder.Reset(task.scope.Now, task.seed())
 	for i, g := range b.groups[:b.groupN] {
 		b.encoder.Group(0, b.messages[g.first].Key)
 		b.encoder.State(b.entries[i].Value, b.entries[i].Present)

@@ -378,7 +378,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 
 func (w *worker) commitPositions(s *snapshot) {
 	for _, t := range w.local {
-		if t.id != s.task {
+		if t.scope.ID != s.task {
 			continue
 		}
 		for i := range t.ingresses {

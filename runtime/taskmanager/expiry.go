@@ -27,20 +27,20 @@ func (t *task) findRenewals(b *batch) {
 	entries := b.entries
 	for i := range b.groupN {
 		g := &b.groups[i]
-		function := &t.program.Functions[g.target]
+		function := &t.scope.Plan.Functions[g.target]
 		used := g.count > 1 || b.messages[g.first].Kind != functions.KindMigrate
 		for state, l := range function.Lifetimes {
 			if !l.AfterUse || !used {
 				continue
 			}
 			e := &entries[state]
-			if !e.Present || l.Covers(e.Expires, t.now) {
+			if !e.Present || l.Covers(e.Expires, t.scope.Now) {
 				continue
 			}
 			from := len(t.renewals.values)
 			t.renewals.values = append(t.renewals.values, e.Value...)
 			again := *e
-			again.Value, again.Expires = t.renewals.values[from:], l.Expiry(t.now)
+			again.Value, again.Expires = t.renewals.values[from:], l.Expiry(t.scope.Now)
 			t.renewals.list = append(t.renewals.list, renewal{group: i, entry: again})
 		}
 		entries = entries[len(function.Reads):]
@@ -66,7 +66,7 @@ func wrote(writes []statestore.Entry, state uint16) bool {
 // the entry is written again as by the first of its group. The result is that of abi.Maps.
 func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
 	e := &m.reads[group]
-	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.task.now) {
+	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.task.scope.Now) {
 		return 0
 	}
 	m.used |= 1 << group
@@ -123,6 +123,6 @@ func (t *task) renewIndex(index *statestore.Entry, latest, at int64) error {
 		}
 	}
 	index.Value = left
-	index.Expires += idleTime(latest - t.now)
+	index.Expires += idleTime(latest - t.scope.Now)
 	return nil
 }

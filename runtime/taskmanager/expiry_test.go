@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/memory"
 )
@@ -11,7 +12,7 @@ import (
 // A clock may be set back, or the next host's be behind: then an entry is there that was gone, and the list of its map has to name it.
 func TestAKeyStaysInTheListOfItsMapForAWhileAfterItsEntry(t *testing.T) {
 	const now = 1_000_000
-	to := &task{state: memory.New(memory.Config{From: 0, To: 1}), now: now}
+	to := &task{state: memory.New(memory.Config{From: 0, To: 1}), scope: &scope.Scope{Now: now}}
 	var keys []byte
 	for key, expires := range map[string]int64{"alive": now + 1, "just gone": now - clockGrace/2, "long gone": now - 2*clockGrace} {
 		keys = functions.AppendPart(keys, []byte(key))

@@ -47,7 +47,7 @@ func (m *meter) wantsApart(t *task, b *batch) bool {
 	if m == nil || !b.mixed() {
 		return false
 	}
-	m.fit(t.program)
+	m.fit(t.scope.Plan)
 	m.mixed++
 	if m.mixed%apartEvery == 1 {
 		return true

@@ -146,21 +146,21 @@ func (t *task) takeGlances() error {
 
 // glance answers with the committed state of an address, if it is known. It says whether it has read any.
 func (t *task) glance(q *wire.Query, answer *wire.Answer) (read bool, err error) {
-	id, ok := t.program.IDs[q.Function.String()]
+	id, ok := t.scope.Plan.IDs[q.Function.String()]
 	if !ok {
 		return false, nil
 	}
-	function := &t.program.Functions[id]
+	function := &t.scope.Plan.Functions[id]
 	if function.Module < 0 || len(function.Maps) > 0 {
 		return false, nil
 	}
 	entries := t.places(function, q.Key)
-	read, err = t.state.ReadSealed(t.now, entries)
+	read, err = t.state.ReadSealed(t.scope.Now, entries)
 	if err != nil || !read || sizeOf(entries) > glanceBytes {
 		return read, err
 	}
 	if number, known := t.past.before(entries); known {
-		answer.Problem, answer.Number, answer.State = "", number, valuesOf(function, entries, t.now)
+		answer.Problem, answer.Number, answer.State = "", number, valuesOf(function, entries, t.scope.Now)
 	}
 	return true, nil
 }

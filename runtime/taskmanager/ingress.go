@@ -60,7 +60,7 @@ func (t *task) settle() {
 			continue
 		}
 		if _, in.settled = in.source.Positions(); in.settled { // also without a partition: those that come are read from their beginning
-			t.changed()
+			t.scope.Changed()
 			if in.missed {
 				t.worker.want(wire.Want{Now: true})
 			}
@@ -76,8 +76,8 @@ func (t *task) poll(in *ingress) error {
 	if fetch == nil {
 		return nil
 	}
-	t.worked = true
-	t.changed()
+	t.scope.Worked = true
+	t.scope.Changed()
 	straight := t.queue.Bytes() == 0
 	if straight {
 		t.resetBatches()
@@ -98,8 +98,8 @@ func (t *task) poll(in *ingress) error {
 		t.samples = append(t.samples, fetch.Records[n-1].Time)
 	}
 	in.consumed[fetch.Partition] = fetch.Next
-	t.stats.in.Add(uint64(len(fetch.Records)))
-	t.stats.lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
+	t.scope.Stats.In.Add(uint64(len(fetch.Records)))
+	t.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	t.meter.took(in, fetch)
 	return nil
@@ -111,7 +111,7 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // of usual records
 	if straight && !in.alone && route.KeyHeader == "" && len(route.Targets) == 1 {
-		module = t.program.Functions[route.Targets[0]].Module
+		module = t.scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batchMessages))
 	}
 	for records := fetch.Records; len(records) > 0; {
@@ -143,7 +143,7 @@ func usual(r *router.Record) bool {
 // holds them back, and none is sampled. It takes a fifteenth of the instructions off BenchmarkEngine.
 func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
-	first, last := functions.Range(t.id, t.groups, t.tasks)
+	first, last := t.scope.Range()
 	spent := 0
 	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
 		r, m := &records[n], &b.messages[b.n]
@@ -153,8 +153,8 @@ func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Reco
 		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
 		spent += len(r.Key) + len(r.Value)
 		hash := functions.Hash(r.Key)
-		if group := functions.GroupOf(hash, t.groups); int(group) < first || int(group) >= last {
-			t.exchange.Send(functions.Owner(group, t.groups, t.tasks), m)
+		if group := functions.GroupOf(hash, t.scope.Groups); int(group) < first || int(group) >= last {
+			t.exchange.Send(functions.Owner(group, t.scope.Groups, t.scope.Tasks), m)
 			continue
 		}
 		b.join(hash)
@@ -166,7 +166,7 @@ func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Reco
 // takeAny makes the messages of a record, one for each target.
 func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, straight bool) error {
 	if in.alone && t.overlaps(in, record) {
-		t.stats.skipped.Add(1)
+		t.scope.Stats.Skipped.Add(1)
 		return nil
 	}
 	t.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
@@ -189,11 +189,11 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 		return t.reject(in, fetch, record, bad, in.spec.Invalid.Oversize)
 	}
 	hash := functions.Hash(key)
-	owner := functions.Owner(functions.GroupOf(hash, t.groups), t.groups, t.tasks)
+	owner := functions.Owner(functions.GroupOf(hash, t.scope.Groups), t.scope.Groups, t.scope.Tasks)
 	for _, target := range route.Targets {
 		message.Target = target
 		switch {
-		case owner != t.id:
+		case owner != t.scope.ID:
 			t.exchange.Send(owner, &message)
 		case !straight:
 			t.queue.Append(&message)
@@ -211,7 +211,7 @@ func (t *task) place(m *functions.Message, hash uint64) error {
 	if t.queue.ParkIfBlocked(m) {
 		return nil
 	}
-	module := t.program.Functions[m.Target].Module
+	module := t.scope.Plan.Functions[m.Target].Module
 	if module < 0 {
 		return t.fail(m, plan.NoModule)
 	}
@@ -259,7 +259,7 @@ func (t *task) reject(in *ingress, fetch *router.Fetch, record *router.Record, b
 	where := coordinates(fetch.Partition.Topic, fetch.Partition.ID, record.Offset)
 	switch policy {
 	case functions.InvalidSkip:
-		t.stats.skipped.Add(1)
+		t.scope.Stats.Skipped.Add(1)
 		return nil
 	case functions.InvalidFail:
 		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; its policy is fail", in.spec.ID, where, bad))

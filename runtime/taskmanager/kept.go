@@ -74,7 +74,7 @@ func (w *worker) leaveState() {
 		k.lanes = nil
 	}
 	for _, t := range w.local {
-		k.states[t.id] = &left{Backend: t.state, timers: t.timers}
+		k.states[t.scope.ID] = &left{Backend: t.state, timers: t.timers}
 	}
 	undecided := append(w.undecided(), w.snapshots.Take(nil)...)
 	for _, t := range w.local {
@@ -87,8 +87,8 @@ func (w *worker) leaveState() {
 		of.changes = append(of.changes, change{s.delta, s.trigger})
 	}
 	for _, t := range w.local {
-		if !w.loaded || t.broken || !k.states[t.id].bound() {
-			k.drop(t.id)
+		if !w.loaded || t.broken || !k.states[t.scope.ID].bound() {
+			k.drop(t.scope.ID)
 		}
 	}
 	w.kept = k
@@ -188,7 +188,7 @@ func (w *worker) restoreState(ctx context.Context, m *checkpoint.Manifest) error
 	ahead := w.adoptWarm(ctx, m, missing)
 	for i, t := range w.local {
 		if err := t.restore(ctx, m, missing[i], ahead); err != nil {
-			return fmt.Errorf("restore state of task %d: %w", t.id, err)
+			return fmt.Errorf("restore state of task %d: %w", t.scope.ID, err)
 		}
 		t.timers.Start()
 	}
@@ -228,7 +228,7 @@ func (w *worker) adoptState(m *checkpoint.Manifest) [][]groupRange {
 	usable := k != nil && k.back(m)
 	missing := make([][]groupRange, len(w.local))
 	for i, t := range w.local {
-		from, to := functions.Range(t.id, t.groups, t.tasks)
+		from, to := t.scope.Range()
 		for at := from; at < to; at++ {
 			if group := functions.KeyGroup(at); !usable || !k.give(group, t) {
 				missing[i] = withGroup(missing[i], group)

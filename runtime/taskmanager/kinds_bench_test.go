@@ -39,7 +39,7 @@ func BenchmarkKinds(b *testing.B) {
 		fetches++
 		for i, t := range tasks {
 			began := processor.Time()
-			t.now++
+			t.scope.Now++
 			if err := t.turn(); err != nil {
 				b.Fatal(err)
 			}
@@ -68,7 +68,7 @@ func BenchmarkKinds(b *testing.B) {
 	for i, kind := range kinds {
 		b.ReportMetric(float64(b.N*pollRecords)/spent[i].Seconds(), kind+"/cpu-s")
 		b.ReportMetric(spent[0].Seconds()/spent[i].Seconds(), kind+"/value")
-		if failures := tasks[i].stats.failures.Load(); failures > 0 {
+		if failures := tasks[i].scope.Stats.Failures.Load(); failures > 0 {
 			b.Errorf("%s: %d invocations failed", kind, failures)
 		}
 	}
@@ -89,17 +89,17 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 				}
 			}
 		}
-		function := &task.program.Functions[slices.IndexFunc(task.program.Functions, func(f plan.Function) bool { return f.Name == benchCounter })]
+		function := &task.scope.Plan.Functions[slices.IndexFunc(task.scope.Plan.Functions, func(f plan.Function) bool { return f.Name == benchCounter })]
 		sum := 0
 		for n := range keys {
 			key := make([]byte, drawnKeyBytes)
 			putKey(key, n)
 			hash := functions.Hash(key)
-			entries := []statestore.Entry{{Group: functions.GroupOf(hash, task.groups), Hash: hash, Key: key}}
+			entries := []statestore.Entry{{Group: functions.GroupOf(hash, task.scope.Groups), Hash: hash, Key: key}}
 			var err error
 			if kind == "sum" {
 				entries[0].State = function.States[0]
-				err = task.state.Read(task.now, entries)
+				err = task.state.Read(task.scope.Now, entries)
 			} else {
 				entries, err = task.mapEntries(key, function.Maps[0])
 			}

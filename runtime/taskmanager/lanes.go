@@ -110,8 +110,8 @@ func (w *worker) lanes(d *wire.Deploy) ([]laneRecovery, error) {
 	var lanes []laneRecovery
 	for _, t := range w.local {
 		for _, c := range w.program.Clusters {
-			id := c.LaneID(t.id)
-			lanes = append(lanes, laneRecovery{id: id, task: t.id, cluster: c, known: known[id], own: true})
+			id := c.LaneID(t.scope.ID)
+			lanes = append(lanes, laneRecovery{id: id, task: t.scope.ID, cluster: c, known: known[id], own: true})
 		}
 	}
 	// Tasks of a scale that was taken back may have left transactions open, in lanes that no manifest names. Who has the first task ends them.

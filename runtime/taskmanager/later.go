@@ -40,16 +40,16 @@ func checkToken(token []byte) error {
 
 // delay stores a message in its sender's key group until it is due.
 func (t *task) delay(m *functions.Message, op *abi.Op) {
-	d := timers.Delayed{Message: *m, Due: t.now + op.Delay, Token: op.Topic}
+	d := timers.Delayed{Message: *m, Due: t.scope.Now + op.Delay, Token: op.Topic}
 	if planted.Is(planted.DelayFromEventTime) {
 		d.Due = m.Time + op.Delay
 	}
-	t.writes = append(t.writes, t.timers.Schedule(functions.GroupOf(functions.Hash(m.SenderKey), t.groups), &d))
+	t.writes = append(t.writes, t.timers.Schedule(t.scope.GroupOf(m.SenderKey), &d))
 }
 
 // cancelDelayed deletes an address's delayed message with the given token, if there is one.
 func (t *task) cancelDelayed(function uint16, key, token []byte) {
-	t.writes = append(t.writes, t.timers.Cancel(functions.GroupOf(functions.Hash(key), t.groups), function, key, token))
+	t.writes = append(t.writes, t.timers.Cancel(t.scope.GroupOf(key), function, key, token))
 }
 
 // sendDue sends the delayed messages that are due, the earliest first, as far as there is room. Each leaves the state in the
@@ -64,11 +64,11 @@ func (t *task) sendDue() error {
 		return nil
 	}
 	for range pollRecords / timers.Burst {
-		if t.timers.Due() > t.now || !t.takesMessages() && !t.takesLate() {
+		if t.timers.Due() > t.scope.Now || !t.takesMessages() && !t.takesLate() {
 			break
 		}
 		var room [timers.Burst]timers.Alarm
-		rang, err := t.sendRung(t.timers.Next(t.now, room[:]))
+		rang, err := t.sendRung(t.timers.Next(t.scope.Now, room[:]))
 		if err != nil {
 			return err
 		}
@@ -77,21 +77,21 @@ func (t *task) sendDue() error {
 			break
 		}
 	}
-	return t.timers.Prune(t.state, t.now)
+	return t.timers.Prune(t.state, t.scope.Now)
 }
 
 // takesLate tells that delayed messages are late, and may come though the mailbox is full or much is parked.
-func (t *task) takesLate() bool { return t.timers.Due() <= t.now-lateMillis && t.roomForLate() }
+func (t *task) takesLate() bool { return t.timers.Due() <= t.scope.Now-lateMillis && t.roomForLate() }
 
 // roomForLate tells that late messages may come. One address that fails, and for which peers send all that they have credit for, does
 // not keep those of others out: as much again may be parked of late ones.
 func (t *task) roomForLate() bool {
-	return t.queue.Position() >= t.lap && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.tasks*exchange.Window() && t.drains()
+	return t.queue.Position() >= t.lap && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.scope.Tasks*exchange.Window() && t.drains()
 }
 
 // sendRung sends the messages of alarms, and deletes them. It tells whether timers were among them.
 func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
-	found, err := t.timers.Find(t.state, t.now, alarms)
+	found, err := t.timers.Find(t.state, t.scope.Now, alarms)
 	if err != nil {
 		return false, err
 	}
@@ -129,8 +129,8 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 	if t.fired = sent; len(sent) == 0 {
 		return rang, nil
 	}
-	t.worked = true
-	t.changed()
+	t.scope.Worked = true
+	t.scope.Changed()
 	if planted.Is(planted.SentTimerStays) {
 		return rang, nil
 	}
@@ -140,10 +140,10 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 // timerBatch is the batch for a timer, which is what an address sends to itself under a token, and nil for other messages.
 func (t *task) timerBatch(d *timers.Delayed) *batch {
 	m := &d.Message
-	if !d.IsTimer() || int(m.Target) >= len(t.program.Functions) {
+	if !d.IsTimer() || int(m.Target) >= len(t.scope.Plan.Functions) {
 		return nil
 	}
-	module := t.program.Functions[m.Target].Module
+	module := t.scope.Plan.Functions[m.Target].Module
 	if module < 0 {
 		return nil // the mailbox is where such messages fail
 	}
@@ -163,7 +163,7 @@ func (t *task) ring(b *batch, m *functions.Message, hash uint64) {
 	}
 	m.Key, m.Value, m.Ext = t.timerBytes.keep(m.Key), t.timerBytes.keep(m.Value), t.timerBytes.keep(m.Ext) // views that outlive the entry
 	m.SenderKey = m.Key
-	t.awaitOpenEpoch()
+	t.scope.Expose()
 	b.add(m, hash)
 }
 

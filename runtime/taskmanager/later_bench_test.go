@@ -47,11 +47,11 @@ func BenchmarkDelayedAgain(b *testing.B) {
 	t, op := benchTask(b, functions.ExactlyOnce), &abi.Op{Kind: abi.Later, Topic: []byte("close"), Delay: 1_800_000}
 	for i := 1; b.Loop(); i++ {
 		key := numberedKey(rand.IntN(1_000_000))
-		t.delay(&functions.Message{Time: t.now, Key: key, SenderKey: key}, op)
+		t.delay(&functions.Message{Time: t.scope.Now, Key: key, SenderKey: key}, op)
 		if i%batchMessages == 0 {
 			writeDelayed(b, t)
 			turnDue(b, t)
-			t.now++
+			t.scope.Now++
 		}
 		if i%epochMessages == 0 {
 			t.state.Seal().Release()
@@ -82,7 +82,7 @@ func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int)
 	value := []byte("1")
 	for i := range messages {
 		key := keyOf(i)
-		m := functions.Message{Kind: functions.KindSend, Time: t.now, Key: key, SenderKey: key, Value: value}
+		m := functions.Message{Kind: functions.KindSend, Time: t.scope.Now, Key: key, SenderKey: key, Value: value}
 		t.delay(&m, &abi.Op{Kind: abi.Later, Topic: []byte(token), Delay: 1 + rand.Int64N(3_600_000)})
 		if len(t.writes) == batchMessages || i == messages-1 {
 			writeDelayed(b, t)
@@ -96,7 +96,7 @@ func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int)
 
 // sendAll has all delayed messages be due, and takes them away as they come.
 func sendAll(b *testing.B, t *task) {
-	t.now += abi.MaxDelay
+	t.scope.Now += abi.MaxDelay
 	for sealed := t.timers.Len(); t.timers.Len() > 0; {
 		t.resetBatches()
 		if err := t.sendDue(); err != nil {

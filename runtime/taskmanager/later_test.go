@@ -22,7 +22,7 @@ func replaceDelayed(t *testing.T, delay func(passed int64) int64) {
 	const keys, rounds = 200, 200
 	op := &abi.Op{Kind: abi.Later, Topic: []byte("close")}
 	for round := range rounds {
-		task.now++
+		task.scope.Now++
 		op.Delay = delay(int64(round))
 		for i := range keys {
 			key := strconv.AppendInt(nil, int64(i), 10)
@@ -33,14 +33,14 @@ func replaceDelayed(t *testing.T, delay func(passed int64) int64) {
 			}
 		}
 		writeDelayed(t, task)
-		for range task.groups {
+		for range task.scope.Groups {
 			turnDue(t, task)
 		}
 		if task.timers.Len() > timers.PruneThreshold+3*keys {
 			t.Fatalf("%d alarms for %d messages after %d rounds", task.timers.Len(), keys, round+1)
 		}
 	}
-	task.now += op.Delay
+	task.scope.Now += op.Delay
 	came := map[string]int{}
 	for task.timers.Len() > 0 {
 		for _, m := range turnDue(t, task) {
@@ -63,13 +63,13 @@ func TestAlarmsDoNotGatherWhileTimersRing(t *testing.T) {
 		task.delay(&functions.Message{Key: []byte(key), SenderKey: []byte(key)}, &abi.Op{Kind: abi.Later, Topic: []byte("t"), Delay: delay})
 	}
 	for range 2 * timers.PruneThreshold { // each in the place of the one before
-		task.now++
+		task.scope.Now++
 		send("again", 3_600_000)
 	}
-	for range 2 * task.groups {
+	for range 2 * task.scope.Groups {
 		send("soon", 1)
 		writeDelayed(t, task)
-		task.now++
+		task.scope.Now++
 		if sent := turnDue(t, task); len(sent) != 1 {
 			t.Fatalf("%d messages came, want one", len(sent))
 		}
@@ -81,7 +81,7 @@ func TestAlarmsDoNotGatherWhileTimersRing(t *testing.T) {
 
 func TestAClockThatIsSetChangesWhenMessagesComeAndNotWhich(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
-	began := task.now
+	began := task.scope.Now
 	for i := range 100 {
 		key := strconv.AppendInt(nil, int64(i), 10)
 		task.delay(&functions.Message{Key: key, SenderKey: key}, &abi.Op{Kind: abi.Later, Delay: int64(1 + i)})
@@ -92,8 +92,8 @@ func TestAClockThatIsSetChangesWhenMessagesComeAndNotWhich(t *testing.T) {
 		clock int64 // since began
 		want  int
 	}{{50, 50}, {-1_000_000_000, 50}, {49, 50}, {51, 51}, {1_000_000_000, 100}} {
-		task.now = began + step.clock
-		for range task.groups {
+		task.scope.Now = began + step.clock
+		for range task.scope.Groups {
 			for _, m := range turnDue(t, task) {
 				if string(m.Key) != strconv.Itoa(came) {
 					t.Errorf("%s came as number %d", m.Key, came)
@@ -117,7 +117,7 @@ func TestTimersThatAreLateDoNotFillTheMailbox(t *testing.T) {
 				task.delay(&functions.Message{Key: key, SenderKey: key, Value: make([]byte, size)}, &abi.Op{Kind: abi.Later, Topic: []byte("t"), Delay: 1})
 			}
 			writeDelayed(t, task)
-			task.now += 10 * lateMillis
+			task.scope.Now += 10 * lateMillis
 			for task.timers.Due() != timers.Never || task.queue.Bytes() > 0 {
 				if err := task.process(); err != nil {
 					t.Fatal(err)
@@ -126,7 +126,7 @@ func TestTimersThatAreLateDoNotFillTheMailbox(t *testing.T) {
 					t.Fatalf("%d bytes of messages wait, and %d timers", task.queue.Bytes(), task.timers.Len())
 				}
 			}
-			if n := task.stats.invocations.Load(); n != 3*count {
+			if n := task.scope.Stats.Invocations.Load(); n != 3*count {
 				t.Errorf("%d invocations of %d timers", n, count)
 			}
 		})

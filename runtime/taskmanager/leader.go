@@ -135,7 +135,7 @@ type introduction struct{}
 func (w *worker) introduce() {
 	r := &wire.Running{Attempt: w.attempt, Address: w.config.Address, Trigger: w.lastTrigger, Steady: w.steady()}
 	for _, t := range w.local {
-		r.Tasks = append(r.Tasks, t.id)
+		r.Tasks = append(r.Tasks, t.scope.ID)
 	}
 	if w.program != nil {
 		r.Version = w.program.Version

@@ -29,7 +29,7 @@ type living struct {
 
 // home is the address at which a group finds a list, with its hash: its own, or the one that its key group shares.
 func (m *Maps) home(group int, s *plan.Collection) (address []byte, hash uint64) {
-	if address, hash = m.address(group), m.batch.groups[group].hash; m.task.program.Shared(s.State) {
+	if address, hash = m.address(group), m.batch.groups[group].hash; m.task.scope.Plan.Shared(s.State) {
 		address = m.task.home(address, s.State)
 		hash = functions.Hash(address)
 	}
@@ -74,7 +74,7 @@ func (m *Maps) listExpires(group int, s *plan.Collection, appends bool) int64 {
 		expires = m.reads[group].Expires
 	}
 	if appends {
-		expires = max(expires, s.Expiry(m.task.now))
+		expires = max(expires, s.Expiry(m.task.scope.Now))
 	}
 	return expires
 }

@@ -75,7 +75,7 @@ func (c *mapChanges) make(t *task, address []byte, changes []statestore.Entry, e
 // readIndex reads the list of the map that an entry is in.
 func (c *mapChanges) readIndex(t *task, address []byte, of *statestore.Entry) error {
 	c.index[0] = statestore.Entry{Group: of.Group, State: of.State &^ functions.MapEntries, Hash: functions.Hash(address), Key: address}
-	return t.state.Read(t.now, c.index[:])
+	return t.state.Read(t.scope.Now, c.index[:])
 }
 
 // list makes the list of a map's keys in memory, with those that have moved.
@@ -89,17 +89,17 @@ func (c *mapChanges) list(t *task, address []byte, moved []statestore.Entry, mem
 		return len(*memory)-at <= functions.MaxMapIndex
 	}
 	if latest > index.Expires {
-		if err := t.renewIndex(index, latest, t.now-clockGrace); err != nil {
+		if err := t.renewIndex(index, latest, t.scope.Now-clockGrace); err != nil {
 			return err
 		}
 	}
 	if !fits() {
 		grows := len(*memory) - at - len(index.Value)
-		full := fullMap{index.State, index.Hash, t.now / 1000}
+		full := fullMap{index.State, index.Hash, t.scope.Now / 1000}
 		if latest == 0 || c.full == full && c.left+grows > functions.MaxMapIndex {
 			return errMapKeys
 		}
-		if err := t.renewIndex(index, latest, t.now); err != nil {
+		if err := t.renewIndex(index, latest, t.scope.Now); err != nil {
 			return err
 		}
 		c.full, c.left = full, len(index.Value)
@@ -139,9 +139,9 @@ func appendIndex(b, index []byte, moved []statestore.Entry) []byte {
 // mapEntries are the entries of an address's map or list that are there, in order.
 func (t *task) mapEntries(address []byte, m plan.Collection) ([]statestore.Entry, error) {
 	hash := functions.Hash(address)
-	group := functions.GroupOf(hash, t.groups)
+	group := functions.GroupOf(hash, t.scope.Groups)
 	index := []statestore.Entry{{Group: group, State: m.State, Hash: hash, Key: address}}
-	if err := t.state.Read(t.now, index); err != nil {
+	if err := t.state.Read(t.scope.Now, index); err != nil {
 		return nil, err
 	}
 	var entries []statestore.Entry
@@ -160,7 +160,7 @@ func (t *task) mapEntries(address []byte, m plan.Collection) ([]statestore.Entry
 			add(key)
 		}
 	}
-	err := t.state.Read(t.now, entries)
+	err := t.state.Read(t.scope.Now, entries)
 	return slices.DeleteFunc(entries, func(e statestore.Entry) bool { return !e.Present }), err
 }
 

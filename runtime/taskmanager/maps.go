@@ -107,7 +107,7 @@ func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
 	if group < 0 || group >= m.batch.groupN {
 		return nil, false
 	}
-	called := m.task.program.Functions[m.batch.groups[group].target].Collections
+	called := m.task.scope.Plan.Functions[m.batch.groups[group].target].Collections
 	if index < 0 || index >= len(called) {
 		return nil, false
 	}
@@ -118,7 +118,7 @@ func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
 func (m *Maps) address(group int) []byte { return m.batch.messages[m.batch.groups[group].first].Key }
 
 func (m *Maps) keyGroup(group int) functions.KeyGroup {
-	return functions.GroupOf(m.batch.groups[group].hash, m.task.groups)
+	return functions.GroupOf(m.batch.groups[group].hash, m.task.scope.Groups)
 }
 
 // bucket is the place in latest for a hash. The factor is not known to who chooses the keys of records.
@@ -184,7 +184,7 @@ func (m *Maps) lastRead(group int, state uint16) *statestore.Entry {
 
 // readAll is false when the state has failed.
 func (m *Maps) readAll(entries []statestore.Entry) bool {
-	err := m.task.state.Read(m.task.now, entries)
+	err := m.task.state.Read(m.task.scope.Now, entries)
 	if err != nil {
 		m.err = errors.Join(m.err, err)
 	}
@@ -247,12 +247,12 @@ func (m *Maps) write(group, message, index int, key, value []byte, present bool)
 	if s.Aggregate != "" {
 		return m.give(group, message, s, value, present)
 	}
-	if m.task.program.Shared(s.State) {
+	if m.task.scope.Plan.Shared(s.State) {
 		return m.ask(group, message, s.State, key, value, present)
 	}
 	var w mapWrite // field by field, as in batch.add
 	w.group, w.message, w.state, w.listed = group, message, s.State|functions.MapEntries, true
-	w.present, w.expires, w.value = present, s.Expiry(m.task.now), value
+	w.present, w.expires, w.value = present, s.Expiry(m.task.scope.Now), value
 	w.name, w.hash = m.nameOf(group, w.state, key)
 	return m.put(&w)
 }

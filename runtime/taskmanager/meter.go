@@ -64,7 +64,7 @@ func (m *meter) begin(ctx context.Context, t *task) {
 		return
 	}
 	histogram := t.worker.manager.instruments.batchSize
-	attributes := []metric.RecordOption{metric.WithAttributes(telemetry.Job.String(t.worker.job), telemetry.Task.Int(t.id))}
+	attributes := []metric.RecordOption{metric.WithAttributes(telemetry.Job.String(t.scope.Job), telemetry.Task.Int(t.scope.ID))}
 	m.size = func(messages int) { histogram.Record(ctx, float64(messages), attributes...) }
 	m.clock.start(time.Now())
 }
@@ -91,7 +91,7 @@ func (m *meter) resume() {
 func (m *meter) called(t *task, module int, b *batch, spent int64) {
 	m.counted.batches++
 	m.size(b.n)
-	m.fit(t.program)
+	m.fit(t.scope.Plan)
 	for i := range b.groupN {
 		m.counted.functions[b.groups[i].target].messages += uint64(b.groups[i].count)
 	}
@@ -155,7 +155,7 @@ func (m *meter) failed(t *task, target uint16) {
 	if m == nil {
 		return
 	}
-	m.fit(t.program)
+	m.fit(t.scope.Plan)
 	m.counted.functions[target].failures++
 }
 
@@ -164,17 +164,17 @@ func (m *meter) sealed(t *task) {
 	if m == nil {
 		return
 	}
-	m.fit(t.program)
+	m.fit(t.scope.Plan)
 	for id := range m.counted.functions {
 		f := &m.counted.functions[id]
 		f.keys, f.bytes = 0, 0
-		for _, state := range t.program.Functions[id].States {
+		for _, state := range t.scope.Plan.Functions[id].States {
 			kept := t.state.State(state)
 			f.keys += kept.Keys
 			f.bytes += kept.Bytes
 		}
-		for _, m := range t.program.Functions[id].Maps {
-			if t.program.Shared(m.State) {
+		for _, m := range t.scope.Plan.Functions[id].Maps {
+			if t.scope.Plan.Shared(m.State) {
 				continue // it is no function's
 			}
 			index, entries := t.state.State(m.State), t.state.State(m.State|functions.MapEntries)

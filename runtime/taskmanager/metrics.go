@@ -133,10 +133,10 @@ func (i *instruments) observe(o metric.Observer) {
 func (i *instruments) observeTask(o metric.Observer, t *task) {
 	now := time.Now()
 	shown, times := t.meter.read(), t.meter.clock.read(now)
-	job, number := telemetry.Job.String(t.worker.job), telemetry.Task.Int(t.id)
+	job, number := telemetry.Job.String(t.scope.Job), telemetry.Task.Int(t.scope.ID)
 	for name, v := range map[string]uint64{
-		"numRecordsIn": t.stats.in.Load(), "numRecordsOut": t.stats.out.Load(), "numRecordsSkipped": t.stats.skipped.Load(),
-		"numDeadLetters": t.stats.deadLetters.Load(), "numStaleFrames": t.stats.stale.Load(), "numBatches": shown.batches,
+		"numRecordsIn": t.scope.Stats.In.Load(), "numRecordsOut": t.scope.Stats.Out.Load(), "numRecordsSkipped": t.scope.Stats.Skipped.Load(),
+		"numDeadLetters": t.scope.Stats.DeadLetters.Load(), "numStaleFrames": t.scope.Stats.Stale.Load(), "numBatches": shown.batches,
 	} {
 		i.count(o, "weir.task."+name, int64(v), job, number)
 	}
@@ -148,8 +148,8 @@ func (i *instruments) observeTask(o metric.Observer, t *task) {
 		i.count(o, names[0], times[kind].total.Milliseconds(), job, number)
 		i.gauge(o, names[1], times[kind].perSecond, job, number)
 	}
-	i.gauge(o, "weir.task.held", float64(t.stats.held.Load()), job, number)
-	i.gauge(o, "weir.task.state.size", float64(t.stats.stateBytes.Load()), job, number)
+	i.gauge(o, "weir.task.held", float64(t.scope.Stats.Held.Load()), job, number)
+	i.gauge(o, "weir.task.state.size", float64(t.scope.Stats.StateBytes.Load()), job, number)
 	for _, in := range shown.ingresses {
 		age := 0.0
 		if in.pending > 0 {

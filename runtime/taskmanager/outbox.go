@@ -68,7 +68,7 @@ func sizeOfChunks(chunks [][]byte) (size int) {
 // carrier is the task whose lanes take the output of a snapshot in an epoch.
 func (w *worker) carrier(e *epoch, s *snapshot) int {
 	if e.shared {
-		return w.local[0].id
+		return w.local[0].scope.ID
 	}
 	return s.task
 }

@@ -110,7 +110,7 @@ func (t *task) transmit(s *sending) {
 	t.worker.unsent.add()
 	published := t.spans.publish(t)
 	for _, chunk := range s.batch {
-		t.program.Clusters[s.cluster].Egress.Send(chunk, func(err error) {
+		t.scope.Plan.Clusters[s.cluster].Egress.Send(chunk, func(err error) {
 			if err != nil {
 				t.worker.fail(fmt.Errorf("send at-least-once output: %w", err))
 				return
@@ -230,26 +230,26 @@ const maxCauseBytes = 8 << 10
 // bury puts a dead letter into the outbox: exactly once, in the epoch in which the message leaves its mailbox.
 func (t *task) bury(l *letter) error {
 	if !l.bare {
-		t.stats.deadLetters.Add(1)
+		t.scope.Stats.DeadLetters.Add(1)
 		t.logLetter(l)
 	}
 	if len(l.cause) > maxCauseBytes {
 		l.cause = l.cause[:maxCauseBytes]
 	}
-	t.changed()
+	t.scope.Changed()
 	if l.cluster < 0 {
 		return nil
 	}
 	ext := append([]byte(nil), l.ext...)
 	for _, h := range [][2]string{{LetterCause, l.cause}, {LetterFunction, l.function}, {LetterKey, l.address}, {LetterWhere, l.where},
-		{LetterAttempts, strconv.Itoa(l.attempts)}, {LetterTime, time.UnixMilli(t.now).UTC().Format(time.RFC3339Nano)},
-		{LetterJob, t.worker.job}, {LetterIdempotency, l.idempotency}, {LetterType, l.valueType}} {
+		{LetterAttempts, strconv.Itoa(l.attempts)}, {LetterTime, time.UnixMilli(t.scope.Now).UTC().Format(time.RFC3339Nano)},
+		{LetterJob, t.scope.Job}, {LetterIdempotency, l.idempotency}, {LetterType, l.valueType}} {
 		if h[1] != "" {
 			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
 		}
 	}
-	record := router.EgressRecord{Topic: []byte(l.topic), Key: l.key, Value: l.value, Time: t.now, Ext: ext}
-	err := t.program.Clusters[l.cluster].Egress.Check(&record)
+	record := router.EgressRecord{Topic: []byte(l.topic), Key: l.key, Value: l.value, Time: t.scope.Now, Ext: ext}
+	err := t.scope.Plan.Clusters[l.cluster].Egress.Check(&record)
 	if errors.Is(err, router.ErrTooLarge) && !l.cut {
 		less := *l
 		less.strip()
@@ -295,12 +295,12 @@ func (t *task) logLetter(l *letter) {
 
 // logMessage writes a line about one message, unless there are too many.
 func (t *task) logMessage(line string, args ...any) {
-	untold, logged := t.worker.letters.next(t.now)
+	untold, logged := t.worker.letters.next(t.scope.Now)
 	if untold > 0 {
-		t.log.Warn("lines about messages that failed are left out of the log", "messages", untold, "limit", letterLines)
+		t.scope.Log.Warn("lines about messages that failed are left out of the log", "messages", untold, "limit", letterLines)
 	}
 	if logged {
-		t.log.Warn(line, args...)
+		t.scope.Log.Warn(line, args...)
 	}
 }
 

@@ -39,12 +39,12 @@ func (t *task) sharesLists(b *batch) bool {
 
 // meets tells whether a group shares an operator list with one of others.
 func (t *task) meets(others []group, g *group) bool {
-	if !t.program.Functions[g.target].HasOperatorLists {
+	if !t.scope.Plan.Functions[g.target].HasOperatorLists {
 		return false
 	}
-	at := functions.GroupOf(g.hash, t.groups)
+	at := functions.GroupOf(g.hash, t.scope.Groups)
 	return slices.ContainsFunc(others, func(o group) bool {
-		return functions.GroupOf(o.hash, t.groups) == at && t.program.Functions[o.target].HasOperatorLists
+		return functions.GroupOf(o.hash, t.scope.Groups) == at && t.scope.Plan.Functions[o.target].HasOperatorLists
 	})
 }
 
@@ -61,7 +61,7 @@ func (t *task) callParts(module int, b *batch) error {
 	entries, states := b.entries, 0
 	for i := range b.groupN {
 		g := &b.groups[i]
-		reads := len(t.program.Functions[g.target].Reads)
+		reads := len(t.scope.Plan.Functions[g.target].Reads)
 		size := valueBytes(entries[:reads])
 		entries = entries[reads:]
 		if part.n > 0 && states+size > partBytes || t.meets(part.groups[:part.groupN], g) {
@@ -94,9 +94,9 @@ func (t *task) refuse(b *batch, cause string) error {
 func (t *task) checkStates(b *batch, g *group) error {
 	entries := b.entries
 	for i := 0; &b.groups[i] != g; i++ {
-		entries = entries[len(t.program.Functions[b.groups[i].target].Reads):]
+		entries = entries[len(t.scope.Plan.Functions[b.groups[i].target].Reads):]
 	}
-	before := valueBytes(entries[:t.program.Functions[g.target].Inline])
+	before := valueBytes(entries[:t.scope.Plan.Functions[g.target].Inline])
 	after := before
 	var write abi.StateWrite
 	r := b.result

@@ -23,7 +23,7 @@ func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 	for i := range ready {
 		if err == nil {
 			ready[i] = &prepared{program: p}
-			ready[i].invokers, err = instances(p, w.guestLog(w.local[i].id))
+			ready[i].invokers, err = instances(p, w.guestLog(w.local[i].scope.ID))
 		}
 	}
 	w.events.Put(func() error {

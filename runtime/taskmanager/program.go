@@ -44,7 +44,7 @@ func instances(p *plan.Plan, log func(level int, text []byte)) ([]Invoker, error
 // switchModules puts an upcoming version in place, behind the barrier: what the epoch before it recorded is processed by
 // the new version, also after a recovery from that epoch.
 func (t *task) switchModules(version int) {
-	if t.program.Version == version {
+	if t.scope.Plan.Version == version {
 		return // with an epoch that failed
 	}
 	if t.upcoming == nil || t.upcoming.program.Version != version {
@@ -53,7 +53,7 @@ func (t *task) switchModules(version int) {
 	}
 	t.closeInstances()
 	t.named, t.maps = named{}, Maps{}
-	t.program, t.invokers, t.upcoming = t.upcoming.program, t.upcoming.invokers, nil
-	t.batches = make([]batch, len(t.program.Modules))
-	t.stats.warm.Store(true)
+	t.scope.Plan, t.invokers, t.upcoming = t.upcoming.program, t.upcoming.invokers, nil
+	t.batches = make([]batch, len(t.scope.Plan.Modules))
+	t.scope.Stats.Warm.Store(true)
 }

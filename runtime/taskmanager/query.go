@@ -126,17 +126,17 @@ func (w *worker) stats() *wire.Stats {
 		s.Tasks = len(*running)
 	}
 	for _, t := range w.local {
-		s.In += t.stats.in.Load()
-		s.Out += t.stats.out.Load()
-		s.Invocations += t.stats.invocations.Load()
-		s.Fuel += t.stats.fuel.Load()
-		s.Failures += t.stats.failures.Load()
-		s.DeadLetters += t.stats.deadLetters.Load()
-		s.Skipped += t.stats.skipped.Load()
-		s.Stale += t.stats.stale.Load()
-		s.Keys += t.stats.keys.Load()
-		s.StateBytes += t.stats.stateBytes.Load()
-		s.Lag += t.stats.lag.Load()
+		s.In += t.scope.Stats.In.Load()
+		s.Out += t.scope.Stats.Out.Load()
+		s.Invocations += t.scope.Stats.Invocations.Load()
+		s.Fuel += t.scope.Stats.Fuel.Load()
+		s.Failures += t.scope.Stats.Failures.Load()
+		s.DeadLetters += t.scope.Stats.DeadLetters.Load()
+		s.Skipped += t.scope.Stats.Skipped.Load()
+		s.Stale += t.scope.Stats.Stale.Load()
+		s.Keys += t.scope.Stats.Keys.Load()
+		s.StateBytes += t.scope.Stats.StateBytes.Load()
+		s.Lag += t.scope.Stats.Lag.Load()
 	}
 	for _, p := range w.publishers {
 		oldest, bytes := p.pending()
@@ -148,8 +148,8 @@ func (w *worker) stats() *wire.Stats {
 // observe copies the gauges of the state to where others may read them, and notices what expires in it.
 func (t *task) observe() {
 	s := t.state.Stats()
-	t.stats.keys.Store(s.Keys)
-	t.stats.stateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
+	t.scope.Stats.Keys.Store(s.Keys)
+	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
 	t.meter.sealed(t)
 	t.planReclaim()
 }

@@ -40,33 +40,29 @@ func (t *task) answerRead(m *functions.Message, places []statestore.Entry, value
 	return nil
 }
 
-// awaitOpenEpoch keeps reads from overtaking what the open epoch has: somebody outside may know of it ahead of its commit, as of a message that
-// a committed call has sent, or of at-least-once output.
-func (t *task) awaitOpenEpoch() { t.awaited = t.lastTrigger + 1 }
-
 // mayOvertake says that a read may come ahead of all that is not committed (decision 066). That is so when these are records, of which more wait in the
 // ingress: nobody can tell that the task has not been a little further behind. The value of the read is the last checkpoint of which who asks may have
 // heard, and the task may not have yet. With a fixed interval what is committed may be an hour old.
 func (t *task) mayOvertake(read *functions.Message) bool {
-	return len(read.Value) == 8 && t.program.Job.Checkpoints.Interval == 0 && t.stats.lag.Load() > pollRecords &&
-		t.past.has(t.awaited, binary.LittleEndian.Uint64(read.Value))
+	return len(read.Value) == 8 && t.scope.Plan.Job.Checkpoints.Interval == 0 && t.scope.Stats.Lag.Load() > pollRecords &&
+		t.past.has(t.scope.Exposed, binary.LittleEndian.Uint64(read.Value))
 }
 
 // committedValues are those of an address in the last checkpoint, with its number; nil when they are not known.
 func (t *task) committedValues(m *functions.Message) (values []wire.Value, number uint64, err error) {
-	function := &t.program.Functions[m.Target]
+	function := &t.scope.Plan.Functions[m.Target]
 	entries := t.places(function, m.Key)
-	known, err := t.state.ReadSealed(t.now, entries)
+	known, err := t.state.ReadSealed(t.scope.Now, entries)
 	if err != nil || !known {
 		return nil, 0, err
 	}
 	if number, known = t.past.before(entries); !known {
 		return nil, 0, nil
 	}
-	values = valuesOf(function, entries, t.now)
+	values = valuesOf(function, entries, t.scope.Now)
 	for i := range values {
 		// It may have expired behind a record that has found it, also by the time to live that a version before has given it.
-		if !values[i].Present && (t.program.Version > 1 || i < len(function.Lifetimes) && function.Lifetimes[i].Millis != 0) {
+		if !values[i].Present && (t.scope.Plan.Version > 1 || i < len(function.Lifetimes) && function.Lifetimes[i].Millis != 0) {
 			return nil, 0, nil
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestNoReadOvertakesInATaskThatHasNotHeardOfTheLastCommit(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
-	task.stats.lag.Store(2 * pollRecords)
+	task.scope.Stats.Lag.Store(2 * pollRecords)
 	read := &functions.Message{Kind: functions.KindRead, Value: binary.LittleEndian.AppendUint64(nil, 6)}
 	for trigger, number := range []uint64{5, 6, 7} {
 		task.past.commit(uint64(trigger), number)

@@ -92,7 +92,7 @@ func (w *worker) takeLanes(group *errgroup.Group, m *checkpoint.Manifest) {
 	}
 	for _, t := range w.local {
 		for _, c := range w.program.Clusters {
-			id := c.LaneID(t.id)
+			id := c.LaneID(t.scope.ID)
 			if lane := left[id]; lane != nil && !owing[id] && c.Egress.Adopt(lane) {
 				w.ready[id] = lane
 				delete(left, id)

@@ -36,39 +36,39 @@ func (r *reclaiming) wait(now int64) time.Duration {
 // planReclaim begins the looks when the state has got something that expires.
 func (t *task) planReclaim() {
 	if t.reclaiming.pause == 0 && t.holdsExpiring() {
-		t.reclaiming.plan(t.steady, maxReclaimPause)
+		t.reclaiming.plan(t.scope.Steady, maxReclaimPause)
 	}
 }
 
 // holdsExpiring tells that there are entries of a state that has a time to live in the version that runs, or answers to requests.
 func (t *task) holdsExpiring() bool {
 	held := func(state uint16) bool { return t.state.State(state).Keys > 0 }
-	return held(functions.AnswersState) || slices.ContainsFunc(t.program.Expiring, held)
+	return held(functions.AnswersState) || slices.ContainsFunc(t.scope.Plan.Expiring, held)
 }
 
 // reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back, and memory that others need.
 // That changes nothing for anybody, so no epoch is asked for.
 func (t *task) reclaim() error {
 	r := &t.reclaiming
-	due := r.pause > 0 && t.steady >= r.due
+	due := r.pause > 0 && t.scope.Steady >= r.due
 	if !due && !r.asked && !t.account.IngressPaused() {
 		return nil
 	}
 	r.asked = false
-	if err := errors.Join(t.state.Read(t.now, nil), t.settleState()); err != nil {
+	if err := errors.Join(t.state.Read(t.scope.Now, nil), t.settleState()); err != nil {
 		return err
 	}
 	if !due { // no epoch may come that measures it
-		t.stats.stateBytes.Store(t.state.Stats().Bytes + int64(t.timers.Bytes()))
+		t.scope.Stats.StateBytes.Store(t.state.Stats().Bytes + int64(t.timers.Bytes()))
 		return nil
 	}
-	before := t.stats.keys.Load()
+	before := t.scope.Stats.Keys.Load()
 	t.observe()
 	switch {
-	case t.stats.keys.Load() < before:
-		r.plan(t.steady, minReclaimPause)
+	case t.scope.Stats.Keys.Load() < before:
+		r.plan(t.scope.Steady, minReclaimPause)
 	case t.holdsExpiring():
-		r.plan(t.steady, min(2*r.pause, maxReclaimPause))
+		r.plan(t.scope.Steady, min(2*r.pause, maxReclaimPause))
 	default:
 		*r = reclaiming{}
 	}

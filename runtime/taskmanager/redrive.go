@@ -60,7 +60,7 @@ func (t *task) serveRedrive(m *functions.Message, key []byte) error {
 // storedAnswer is the answer that the state keeps for a request, without a status when there is none.
 func (t *task) storedAnswer(entry statestore.Entry) (router.Answer, error) {
 	entries := []statestore.Entry{entry}
-	if err := t.state.Read(t.now, entries); err != nil || !entries[0].Present {
+	if err := t.state.Read(t.scope.Now, entries); err != nil || !entries[0].Present {
 		return router.Answer{}, err
 	}
 	return decodeAnswer(entries[0].Value)

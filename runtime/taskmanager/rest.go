@@ -35,15 +35,15 @@ func (m *Manager) relieve() {
 			if crowded { // what expires in one that has nothing to do makes room for others
 				t.commands.Put(command{})
 			}
-			invocations := t.stats.invocations.Load()
-			if t.stats.warm.Load() {
+			invocations := t.scope.Stats.Invocations.Load()
+			if t.scope.Stats.Warm.Load() {
 				quiet = false
-				if invocations == t.stats.looked {
+				if invocations == t.looked {
 					t.commands.Put(command{rest: true})
 					m.resting.owed = true
 				}
 			}
-			t.stats.looked = invocations
+			t.looked = invocations
 		}
 	}
 	if quiet && m.resting.owed && m.config.Rested != nil && m.resting.told.CompareAndSwap(false, true) {
@@ -91,21 +91,21 @@ func (t *task) rest() {
 	t.timerBytes = nil
 	t.ahead.entries = nil
 	t.fired, t.writes, t.effects, t.ext, t.maps = nil, nil, nil, nil, Maps{}
-	t.stats.warm.Store(false)
+	t.scope.Stats.Warm.Store(false)
 }
 
 // invoker is the task's instance of a module, made when it has none.
 func (t *task) invoker(module int) (Invoker, error) {
 	if t.invokers[module] == nil {
-		fresh, err := t.program.Modules[module].NewInvoker(t.worker.guestLog(t.id))
+		fresh, err := t.scope.Plan.Modules[module].NewInvoker(t.worker.guestLog(t.scope.ID))
 		if err != nil {
-			return nil, fmt.Errorf("instance of module %s: %w", t.program.Job.Modules[module].File, err)
+			return nil, fmt.Errorf("instance of module %s: %w", t.scope.Plan.Job.Modules[module].File, err)
 		}
 		if guest, ok := fresh.(metered); ok { // a function that always fails begins anew for each message
 			t.account.Charge(quota.Fuel, guest.Fuel())
 		}
 		t.invokers[module] = fresh
-		t.stats.warm.Store(true)
+		t.scope.Stats.Warm.Store(true)
 	}
 	return t.invokers[module], nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -83,7 +84,7 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	w.restored = true
 	for _, t := range w.local {
 		t.observe()
-		deployed.Keys += t.stats.keys.Load()
+		deployed.Keys += t.scope.Stats.Keys.Load()
 	}
 	deployed.Millis = float64(time.Since(started).Microseconds()) / 1000
 	return deployed, nil
@@ -141,14 +142,14 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			return fmt.Errorf("open state of task %d: %w", id, err)
 		}
 		t := &task{
-			id: id, tasks: job.Parallelism, groups: job.KeyGroups, attempt: w.attempt.Attempt, worker: w, log: log,
+			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
-			state: state, program: w.program, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.Modules)),
-			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), stats: &taskStats{}, account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
+			state: state, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.Modules)),
+			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
-		t.spill = queue.NewStore(w.spiller, w.limits, id, t.tasks, t.groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
+		t.spill = queue.NewStore(w.spiller, w.limits, id, t.scope.Tasks, t.scope.Groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
 		t.queue = queue.New(t.spill)
-		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.tasks, Groups: t.groups, Attempt: t.attempt, Queue: t.queue, Store: t.spill})
+		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
 		invokers, err := instances(w.program, w.guestLog(id))
@@ -156,15 +157,15 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			return err
 		}
 		t.invokers = invokers
-		t.stats.warm.Store(true)
+		t.scope.Stats.Warm.Store(true)
 	}
 	for _, t := range w.local {
 		for i, inbox := range w.inboxes {
 			switch {
 			case w.config.Link != nil:
-				inbox = w.config.Link(w.attempt, t.id, i, w.inboxes[i])
+				inbox = w.config.Link(w.attempt, t.scope.ID, i, w.inboxes[i])
 			case w.exchange != nil:
-				inbox = w.exchange.Link(t.id, i, inbox)
+				inbox = w.exchange.Link(t.scope.ID, i, inbox)
 			}
 			t.exchange.Connect(i, inbox)
 		}
@@ -283,7 +284,7 @@ func (w *worker) restoreRun(section *checkpoint.Section, body []byte) (count int
 			parked = parked || m.Attempts > 0
 			own := m.Kind == functions.KindSend && m.Sender == m.Target && string(m.SenderKey) == string(m.Key)
 			t.queue.Restore(&m, parked || own)
-			t.changed()
+			t.scope.Changed()
 			count++
 		}
 	}
@@ -298,7 +299,7 @@ func (w *worker) restoreSegments(file *checkpoint.Snapshot, body []byte) error {
 	for _, place := range segments {
 		for _, t := range w.local {
 			if t.queue.Adopt(place) {
-				t.changed()
+				t.scope.Changed()
 			}
 		}
 	}
@@ -336,7 +337,7 @@ func (w *worker) resend(t *task, key string, body []byte) error {
 	}
 	if !known && len(body) > 0 {
 		return plan.Fatal(fmt.Errorf("task %d owes at-least-once output to a Kafka cluster that version %d no longer names: roll back, let it be sent, deploy again",
-			t.id, w.program.Version))
+			t.scope.ID, w.program.Version))
 	}
 	return nil
 }
@@ -348,7 +349,7 @@ func (w *worker) owner(key []byte) *task {
 
 func (w *worker) taskAt(id int) *task {
 	for _, t := range w.local {
-		if t.id == id {
+		if t.scope.ID == id {
 			return t
 		}
 	}
@@ -391,7 +392,7 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 			spec := &w.program.Job.Ingresses[i]
 			started := (len(byIngress[spec.ID]) > 0 || says[settledSection+spec.ID]) && !says[unsettledSection+spec.ID] && !restored.Partial[spec.ID]
 			source, err := w.config.Ingress(&IngressRequest{
-				Job: w.job, Spec: spec, Task: t.id, Tasks: t.tasks, Positions: byIngress[spec.ID], Started: started, Log: t.log,
+				Job: w.job, Spec: spec, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: byIngress[spec.ID], Started: started, Log: t.scope.Log,
 			})
 			if err != nil {
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)

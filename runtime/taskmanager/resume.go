@@ -60,7 +60,7 @@ func (t *task) restore(ctx context.Context, m *checkpoint.Manifest, missing []gr
 		}
 	}
 	if n := resumed.Load(); n > 0 {
-		t.log.Info("state resumed from this host's disk", "key_groups", n)
+		t.scope.Log.Info("state resumed from this host's disk", "key_groups", n)
 	}
 	return nil
 }

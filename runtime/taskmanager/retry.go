@@ -12,13 +12,13 @@ const idleWait = time.Hour
 
 // fail decides what becomes of a message whose invocation failed: another attempt later, or the dead-letter topic.
 func (t *task) fail(m *functions.Message, cause string) error {
-	t.stats.failures.Add(1)
+	t.scope.Stats.Failures.Add(1)
 	t.meter.failed(t, m.Target)
 	t.spans.failed(m, cause)
-	function := &t.program.Functions[m.Target]
+	function := &t.scope.Plan.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values stay as they were, and whoever asked looks for what is left
 		t.logMessage("state is not migrated", "address", short(function.Name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))
-		t.changed()
+		t.scope.Changed()
 		return nil
 	}
 	m.Attempts++
@@ -27,7 +27,7 @@ func (t *task) fail(m *functions.Message, cause string) error {
 		if wait > function.Retry.MaxBackoff || wait <= 0 {
 			wait = function.Retry.MaxBackoff
 		}
-		t.queue.Park(m, t.steady+max(wait.Milliseconds(), 1))
+		t.queue.Park(m, t.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
 	text := cause
@@ -39,7 +39,7 @@ func (t *task) fail(m *functions.Message, cause string) error {
 		}
 	}
 	letter := letter{
-		topic: function.DeadLetter, cluster: t.program.DeadLetterCluster, key: m.Key, value: m.Value, ext: headersOf(m.Ext), cause: text, where: origin(m.Ext),
+		topic: function.DeadLetter, cluster: t.scope.Plan.DeadLetterCluster, key: m.Key, value: m.Value, ext: headersOf(m.Ext), cause: text, where: origin(m.Ext),
 		function: function.Name.String(), address: string(m.Key), attempts: int(m.Attempts),
 		kind: m.Kind, idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), valueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}

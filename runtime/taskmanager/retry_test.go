@@ -9,16 +9,16 @@ import (
 
 func TestAClockThatIsSetBackHoldsNoFailedMessageUp(t *testing.T) {
 	task := relayTask(t)
-	task.program.Functions[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
+	task.scope.Plan.Functions[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
 	if err := task.fail(&functions.Message{Key: []byte("ann")}, "busy"); err != nil {
 		t.Fatal(err)
 	}
-	task.now -= time.Hour.Milliseconds()
+	task.scope.Now -= time.Hour.Milliseconds()
 	if wait := task.wait(); wait > time.Second {
 		t.Errorf("the task sleeps for %v", wait)
 	}
-	task.steady += time.Second.Milliseconds()
-	if task.queue.Release(task.steady); task.queue.Bytes() == 0 {
+	task.scope.Steady += time.Second.Milliseconds()
+	if task.queue.Release(task.scope.Steady); task.queue.Bytes() == 0 {
 		t.Error("the message does not come back after its pause")
 	}
 }

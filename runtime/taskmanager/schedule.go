@@ -18,7 +18,7 @@ func (w *worker) openSchedules(t *task, positions map[string][]router.Position) 
 		}
 		spec := &functions.Ingress{ID: s.ID, Topics: []functions.IngressTopic{{Topic: s.ID, ValueType: s.ValueType, Targets: []functions.TypeName{s.Target}}}}
 		source, err := w.config.Ingress(&IngressRequest{
-			Job: w.job, Spec: spec, Schedule: s, Task: t.id, Tasks: t.tasks, Positions: positions[s.ID], Started: len(positions[s.ID]) > 0, Log: t.log,
+			Job: w.job, Spec: spec, Schedule: s, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: positions[s.ID], Started: len(positions[s.ID]) > 0, Log: t.scope.Log,
 		})
 		if err != nil {
 			return fmt.Errorf("open schedule %s: %w", s.ID, err)

@@ -37,7 +37,7 @@ type scout struct {
 func (t *task) callWithMaps(module int, b *batch, invoker Invoker) ([]byte, error) {
 	found, scouted := t.scoutFor(module, b)
 	t.maps.serve(t, b, invoker)
-	out, err := invoker.Call(b.encoder.Bytes(), t.now, t.seed())
+	out, err := invoker.Call(b.encoder.Bytes(), t.scope.Now, t.seed())
 	if t.maps.remote != nil {
 		t.scouts[module].judge(min(found, t.maps.wanted)+t.maps.trips, scouted, fuelOf(invoker))
 	}
@@ -62,7 +62,7 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 		return 0, 0
 	}
 	if t.scouts == nil {
-		t.scouts = make([]scout, len(t.program.Modules))
+		t.scouts = make([]scout, len(t.scope.Plan.Modules))
 	}
 	s := &t.scouts[module]
 	if s.paused > 0 {
@@ -73,7 +73,7 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 		return 0, 0
 	}
 	if s.invoker == nil {
-		fresh, err := t.program.Modules[module].NewInvoker(func(int, []byte) {})
+		fresh, err := t.scope.Plan.Modules[module].NewInvoker(func(int, []byte) {})
 		if err != nil { // the batch needs none
 			s.fail()
 			return 0, 0
@@ -83,7 +83,7 @@ func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
 	}
 	t.maps.serve(t, b, s.invoker)
 	t.maps.scouting = true
-	_, err := s.invoker.Call(b.encoder.Bytes(), t.now, t.seed())
+	_, err := s.invoker.Call(b.encoder.Bytes(), t.scope.Now, t.seed())
 	t.maps.scouting, spent = false, fuelOf(s.invoker)
 	t.account.Charge(quota.Fuel, spent)
 	if err != nil { // if it is not for what the scout was told, the batch fails as well

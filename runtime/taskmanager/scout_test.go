@@ -78,8 +78,8 @@ func runFetches(t *testing.T, task *task, n int) map[entryName]string {
 		}
 	}
 	all := map[entryName]string{}
-	for group := range task.groups {
-		err := task.state.Each(functions.KeyGroup(group), task.now, func(e statestore.Entry) bool {
+	for group := range task.scope.Groups {
+		err := task.state.Each(functions.KeyGroup(group), task.scope.Now, func(e statestore.Entry) bool {
 			all[entryName{e.State, string(e.Key)}] = string(e.Value)
 			return true
 		})
@@ -138,8 +138,8 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 			if most := 2 * fetchBatches * tripsEach; state.trips > most {
 				t.Errorf("%d round trips for %d batches, want %d at most", state.trips, 2*fetchBatches, most)
 			}
-			if got, want := far.emitted+far.stats.out.Load(), uint64(3*pollRecords); got != want || far.stats.failures.Load() > 0 {
-				t.Errorf("%d records of output, want %d; %d failures", got, want, far.stats.failures.Load())
+			if got, want := far.emitted+far.scope.Stats.Out.Load(), uint64(3*pollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
+				t.Errorf("%d records of output, want %d; %d failures", got, want, far.scope.Stats.Failures.Load())
 			}
 		})
 	}
@@ -168,10 +168,10 @@ func failScouts(t *testing.T, module loaded) {
 	near, far := kindOf(t, module, "entry", afarKeys), kindOf(t, module, "entry", afarKeys)
 	moveAfar(far)
 	scouts := &counted{Module: module, broken: true}
-	far.program.Modules[0] = scouts
+	far.scope.Plan.Modules[0] = scouts
 	const fetches = 2 * scoutPause / fetchBatches
-	if got, want := runFetches(t, far, fetches), runFetches(t, near, fetches); !maps.Equal(got, want) || far.stats.failures.Load() > 0 {
-		t.Errorf("the state differs from that without a scout, or %d messages have failed", far.stats.failures.Load())
+	if got, want := runFetches(t, far, fetches), runFetches(t, near, fetches); !maps.Equal(got, want) || far.scope.Stats.Failures.Load() > 0 {
+		t.Errorf("the state differs from that without a scout, or %d messages have failed", far.scope.Stats.Failures.Load())
 	}
 	if scouts.made != 2 || scouts.open != 0 {
 		t.Errorf("%d scouts were made and %d are open, want one before the first pause and one behind it, both closed", scouts.made, scouts.open)
@@ -182,7 +182,7 @@ func restWithScout(t *testing.T, module loaded) {
 	far := kindOf(t, module, "entry", afarKeys)
 	moveAfar(far)
 	scouts := &counted{Module: module}
-	far.program.Modules[0] = scouts
+	far.scope.Plan.Modules[0] = scouts
 	runFetches(t, far, 1)
 	if lines := far.worker.logs.from(1); len(lines) > 0 {
 		t.Errorf("a scout has logged %v", lines)
@@ -196,7 +196,7 @@ func restWithScout(t *testing.T, module loaded) {
 func walkAfar(t *testing.T, task *task) {
 	runFetches(t, task, 1)
 	var b batch
-	m := functions.Message{Target: task.program.IDs[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
+	m := functions.Message{Target: task.scope.Plan.IDs[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
 	putKey(m.Key, 0)
 	b.add(&m, functions.Hash(m.Key))
 	walk := func() string {

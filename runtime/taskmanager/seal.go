@@ -49,7 +49,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	}
 	positions, unsettled, settled := t.positions()
 	t.sealed = &snapshot{
-		began: started, task: t.id, trigger: barrier.Trigger, final: barrier.Final, done: t.ingressesDone(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
+		began: started, task: t.scope.ID, trigger: barrier.Trigger, final: barrier.Final, done: t.ingressesDone(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
 		unresolved: t.unresolved(),
 		delta:      t.state.Seal(),
 		mailbox:    t.queue.Capture(),
@@ -64,8 +64,8 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.samples = nil
 	t.observe()
 	t.replies, t.replied = nil, 0
-	t.lastTrigger = barrier.Trigger
-	t.wanted, t.urgent, t.pressing, t.dirty, t.waiting = false, false, false, false, false
+	t.scope.Trigger = barrier.Trigger
+	t.wanted, t.urgent, t.pressing, t.scope.Dirty, t.waiting = false, false, false, false, false
 	t.exchange.SendBarrier(barrier)
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)
@@ -81,10 +81,10 @@ func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
 	if barrier.Switch != 0 {
 		t.obey() // the barrier may have overtaken the modules that it switches to
 	}
-	if barrier.Trigger > t.lastTrigger {
+	if barrier.Trigger > t.scope.Trigger {
 		t.seal(barrier)
 	}
-	if barrier.Trigger < t.lastTrigger || t.sealed == nil {
+	if barrier.Trigger < t.scope.Trigger || t.sealed == nil {
 		return // of an epoch that was aborted before it came
 	}
 	t.sealed.recorded = append(t.sealed.recorded, t.exchange.StopRecording(from)...)

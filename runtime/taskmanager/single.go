@@ -82,7 +82,7 @@ func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
 	if !ok || from == to {
 		return 0, nil
 	}
-	function := &t.program.Functions[b.groups[from].target]
+	function := &t.scope.Plan.Functions[b.groups[from].target]
 	if first.Sets() {
 		if index, value := first.State(); index >= function.Inline || len(value) > partBytes {
 			return 0, nil
@@ -119,11 +119,11 @@ func (t *task) carryOut(b *batch, run []abi.Single, from int) {
 }
 
 func (t *task) setAll(b *batch, run []abi.Single, groups []group) {
-	function, before := &t.program.Functions[groups[0].target], len(t.writes)
+	function, before := &t.scope.Plan.Functions[groups[0].target], len(t.writes)
 	index, _ := run[0].State()
 	t.writes = slices.Grow(t.writes, len(run))[:before+len(run)]
-	writes, expires := t.writes[before:][:len(run)], function.Lifetimes.Expiry(index, t.now)
-	b.name(writes, 1, groups, function.States[index], t.groups)
+	writes, expires := t.writes[before:][:len(run)], function.Lifetimes.Expiry(index, t.scope.Now)
+	b.name(writes, 1, groups, function.States[index], t.scope.Groups)
 	for i, s := range run {
 		e := &writes[i]
 		_, e.Value = s.State()
@@ -137,7 +137,7 @@ func (t *task) emitAll(run []abi.Single) {
 		payload += s.Payload()
 	}
 	t.emitted += uint64(len(run) - 1)
-	records := router.NewPlainEgress(to.Topic, t.now)
+	records := router.NewPlainEgress(to.Topic, t.scope.Now)
 	room := t.outputRoom(to.Cluster, to.Delivery, records.Size(len(run), payload), payload)
 	at := 0
 	for _, s := range run {

@@ -98,8 +98,8 @@ func drawnRecords() []router.Record {
 // done is all that a task has made of its records.
 func done(t *testing.T, task *task) map[string]any {
 	var state []string
-	for group := range functions.KeyGroup(task.groups) {
-		err := task.state.Each(group, task.now, func(e statestore.Entry) bool {
+	for group := range functions.KeyGroup(task.scope.Groups) {
+		err := task.state.Each(group, task.scope.Now, func(e statestore.Entry) bool {
 			state = append(state, fmt.Sprintf("%d %s %s %d", e.State, e.Key, e.Value, e.Expires))
 			return true
 		})
@@ -128,7 +128,7 @@ func done(t *testing.T, task *task) map[string]any {
 	return map[string]any{
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
 		"messages": bytes.Join(task.queue.Chunks(), nil),
-		"failures": task.stats.failures.Load(), "dead letters": task.stats.deadLetters.Load(), "ingress bytes": task.account.Unsettled(quota.IngressBytes),
+		"failures": task.scope.Stats.Failures.Load(), "dead letters": task.scope.Stats.DeadLetters.Load(), "ingress bytes": task.account.Unsettled(quota.IngressBytes),
 		"records": task.emitted, "egress bytes": task.account.Unsettled(quota.EgressBytes),
 	}
 }
@@ -141,8 +141,8 @@ func made(t *testing.T, give func(*task, *ingress) error) map[string]any {
 		{Type: functions.TypeName{Namespace: "bench", Name: "x"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 	}})
-	task.tasks, task.exchange = 2, exchange.New(exchange.Config{Tasks: 2, Groups: task.groups, Queue: task.queue, Store: task.spill}) // without credit
-	task.now, task.program.Clusters[0].Egress = 1e6, &shortKeys{}
+	task.scope.Tasks, task.exchange = 2, exchange.New(exchange.Config{Tasks: 2, Groups: task.scope.Groups, Queue: task.queue, Store: task.spill}) // without credit
+	task.scope.Now, task.scope.Plan.Clusters[0].Egress = 1e6, &shortKeys{}
 	if err := errors.Join(give(task, &task.ingresses[0]), task.callAll()); err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +183,7 @@ func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, 2))
 			for i := range 4000 {
 				m := functions.Message{Sender: functions.NoSender, Kind: functions.KindSend, Time: int64(i), Key: fmt.Append(nil, "key ", i%200), Value: []byte("v")}
-				if hash := functions.Hash(m.Key); functions.Owner(functions.GroupOf(hash, task.groups), task.groups, task.tasks) == task.id {
+				if hash := functions.Hash(m.Key); functions.Owner(functions.GroupOf(hash, task.scope.Groups), task.scope.Groups, task.scope.Tasks) == task.scope.ID {
 					if m.Target = uint16(min(random.IntN(5), 2)); i%3 == 0 {
 						m.Ext = functions.AppendExt(nil, functions.TagType, fmt.Append(nil, "type ", i))
 					}

@@ -139,9 +139,9 @@ func (s *spans) begin(t *task, b *batch) {
 
 // invocation begins the span of a message in a batch of so many.
 func (s *spans) invocation(t *task, m *functions.Message, batch int, parent functions.Trace, since time.Time) trace.Span {
-	function := t.program.Functions[m.Target].Name.String()
+	function := t.scope.Plan.Functions[m.Target].Name.String()
 	attributes := make([]attribute.KeyValue, 0, 11)
-	attributes = append(attributes, jobKey.String(t.worker.job), taskKey.Int(t.id), functionKey.String(function),
+	attributes = append(attributes, jobKey.String(t.scope.Job), taskKey.Int(t.scope.ID), functionKey.String(function),
 		attemptKey.Int(int(m.Attempts)+1), waitKey.Float64(time.Since(since).Seconds()), batchKey.Int(batch))
 	name, kind := "invoke "+function, trace.SpanKindInternal
 	if v := functions.Ext(m.Ext, functions.TagCoordinates); m.Kind == functions.KindIngress && len(v) >= 12 {
@@ -244,7 +244,7 @@ func (s *spans) publish(t *task) (end func()) {
 	if s == nil || len(s.sending) == 0 {
 		return func() {}
 	}
-	span := s.start(&s.sending[0], "publish", publishOptions(s.sending, jobKey.String(t.worker.job), taskKey.Int(t.id))...)
+	span := s.start(&s.sending[0], "publish", publishOptions(s.sending, jobKey.String(t.scope.Job), taskKey.Int(t.scope.ID))...)
 	s.sending = nil
 	return func() { span.End() }
 }

@@ -23,9 +23,9 @@ func (t *task) overrun() error {
 		id, ok = t.exchange.LastSpilled()
 	}
 	target := "an unknown function"
-	if ok && int(id) < len(t.program.Functions) {
-		target = t.program.Functions[id].Name.String()
+	if ok && int(id) < len(t.scope.Plan.Functions) {
+		target = t.scope.Plan.Functions[id].Name.String()
 	}
 	return plan.Fatal(fmt.Errorf("task %d has spilled more than %d bytes of messages to disk (most recently for %s); check for a cycle between functions that produces more messages than it consumes",
-		t.id, limit, target))
+		t.scope.ID, limit, target))
 }

@@ -19,7 +19,7 @@ func (e *throttled) Delay() string                   { return "quota exceeded" }
 func TestStatsReportWhyAndHowLongOutputWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		task, egress := unseenKeys(t, false), &throttled{}
-		task.program.Clusters[0].Egress = egress
+		task.scope.Plan.Clusters[0].Egress = egress
 		for range 2 {
 			keepWaiting(t, task, 0)
 			time.Sleep(time.Minute)

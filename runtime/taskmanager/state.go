@@ -123,7 +123,7 @@ func (t *task) settleState() error { return t.state.Write(nil) }
 
 // serveState makes the edits that a message asks for, all or none, and answers with the state that there is then.
 func (t *task) serveState(m *functions.Message) error {
-	function := &t.program.Functions[m.Target]
+	function := &t.scope.Plan.Functions[m.Target]
 	if function.Module < 0 {
 		t.hold(m, router.Answer{Status: http.StatusNotFound, Problem: unknownFunction(function.Name)})
 		return nil
@@ -140,10 +140,10 @@ func (t *task) serveState(m *functions.Message) error {
 		}
 	}
 	places := t.places(function, m.Key)
-	if err := t.state.Read(t.now, places); err != nil {
+	if err := t.state.Read(t.scope.Now, places); err != nil {
 		return err
 	}
-	values := valuesOf(function, places, t.now)
+	values := valuesOf(function, places, t.scope.Now)
 	if edits == nil && len(function.Maps) == 0 {
 		return t.answerRead(m, places, values)
 	}
@@ -175,7 +175,7 @@ func (t *task) places(function *plan.Function, key []byte) []statestore.Entry {
 	hash := functions.Hash(key)
 	entries := make([]statestore.Entry, len(function.States))
 	for i, id := range function.States {
-		entries[i] = statestore.Entry{Group: functions.GroupOf(hash, t.groups), State: id, Hash: hash, Key: key}
+		entries[i] = statestore.Entry{Group: functions.GroupOf(hash, t.scope.Groups), State: id, Hash: hash, Key: key}
 	}
 	return entries
 }
@@ -188,9 +188,9 @@ func (t *task) serveErase(m *functions.Message) error {
 	}
 	writes := make([]statestore.Entry, len(values))
 	for i, v := range values {
-		writes[i] = statestore.Entry{Group: functions.GroupOf(functions.Hash(m.Key), t.groups), State: v.State, Hash: functions.Hash(v.Key), Key: v.Key}
+		writes[i] = statestore.Entry{Group: t.scope.GroupOf(m.Key), State: v.State, Hash: functions.Hash(v.Key), Key: v.Key}
 	}
-	t.changed()
+	t.scope.Changed()
 	if err := t.state.Write(writes); err != nil {
 		return err
 	}
@@ -234,7 +234,7 @@ func (t *task) edit(m *functions.Message, edits []byte, specs []functions.StateS
 				Detail: fmt.Sprintf("the version that runs has no state %q in this function; nothing was changed", v.Name)}, nil
 		}
 		if at >= len(places) { // the JobManager lets maps be deleted only
-			cleared, err := t.clearMap(m.Key, t.program.Functions[m.Target].Maps[at-len(places)])
+			cleared, err := t.clearMap(m.Key, t.scope.Plan.Functions[m.Target].Maps[at-len(places)])
 			if err != nil {
 				return nil, err
 			}
@@ -242,10 +242,10 @@ func (t *task) edit(m *functions.Message, edits []byte, specs []functions.StateS
 			continue
 		}
 		write := places[at]
-		write.Present, write.Value, write.Expires = v.Present, v.Bytes, t.program.Functions[m.Target].Lifetimes.Expiry(at, t.now)
+		write.Present, write.Value, write.Expires = v.Present, v.Bytes, t.scope.Plan.Functions[m.Target].Lifetimes.Expiry(at, t.scope.Now)
 		writes = append(writes, write)
 	}
-	t.changed()
+	t.scope.Changed()
 	return nil, t.state.Write(writes)
 }
 

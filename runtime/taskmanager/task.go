@@ -2,17 +2,15 @@ package taskmanager
 
 import (
 	"context"
-	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 )
@@ -32,10 +30,9 @@ const (
 
 // task is the loop that owns one range of key groups. All fields belong to its goroutine but for what stats says.
 type task struct {
-	id, tasks, groups int
-	attempt           uint64
-	worker            *worker
-	log               *slog.Logger
+	scope  *scope.Scope
+	looked uint64 // invocations at the Manager's last idle check; belongs to the Manager
+	worker *worker
 
 	wake     chan struct{} // capacity 1: inbox, commands and ingresses signal it
 	inbox    *wire.Inbox[[]byte]
@@ -50,7 +47,6 @@ type task struct {
 	orders   []command
 
 	state      statestore.Backend
-	program    *plan.Plan
 	invokers   []Invoker // per module of program; nil while the task rests
 	ahead      ahead
 	scouts     []scout   // per module of program, once a batch has had a remote backend
@@ -83,36 +79,20 @@ type task struct {
 	replied   int     // bytes that they take
 	samples   []int64 // of this epoch, see snapshot
 
-	past        past
-	sealed      *snapshot // waits for barriers
-	lastTrigger uint64
-	awaited     uint64 // no read overtakes until this trigger, or a later one, is committed; see awaitOpenEpoch
-	wanted      bool   // the JobManager knows that something changed
-	urgent      bool   // and that something waits
-	pressing    bool   // and that this is an answer
-	dirty       bool   // something changed since the last seal
-	account     *quota.Account
-	reclaiming  reclaiming
-	done        bool // the ingresses are done, and an epoch will say so
-	waiting     bool // something waits for the commit point
-	stopped     bool // a final barrier has passed
-	broken      bool // its loop has ended in the middle of something
-	worked      bool // this turn of the loop did something
-	now         int64
-	steady      int64 // ms since the loop began, by a clock that nobody sets
-	yielder     yielder
-	stats       *taskStats
-	meter       *meter // nil: nothing is measured
-	spans       *spans // nil: nothing is traced
-}
-
-// taskStats is written by the task and read by anyone.
-type taskStats struct {
-	in, out, invocations, fuel, failures, deadLetters, skipped, stale atomic.Uint64
-	keys, stateBytes, lag                                             atomic.Int64
-	held                                                              atomic.Int64 // bytes of messages and output that wait
-	warm                                                              atomic.Bool  // it has instances
-	looked                                                            uint64       // invocations at the Manager's last look; of its goroutine
+	past       past
+	sealed     *snapshot // waits for barriers
+	wanted     bool      // the JobManager knows that something changed
+	urgent     bool      // and that something waits
+	pressing   bool      // and that this is an answer
+	account    *quota.Account
+	reclaiming reclaiming
+	done       bool // the ingresses are done, and an epoch will say so
+	waiting    bool // something waits for the commit point
+	stopped    bool // a final barrier has passed
+	broken     bool // its loop has ended in the middle of something
+	yielder    yielder
+	meter      *meter // nil: nothing is measured
+	spans      *spans // nil: nothing is traced
 }
 
 // command is an order of the worker to a task.
@@ -138,16 +118,16 @@ func (t *task) run(ctx context.Context) error {
 	defer t.yielder.close()
 	began := time.Now()
 	for ctx.Err() == nil {
-		t.worked = false
+		t.scope.Worked = false
 		now := time.Now()
-		t.now, t.steady = now.UnixMilli(), now.Sub(began).Milliseconds()
+		t.scope.Now, t.scope.Steady = now.UnixMilli(), now.Sub(began).Milliseconds()
 		if err := t.turn(); err != nil {
 			return err
 		}
 		if t.stopped && t.sealed == nil {
 			return nil
 		}
-		if t.worked {
+		if t.scope.Worked {
 			t.yielder.pace(now)
 			continue
 		}
@@ -169,12 +149,12 @@ func (t *task) wait() time.Duration {
 	if t.stopped || t.held() { // others have to pass the last barrier, or what is due would not run
 		return idleWait
 	}
-	wait := t.queue.Wait(t.steady, t.reclaiming.wait(t.steady))
+	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
 	switch {
 	case t.takesMessages():
-		wait = t.timers.Wait(t.now, wait)
+		wait = t.timers.Wait(t.scope.Now, wait)
 	case t.roomForLate():
-		wait = t.timers.Wait(t.now-lateMillis, wait)
+		wait = t.timers.Wait(t.scope.Now-lateMillis, wait)
 	}
 	return wait
 }
@@ -197,7 +177,7 @@ func (t *task) turn() error {
 	if err := t.reclaim(); err != nil {
 		return err
 	}
-	t.account.Settle(t.now, t.stats.stateBytes.Load())
+	t.account.Settle(t.scope.Now, t.scope.Stats.StateBytes.Load())
 	if err := t.process(); err != nil {
 		return err
 	}
@@ -212,16 +192,16 @@ func (t *task) turn() error {
 			}
 		}
 	}
-	t.stats.out.Add(t.emitted)
+	t.scope.Stats.Out.Add(t.emitted)
 	t.emitted = 0
 	t.exchange.Flush()
 	t.unacked.flush(t)
 	t.exchange.GrantCredit()
-	t.worked = t.queue.Spill() || t.worked
-	t.worked = t.exchange.Spill() || t.worked
-	t.stats.held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.outboxes.bytes + t.unacked.bytes + t.replied))
+	t.scope.Worked = t.queue.Spill() || t.scope.Worked
+	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
+	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.outboxes.bytes + t.unacked.bytes + t.replied))
 	t.meter.publish()
-	if !t.worked { // else the next turn does
+	if !t.scope.Worked { // else the next turn does
 		t.tell()
 	}
 	return nil
@@ -245,15 +225,15 @@ func (t *task) drainsFirst() bool {
 	case t.turnover.filling && m.Position() < t.turnover.end+queue.IngressLimit:
 		return false
 	case t.turnover.filling || !t.turnover.begun:
-		t.turnover = turnover{begun: true, end: m.End(), since: t.steady}
+		t.turnover = turnover{begun: true, end: m.End(), since: t.scope.Steady}
 	}
-	t.turnover.filling = t.queue.Position() >= t.turnover.end || t.steady-t.turnover.since > turnoverMillis
+	t.turnover.filling = t.queue.Position() >= t.turnover.end || t.scope.Steady-t.turnover.since > turnoverMillis
 	return !t.turnover.filling
 }
 
 // hasRoom tells that the ingress is not to be held back. What lifts it makes another turn.
 func (t *task) hasRoom() bool {
-	return t.takesMessages() && !t.account.IngressPaused() && t.timers.Due() > t.now-lateMillis
+	return t.takesMessages() && !t.account.IngressPaused() && t.timers.Due() > t.scope.Now-lateMillis
 }
 
 // takesMessages tells that nothing waits in such amounts that more is to stay where it is: in the ingress, or in the state until
@@ -273,7 +253,7 @@ func (t *task) obey() {
 	t.orders = t.commands.Take(t.orders)
 	for i, c := range t.orders {
 		t.orders[i] = command{}
-		t.worked = true
+		t.scope.Worked = true
 		switch {
 		case c.message != nil:
 			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
@@ -292,29 +272,26 @@ func (t *task) obey() {
 			t.reclaiming.asked = true
 		case c.glance != nil:
 			t.glances = append(t.glances, c.glance)
-		case c.barrier.Trigger > t.lastTrigger:
+		case c.barrier.Trigger > t.scope.Trigger:
 			t.seal(c.barrier)
 		}
 	}
 }
 
-// changed notes that this epoch is not empty.
-func (t *task) changed() { t.dirty = true }
-
 // tell lets the JobManager know, at most three times per epoch, that there is something to commit.
 func (t *task) tell() {
-	switch awaited := len(t.replies) > 0 && t.worker.drainsLittle(t.program); {
+	switch awaited := len(t.replies) > 0 && t.worker.drainsLittle(t.scope.Plan); {
 	case t.waiting && !t.urgent, awaited && !t.pressing:
 		t.urgent, t.wanted, t.pressing = true, true, awaited
 		t.worker.want(wire.Want{Urgent: true, Lone: t.abreast(), Awaited: awaited})
-	case t.dirty && !t.wanted:
+	case t.scope.Dirty && !t.wanted:
 		t.wanted = true
 		t.worker.want(wire.Want{})
 	}
 }
 
 // abreast says that nothing else is queued: neither here nor, beyond what the next turn takes, where records come from.
-func (t *task) abreast() bool { return t.queue.Bytes() == 0 && t.stats.lag.Load() <= pollRecords }
+func (t *task) abreast() bool { return t.queue.Bytes() == 0 && t.scope.Stats.Lag.Load() <= pollRecords }
 
 // positions are where each partition resumes: what this task has consumed, else where it started. unsettled are the
 // ingresses of which some partition's start is not known yet, and settled those that have no partition here.
@@ -339,7 +316,7 @@ func (t *task) positions() (all []router.Position, unsettled, settled []string) 
 // deliver routes a message to the task that owns its key.
 func (t *task) deliver(m *functions.Message) {
 	if t.exchange.Route(m) {
-		t.awaitOpenEpoch() // the receiver may make it visible outside
+		t.scope.Expose() // the receiver may make it visible outside
 	}
 }
 
@@ -362,14 +339,14 @@ func (t *task) receive() error {
 		case err != nil:
 			return err
 		case !ok:
-			t.stats.stale.Add(1)
+			t.scope.Stats.Stale.Add(1)
 			continue
 		case frame.Kind == wire.FrameData:
-			t.changed()
+			t.scope.Changed()
 		case frame.Kind == wire.FrameBarrier:
 			t.receiveBarrier(int(frame.From), frame.Barrier())
 		}
-		t.worked = true
+		t.scope.Worked = true
 	}
 	return nil
 }

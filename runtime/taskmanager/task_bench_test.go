@@ -50,7 +50,7 @@ func benchLoop(b *testing.B, t *task) {
 			continue
 		}
 		if done%(64*pollRecords) == 0 { // an epoch
-			t.now++
+			t.scope.Now++
 			t.outboxes.take()
 			t.state.Seal().Release()
 		}

@@ -319,7 +319,7 @@ func (w *worker) runningOwner(key []byte) *task {
 		return nil
 	}
 	for _, t := range *tasks {
-		if t.id == functions.Owner(functions.GroupOf(functions.Hash(key), t.groups), t.groups, t.tasks) {
+		if t.scope.ID == functions.Owner(t.scope.GroupOf(key), t.scope.Groups, t.scope.Tasks) {
 			return t
 		}
 	}
@@ -346,7 +346,7 @@ func (w *worker) overloaded() bool {
 		return false
 	}
 	for _, t := range *tasks {
-		if t.stats.held.Load() > callLimit {
+		if t.scope.Stats.Held.Load() > callLimit {
 			return true
 		}
 	}

@@ -1,0 +1,60 @@
+// Package scope holds the few values that a task's components share: the task's identity, its
+// clock, its counters, and the flags through which components report progress to the loop. It
+// refers to no component.
+package scope
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+)
+
+// Scope belongs to the task's goroutine, except for Stats and the fields that never change.
+type Scope struct {
+	// These fields never change.
+	Job    string
+	ID     int
+	Tasks  int // parallelism of the job
+	Groups int // key groups of the job
+	Log    *slog.Logger
+
+	// The task loop sets these fields, and components read them.
+	Plan    *plan.Plan
+	Now     int64  // start of the turn, in Unix milliseconds
+	Steady  int64  // the same moment on a monotonic clock, in milliseconds
+	Trigger uint64 // trigger of the last sealed epoch
+
+	// Components set these fields.
+	Worked  bool   // this turn made progress, so another must follow
+	Dirty   bool   // see Changed
+	Exposed uint64 // see Expose
+
+	Stats Stats
+}
+
+// Stats are written by the task and may be read by any goroutine.
+type Stats struct {
+	In, Out, Invocations, Fuel, Failures, DeadLetters, Skipped, Stale atomic.Uint64
+
+	Keys, StateBytes, Lag atomic.Int64
+	Held                  atomic.Int64 // bytes of pending messages and output
+	Warm                  atomic.Bool  // the task has module instances
+}
+
+// Changed records that the open epoch has something to commit.
+func (s *Scope) Changed() { s.Dirty = true }
+
+// Expose records that clients may observe work of the open epoch before it commits, for example
+// through at-least-once output. Until trigger Exposed commits, a linearizable read must not be
+// answered from older state.
+func (s *Scope) Expose() { s.Exposed = s.Trigger + 1 }
+
+// GroupOf returns the key group of a key.
+func (s *Scope) GroupOf(key []byte) functions.KeyGroup {
+	return functions.GroupOf(functions.Hash(key), s.Groups)
+}
+
+// Range returns the half-open range of key groups that the task owns.
+func (s *Scope) Range() (from, to int) { return functions.Range(s.ID, s.Groups, s.Tasks) }
