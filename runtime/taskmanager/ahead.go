@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -86,7 +87,7 @@ func (t *task) readAhead(addresses iter.Seq2[uint16, []byte]) error {
 	}
 	t.ahead.entries = entries
 	defer clear(entries) // of views
-	if !missing || messages <= batchMessages {
+	if !missing || messages <= batch.MaxMessages {
 		return nil
 	}
 	if err := t.state.Read(t.scope.Now, entries); err != nil {

@@ -7,104 +7,32 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
 const (
-	// batchMessages fills a guest call: measured, 64 messages carry all the gain of batching and 256 no more.
-	batchMessages = 64
-	// tableSlots is so many that an address seldom finds its first one taken, which no processor foresees.
-	tableSlots = 8 * batchMessages
-	// batchBytes closes a batch of large messages, so that guest buffers stay small.
-	batchBytes = 32 << 10
 	// scanMessages bounds how far one turn looks for messages of several modules.
-	scanMessages = 4 * batchMessages
+	scanMessages = 4 * batch.MaxMessages
 	// manyEffects is more than a usual group has. The memory of so many is not kept: a guest may return some 700 000.
-	manyEffects = 16 * batchMessages
+	manyEffects = 16 * batch.MaxMessages
 	// maxKeyBytes bounds a key of an address: the reference's id of a function is a name, not a payload.
 	maxKeyBytes = statestore.MaxKeyBytes - 512
 	// maxIdempotencyBytes is what idempotencyEntry has room for beside the largest key.
 	maxIdempotencyBytes = statestore.MaxKeyBytes - maxKeyBytes - 4
 )
 
-// batch is one guest call in the making: messages of one module, grouped by address in order of arrival.
-type batch struct {
-	messages [batchMessages]functions.Message
-	next     [batchMessages]int16 // the next message of the same group, or -1
-	groups   [batchMessages]group
-	table    [tableSlots]uint8 // open addressing by hash: group index + 1
-	n        int
-	groupN   int
-	bytes    int
-	entries  []statestore.Entry // prefetched states, group by group
-	states   int                // bytes of their values
-	alone    bool               // its messages are called one by one
+// invocation is a batch with everything that lives from prepare to apply.
+type invocation struct {
+	batch.Batch
+	entries  []statestore.Entry // the states that were read, group by group
+	states   int                // total size of their values
+	renewals renewals
 	encoder  abi.Batch
 	result   abi.Result
-	run      [batchMessages]abi.Single
-}
-
-// group is the messages of one address in a batch.
-type group struct {
-	hash        uint64
-	target      uint16
-	first, last int16
-	count       int16
-}
-
-func (b *batch) reset() {
-	b.n, b.groupN, b.bytes, b.alone = 0, 0, 0, false
-	b.table = [tableSlots]uint8{}
-}
-
-// message is the first of a group. The remainder changes nothing, and spares a check of bounds.
-func (b *batch) message(g *group) *functions.Message { return &b.messages[uint(g.first)%batchMessages] }
-
-func (b *batch) full() bool { return b.n == batchMessages || b.bytes >= batchBytes }
-
-// add puts a message into the group of its address. It copies field by field, as the loops around it write their structs in place: a
-// copy in wide moves of what was written a moment ago waits for those writes, which takes a twentieth of BenchmarkEngine.
-func (b *batch) add(m *functions.Message, hash uint64) {
-	to := &b.messages[b.n]
-	to.Target, to.Sender, to.Kind, to.Attempts, to.Time = m.Target, m.Sender, m.Kind, m.Attempts, m.Time
-	to.Key, to.SenderKey, to.Value, to.Ext = m.Key, m.SenderKey, m.Value, m.Ext
-	b.join(hash)
-}
-
-// join is add for a message that has been written to its place, behind the others.
-func (b *batch) join(hash uint64) {
-	i := int16(b.n)
-	m := &b.messages[i]
-	b.next[i] = -1
-	b.n++
-	b.bytes += len(m.Key) + len(m.Value) + len(m.Ext)
-	at := b.place(m, hash)
-	if *at == 0 {
-		g := &b.groups[b.groupN]
-		g.hash, g.target, g.first, g.last, g.count = hash, m.Target, i, i, 1
-		b.groupN++
-		*at = uint8(b.groupN)
-		return
-	}
-	g := &b.groups[*at-1]
-	b.next[g.last] = i
-	g.last = i
-	g.count++
-}
-
-// place is where the table has the group of a message's address: 0 while there is none.
-func (b *batch) place(m *functions.Message, hash uint64) *uint8 {
-	for slot := (hash >> 16) % uint64(len(b.table)); ; slot = (slot + 1) % uint64(len(b.table)) {
-		at := &b.table[slot]
-		if *at == 0 {
-			return at
-		}
-		if g := &b.groups[*at-1]; g.hash == hash && g.target == m.Target && string(b.messages[g.first].Key) == string(m.Key) {
-			return at
-		}
-	}
+	run      [batch.MaxMessages]abi.Single // scratch for applyRun
 }
 
 // process runs at most one full batch per module: timers first, then what the mailbox has.
@@ -146,14 +74,14 @@ func (t *task) held() bool {
 func (t *task) resetBatches() {
 	t.share = 0
 	for i := range t.batches {
-		t.batches[i].reset()
+		t.batches[i].Reset()
 	}
 }
 
 // callAll runs the batch of every module that has one.
 func (t *task) callAll() error {
 	for i := range t.batches {
-		if t.batches[i].n == 0 {
+		if t.batches[i].Len == 0 {
 			continue
 		}
 		if err := t.callModule(i); err != nil {
@@ -169,7 +97,7 @@ func (t *task) callModule(i int) error {
 	b := &t.batches[i]
 	var err error
 	switch {
-	case b.alone:
+	case b.Isolated:
 		t.callAlone(b)
 	case t.meter.wantsApart(t, b):
 		err = t.callApart(i, b)
@@ -223,10 +151,10 @@ func (t *task) collect() error {
 				t.scope.Worked = true
 				continue
 			}
-			b.alone = b.alone || functions.Ext(m.Ext, functions.TagAlone) != nil
+			b.Isolated = b.Isolated || functions.Ext(m.Ext, functions.TagAlone) != nil
 		}
-		b.add(&m, functions.Hash(m.Key))
-		if b.full() {
+		b.Add(&m, functions.Hash(m.Key))
+		if b.Full() {
 			return nil
 		}
 	}
@@ -234,11 +162,11 @@ func (t *task) collect() error {
 }
 
 // call makes one guest call and applies its effects. What could not be applied is left in leftovers, to be run one by one.
-func (t *task) call(module int, b *batch) error {
+func (t *task) call(module int, b *invocation) error {
 	if err := t.readStates(b); err != nil {
 		return err
 	}
-	if b.states > partBytes && b.groupN > 1 || t.scope.Plan.HasOperatorLists && t.sharesLists(b) {
+	if b.states > partBytes && b.NumGroups > 1 || t.scope.Plan.HasOperatorLists && t.sharesLists(b) {
 		return t.callParts(module, b)
 	}
 	if cause := t.encode(b); cause != "" {
@@ -249,7 +177,7 @@ func (t *task) call(module int, b *batch) error {
 		t.spans.begin(t, b)
 		defer t.spans.end()
 	}
-	t.scope.Stats.Invocations.Add(uint64(b.n))
+	t.scope.Stats.Invocations.Add(uint64(b.Len))
 	t.sequence++
 	invoker, err := t.invoker(module)
 	if err != nil {
@@ -267,7 +195,7 @@ func (t *task) call(module int, b *batch) error {
 		t.scope.Stats.Fuel.Add(uint64(spent))
 		t.account.Charge(quota.Fuel, spent)
 	}
-	t.share = spent / int64(b.n)
+	t.share = spent / int64(b.Len)
 	t.spans.spent(t.share)
 	if t.meter != nil {
 		t.meter.called(t, module, b, spent)
@@ -276,12 +204,12 @@ func (t *task) call(module int, b *batch) error {
 		return t.maps.err
 	}
 	if err == nil {
-		err = b.result.Open(out, b.groupN, b.encoder.Counts())
+		err = b.result.Open(out, b.NumGroups, b.encoder.Counts())
 	}
 	if err != nil {
 		return t.discard(module, b, err)
 	}
-	if t.scope.Plan.HasCollections && t.maps.full && b.n > 1 {
+	if t.scope.Plan.HasCollections && t.maps.full && b.Len > 1 {
 		t.leaveAll(b)
 		return nil
 	}
@@ -304,7 +232,7 @@ func (t *task) call(module int, b *batch) error {
 }
 
 // discard replaces an instance that trapped, and gives up its batch.
-func (t *task) discard(module int, b *batch, cause error) error {
+func (t *task) discard(module int, b *invocation, cause error) error {
 	t.invokers[module].Close()
 	t.invokers[module] = nil
 	if _, err := t.invoker(module); err != nil {
@@ -313,17 +241,17 @@ func (t *task) discard(module int, b *batch, cause error) error {
 	return t.refuse(b, cause.Error())
 }
 
-func (t *task) leaveAll(b *batch) {
-	for i := range b.groupN {
-		t.leave(b, b.groups[i].first)
+func (t *task) leaveAll(b *invocation) {
+	for i := range b.NumGroups {
+		t.leave(b, b.Groups[i].First)
 	}
 }
 
 // leave puts a message and those behind it in its group aside, to be run one by one.
-func (t *task) leave(b *batch, first int16) {
-	for i := first; i >= 0; i = b.next[i] {
-		t.spans.failed(&b.messages[i], "another message of the batch failed: this one runs again alone")
-		t.leftovers = append(t.leftovers, b.messages[i])
+func (t *task) leave(b *invocation, first int16) {
+	for i := first; i >= 0; i = b.Next[i] {
+		t.spans.failed(&b.Messages[i], "another message of the batch failed: this one runs again alone")
+		t.leftovers = append(t.leftovers, b.Messages[i])
 	}
 }
 
@@ -335,8 +263,8 @@ func (t *task) settleLeftovers(module int) error {
 		if t.queue.ParkIfBlocked(&m) {
 			continue
 		}
-		b.reset()
-		b.add(&m, functions.Hash(m.Key))
+		b.Reset()
+		b.Add(&m, functions.Hash(m.Key))
 		if err := t.call(module, b); err != nil {
 			return err
 		}
@@ -357,11 +285,11 @@ func extend[T any](list *[]T) *T {
 }
 
 // readStates reads the states of every group in one go. Those of one function in a row are named state by state, which takes a hundredth of the instructions off BenchmarkEngine.
-func (t *task) readStates(b *batch) error {
+func (t *task) readStates(b *invocation) error {
 	b.entries = b.entries[:0]
-	for groups := b.groups[:b.groupN]; len(groups) > 0; {
+	for groups := b.Groups[:b.NumGroups]; len(groups) > 0; {
 		n := alike(groups)
-		reads, from := t.scope.Plan.Functions[groups[0].target].Reads, len(b.entries)
+		reads, from := t.scope.Plan.Functions[groups[0].Target].Reads, len(b.entries)
 		b.entries = slices.Grow(b.entries, n*len(reads))[:from+n*len(reads)]
 		for i, id := range reads {
 			b.name(b.entries[from+i:], len(reads), groups[:n], id, t.scope.Groups)
@@ -374,47 +302,47 @@ func (t *task) readStates(b *batch) error {
 }
 
 // alike is how many groups from the first on are of its function.
-func alike(groups []group) (n int) {
-	for n < len(groups) && groups[n].target == groups[0].target {
+func alike(groups []batch.Group) (n int) {
+	for n < len(groups) && groups[n].Target == groups[0].Target {
 		n++
 	}
 	return n
 }
 
 // name makes every step-th entry that of a state of one of the groups.
-func (b *batch) name(entries []statestore.Entry, step int, groups []group, state uint16, keyGroups int) {
+func (b *invocation) name(entries []statestore.Entry, step int, groups []batch.Group, state uint16, keyGroups int) {
 	for i := range groups {
 		g, e := &groups[i], &entries[i*step]
-		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, keyGroups), state, g.hash, b.message(g).Key
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, keyGroups), state, g.Hash, b.First(g).Key
 	}
 }
 
 // encode writes the batch for the guest, or says why it cannot have it.
-func (t *task) encode(b *batch) (refused string) {
-	if size := b.states + b.bytes; size > maxCallBytes {
+func (t *task) encode(b *invocation) (refused string) {
+	if size := b.states + b.Bytes; size > maxCallBytes {
 		return b.oversized(size)
 	}
-	t.renewals.list = t.renewals.list[:0]
+	b.renewals.list = b.renewals.list[:0]
 	if t.scope.Plan.Renews {
 		t.findRenewals(b)
 	}
 	b.encoder.Reset(t.scope.Now, t.seed())
 	entries := b.entries
-	for i := 0; i < b.groupN; i++ {
-		g := &b.groups[i]
-		function := &t.scope.Plan.Functions[g.target]
-		if n := t.encodeSingles(b, function, b.groups[i:b.groupN], entries); n > 0 {
+	for i := 0; i < b.NumGroups; i++ {
+		g := &b.Groups[i]
+		function := &t.scope.Plan.Functions[g.Target]
+		if n := t.encodeSingles(b, function, b.Groups[i:b.NumGroups], entries); n > 0 {
 			i, entries = i+n-1, entries[n*len(function.Reads):]
 			continue
 		}
 		states := entries
 		entries = entries[len(function.Reads):]
-		b.encoder.Group(function.Index, b.message(g).Key)
+		b.encoder.Group(function.Index, b.First(g).Key)
 		for state := range function.Inline {
 			b.encoder.State(states[state].Value, states[state].Present)
 		}
-		for at := g.first; at >= 0; at = b.next[at] {
-			if !t.encodeMessage(b, &b.messages[at]) {
+		for at := g.First; at >= 0; at = b.Next[at] {
+			if !t.encodeMessage(b, &b.Messages[at]) {
 				return longType
 			}
 		}
@@ -426,12 +354,12 @@ func (t *task) encode(b *batch) (refused string) {
 }
 
 // oversized says why a call of that size is not made.
-func (b *batch) oversized(size int) string {
+func (b *invocation) oversized(size int) string {
 	return fmt.Sprintf("the call would have %d bytes, of which %d are states of this key; the limit is %d", size, b.states, maxCallBytes)
 }
 
 // encodeMessage adds a message to the batch for the guest, unless the name of its type is longer than the ABI has room for.
-func (t *task) encodeMessage(b *batch, m *functions.Message) bool {
+func (t *task) encodeMessage(b *invocation, m *functions.Message) bool {
 	var message abi.Message
 	t.convert(m, &message)
 	if message.Type = functions.Ext(m.Ext, functions.TagType); len(message.Type) > math.MaxUint16 {
@@ -473,13 +401,13 @@ func (t *task) idempotencyEntry(m *functions.Message, key []byte) statestore.Ent
 }
 
 // repeated answers a request whose Idempotency-Key has an answer already, and puts one aside whose first is in this batch.
-func (t *task) repeated(b *batch, m *functions.Message) (bool, error) {
+func (t *task) repeated(b *invocation, m *functions.Message) (bool, error) {
 	key := functions.Ext(m.Ext, functions.TagIdempotency)
 	if key == nil {
 		return false, nil
 	}
-	for i := range b.n {
-		if b.messages[i].Target == m.Target && string(b.messages[i].Key) == string(m.Key) && string(functions.Ext(b.messages[i].Ext, functions.TagIdempotency)) == string(key) {
+	for i := range b.Len {
+		if b.Messages[i].Target == m.Target && string(b.Messages[i].Key) == string(m.Key) && string(functions.Ext(b.Messages[i].Ext, functions.TagIdempotency)) == string(key) {
 			t.queue.Append(m)
 			return true, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 )
 
 // TestCallsSendNoLoadThroughTheMailbox holds for calls, and reads of state, beside more records than the task can run.
@@ -24,7 +25,7 @@ func TestCallsSendNoLoadThroughTheMailbox(t *testing.T) {
 // TestManyCallsSendTheLoadThroughTheMailboxOnlyOnce holds when they are more than one batch takes.
 func TestManyCallsSendTheLoadThroughTheMailboxOnlyOnce(t *testing.T) {
 	task := benchTask(t, functions.AtLeastOnce)
-	keepWaiting(t, task, 3*batchMessages)
+	keepWaiting(t, task, 3*batch.MaxMessages)
 	keepWaiting(t, task, 0)
 	keepWaiting(t, task, 0)
 	if task.queue.Bytes() > 0 {
@@ -39,9 +40,9 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 	task.worker.tenant.SetQuota(0, &functions.Quota{State: 1 << 40})
 	const rounds = 1000
 	for range rounds {
-		keepWaiting(t, task, 2*batchMessages)
+		keepWaiting(t, task, 2*batch.MaxMessages)
 	}
-	if in := task.scope.Stats.In.Load(); in < rounds*batchMessages/2 {
+	if in := task.scope.Stats.In.Load(); in < rounds*batch.MaxMessages/2 {
 		t.Errorf("%d records came in %d turns", in, rounds)
 	}
 }

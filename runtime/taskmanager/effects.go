@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
@@ -36,69 +37,69 @@ type named struct {
 
 // applyGroup applies the effects of one group's invocations, all or nothing for each. When one of them asks for what
 // cannot be done, the group's messages run one by one instead, and that one fails.
-func (t *task) applyGroup(b *batch, i int) error {
-	g := &b.groups[i]
+func (t *task) applyGroup(b *invocation, i int) error {
+	g := &b.Groups[i]
 	before := len(t.writes)
 	bad, err := t.readGroup(b, g)
 	if err == nil && len(t.maps.writes) > 0 {
-		bad, err = g.first, t.maps.settle(i, b.result.Done())
+		bad, err = g.First, t.maps.settle(i, b.result.Done())
 	}
 	if err != nil {
 		t.writes = t.writes[:before]
-		if g.count == 1 {
-			return t.fail(&b.messages[bad], err.Error())
+		if g.Count == 1 {
+			return t.fail(&b.Messages[bad], err.Error())
 		}
-		t.leave(b, g.first)
+		t.leave(b, g.First)
 		return nil
 	}
 	if len(t.maps.asked) > 0 {
 		t.maps.broadcast(i, b.result.Done())
 	}
-	if len(t.renewals.list) > 0 {
+	if len(b.renewals.list) > 0 {
 		t.renew(b, i, before)
 	}
 	answered, err := t.applyOps(b, g)
 	if err != nil {
 		return err
 	}
-	at := g.first
+	at := g.First
 	for range b.result.Done() {
-		m := &b.messages[at]
+		m := &b.Messages[at]
 		if m.Kind == functions.KindRequest && answered&(1<<at) == 0 {
 			if err := t.answer(m, router.Answer{Status: statusNoContent, Fuel: t.share}); err != nil {
 				return err
 			}
 		}
-		at = b.next[at]
+		at = b.Next[at]
 	}
 	_, text, failed := b.result.Failure()
 	if !failed {
 		return nil
 	}
-	t.leave(b, b.next[at])
-	return t.fail(&b.messages[at], string(text))
+	t.leave(b, b.Next[at])
+	return t.fail(&b.Messages[at], string(text))
 }
 
 // readGroup puts what a group writes into t.writes, and its ops into t.effects, if all of it can be applied; bad is the message
 // at fault.
-func (t *task) readGroup(b *batch, g *group) (bad int16, err error) {
-	r, function, written := &b.result, &t.scope.Plan.Functions[g.target], 0
+func (t *task) readGroup(b *invocation, g *batch.Group) (bad int16, err error) {
+	r, function, written := &b.result, &t.scope.Plan.Functions[g.Target], 0
 	var write abi.StateWrite
 	for r.NextState(&write) {
 		if write.Index >= function.Inline {
-			return g.first, fmt.Errorf("guest wrote state %d of a function that declares %d", write.Index, function.Inline)
+			return g.First, fmt.Errorf("guest wrote state %d of a function that declares %d", write.Index, function.Inline)
 		}
 		if len(write.Value) > statestore.MaxValueBytes {
-			return g.first, fmt.Errorf("state %d of %d bytes is larger than the limit of %d", write.Index, len(write.Value), statestore.MaxValueBytes)
+			return g.First, fmt.Errorf("state %d of %d bytes is larger than the limit of %d", write.Index, len(write.Value), statestore.MaxValueBytes)
 		}
 		written += len(write.Value)
 		e := extend(&t.writes)
-		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.hash, t.scope.Groups), function.States[write.Index], g.hash, b.messages[g.first].Key
+		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, t.scope.Groups), function.States[write.Index], g.Hash, b.Messages[g.First].Key
 		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, t.scope.Now)
 	}
 	if b.states+written > maxStateBytes {
 		if err := t.checkStates(b, g); err != nil {
-			return g.first, err
+			return g.First, err
 		}
 	}
 	t.effects = t.effects[:0]
@@ -106,19 +107,10 @@ func (t *task) readGroup(b *batch, g *group) (bad int16, err error) {
 		e := extend(&t.effects)
 		r.NextOp(&e.Op)
 		if err := t.checkOp(e); err != nil {
-			return b.nth(g, e.Message), err
+			return b.Nth(g, e.Message), err
 		}
 	}
 	return 0, nil
-}
-
-// nth is the index in the batch of a group's n-th message.
-func (b *batch) nth(g *group, n int) int16 {
-	at := g.first
-	for range n {
-		at = b.next[at]
-	}
-	return at
 }
 
 func (t *task) checkOp(op *effect) error {
@@ -221,18 +213,18 @@ func fillRecord(e *plan.Egress, r *router.EgressRecord, op *abi.Op) {
 }
 
 // applyOps carries out the ops of a group and says which of the batch's messages have their answer, a bit for each.
-func (t *task) applyOps(b *batch, g *group) (answered uint64, err error) {
-	at, n := g.first, 0
+func (t *task) applyOps(b *invocation, g *batch.Group) (answered uint64, err error) {
+	at, n := g.First, 0
 	for i := range t.effects {
 		op := &t.effects[i]
 		for ; n < op.Message; n++ {
-			at = b.next[at]
+			at = b.Next[at]
 		}
-		m := &b.messages[at]
+		m := &b.Messages[at]
 		switch op.Kind {
 		case abi.Send, abi.Later:
 			out := functions.Message{
-				Target: op.target, Sender: g.target, Kind: functions.KindSend, Time: m.Time,
+				Target: op.target, Sender: g.Target, Kind: functions.KindSend, Time: m.Time,
 				Key: op.Key, SenderKey: m.Key, Value: op.Value,
 			}
 			if len(op.Ext)+len(op.Type) > 0 {
@@ -248,7 +240,7 @@ func (t *task) applyOps(b *batch, g *group) (answered uint64, err error) {
 			}
 			t.deliver(&out)
 		case abi.Cancel:
-			t.cancelDelayed(g.target, m.Key, op.Topic)
+			t.cancelDelayed(g.Target, m.Key, op.Topic)
 		case abi.Egress:
 			egress := op.egress
 			fillRecord(egress, &t.record, &op.Op)

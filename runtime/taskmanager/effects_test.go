@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -49,7 +50,7 @@ func TestATypeOfASentMessageIsNoAllocation(t *testing.T) {
 	task := relayTask(t)
 	message := functions.Message{Sender: functions.NoSender, Key: []byte("ann"), Value: []byte("x")}
 	allocations := testing.AllocsPerRun(100, func() {
-		for range batchMessages {
+		for range batch.MaxMessages {
 			task.queue.Append(&message)
 		}
 		for task.queue.Bytes() > 0 {
@@ -58,8 +59,8 @@ func TestATypeOfASentMessageIsNoAllocation(t *testing.T) {
 			}
 		}
 	})
-	if allocations >= batchMessages {
-		t.Errorf("%v allocations for %d messages", allocations, 2*batchMessages)
+	if allocations >= batch.MaxMessages {
+		t.Errorf("%v allocations for %d messages", allocations, 2*batch.MaxMessages)
 	}
 }
 

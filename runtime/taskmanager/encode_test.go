@@ -26,10 +26,10 @@ func TestAGroupThatIsWrittenAtOnceIsWhatItWouldBeElse(t *testing.T) {
 		record("behind a sender", origin), record("typed", typed(nil)), record("with origin and type", typed(origin)),
 		record("twice", origin), record("twice", origin), record("last, without a state", origin),
 	} {
-		b.add(&m, functions.Hash(m.Key))
+		b.Add(&m, functions.Hash(m.Key))
 	}
-	for i := range b.groupN {
-		b.entries = append(b.entries, statestore.Entry{Value: []byte("state"), Present: i < b.groupN-1})
+	for i := range b.NumGroups {
+		b.entries = append(b.entries, statestore.Entry{Value: []byte("state"), Present: i < b.NumGroups-1})
 	}
 	if refused := task.encode(b); refused != "" {
 		t.Fatal(refused)
@@ -37,11 +37,11 @@ func TestAGroupThatIsWrittenAtOnceIsWhatItWouldBeElse(t *testing.T) {
 	got := bytes.Clone(b.encoder.Bytes())
 	task.sequence = 0
 	b.encoder.Reset(task.scope.Now, task.seed())
-	for i, g := range b.groups[:b.groupN] {
-		b.encoder.Group(0, b.messages[g.first].Key)
+	for i, g := range b.Groups[:b.NumGroups] {
+		b.encoder.Group(0, b.Messages[g.First].Key)
 		b.encoder.State(b.entries[i].Value, b.entries[i].Present)
-		for at := g.first; at >= 0; at = b.next[at] {
-			task.encodeMessage(b, &b.messages[at])
+		for at := g.First; at >= 0; at = b.Next[at] {
+			task.encodeMessage(b, &b.Messages[at])
 		}
 	}
 	if want := b.encoder.Bytes(); !bytes.Equal(got, want) {

@@ -22,13 +22,13 @@ type renewal struct {
 
 // findRenewals copies what calls of a batch would have to write again if they do not write it themselves: it can be read no more when
 // they are done.
-func (t *task) findRenewals(b *batch) {
-	t.renewals.values = t.renewals.values[:0]
+func (t *task) findRenewals(b *invocation) {
+	b.renewals.values = b.renewals.values[:0]
 	entries := b.entries
-	for i := range b.groupN {
-		g := &b.groups[i]
-		function := &t.scope.Plan.Functions[g.target]
-		used := g.count > 1 || b.messages[g.first].Kind != functions.KindMigrate
+	for i := range b.NumGroups {
+		g := &b.Groups[i]
+		function := &t.scope.Plan.Functions[g.Target]
+		used := g.Count > 1 || b.Messages[g.First].Kind != functions.KindMigrate
 		for state, l := range function.Lifetimes {
 			if !l.AfterUse || !used {
 				continue
@@ -37,20 +37,20 @@ func (t *task) findRenewals(b *batch) {
 			if !e.Present || l.Covers(e.Expires, t.scope.Now) {
 				continue
 			}
-			from := len(t.renewals.values)
-			t.renewals.values = append(t.renewals.values, e.Value...)
+			from := len(b.renewals.values)
+			b.renewals.values = append(b.renewals.values, e.Value...)
 			again := *e
-			again.Value, again.Expires = t.renewals.values[from:], l.Expiry(t.scope.Now)
-			t.renewals.list = append(t.renewals.list, renewal{group: i, entry: again})
+			again.Value, again.Expires = b.renewals.values[from:], l.Expiry(t.scope.Now)
+			b.renewals.list = append(b.renewals.list, renewal{group: i, entry: again})
 		}
 		entries = entries[len(function.Reads):]
 	}
 }
 
 // renew writes the values of a group again that its calls have not written, if any of them succeeded. Their writes begin at that place.
-func (t *task) renew(b *batch, group, first int) {
-	for i := range t.renewals.list {
-		r := &t.renewals.list[i]
+func (t *task) renew(b *invocation, group, first int) {
+	for i := range b.renewals.list {
+		r := &b.renewals.list[i]
 		if r.group == group && b.result.Done() > 0 && !wrote(t.writes[first:], r.entry.State) {
 			t.writes = append(t.writes, r.entry)
 		}

@@ -1,5 +1,7 @@
 package taskmanager
 
+import "github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+
 const (
 	// apartEvery: of the batches with messages of several functions, one of so many is called function by function when
 	// telemetry is on. A call costs a guest in Go as much as two or three messages, so that it is 2 % of the time of ten
@@ -31,20 +33,10 @@ func (r *rate) of(messages int16) float64 {
 	return r.fuel / r.messages * float64(messages)
 }
 
-// mixed says whether a batch has messages of several functions.
-func (b *batch) mixed() bool {
-	for i := 1; i < b.groupN; i++ {
-		if b.groups[i].target != b.groups[0].target {
-			return true
-		}
-	}
-	return false
-}
-
 // wantsApart says whether a batch is to be called function by function: the first of some that are mixed, and each with a
 // function of which nothing is known.
-func (m *meter) wantsApart(t *task, b *batch) bool {
-	if m == nil || !b.mixed() {
+func (m *meter) wantsApart(t *task, b *invocation) bool {
+	if m == nil || !b.Mixed() {
 		return false
 	}
 	m.fit(t.scope.Plan)
@@ -52,8 +44,8 @@ func (m *meter) wantsApart(t *task, b *batch) bool {
 	if m.mixed%apartEvery == 1 {
 		return true
 	}
-	for i := range b.groupN {
-		if m.rates[b.groups[i].target].messages == 0 {
+	for i := range b.NumGroups {
+		if m.rates[b.Groups[i].Target].messages == 0 {
 			return true
 		}
 	}
@@ -62,47 +54,47 @@ func (m *meter) wantsApart(t *task, b *batch) bool {
 
 // attribute gives the fuel of a call to the functions that it was for: exactly where it was one, else in proportion to what
 // their messages spend in calls of their own.
-func (m *meter) attribute(b *batch, spent int64) {
-	first := b.groups[0].target
-	if !b.mixed() {
+func (m *meter) attribute(b *invocation, spent int64) {
+	first := b.Groups[0].Target
+	if !b.Mixed() {
 		m.counted.functions[first].fuel += spent
-		m.rates[first].add(spent, b.n)
+		m.rates[first].add(spent, b.Len)
 		return
 	}
 	var whole float64
-	for i := range b.groupN {
-		whole += m.rates[b.groups[i].target].of(b.groups[i].count)
+	for i := range b.NumGroups {
+		whole += m.rates[b.Groups[i].Target].of(b.Groups[i].Count)
 	}
 	left := spent
-	for i := 0; i < b.groupN && whole > 0; i++ {
-		g := &b.groups[i]
-		part := int64(float64(spent) * m.rates[g.target].of(g.count) / whole)
-		m.counted.functions[g.target].fuel += part
+	for i := 0; i < b.NumGroups && whole > 0; i++ {
+		g := &b.Groups[i]
+		part := int64(float64(spent) * m.rates[g.Target].of(g.Count) / whole)
+		m.counted.functions[g.Target].fuel += part
 		left -= part
 	}
 	m.counted.functions[first].fuel += left // what rounding leaves
 }
 
 // callApart makes one guest call per function of a batch.
-func (t *task) callApart(module int, b *batch) error {
+func (t *task) callApart(module int, b *invocation) error {
 	if t.meter.one == nil {
-		t.meter.one = new(batch)
+		t.meter.one = new(invocation)
 	}
 	one := t.meter.one
-	var called [batchMessages]bool
-	for i := range b.groupN {
+	var called [batch.MaxMessages]bool
+	for i := range b.NumGroups {
 		if called[i] {
 			continue
 		}
-		one.reset()
-		for j := i; j < b.groupN; j++ {
-			g := &b.groups[j]
-			if g.target != b.groups[i].target {
+		one.Reset()
+		for j := i; j < b.NumGroups; j++ {
+			g := &b.Groups[j]
+			if g.Target != b.Groups[i].Target {
 				continue
 			}
 			called[j] = true
-			for at := g.first; at >= 0; at = b.next[at] {
-				one.add(&b.messages[at], g.hash)
+			for at := g.First; at >= 0; at = b.Next[at] {
+				one.Add(&b.Messages[at], g.Hash)
 			}
 		}
 		if err := t.call(module, one); err != nil {
@@ -113,8 +105,8 @@ func (t *task) callApart(module int, b *batch) error {
 }
 
 // callAlone leaves every message of a batch to be called by itself.
-func (t *task) callAlone(b *batch) {
-	for i := range b.groupN {
-		t.leave(b, b.groups[i].first)
+func (t *task) callAlone(b *invocation) {
+	for i := range b.NumGroups {
+		t.leave(b, b.Groups[i].First)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
@@ -112,7 +113,7 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	module := -1 // of usual records
 	if straight && !in.alone && route.KeyHeader == "" && len(route.Targets) == 1 {
 		module = t.scope.Plan.Functions[route.Targets[0]].Module
-		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batchMessages))
+		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
@@ -141,13 +142,13 @@ func usual(r *router.Record) bool {
 
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
 // holds them back, and none is sampled. It takes a fifteenth of the instructions off BenchmarkEngine.
-func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch) (n int) {
+func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *invocation) (n int) {
 	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := t.scope.Range()
 	spent := 0
-	for ; n < len(records) && usual(&records[n]) && !b.full(); n++ {
-		r, m := &records[n], &b.messages[b.n]
-		ext := in.origins[b.n*size:][:size:size]
+	for ; n < len(records) && usual(&records[n]) && !b.Full(); n++ {
+		r, m := &records[n], &b.Messages[b.Len]
+		ext := in.origins[b.Len*size:][:size:size]
 		binary.LittleEndian.PutUint64(ext[offset:offset+8:offset+8], uint64(r.Offset))
 		m.Target, m.Sender, m.Kind, m.Attempts, m.Time = target, functions.NoSender, functions.KindIngress, 0, r.Time
 		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
@@ -157,7 +158,7 @@ func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Reco
 			t.exchange.Send(functions.Owner(group, t.scope.Groups, t.scope.Tasks), m)
 			continue
 		}
-		b.join(hash)
+		b.Link(hash)
 	}
 	t.account.Charge(quota.IngressBytes, int64(spent))
 	return n
@@ -215,18 +216,18 @@ func (t *task) place(m *functions.Message, hash uint64) error {
 	if module < 0 {
 		return t.fail(m, plan.NoModule)
 	}
-	t.batches[module].add(m, hash)
+	t.batches[module].Add(m, hash)
 	return t.callFull(module)
 }
 
 // callFull runs the batch of a module if it is full.
 func (t *task) callFull(module int) error {
 	b := &t.batches[module]
-	if !b.full() {
+	if !b.Full() {
 		return nil
 	}
 	err := t.callModule(module)
-	b.reset()
+	b.Reset()
 	return err
 }
 

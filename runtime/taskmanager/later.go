@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/buffers"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -14,7 +15,7 @@ import (
 )
 
 // dueBytes of late messages come to a full mailbox at once: a single one may be larger than all that it should hold.
-const dueBytes = batchBytes / 2
+const dueBytes = batch.MaxBytes / 2
 
 // lateMillis is how late delayed messages may be before the ingress waits for them: behind an outage, what comes from there would have
 // them fall ever further behind.
@@ -113,7 +114,7 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 			continue
 		}
 		b, hash := t.timerBatch(&d), functions.Hash(d.Message.Key)
-		if b != nil && !b.takesTimer(&d.Message, hash) || b == nil && t.queue.Bytes() >= room {
+		if b != nil && (b.Full() || b.Has(&d.Message, hash)) || b == nil && t.queue.Bytes() >= room {
 			t.timers.Requeue(alarms[f.Alarm:])
 			break
 		}
@@ -138,7 +139,7 @@ func (t *task) sendRung(alarms []timers.Alarm) (rang bool, err error) {
 }
 
 // timerBatch is the batch for a timer, which is what an address sends to itself under a token, and nil for other messages.
-func (t *task) timerBatch(d *timers.Delayed) *batch {
+func (t *task) timerBatch(d *timers.Delayed) *invocation {
 	m := &d.Message
 	if !d.IsTimer() || int(m.Target) >= len(t.scope.Plan.Functions) {
 		return nil
@@ -150,21 +151,16 @@ func (t *task) timerBatch(d *timers.Delayed) *batch {
 	return &t.batches[module]
 }
 
-// takesTimer tells whether a timer has a place in this batch: never behind another message of its address, which may take it back.
-func (b *batch) takesTimer(m *functions.Message, hash uint64) bool {
-	return !b.full() && *b.place(m, hash) == 0
-}
-
 // ring puts a timer into the batch that is being made, ahead of the mailbox. So whatever ran before it was in time to take it back.
 // Only behind a failed message that is tried again it waits as others do.
-func (t *task) ring(b *batch, m *functions.Message, hash uint64) {
+func (t *task) ring(b *invocation, m *functions.Message, hash uint64) {
 	if t.queue.ParkIfBlocked(m) {
 		return
 	}
 	m.Key, m.Value, m.Ext = t.timerBytes.keep(m.Key), t.timerBytes.keep(m.Value), t.timerBytes.keep(m.Ext) // views that outlive the entry
 	m.SenderKey = m.Key
 	t.scope.Expose()
-	b.add(m, hash)
+	b.Add(m, hash)
 }
 
 // scratch is memory for bytes that are needed until batches have run. What was cut from it before it grew stays as it is.
@@ -179,7 +175,7 @@ func (c *scratch) keep(b []byte) []byte {
 // recycle ends all views, and keeps no more room than usual batches take.
 func (c *scratch) recycle() {
 	buffers.Spoil(*c)
-	if *c = (*c)[:0]; cap(*c) > 4*batchBytes {
+	if *c = (*c)[:0]; cap(*c) > 4*batch.MaxBytes {
 		*c = nil
 	}
 }

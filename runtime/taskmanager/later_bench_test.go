@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -48,7 +49,7 @@ func BenchmarkDelayedAgain(b *testing.B) {
 	for i := 1; b.Loop(); i++ {
 		key := numberedKey(rand.IntN(1_000_000))
 		t.delay(&functions.Message{Time: t.scope.Now, Key: key, SenderKey: key}, op)
-		if i%batchMessages == 0 {
+		if i%batch.MaxMessages == 0 {
 			writeDelayed(b, t)
 			turnDue(b, t)
 			t.scope.Now++
@@ -84,7 +85,7 @@ func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int)
 		key := keyOf(i)
 		m := functions.Message{Kind: functions.KindSend, Time: t.scope.Now, Key: key, SenderKey: key, Value: value}
 		t.delay(&m, &abi.Op{Kind: abi.Later, Topic: []byte(token), Delay: 1 + rand.Int64N(3_600_000)})
-		if len(t.writes) == batchMessages || i == messages-1 {
+		if len(t.writes) == batch.MaxMessages || i == messages-1 {
 			writeDelayed(b, t)
 		}
 		if i%epochMessages == 0 {

@@ -142,7 +142,7 @@ func turnDue(t testing.TB, task *task) (sent []functions.Message) {
 	}
 	for i := range task.batches {
 		b := &task.batches[i]
-		sent = append(sent, b.messages[:b.n]...)
+		sent = append(sent, b.Messages[:b.Len]...)
 	}
 	for {
 		var m functions.Message

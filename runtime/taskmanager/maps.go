@@ -27,7 +27,7 @@ const (
 // its message, until the result says which messages succeeded.
 type Maps struct {
 	task    *task
-	batch   *batch
+	batch   *invocation
 	writes  []mapWrite // group by group
 	latest  []int32    // by bucket: the last of writes in it, counted from 1. A Go map takes a tenth of BenchmarkKinds
 	shift   uint8      // see bucket
@@ -93,7 +93,7 @@ func (m *Maps) Begin() {
 }
 
 // serve makes the maps of a batch those that its guest finds.
-func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
+func (m *Maps) serve(t *task, b *invocation, invoker Invoker) {
 	m.task, m.batch, m.wanted, m.trips, m.crowded = t, b, 0, 0, false
 	m.remote, _ = t.state.(statestore.Remote)
 	m.Begin()
@@ -104,10 +104,10 @@ func (m *Maps) serve(t *task, b *batch, invoker Invoker) {
 
 // find tells which map a guest means.
 func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
-	if group < 0 || group >= m.batch.groupN {
+	if group < 0 || group >= m.batch.NumGroups {
 		return nil, false
 	}
-	called := m.task.scope.Plan.Functions[m.batch.groups[group].target].Collections
+	called := m.task.scope.Plan.Functions[m.batch.Groups[group].Target].Collections
 	if index < 0 || index >= len(called) {
 		return nil, false
 	}
@@ -115,10 +115,10 @@ func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
 }
 
 // address is the key of a group.
-func (m *Maps) address(group int) []byte { return m.batch.messages[m.batch.groups[group].first].Key }
+func (m *Maps) address(group int) []byte { return m.batch.Messages[m.batch.Groups[group].First].Key }
 
 func (m *Maps) keyGroup(group int) functions.KeyGroup {
-	return functions.GroupOf(m.batch.groups[group].hash, m.task.scope.Groups)
+	return functions.GroupOf(m.batch.Groups[group].Hash, m.task.scope.Groups)
 }
 
 // bucket is the place in latest for a hash. The factor is not known to who chooses the keys of records.
@@ -206,7 +206,7 @@ func (m *Maps) MapGet(group, index int, key, out []byte) int {
 	case s.List:
 		value, present = m.getListed(group, s, key)
 	case s.Aggregate != "":
-		value, present = m.look(group, s.State, m.batch.groups[group].hash, m.address(group))
+		value, present = m.look(group, s.State, m.batch.Groups[group].Hash, m.address(group))
 	default:
 		if value, present = m.get(group, s.State, key); present && s.AfterUse {
 			if refused := m.use(group, index, s, key); refused != 0 {
@@ -235,7 +235,7 @@ func (m *Maps) MapDelete(group, message, index int, key []byte) int {
 
 func (m *Maps) write(group, message, index int, key, value []byte, present bool) int {
 	s, ok := m.find(group, index)
-	if !ok || message < 0 || message >= int(m.batch.groups[group].count) || len(m.writes) > 0 && group < m.writes[len(m.writes)-1].group {
+	if !ok || message < 0 || message >= int(m.batch.Groups[group].Count) || len(m.writes) > 0 && group < m.writes[len(m.writes)-1].group {
 		return abi.MapUnknown
 	}
 	if len(key) > functions.MaxMapKey {
@@ -343,7 +343,7 @@ func (m *Maps) settle(group, done int) error {
 	for m.settled < len(m.writes) && m.writes[m.settled].group <= group {
 		m.settled++
 	}
-	if m.used&(1<<group) != 0 && done > 0 && done < int(m.batch.groups[group].count) {
+	if m.used&(1<<group) != 0 && done > 0 && done < int(m.batch.Groups[group].Count) {
 		return errRenewal
 	}
 	m.finals, m.existed = m.finals[:0], m.existed[:0]

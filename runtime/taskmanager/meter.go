@@ -22,7 +22,7 @@ type meter struct {
 	spent   []*int64                   // fuel by module of counted.program
 	rates   []rate                     // by function id of counted.program
 	mixed   int                        // batches with several functions
-	one     *batch                     // see callApart
+	one     *invocation                // see callApart
 	size    func(messages int)
 	clock   clock
 
@@ -88,12 +88,12 @@ func (m *meter) resume() {
 }
 
 // called counts a batch that a guest has been given, and what it spent.
-func (m *meter) called(t *task, module int, b *batch, spent int64) {
+func (m *meter) called(t *task, module int, b *invocation, spent int64) {
 	m.counted.batches++
-	m.size(b.n)
+	m.size(b.Len)
 	m.fit(t.scope.Plan)
-	for i := range b.groupN {
-		m.counted.functions[b.groups[i].target].messages += uint64(b.groups[i].count)
+	for i := range b.NumGroups {
+		m.counted.functions[b.Groups[i].Target].messages += uint64(b.Groups[i].Count)
 	}
 	*m.spent[module] += spent
 	m.attribute(b, spent)

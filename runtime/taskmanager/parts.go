@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -28,9 +29,9 @@ func valueBytes(entries []statestore.Entry) (sum int) {
 }
 
 // sharesLists tells whether several addresses of a batch share an operator list. What one of them does to it is settled only behind the call, and a call that fails takes it back.
-func (t *task) sharesLists(b *batch) bool {
-	for i := 1; i < b.groupN; i++ {
-		if t.meets(b.groups[:i], &b.groups[i]) {
+func (t *task) sharesLists(b *invocation) bool {
+	for i := 1; i < b.NumGroups; i++ {
+		if t.meets(b.Groups[:i], &b.Groups[i]) {
 			return true
 		}
 	}
@@ -38,42 +39,42 @@ func (t *task) sharesLists(b *batch) bool {
 }
 
 // meets tells whether a group shares an operator list with one of others.
-func (t *task) meets(others []group, g *group) bool {
-	if !t.scope.Plan.Functions[g.target].HasOperatorLists {
+func (t *task) meets(others []batch.Group, g *batch.Group) bool {
+	if !t.scope.Plan.Functions[g.Target].HasOperatorLists {
 		return false
 	}
-	at := functions.GroupOf(g.hash, t.scope.Groups)
-	return slices.ContainsFunc(others, func(o group) bool {
-		return functions.GroupOf(o.hash, t.scope.Groups) == at && t.scope.Plan.Functions[o.target].HasOperatorLists
+	at := functions.GroupOf(g.Hash, t.scope.Groups)
+	return slices.ContainsFunc(others, func(o batch.Group) bool {
+		return functions.GroupOf(o.Hash, t.scope.Groups) == at && t.scope.Plan.Functions[o.Target].HasOperatorLists
 	})
 }
 
 // callParts makes several guest calls of a batch whose states are too large for one, or whose addresses share an operator list. Each reads its own states again, since views of
 // them end with the writes of the one before.
-func (t *task) callParts(module int, b *batch) error {
+func (t *task) callParts(module int, b *invocation) error {
 	part := t.part
 	if part == nil || part == b { // a part whose states have grown
-		part = new(batch)
+		part = new(invocation)
 		t.part = part
 	}
-	part.reset()
+	part.Reset()
 	part.encoder = b.encoder
 	entries, states := b.entries, 0
-	for i := range b.groupN {
-		g := &b.groups[i]
-		reads := len(t.scope.Plan.Functions[g.target].Reads)
+	for i := range b.NumGroups {
+		g := &b.Groups[i]
+		reads := len(t.scope.Plan.Functions[g.Target].Reads)
 		size := valueBytes(entries[:reads])
 		entries = entries[reads:]
-		if part.n > 0 && states+size > partBytes || t.meets(part.groups[:part.groupN], g) {
+		if part.Len > 0 && states+size > partBytes || t.meets(part.Groups[:part.NumGroups], g) {
 			if err := t.call(module, part); err != nil {
 				return err
 			}
-			part.reset()
+			part.Reset()
 			states = 0
 		}
 		states += size
-		for at := g.first; at >= 0; at = b.next[at] {
-			part.add(&b.messages[at], g.hash)
+		for at := g.First; at >= 0; at = b.Next[at] {
+			part.Add(&b.Messages[at], g.Hash)
 		}
 	}
 	err := t.call(module, part)
@@ -82,21 +83,21 @@ func (t *task) callParts(module int, b *batch) error {
 }
 
 // refuse gives up a batch that its module cannot have done. A lone message has failed; of several, each runs on its own.
-func (t *task) refuse(b *batch, cause string) error {
-	if b.n == 1 {
-		return t.fail(&b.messages[0], cause)
+func (t *task) refuse(b *invocation, cause string) error {
+	if b.Len == 1 {
+		return t.fail(&b.Messages[0], cause)
 	}
 	t.leaveAll(b)
 	return nil
 }
 
 // checkStates keeps the states of an address from growing until no call has room for them.
-func (t *task) checkStates(b *batch, g *group) error {
+func (t *task) checkStates(b *invocation, g *batch.Group) error {
 	entries := b.entries
-	for i := 0; &b.groups[i] != g; i++ {
-		entries = entries[len(t.scope.Plan.Functions[b.groups[i].target].Reads):]
+	for i := 0; &b.Groups[i] != g; i++ {
+		entries = entries[len(t.scope.Plan.Functions[b.Groups[i].Target].Reads):]
 	}
-	before := valueBytes(entries[:t.scope.Plan.Functions[g.target].Inline])
+	before := valueBytes(entries[:t.scope.Plan.Functions[g.Target].Inline])
 	after := before
 	var write abi.StateWrite
 	r := b.result

@@ -54,6 +54,6 @@ func (t *task) switchModules(version int) {
 	t.closeInstances()
 	t.named, t.maps = named{}, Maps{}
 	t.scope.Plan, t.invokers, t.upcoming = t.upcoming.program, t.upcoming.invokers, nil
-	t.batches = make([]batch, len(t.scope.Plan.Modules))
+	t.batches = make([]invocation, len(t.scope.Plan.Modules))
 	t.scope.Stats.Warm.Store(true)
 }

@@ -144,7 +144,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
-			state: state, timers: timers.New(int(request.From), int(request.To), state), batches: make([]batch, len(w.program.Modules)),
+			state: state, timers: timers.New(int(request.From), int(request.To), state), batches: make([]invocation, len(w.program.Modules)),
 			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
 		}
 		t.spill = queue.NewStore(w.spiller, w.limits, id, t.scope.Tasks, t.scope.Groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 )
@@ -34,7 +35,7 @@ type scout struct {
 }
 
 // callWithMaps is the guest call of a batch in a job that has maps.
-func (t *task) callWithMaps(module int, b *batch, invoker Invoker) ([]byte, error) {
+func (t *task) callWithMaps(module int, b *invocation, invoker Invoker) ([]byte, error) {
 	found, scouted := t.scoutFor(module, b)
 	t.maps.serve(t, b, invoker)
 	out, err := invoker.Call(b.encoder.Bytes(), t.scope.Now, t.seed())
@@ -57,7 +58,7 @@ func (s *scout) judge(entries int, scouted, spent int64) {
 }
 
 // scoutFor runs a batch on the scout of its module, if that is likely to pay, and reads what it has missed. found is how many entries these were, and spent its fuel.
-func (t *task) scoutFor(module int, b *batch) (found int, spent int64) {
+func (t *task) scoutFor(module int, b *invocation) (found int, spent int64) {
 	if _, remote := t.state.(statestore.Remote); !remote {
 		return 0, 0
 	}
@@ -145,7 +146,7 @@ func (m *Maps) miss(e *statestore.Entry) (missing bool) {
 	}
 	again := func(noted statestore.Entry) bool { return noted.Hash == e.Hash && noted.State == e.State }
 	size := len(e.Key) + m.remote.Largest(e.State)
-	if len(m.missed) < lookedThrough && m.missing+size <= fetchBytes && !slices.ContainsFunc(m.missed[max(len(m.missed)-batchMessages, 0):], again) {
+	if len(m.missed) < lookedThrough && m.missing+size <= fetchBytes && !slices.ContainsFunc(m.missed[max(len(m.missed)-batch.MaxMessages, 0):], again) {
 		m.missing += size
 		m.missed = append(m.missed, statestore.Entry{Group: e.Group, State: e.State, Hash: e.Hash, Key: slices.Clone(e.Key)})
 	}
@@ -175,7 +176,7 @@ func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte
 		return true
 	}
 	kept := m.task.state.State(e.State)
-	for i := range min(left, batchMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
+	for i := range min(left, batch.MaxMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
 		if *work += listedWrite; lacks(i) {
 			m.miss(&e)
 		}
@@ -192,7 +193,7 @@ func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte
 func (m *Maps) fetchIndexes() {
 	for i := range m.writes {
 		if w := &m.writes[i]; w.listed && (w.present != w.existed || w.expires != 0) {
-			m.miss(&statestore.Entry{Group: m.keyGroup(w.group), State: w.state &^ functions.MapEntries, Hash: m.batch.groups[w.group].hash, Key: m.address(w.group)})
+			m.miss(&statestore.Entry{Group: m.keyGroup(w.group), State: w.state &^ functions.MapEntries, Hash: m.batch.Groups[w.group].Hash, Key: m.address(w.group)})
 		}
 	}
 	m.fetch()

@@ -7,10 +7,11 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/statestore"
 )
 
-const afarKeys, fetchBatches = 2 * batchMessages, pollRecords / batchMessages
+const afarKeys, fetchBatches = 2 * batch.MaxMessages, pollRecords / batch.MaxMessages
 
 // afar is a remote backend that has at hand what was read since the last Write, and counts its round trips.
 type afar struct {
@@ -126,7 +127,7 @@ func (c *countedInvoker) Close() {
 func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 	module := loadGuest(t, guesttest.Build(t, "./testdata/kinds"))
 	// The function of map sets a hundred entries when it finds one absent, as a scout does: that makes a scout too dear. New entries take a trip for the lists of keys.
-	for kind, tripsEach := range map[string]int{"entry": 2, "sum": 1, "map": batchMessages + 1} {
+	for kind, tripsEach := range map[string]int{"entry": 2, "sum": 1, "map": batch.MaxMessages + 1} {
 		t.Run(kind, func(t *testing.T) {
 			near, far := kindOf(t, module, kind, afarKeys), kindOf(t, module, kind, afarKeys)
 			state := moveAfar(far)
@@ -195,10 +196,10 @@ func restWithScout(t *testing.T, module loaded) {
 // walkAfar has a task give its one key a hundred entries, and walks them.
 func walkAfar(t *testing.T, task *task) {
 	runFetches(t, task, 1)
-	var b batch
+	var b invocation
 	m := functions.Message{Target: task.scope.Plan.IDs[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
 	putKey(m.Key, 0)
-	b.add(&m, functions.Hash(m.Key))
+	b.Add(&m, functions.Hash(m.Key))
 	walk := func() string {
 		page := make([]byte, 4<<10)
 		task.maps.serve(task, &b, nil)
@@ -221,7 +222,7 @@ func walkAfar(t *testing.T, task *task) {
 		t.Errorf("%d round trips for entries of which some may be very large, want ten in each", state.trips)
 	}
 	state.read, state.largest, state.forgets = 0, 0, true
-	if got := walk(); got != want || state.read > 1+batchMessages+100 {
+	if got := walk(); got != want || state.read > 1+batch.MaxMessages+100 {
 		t.Errorf("%d entries were read from a backend that keeps none, want one look ahead", state.read)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -18,17 +19,17 @@ func untyped(m *functions.Message) bool {
 
 // encodeSingles writes the first of groups for the guest, as long as they are of that function, with one state that is present and one message. It says how many these were.
 // BenchmarkEngine pays for it: see abi.Batch.Single.
-func (t *task) encodeSingles(b *batch, f *plan.Function, groups []group, entries []statestore.Entry) int {
+func (t *task) encodeSingles(b *invocation, f *plan.Function, groups []batch.Group, entries []statestore.Entry) int {
 	if f.Inline != 1 {
 		return 0
 	}
 	var single abi.Message
 	for i := range groups {
 		g := &groups[i]
-		if g.count != 1 || g.target != groups[0].target {
+		if g.Count != 1 || g.Target != groups[0].Target {
 			return i
 		}
-		m, state := b.message(g), &entries[i*len(f.Reads)]
+		m, state := b.First(g), &entries[i*len(f.Reads)]
 		if single.Type = nil; !untyped(m) {
 			single.Type = functions.Ext(m.Ext, functions.TagType)
 		}
@@ -45,12 +46,12 @@ func (t *task) encodeSingles(b *batch, f *plan.Function, groups []group, entries
 const runBytes = chunkBytes / 8
 
 // applyAll applies the effects of a batch's groups, in their order.
-func (t *task) applyAll(b *batch) error {
-	quick := len(t.maps.asked) == 0 && len(t.renewals.list) == 0 && !t.spans.any() && b.states <= partBytes
+func (t *task) applyAll(b *invocation) error {
+	quick := len(t.maps.asked) == 0 && len(b.renewals.list) == 0 && !t.spans.any() && b.states <= partBytes
 	end := 0 // of the groups at hand that are of one function, and no requests
-	for i := 0; i < b.groupN; {
+	for i := 0; i < b.NumGroups; {
 		if i >= end && quick {
-			end = i + b.unasked(b.groups[i:b.groupN])
+			end = i + b.unasked(b.Groups[i:b.NumGroups])
 		}
 		n, err := t.applyRun(b, i, max(i, end))
 		if n == 0 {
@@ -66,9 +67,9 @@ func (t *task) applyAll(b *batch) error {
 }
 
 // unasked is how many groups from the first on are of its function, and do not begin with a request.
-func (b *batch) unasked(groups []group) int {
+func (b *invocation) unasked(groups []batch.Group) int {
 	for i := range groups {
-		if g := &groups[i]; g.target != groups[0].target || b.message(g).Kind == functions.KindRequest {
+		if g := &groups[i]; g.Target != groups[0].Target || b.First(g).Kind == functions.KindRequest {
 			return i
 		}
 	}
@@ -77,12 +78,12 @@ func (b *batch) unasked(groups []group) int {
 
 // applyRun is applyGroup for the first of these groups, as long as their effects are the commonest, alike, and beyond doubt: they name what those before them
 // have, and are far from every limit. It says how many these were. BenchmarkEngine takes a sixth more instructions without it.
-func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
+func (t *task) applyRun(b *invocation, from, to int) (n int, err error) {
 	first, ok := b.result.Single()
 	if !ok || from == to {
 		return 0, nil
 	}
-	function := &t.scope.Plan.Functions[b.groups[from].target]
+	function := &t.scope.Plan.Functions[b.Groups[from].Target]
 	if first.Sets() {
 		if index, value := first.State(); index >= function.Inline || len(value) > partBytes {
 			return 0, nil
@@ -93,7 +94,7 @@ func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
 		if refused := t.maps.settle(from+i, 1); refused != nil {
 			b.result.Pass(run[:i+1])
 			t.carryOut(b, run[:i], from)
-			return i + 1, t.fail(b.message(&b.groups[from+i]), refused.Error())
+			return i + 1, t.fail(b.First(&b.Groups[from+i]), refused.Error())
 		}
 	}
 	b.result.Pass(run)
@@ -102,11 +103,11 @@ func (t *task) applyRun(b *batch, from, to int) (n int, err error) {
 }
 
 // carryOut applies states and ops of a run that begins with that group.
-func (t *task) carryOut(b *batch, run []abi.Single, from int) {
+func (t *task) carryOut(b *invocation, run []abi.Single, from int) {
 	if len(run) == 0 {
 		return
 	}
-	groups := b.groups[from:][:len(run)]
+	groups := b.Groups[from:][:len(run)]
 	if run[0].Sets() {
 		t.setAll(b, run, groups)
 	}
@@ -118,8 +119,8 @@ func (t *task) carryOut(b *batch, run []abi.Single, from int) {
 	}
 }
 
-func (t *task) setAll(b *batch, run []abi.Single, groups []group) {
-	function, before := &t.scope.Plan.Functions[groups[0].target], len(t.writes)
+func (t *task) setAll(b *invocation, run []abi.Single, groups []batch.Group) {
+	function, before := &t.scope.Plan.Functions[groups[0].Target], len(t.writes)
 	index, _ := run[0].State()
 	t.writes = slices.Grow(t.writes, len(run))[:before+len(run)]
 	writes, expires := t.writes[before:][:len(run)], function.Lifetimes.Expiry(index, t.scope.Now)
@@ -146,11 +147,11 @@ func (t *task) emitAll(run []abi.Single) {
 	}
 }
 
-func (t *task) sendAll(b *batch, run []abi.Single, groups []group) {
+func (t *task) sendAll(b *invocation, run []abi.Single, groups []batch.Group) {
 	var out functions.Message // its fields one by one, as in batch.add
-	out.Target, out.Sender, out.Kind = t.named.id, groups[0].target, functions.KindSend
+	out.Target, out.Sender, out.Kind = t.named.id, groups[0].Target, functions.KindSend
 	for i, s := range run {
-		m := b.message(&groups[i])
+		m := b.First(&groups[i])
 		both, key := s.KeyValue()
 		out.Time, out.Key, out.SenderKey, out.Value = m.Time, both[:key:key], m.Key, both[key:]
 		t.deliver(&out)

@@ -122,9 +122,9 @@ func (s *spans) passed(n int) {
 }
 
 // begin opens the spans of a batch that is about to be called.
-func (s *spans) begin(t *task, b *batch) {
-	for i := range b.n {
-		m := &b.messages[i]
+func (s *spans) begin(t *task, b *invocation) {
+	for i := range b.Len {
+		m := &b.Messages[i]
 		if !functions.Traced(m.Ext) {
 			continue
 		}
@@ -132,7 +132,7 @@ func (s *spans) begin(t *task, b *batch) {
 		if !ok {
 			continue
 		}
-		span := s.invocation(t, m, b.n, parent, time.UnixMicro(since))
+		span := s.invocation(t, m, b.Len, parent, time.UnixMicro(since))
 		s.open = append(s.open, invocationSpan{message: &m.Ext[0], target: m.Target, span: span, trace: telemetry.TraceOf(span)})
 	}
 }

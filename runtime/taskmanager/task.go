@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -49,17 +50,16 @@ type task struct {
 	state      statestore.Backend
 	invokers   []Invoker // per module of program; nil while the task rests
 	ahead      ahead
-	scouts     []scout   // per module of program, once a batch has had a remote backend
-	upcoming   *prepared // made ready for a switch
-	batches    []batch   // per module
-	part       *batch    // see callParts
+	scouts     []scout      // per module of program, once a batch has had a remote backend
+	upcoming   *prepared    // made ready for a switch
+	batches    []invocation // per module
+	part       *invocation  // see callParts
 	leftovers  []functions.Message
 	reads      []functions.Message
 	glances    []*wire.Query
 	writes     []statestore.Entry
 	effects    []effect // of the group that is applied
 	named      named
-	renewals   renewals
 	maps       Maps
 	copies     [][]byte // see copyKeys
 	passing    []byte   // see passOn; empty between batches
@@ -324,7 +324,7 @@ func (t *task) deliver(m *functions.Message) {
 // the overdraft small.
 func (t *task) fetchLimit() int {
 	if t.account.Limited() {
-		return batchMessages
+		return batch.MaxMessages
 	}
 	return pollRecords
 }
