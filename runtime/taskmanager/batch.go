@@ -99,7 +99,7 @@ func (t *task) callModule(i int) error {
 	switch {
 	case b.Isolated:
 		t.callAlone(b)
-	case t.meter.wantsApart(t, b):
+	case t.meter.WantsSplit(&b.Batch):
 		err = t.callApart(i, b)
 	default:
 		err = t.call(i, b)
@@ -173,9 +173,9 @@ func (t *task) call(module int, b *invocation) error {
 		t.share = 0
 		return t.refuse(b, cause)
 	}
-	if t.spans != nil {
-		t.spans.begin(t, b)
-		defer t.spans.end()
+	if t.tracer != nil {
+		t.tracer.Begin(&b.Batch)
+		defer t.tracer.End()
 	}
 	t.scope.Stats.Invocations.Add(uint64(b.Len))
 	t.sequence++
@@ -196,9 +196,9 @@ func (t *task) call(module int, b *invocation) error {
 		t.account.Charge(quota.Fuel, spent)
 	}
 	t.share = spent / int64(b.Len)
-	t.spans.spent(t.share)
+	t.tracer.SetFuel(t.share)
 	if t.meter != nil {
-		t.meter.called(t, module, b, spent)
+		t.meter.Called(module, &b.Batch, spent)
 	}
 	if t.maps.err != nil {
 		return t.maps.err
@@ -250,7 +250,7 @@ func (t *task) leaveAll(b *invocation) {
 // leave puts a message and those behind it in its group aside, to be run one by one.
 func (t *task) leave(b *invocation, first int16) {
 	for i := first; i >= 0; i = b.Next[i] {
-		t.spans.failed(&b.Messages[i], "another message of the batch failed: this one runs again alone")
+		t.tracer.Failed(&b.Messages[i], "another message of the batch failed: this one runs again alone")
 		t.leftovers = append(t.leftovers, b.Messages[i])
 	}
 }

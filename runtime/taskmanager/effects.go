@@ -231,8 +231,8 @@ func (t *task) applyOps(b *invocation, g *batch.Group) (answered uint64, err err
 				t.ext = appendSentExt(t.ext[:0], &op.Op)
 				out.Ext = t.ext
 			}
-			if t.spans != nil {
-				out.Ext = t.spans.sent(m, out.Ext)
+			if t.tracer != nil {
+				out.Ext = t.tracer.Sent(m, out.Ext)
 			}
 			if op.Kind == abi.Later {
 				t.delay(&out, &op.Op)
@@ -245,8 +245,8 @@ func (t *task) applyOps(b *invocation, g *batch.Group) (answered uint64, err err
 			egress := op.egress
 			fillRecord(egress, &t.record, &op.Op)
 			t.record.Time = recordTime(op.Ext, t.scope.Now)
-			if t.spans != nil {
-				t.spans.emitted(m, egress.Delivery, &t.record, t.scope.Plan.Clusters[egress.Cluster].Egress)
+			if t.tracer != nil {
+				t.tracer.Emitted(m, egress.Delivery, &t.record, t.scope.Plan.Clusters[egress.Cluster].Egress)
 			}
 			t.emit(egress.Cluster, egress.Delivery, &t.record)
 		case abi.Reply:

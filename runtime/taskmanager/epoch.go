@@ -353,7 +353,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			w.manager.front.answer(s.replies[i].correlation, s.replies[i].answer)
 		}
 		w.latency.add(s.samples)
-		w.manager.instruments.arrived(ctx, w, s.samples)
+		w.manager.instruments.Committed(ctx, w.job, s.samples)
 		s.delta.Release()
 	}
 	w.last = cut{e.file, c.Number, e.trigger}

@@ -102,7 +102,7 @@ func (t *task) poll(in *ingress) error {
 	t.scope.Stats.In.Add(uint64(len(fetch.Records)))
 	t.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
-	t.meter.took(in, fetch)
+	t.meter.Fetched(in.spec.ID, in.lag, fetch)
 	return nil
 }
 
@@ -118,11 +118,11 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
 		if module >= 0 && t.queue.ParkedBytes() == 0 && usual(&records[0]) {
-			n = t.takeUsual(in, fetch, records[:t.spans.unsampled(len(records))], &t.batches[module])
+			n = t.takeUsual(in, fetch, records[:t.tracer.Unsampled(len(records))], &t.batches[module])
 		}
 		var err error
 		if n > 0 {
-			t.spans.passed(n)
+			t.tracer.Pass(n)
 			err = t.callFull(module)
 		} else {
 			n, err = 1, t.takeAny(in, fetch, &records[0], straight)
@@ -177,8 +177,8 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 		return t.reject(in, fetch, record, bad, policy)
 	}
 	from := len(in.ext) // what a batch holds of it stays, also when it grows
-	if t.spans != nil {
-		in.ext = t.spans.arrive(in.ext, record)
+	if t.tracer != nil {
+		in.ext = t.tracer.Sample(in.ext, record)
 	}
 	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
 	var message functions.Message // its fields one by one, as in batch.add

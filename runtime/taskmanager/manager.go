@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
@@ -109,8 +110,8 @@ type Manager struct {
 	endpoint    *wire.Endpoint
 	front       *front
 	log         *slog.Logger
-	instruments *instruments  // nil without a Meter
-	stale       atomic.Uint64 // control messages dropped
+	instruments *monitor.Instruments // nil without a Meter
+	stale       atomic.Uint64        // control messages dropped
 	workers     map[wire.Attempt]*worker
 	ended       *wire.Inbox[*worker]
 	kept        map[string]*kept    // by job: state of tasks that have ended, for the next attempt
@@ -152,7 +153,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		m.front.leader = m.leader.Load
 	}
 	if config.Meter != nil {
-		m.instruments = newInstruments(m, config.Meter)
+		m.instruments = monitor.NewInstruments(config.Meter, &m.stale)
 	}
 	return m
 }
@@ -412,3 +413,6 @@ func (m *Manager) tenant(namespace string) *quota.Tenant {
 	}
 	return m.tenants[namespace]
 }
+
+// Metrics declares the metrics of the TaskManager role.
+func Metrics() []telemetry.Metric { return monitor.Metrics() }

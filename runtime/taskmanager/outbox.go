@@ -4,6 +4,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -122,5 +123,5 @@ func (w *worker) links(e *epoch, p *publisher) (links []functions.Trace) {
 			links = append(links, s.links...)
 		}
 	}
-	return links[:min(len(links), maxLinks)]
+	return links[:min(len(links), monitor.MaxLinks)]
 }

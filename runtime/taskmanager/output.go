@@ -108,7 +108,7 @@ func (t *task) transmit(s *sending) {
 	var left atomic.Int64
 	left.Store(int64(len(s.batch)))
 	t.worker.unsent.add()
-	published := t.spans.publish(t)
+	published := t.tracer.Publish()
 	for _, chunk := range s.batch {
 		t.scope.Plan.Clusters[s.cluster].Egress.Send(chunk, func(err error) {
 			if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -168,7 +169,7 @@ func (p *publisher) publish(ctx context.Context, next *publication) error {
 		parent = &next.links[0]
 	}
 	if parent != nil && p.tracing != nil {
-		span := p.tracing.Start(ctx, parent, "publish", publishOptions(next.links, laneKey.String(p.id), epochKey.Int64(int64(next.number)))...)
+		span := p.tracing.Start(ctx, parent, "publish", monitor.PublishOptions(next.links, monitor.LaneKey.String(p.id), monitor.EpochKey.Int64(int64(next.number)))...)
 		defer span.End()
 	}
 	return p.lane.Publish(ctx, next.number, next.outbox)

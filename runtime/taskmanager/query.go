@@ -138,10 +138,7 @@ func (w *worker) stats() *wire.Stats {
 		s.StateBytes += t.scope.Stats.StateBytes.Load()
 		s.Lag += t.scope.Stats.Lag.Load()
 	}
-	for _, p := range w.publishers {
-		oldest, bytes := p.pending()
-		s.Lanes = append(s.Lanes, wire.Lane{ID: p.id, Pending: oldest, Bytes: bytes})
-	}
+	s.Lanes = w.laneStats()
 	return s
 }
 
@@ -150,6 +147,17 @@ func (t *task) observe() {
 	s := t.state.Stats()
 	t.scope.Stats.Keys.Store(s.Keys)
 	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
-	t.meter.sealed(t)
+	t.meter.MeasureState(t.state)
+	for i := range t.ingresses {
+		t.meter.MeasureLag(t.ingresses[i].spec.ID, t.ingresses[i].lag)
+	}
 	t.planReclaim()
+}
+
+func (w *worker) laneStats() (lanes []wire.Lane) {
+	for _, p := range w.publishers {
+		oldest, bytes := p.pending()
+		lanes = append(lanes, wire.Lane{ID: p.id, Pending: oldest, Bytes: bytes})
+	}
+	return lanes
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -145,8 +146,9 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			state: state, timers: timers.New(int(request.From), int(request.To), state), batches: make([]invocation, len(w.program.Modules)),
-			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), account: quota.NewAccount(w.tenant), meter: newMeter(w.manager.instruments), spans: newSpans(w.config.Tracing),
+			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), account: quota.NewAccount(w.tenant),
 		}
+		t.meter, t.tracer = monitor.NewMeter(w.manager.instruments, t.scope), monitor.NewTracer(w.config.Tracing, t.scope)
 		t.spill = queue.NewStore(w.spiller, w.limits, id, t.scope.Tasks, t.scope.Groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
 		t.queue = queue.New(t.spill)
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})

@@ -13,8 +13,8 @@ const idleWait = time.Hour
 // fail decides what becomes of a message whose invocation failed: another attempt later, or the dead-letter topic.
 func (t *task) fail(m *functions.Message, cause string) error {
 	t.scope.Stats.Failures.Add(1)
-	t.meter.failed(t, m.Target)
-	t.spans.failed(m, cause)
+	t.meter.Failed(m.Target)
+	t.tracer.Failed(m, cause)
 	function := &t.scope.Plan.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values stay as they were, and whoever asked looks for what is left
 		t.logMessage("state is not migrated", "address", short(function.Name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))

@@ -58,7 +58,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		unacked:    t.unacked.capture(),
 		replies:    t.replies,
 		samples:    t.samples,
-		links:      t.spans.take(),
+		links:      t.tracer.TakeLinks(),
 	}
 	t.past.add(t.sealed)
 	t.samples = nil

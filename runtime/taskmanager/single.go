@@ -47,7 +47,7 @@ const runBytes = chunkBytes / 8
 
 // applyAll applies the effects of a batch's groups, in their order.
 func (t *task) applyAll(b *invocation) error {
-	quick := len(t.maps.asked) == 0 && len(b.renewals.list) == 0 && !t.spans.any() && b.states <= partBytes
+	quick := len(t.maps.asked) == 0 && len(b.renewals.list) == 0 && !t.tracer.Active() && b.states <= partBytes
 	end := 0 // of the groups at hand that are of one function, and no requests
 	for i := 0; i < b.NumGroups; {
 		if i >= end && quick {

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -54,6 +55,7 @@ type task struct {
 	upcoming   *prepared    // made ready for a switch
 	batches    []invocation // per module
 	part       *invocation  // see callParts
+	single     *invocation
 	leftovers  []functions.Message
 	reads      []functions.Message
 	glances    []*wire.Query
@@ -91,8 +93,8 @@ type task struct {
 	stopped    bool // a final barrier has passed
 	broken     bool // its loop has ended in the middle of something
 	yielder    yielder
-	meter      *meter // nil: nothing is measured
-	spans      *spans // nil: nothing is traced
+	meter      *monitor.Meter  // nil: nothing is measured
+	tracer     *monitor.Tracer // nil: nothing is traced
 }
 
 // command is an order of the worker to a task.
@@ -111,8 +113,8 @@ type command struct {
 func (t *task) run(ctx context.Context) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	t.meter.begin(ctx, t)
-	t.spans.attach(ctx)
+	t.meter.Start(ctx)
+	t.tracer.Start(ctx)
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
 	t.yielder.resume(0)
 	defer t.yielder.close()
@@ -132,13 +134,13 @@ func (t *task) run(ctx context.Context) error {
 			continue
 		}
 		timer.Reset(t.account.Wait(t.wait()))
-		t.meter.rest(t.hasRoom())
+		t.meter.Pause(t.hasRoom())
 		select {
 		case <-t.wake:
 		case <-timer.C:
 		case <-ctx.Done():
 		}
-		t.meter.resume()
+		t.meter.Resume()
 		t.yielder.resume(0)
 	}
 	return nil
@@ -200,7 +202,7 @@ func (t *task) turn() error {
 	t.scope.Worked = t.queue.Spill() || t.scope.Worked
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
 	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.outboxes.bytes + t.unacked.bytes + t.replied))
-	t.meter.publish()
+	t.meter.Publish()
 	if !t.scope.Worked { // else the next turn does
 		t.tell()
 	}

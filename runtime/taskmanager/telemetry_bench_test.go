@@ -3,6 +3,7 @@ package taskmanager
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 )
 
 // observedTask is a task of BenchmarkLoop with telemetry.
@@ -39,12 +41,12 @@ func observedTasks(b *testing.B) []*observedTask {
 	for _, o := range all {
 		t := benchTask(b, functions.ExactlyOnce)
 		if o.meter != nil {
-			t.worker.manager.instruments = newInstruments(t.worker.manager, o.meter)
-			t.meter = newMeter(t.worker.manager.instruments)
+			t.worker.manager.instruments = monitor.NewInstruments(o.meter, new(atomic.Uint64))
+			t.meter = monitor.NewMeter(t.worker.manager.instruments, t.scope)
 		}
-		t.spans = newSpans(o.tracing)
-		t.meter.begin(b.Context(), t)
-		t.spans.attach(b.Context())
+		t.tracer = monitor.NewTracer(o.tracing, t.scope)
+		t.meter.Start(b.Context())
+		t.tracer.Start(b.Context())
 		o.task = t
 	}
 	return all
@@ -61,7 +63,7 @@ func (o *observedTask) round(b *testing.B) {
 		}
 	}
 	o.task.outboxes.take()
-	o.task.spans.take()
+	o.task.tracer.TakeLinks()
 	o.task.state.Seal().Release()
 	o.spent = append(o.spent, processor.Time()-before)
 }

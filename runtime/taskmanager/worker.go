@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -259,7 +260,11 @@ func (w *worker) start(ctx context.Context, group *errgroup.Group) {
 	}
 	tasks := append([]*task(nil), w.local...)
 	w.running.Store(&tasks)
-	w.manager.instruments.enter(w)
+	observed := monitor.Worker{Job: w.job, Lanes: w.laneStats}
+	for _, t := range w.local {
+		observed.Meters = append(observed.Meters, t.meter)
+	}
+	w.manager.instruments.Add(w.attempt, observed)
 	w.manager.front.open(w, w.program)
 }
 
@@ -397,7 +402,7 @@ func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 
 // close frees what the attempt holds; its goroutines have ended, and so has ctx.
 func (w *worker) close(ctx context.Context) {
-	w.manager.instruments.leave(w)
+	w.manager.instruments.Remove(w.attempt)
 	w.inboxClose()
 	if w.standby != nil {
 		w.standby.cancel()

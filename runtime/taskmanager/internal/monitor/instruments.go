@@ -1,0 +1,153 @@
+package monitor
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// Worker lists the sources of one attempt's metrics.
+type Worker struct {
+	Job    string
+	Meters []*Meter
+	Lanes  func() []wire.Lane // called from the collector's goroutine
+}
+
+// Instruments reports the published counts of all running tasks. It never waits for a task.
+type Instruments struct {
+	batchSize, latency metric.Float64Histogram
+	counts             map[string]metric.Int64Observable
+	gauges             map[string]metric.Float64Observable
+
+	mu      sync.Mutex // guards workers
+	workers map[wire.Attempt]Worker
+}
+
+// NewInstruments registers Metrics with meter. stale counts the dropped control messages.
+func NewInstruments(meter metric.Meter, stale *atomic.Uint64) *Instruments {
+	declared := Metrics()
+	set := telemetry.NewSet(meter, declared)
+	i := &Instruments{
+		batchSize: set.Histogram("weir.task.batchSize"), latency: set.Histogram("weir.job.latency"),
+		counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{}, workers: map[wire.Attempt]Worker{},
+	}
+	for _, d := range declared {
+		switch d.Kind {
+		case telemetry.Counter:
+			i.counts[d.Name] = set.Count(d.Name)
+		case telemetry.Gauge:
+			i.gauges[d.Name] = set.Gauge(d.Name)
+		case telemetry.Histogram:
+		}
+	}
+	set.Observe(func(o metric.Observer) {
+		o.ObserveInt64(i.counts["weir.taskmanager.numStaleMessages"], int64(stale.Load()))
+		i.observe(o)
+	})
+	return i
+}
+
+// Add starts reporting an attempt.
+func (i *Instruments) Add(attempt wire.Attempt, w Worker) {
+	if i == nil {
+		return
+	}
+	i.mu.Lock()
+	i.workers[attempt] = w
+	i.mu.Unlock()
+}
+
+// Remove stops reporting an attempt.
+func (i *Instruments) Remove(attempt wire.Attempt) {
+	if i == nil {
+		return
+	}
+	i.mu.Lock()
+	delete(i.workers, attempt)
+	i.mu.Unlock()
+}
+
+// Committed records the latency of messages whose effects have just been committed.
+func (i *Instruments) Committed(ctx context.Context, name string, arrivals []int64) {
+	if i == nil || len(arrivals) == 0 {
+		return
+	}
+	now := time.Now().UnixMilli()
+	job := metric.WithAttributes(telemetry.Job.String(name))
+	for _, at := range arrivals {
+		i.latency.Record(ctx, float64(max(now-at, 0))/1000, job)
+	}
+}
+
+func (i *Instruments) observe(o metric.Observer) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, w := range i.workers {
+		for _, lane := range w.Lanes() {
+			i.gauge(o, "weir.lane.pending", float64(lane.Bytes), telemetry.Job.String(w.Job), telemetry.Lane.String(lane.ID))
+		}
+		for _, m := range w.Meters {
+			i.observeTask(o, m)
+		}
+	}
+}
+
+func (i *Instruments) observeTask(o metric.Observer, m *Meter) {
+	now := time.Now()
+	shown, times := m.read(), m.clock.read(now)
+	job, number := telemetry.Job.String(m.scope.Job), telemetry.Task.Int(m.scope.ID)
+	for name, v := range map[string]uint64{
+		"numRecordsIn": m.scope.Stats.In.Load(), "numRecordsOut": m.scope.Stats.Out.Load(), "numRecordsSkipped": m.scope.Stats.Skipped.Load(),
+		"numDeadLetters": m.scope.Stats.DeadLetters.Load(), "numStaleFrames": m.scope.Stats.Stale.Load(), "numBatches": shown.batches,
+	} {
+		i.count(o, "weir.task."+name, int64(v), job, number)
+	}
+	for kind, names := range [activityN][2]string{
+		busy:          {"weir.task.accumulateBusyTimeMs", "weir.task.busyTimeMsPerSecond"},
+		backpressured: {"weir.task.accumulateBackPressuredTimeMs", "weir.task.backPressuredTimeMsPerSecond"},
+		idle:          {"weir.task.accumulateIdleTimeMs", "weir.task.idleTimeMsPerSecond"},
+	} {
+		i.count(o, names[0], times[kind].total.Milliseconds(), job, number)
+		i.gauge(o, names[1], times[kind].perSecond, job, number)
+	}
+	i.gauge(o, "weir.task.held", float64(m.scope.Stats.Held.Load()), job, number)
+	i.gauge(o, "weir.task.state.size", float64(m.scope.Stats.StateBytes.Load()), job, number)
+	for _, in := range shown.ingresses {
+		age := 0.0
+		if in.pending > 0 {
+			age = max(float64(now.UnixMilli()-in.oldest)/1000, 0)
+		}
+		i.gauge(o, "weir.ingress.pendingRecords", float64(in.pending), job, number, telemetry.Ingress.String(in.id))
+		i.gauge(o, "weir.ingress.lag", age, job, number, telemetry.Ingress.String(in.id))
+	}
+	if shown.plan == nil {
+		return // before the first turn
+	}
+	tenant := telemetry.Tenant.String(shown.plan.Job.Namespace)
+	for id := range shown.functions {
+		f, name := &shown.functions[id], telemetry.Function.String(shown.plan.Functions[id].Name.String())
+		i.count(o, "weir.function.in", int64(f.messages), job, number, name)
+		i.count(o, "weir.function.failures", int64(f.failures), job, number, name)
+		i.count(o, "weir.function.fuel", f.fuel, job, number, name, tenant)
+		i.gauge(o, "weir.function.state.keys", float64(f.keys), job, number, name)
+		i.gauge(o, "weir.function.state.size", float64(f.bytes), job, number, name)
+	}
+	for module, spent := range shown.fuel {
+		i.count(o, "weir.module.fuel", *spent, job, number, tenant, telemetry.Module.String(module))
+	}
+}
+
+func (i *Instruments) count(o metric.Observer, name string, v int64, attributes ...attribute.KeyValue) {
+	o.ObserveInt64(i.counts[name], v, metric.WithAttributes(attributes...))
+}
+
+func (i *Instruments) gauge(o metric.Observer, name string, v float64, attributes ...attribute.KeyValue) {
+	o.ObserveFloat64(i.gauges[name], v, metric.WithAttributes(attributes...))
+}

@@ -1,0 +1,228 @@
+// Package monitor produces a TaskManager's OpenTelemetry metrics and spans.
+//
+// A nil Meter, Tracer or Instruments means that telemetry is off, which costs one test per batch.
+package monitor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/statestore"
+)
+
+// Meter counts one task's work in plain fields and publishes a copy once per turn. The fields above
+// mu belong to the task's goroutine.
+type Meter struct {
+	scope     *scope.Scope
+	batchSize metric.Float64Histogram
+
+	counted counts
+	taken   map[router.Partition]int64 // timestamp of the last record, in Unix milliseconds
+	spent   []*int64                   // fuel by module of counted.plan
+	rates   []rate                     // by function ID
+	mixed   int                        // number of batches with several functions
+	size    func(messages int)
+	clock   clock
+
+	mu    sync.Mutex // guards shown
+	shown counts
+}
+
+// counts are a task's measurements.
+type counts struct {
+	plan      *plan.Plan
+	batches   uint64
+	functions []functionCounts  // by id
+	fuel      map[string]*int64 // by file of the module
+	ingresses []ingressLag
+}
+
+type functionCounts struct {
+	messages, failures uint64
+	keys, bytes, fuel  int64
+}
+
+// ingressLag says how far a task is behind in one ingress.
+type ingressLag struct {
+	id      string
+	pending int64
+	oldest  int64 // unix ms of the last record taken from the partition that is furthest behind
+}
+
+// NewMeter returns a meter for a task, or nil if i is nil.
+func NewMeter(i *Instruments, s *scope.Scope) *Meter {
+	if i == nil {
+		return nil
+	}
+	return &Meter{
+		scope: s, batchSize: i.batchSize, taken: map[router.Partition]int64{},
+		counted: counts{fuel: map[string]*int64{}}, shown: counts{fuel: map[string]*int64{}},
+	}
+}
+
+// Start begins measuring. Call it before the first turn.
+func (m *Meter) Start(ctx context.Context) {
+	if m == nil {
+		return
+	}
+	attributes := []metric.RecordOption{metric.WithAttributes(telemetry.Job.String(m.scope.Job), telemetry.Task.Int(m.scope.ID))}
+	m.size = func(messages int) { m.batchSize.Record(ctx, float64(messages), attributes...) }
+	m.clock.start(time.Now())
+}
+
+// Pause records that the task is waiting: for input if hasRoom is set, otherwise under
+// backpressure.
+func (m *Meter) Pause(hasRoom bool) {
+	switch {
+	case m == nil:
+	case hasRoom:
+		m.clock.turn(idle, time.Now())
+	default:
+		m.clock.turn(backpressured, time.Now())
+	}
+}
+
+// Resume records that the task is busy again.
+func (m *Meter) Resume() {
+	if m != nil {
+		m.clock.turn(busy, time.Now())
+	}
+}
+
+// Called records a guest call and its fuel. m must not be nil.
+func (m *Meter) Called(module int, b *batch.Batch, spent int64) {
+	m.counted.batches++
+	m.size(b.Len)
+	m.fit(m.scope.Plan)
+	for i := range b.NumGroups {
+		m.counted.functions[b.Groups[i].Target].messages += uint64(b.Groups[i].Count)
+	}
+	*m.spent[module] += spent
+	m.attribute(b, spent)
+}
+
+// fit sizes the counters for a plan.
+func (m *Meter) fit(p *plan.Plan) {
+	if m.counted.plan == p {
+		return
+	}
+	m.counted.plan = p
+	if missing := len(p.Functions) - len(m.counted.functions); missing > 0 {
+		m.counted.functions = append(m.counted.functions, make([]functionCounts, missing)...)
+	}
+	m.rates = make([]rate, len(p.Functions)) // new code has different costs
+	m.spent = m.spent[:0]
+	for i := range p.Job.Modules {
+		m.spent = append(m.spent, m.counted.spentOn(p.Job.Modules[i].File))
+	}
+}
+
+// spentOn returns the fuel counter of a module.
+func (c *counts) spentOn(file string) *int64 {
+	if c.fuel[file] == nil {
+		c.fuel[file] = new(int64)
+	}
+	return c.fuel[file]
+}
+
+// Fetched records a fetch of an ingress, and that ingress's lag by partition.
+func (m *Meter) Fetched(ingress string, lags map[router.Partition]int64, fetch *router.Fetch) {
+	if m == nil {
+		return
+	}
+	if n := len(fetch.Records); n > 0 {
+		m.taken[fetch.Partition] = fetch.Records[n-1].Time
+	}
+	m.MeasureLag(ingress, lags)
+}
+
+// MeasureLag records an ingress's lag by partition.
+func (m *Meter) MeasureLag(ingress string, lags map[router.Partition]int64) {
+	if m == nil {
+		return
+	}
+	lag := ingressLag{id: ingress}
+	for partition, pending := range lags {
+		lag.pending += pending
+		if at := m.taken[partition]; pending > 0 && (lag.oldest == 0 || at < lag.oldest) {
+			lag.oldest = at
+		}
+	}
+	if i := slices.IndexFunc(m.counted.ingresses, func(l ingressLag) bool { return l.id == lag.id }); i >= 0 {
+		m.counted.ingresses[i] = lag
+		return
+	}
+	m.counted.ingresses = append(m.counted.ingresses, lag)
+}
+
+// Failed counts a failed invocation.
+func (m *Meter) Failed(target uint16) {
+	if m == nil {
+		return
+	}
+	m.fit(m.scope.Plan)
+	m.counted.functions[target].failures++
+}
+
+// MeasureState records the state size of each function.
+func (m *Meter) MeasureState(backend statestore.Backend) {
+	if m == nil {
+		return
+	}
+	m.fit(m.scope.Plan)
+	for id := range m.counted.functions {
+		f := &m.counted.functions[id]
+		f.keys, f.bytes = 0, 0
+		for _, state := range m.scope.Plan.Functions[id].States {
+			kept := backend.State(state)
+			f.keys += kept.Keys
+			f.bytes += kept.Bytes
+		}
+		for _, c := range m.scope.Plan.Functions[id].Maps {
+			if m.scope.Plan.Shared(c.State) {
+				continue // belongs to no single function
+			}
+			index, entries := backend.State(c.State), backend.State(c.State|functions.MapEntries)
+			f.keys += entries.Keys
+			f.bytes += index.Bytes + entries.Bytes
+		}
+	}
+}
+
+// Publish makes the counts visible to the collector.
+func (m *Meter) Publish() {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.shown.plan, m.shown.batches = m.counted.plan, m.counted.batches
+	m.shown.functions = append(m.shown.functions[:0], m.counted.functions...)
+	m.shown.ingresses = append(m.shown.ingresses[:0], m.counted.ingresses...)
+	for file, spent := range m.counted.fuel {
+		*m.shown.spentOn(file) = *spent
+	}
+}
+
+// read returns a copy of the published counts.
+func (m *Meter) read() counts {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.shown
+	c.functions, c.ingresses = slices.Clone(c.functions), slices.Clone(c.ingresses)
+	c.fuel = make(map[string]*int64, len(m.shown.fuel))
+	for file, spent := range m.shown.fuel {
+		*c.spentOn(file) = *spent
+	}
+	return c
+}
