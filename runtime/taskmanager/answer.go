@@ -1,7 +1,6 @@
 package taskmanager
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -21,30 +21,6 @@ const (
 
 // idempotencyTTL is how long an answer is kept for retries with the same Idempotency-Key: a day, as payment interfaces do.
 const idempotencyTTL = 24 * time.Hour
-
-// reply is an answer that waits for the commit point of its epoch.
-type reply struct {
-	correlation uint64
-	answer      router.Answer
-}
-
-// replyBytes is what a reply takes beside its body, with what a failure tells.
-const replyBytes = 512
-
-// hold keeps an answer until the epoch that holds its effects is committed, so that no client sees what a crash takes back.
-func (t *task) hold(m *functions.Message, answer router.Answer) {
-	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
-		if planted.Is(planted.ReplyBeforeCommit) {
-			t.worker.manager.front.answer(binary.LittleEndian.Uint64(c), answer)
-		}
-		if len(t.samples) < epochSamples {
-			t.samples = append(t.samples, m.Time)
-		}
-		t.replies = append(t.replies, reply{correlation: binary.LittleEndian.Uint64(c), answer: answer})
-		t.replied += len(answer.Body) + replyBytes
-		t.waiting = true
-	}
-}
 
 // answer holds the answer to a request, and keeps it in the state for retries when the request has an Idempotency-Key.
 func (t *task) answer(m *functions.Message, answer router.Answer) error {
@@ -66,7 +42,7 @@ func (t *task) answer(m *functions.Message, answer router.Answer) error {
 		}
 		t.scope.Changed()
 	}
-	t.hold(m, answer)
+	t.output.Reply(m, answer)
 	return nil
 }
 
@@ -94,7 +70,7 @@ func failureAnswer(function string, attempts uint8, cause string) router.Answer 
 	cause = stacktrace.Strip(cause)
 	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
 		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
-		Detail: fmt.Sprintf("%s failed in %d attempts, and nothing of it applied: %s", function, attempts, cause[:min(len(cause), maxCauseBytes)]),
+		Detail: fmt.Sprintf("%s failed in %d attempts, and nothing of it applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
 		Docs:   "docs/errors.md#invocation-failed",
 	}}
 }

@@ -68,7 +68,7 @@ const mostOutput = 2 * callLimit
 
 // held tells that no message is to be run.
 func (t *task) held() bool {
-	return t.spill.Stalled() || t.account.InvocationsPaused() || t.outboxes.bytes+t.unacked.bytes > mostOutput
+	return t.spill.Stalled() || t.account.InvocationsPaused() || t.output.RecordBytes() > mostOutput
 }
 
 func (t *task) resetBatches() {
@@ -420,6 +420,6 @@ func (t *task) repeated(b *invocation, m *functions.Message) (bool, error) {
 		return false, nil // its first run was dead-lettered, and this is its redrive
 	}
 	answer.Replayed = true
-	t.hold(m, answer)
+	t.output.Reply(m, answer)
 	return true, nil
 }

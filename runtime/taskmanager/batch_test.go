@@ -36,7 +36,8 @@ func TestNoMessageRunsWhileMuchOutputWaits(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
 	task.queue.Append(&functions.Message{Key: []byte("ann"), Value: []byte("1")})
 	for _, waiting := range []int{mostOutput + 1, 0} {
-		task.outboxes.bytes = waiting
+		task.output.Seal()
+		task.output.Reserve(0, functions.ExactlyOnce, 1, waiting, 0)
 		if err := task.process(); err != nil {
 			t.Fatal(err)
 		}

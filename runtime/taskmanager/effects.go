@@ -9,7 +9,6 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -248,7 +247,7 @@ func (t *task) applyOps(b *invocation, g *batch.Group) (answered uint64, err err
 			if t.tracer != nil {
 				t.tracer.Emitted(m, egress.Delivery, &t.record, t.scope.Plan.Clusters[egress.Cluster].Egress)
 			}
-			t.emit(egress.Cluster, egress.Delivery, &t.record)
+			t.output.Emit(egress.Cluster, egress.Delivery, &t.record)
 		case abi.Reply:
 			if m.Kind == functions.KindRequest {
 				answered |= 1 << at
@@ -273,22 +272,4 @@ func appendSentExt(ext []byte, op *abi.Op) []byte {
 		ext = functions.AppendExt(ext, functions.TagType, op.Type)
 	}
 	return ext
-}
-
-// emit puts a record on its way out: into this epoch's outbox, or to the broker at once.
-func (t *task) emit(cluster int, delivery functions.Delivery, record *router.EgressRecord) {
-	router.PutEgress(t.outputRoom(cluster, delivery, record.Size(), len(record.Key)+len(record.Value)), record)
-}
-
-// outputRoom is where a record of that size is to be written. payload is how much of it are key and value.
-func (t *task) outputRoom(cluster int, delivery functions.Delivery, size, payload int) []byte {
-	t.emitted++
-	t.account.Charge(quota.EgressBytes, int64(payload))
-	if delivery == functions.AtLeastOnce {
-		t.scope.Expose()
-		return t.unacked.room(cluster, size)
-	}
-	t.waiting = true
-	t.scope.Changed()
-	return t.outboxes.room(cluster, size)
 }

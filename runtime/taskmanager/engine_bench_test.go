@@ -54,7 +54,7 @@ func benchEngine(b *testing.B, module loaded, s shape) {
 			}
 		}
 		if fetches++; fetches%64 == 0 { // an epoch
-			t.outboxes.take()
+			t.output.Seal()
 			t.state.Seal().Release()
 		}
 	}

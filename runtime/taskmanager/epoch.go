@@ -276,7 +276,7 @@ func (w *worker) writeTask(file *checkpoint.Writer, s *snapshot) error {
 			return err
 		}
 	}
-	for cluster, chunks := range s.unacked {
+	for cluster, chunks := range s.output.Unacked {
 		if len(chunks) == 0 {
 			continue
 		}
@@ -348,12 +348,12 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		}
 	}
 	for s := range e.all {
-		for i := range s.replies {
-			s.replies[i].answer.Epoch = c.Number
-			w.manager.front.answer(s.replies[i].correlation, s.replies[i].answer)
+		for i := range s.output.Replies {
+			s.output.Replies[i].Answer.Epoch = c.Number
+			w.manager.front.answer(s.output.Replies[i].Correlation, s.output.Replies[i].Answer)
 		}
-		w.latency.add(s.samples)
-		w.manager.instruments.Committed(ctx, w.job, s.samples)
+		w.latency.add(s.output.Samples)
+		w.manager.instruments.Committed(ctx, w.job, s.output.Samples)
 		s.delta.Release()
 	}
 	w.last = cut{e.file, c.Number, e.trigger}

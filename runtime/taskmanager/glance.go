@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
@@ -25,7 +26,7 @@ type past struct {
 
 // heldRead is the answer to a read that waits for the commit of an epoch.
 type heldRead struct {
-	reply
+	output.Reply
 	trigger uint64
 }
 
@@ -36,7 +37,7 @@ func (p *past) add(s *snapshot) {
 }
 
 // commit forgets what is committed, ahead of its release, and returns the answers that have waited for it.
-func (p *past) commit(trigger, number uint64) (answers []reply) {
+func (p *past) commit(trigger, number uint64) (answers []output.Reply) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.number, p.trigger = number, trigger
@@ -45,8 +46,8 @@ func (p *past) commit(trigger, number uint64) (answers []reply) {
 		if r.trigger > trigger {
 			return false
 		}
-		r.answer.Epoch = number
-		answers = append(answers, r.reply)
+		r.Answer.Epoch = number
+		answers = append(answers, r.Reply)
 		return true
 	})
 	return answers
@@ -79,7 +80,7 @@ func (p *past) before(entries []statestore.Entry) (number uint64, known bool) {
 
 // hold keeps the answer to a read of entries until the epoch is committed that has changed them last; false when that is so already, and the number of the
 // last manifest.
-func (p *past) hold(entries []statestore.Entry, answer reply) (number uint64, held bool) {
+func (p *past) hold(entries []statestore.Entry, answer output.Reply) (number uint64, held bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, epoch := range slices.Backward(p.epochs) {
@@ -99,7 +100,7 @@ func (w *worker) heard(trigger, number uint64) {
 	}
 	for _, t := range *tasks {
 		for _, r := range t.past.commit(trigger, number) {
-			w.manager.front.answer(r.correlation, r.answer)
+			w.manager.front.answer(r.Correlation, r.Answer)
 		}
 	}
 }

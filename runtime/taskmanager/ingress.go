@@ -10,12 +10,10 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
-
-// epochSamples bounds how many arrivals an epoch is timed by.
-const epochSamples = 16
 
 // ingress is one ingress of a job as its task sees it.
 type ingress struct {
@@ -95,8 +93,8 @@ func (t *task) poll(in *ingress) error {
 			return err
 		}
 	}
-	if n := len(fetch.Records); n > 0 && len(t.samples) < epochSamples {
-		t.samples = append(t.samples, fetch.Records[n-1].Time)
+	if n := len(fetch.Records); n > 0 {
+		t.output.Sample(fetch.Records[n-1].Time)
 	}
 	in.consumed[fetch.Partition] = fetch.Next
 	t.scope.Stats.In.Add(uint64(len(fetch.Records)))
@@ -265,11 +263,11 @@ func (t *task) reject(in *ingress, fetch *router.Fetch, record *router.Record, b
 	case functions.InvalidFail:
 		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; its policy is fail", in.spec.ID, where, bad))
 	}
-	letter := letter{topic: in.spec.Invalid.DeadLetter, cluster: in.cluster, key: record.Key, value: record.Value, cause: bad, where: where}
+	letter := output.Letter{Topic: in.spec.Invalid.DeadLetter, Cluster: in.cluster, Key: record.Key, Value: record.Value, Cause: bad, Where: where}
 	for _, h := range record.Headers {
-		letter.ext = functions.AppendHeader(letter.ext, []byte(h.Key), h.Value)
+		letter.Ext = functions.AppendHeader(letter.Ext, []byte(h.Key), h.Value)
 	}
-	return t.bury(&letter)
+	return t.output.DeadLetter(&letter)
 }
 
 func coordinates(topic string, partition int32, offset int64) string {

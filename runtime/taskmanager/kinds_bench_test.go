@@ -49,7 +49,7 @@ func BenchmarkKinds(b *testing.B) {
 				}
 			}
 			if fetches%64 == 0 { // an epoch
-				t.outboxes.take()
+				t.output.Seal()
 				t.state.Seal().Release()
 			}
 			spent[i] += processor.Time() - began

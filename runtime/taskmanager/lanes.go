@@ -1,21 +1,19 @@
 package taskmanager
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -170,7 +168,7 @@ func (w *worker) pendingOutboxes(ctx context.Context, d *wire.Deploy, r *laneRec
 			}
 		}
 		for _, ofOne := range refusals {
-			if next.Outbox, err = w.divert(next.Outbox, ofOne); err != nil {
+			if next.Outbox, err = output.Divert(w.program, next.Outbox, ofOne); err != nil {
 				return nil, err
 			}
 		}
@@ -191,64 +189,4 @@ func (w *worker) brokers() string {
 		}
 	}
 	return text
-}
-
-// divert writes an outbox anew with one record on its way to the dead-letter topic: in the same transaction as the rest, so
-// that the order of the others is kept and nothing is lost. The refusals are those of that record, the first one first.
-func (w *worker) divert(outbox [][]byte, refusals []wire.Refused) ([][]byte, error) {
-	d := &refusals[0]
-	var rewritten [][]byte
-	index := 0
-	for _, chunk := range outbox {
-		for record, err := range router.EgressRecords(chunk) {
-			if err != nil {
-				return nil, err
-			}
-			r := *record
-			if index == d.Record {
-				r = w.diverted(r, refusals)
-			}
-			router.PutEgress(roomIn(&rewritten, r.Size()), &r)
-			index++
-		}
-	}
-	if d.Record > index { // the one behind the last is the marker, as earlier releases named it: nothing is to be diverted then
-		return nil, plan.Fatal(fmt.Errorf("outbox %d of lane %s has %d records, record %d cannot be diverted", d.Number, d.Lane, index, d.Record))
-	}
-	return rewritten, nil
-}
-
-// diverted is the dead letter of a record. It is stripped once for each time that the dead-letter topic has refused it as too large,
-// and a person has diverted it all the same. Egress.Check is not asked: while lanes recover it may not know the topic's limit yet,
-// and what is left out is nowhere else.
-func (w *worker) diverted(r router.EgressRecord, refusals []wire.Refused) router.EgressRecord {
-	l := letter{
-		topic: w.program.DefaultDeadLetter(), key: r.Key, value: r.Value, ext: slices.Clone(r.Ext),
-		cause: refusals[0].Cause, where: "egress topic " + string(r.Topic), function: "diverted",
-	}
-	for _, refused := range refusals {
-		if !refused.Large || refused.Topic != l.topic {
-			continue
-		}
-		if string(r.Topic) == l.topic { // a dead letter already, which goes on telling of its message
-			l.cause, l.where = cmp.Or(header(l.ext, LetterCause), l.cause), cmp.Or(header(l.ext, LetterWhere), l.where)
-		}
-		l.strip()
-	}
-	for _, h := range [][2]string{{LetterCause, l.cause}, {LetterWhere, l.where},
-		{LetterAttempts, strconv.Itoa(1)}, {LetterJob, w.job}, {LetterTime, time.Now().UTC().Format(time.RFC3339Nano)}} {
-		l.ext = functions.AppendHeader(l.ext, []byte(h[0]), []byte(h[1]))
-	}
-	r.Topic, r.Key, r.Value, r.Ext = []byte(l.topic), l.key, l.value, l.ext
-	return r
-}
-
-// header is the value of the last header of a name among extensions; empty when there is none.
-func header(ext []byte, name string) (last string) {
-	for tag, v := range functions.Exts(ext) {
-		if key, value, ok := functions.SplitHeader(v); tag == functions.TagHeader && ok && string(key) == name {
-			last = string(value)
-		}
-	}
-	return last
 }

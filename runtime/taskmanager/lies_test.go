@@ -63,7 +63,7 @@ func TestAResultThatLiesCostsItsOwnMessageAlone(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			for r := range router.EgressRecords(bytes.Join(task.outboxes.take()[0], nil)) {
+			for r := range router.EgressRecords(bytes.Join(task.output.Seal().Outboxes[0], nil)) {
 				got = append(got, fmt.Sprintf("%s %d", r.Key, r.Value[0]))
 				if letter := len(r.Ext) > 0; letter {
 					got[len(got)-1] = fmt.Sprintf("%s is dead: %v", r.Key, bytes.Contains(r.Ext, []byte("damaged result")))

@@ -5,6 +5,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -52,16 +53,9 @@ func (w *worker) apart(e *epoch) bool {
 // outputBytes is the size of an epoch's exactly-once output.
 func (e *epoch) outputBytes() (size int) {
 	for s := range e.all {
-		for _, chunks := range s.outboxes {
-			size += sizeOfChunks(chunks)
+		for _, chunks := range s.output.Outboxes {
+			size += output.Size(chunks)
 		}
-	}
-	return size
-}
-
-func sizeOfChunks(chunks [][]byte) (size int) {
-	for _, chunk := range chunks {
-		size += len(chunk)
 	}
 	return size
 }
@@ -92,7 +86,7 @@ func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
 		if w.carrier(e, s) != p.task {
 			continue
 		}
-		for cluster, chunks := range s.outboxes {
+		for cluster, chunks := range s.output.Outboxes {
 			if w.program.Clusters[cluster] == p.cluster {
 				outbox = append(outbox, chunks...)
 			}
@@ -103,7 +97,7 @@ func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
 
 func (w *worker) writeOutboxes(file *checkpoint.Writer, e *epoch) error {
 	for s := range e.all {
-		for cluster, chunks := range s.outboxes {
+		for cluster, chunks := range s.output.Outboxes {
 			if len(chunks) == 0 {
 				continue
 			}

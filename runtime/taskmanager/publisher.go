@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -74,7 +75,7 @@ func (p *publisher) discard(trigger uint64) { p.inbox.Put(publication{todo: disc
 
 func (p *publisher) put(next *publication) {
 	p.mu.Lock()
-	p.owed = append(p.owed, owed{next.number, int64(sizeOfChunks(next.outbox))})
+	p.owed = append(p.owed, owed{next.number, int64(output.Size(next.outbox))})
 	p.mu.Unlock()
 	p.inbox.Put(*next)
 }
@@ -138,7 +139,7 @@ func (p *publisher) run(ctx context.Context, done func(number uint64)) error {
 					return fmt.Errorf("publish epoch %d: %w", next.number, &laneError{p.id, err})
 				}
 				failpoint.Hit("published")
-				recycle(next.outbox) // its epoch's file is written, or it would not be committed
+				output.Recycle(next.outbox) // its epoch's file is written, or it would not be committed
 				p.out(next.number)
 				done(next.number)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -18,24 +19,24 @@ func (t *task) answerRead(m *functions.Message, places []statestore.Entry, value
 	if len(c) != 8 {
 		return nil // nobody waits
 	}
-	r := reply{correlation: binary.LittleEndian.Uint64(c), answer: router.Answer{Status: statusOK}}
+	r := output.Reply{Correlation: binary.LittleEndian.Uint64(c), Answer: router.Answer{Status: statusOK}}
 	if t.mayOvertake(m) {
 		committed, number, err := t.committedValues(m)
 		if err != nil {
 			return err
 		}
 		if committed != nil {
-			r.answer.Body, r.answer.Epoch = encodeState(committed), number
-			t.worker.manager.front.answer(r.correlation, r.answer)
+			r.Answer.Body, r.Answer.Epoch = encodeState(committed), number
+			t.output.ReplyNow(r)
 			return nil
 		}
 	}
-	r.answer.Body = encodeState(values)
+	r.Answer.Body = encodeState(values)
 	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return t.state.Changed(&e) }) && !planted.Is(planted.ReadBeforeCommit) {
-		t.hold(m, r.answer)
+		t.output.Reply(m, r.Answer)
 	} else if number, held := t.past.hold(places, r); !held {
-		r.answer.Epoch = number
-		t.worker.manager.front.answer(r.correlation, r.answer)
+		r.Answer.Epoch = number
+		t.output.ReplyNow(r)
 	}
 	return nil
 }

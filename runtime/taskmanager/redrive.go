@@ -53,7 +53,7 @@ func (t *task) serveRedrive(m *functions.Message, key []byte) error {
 	if err != nil {
 		panic(fmt.Sprintf("taskmanager: encode redrive: %v", err))
 	}
-	t.hold(m, router.Answer{Status: statusOK, Body: body})
+	t.output.Reply(m, router.Answer{Status: statusOK, Body: body})
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -146,10 +147,11 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
 			state: state, timers: timers.New(int(request.From), int(request.To), state), batches: make([]invocation, len(w.program.Modules)),
-			outboxes: newOutboxes(len(w.program.Clusters)), unacked: newUnacked(len(w.program.Clusters)), account: quota.NewAccount(w.tenant),
+			account: quota.NewAccount(w.tenant),
 		}
 		t.meter, t.tracer = monitor.NewMeter(w.manager.instruments, t.scope), monitor.NewTracer(w.config.Tracing, t.scope)
 		t.spill = queue.NewStore(w.spiller, w.limits, id, t.scope.Tasks, t.scope.Groups, func(e *queue.Event) { t.commands.Put(command{spilled: e}) })
+		t.output = output.New(t.scope, t.account, &w.letters, w.manager.front.answer)
 		t.queue = queue.New(t.spill)
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})
 		w.local = append(w.local, t)
@@ -329,12 +331,8 @@ func (w *worker) resend(t *task, key string, body []byte) error {
 			continue
 		}
 		known = true
-		for record, err := range router.EgressRecords(body) {
-			if err != nil {
-				return err
-			}
-			router.PutEgress(t.unacked.room(cluster, record.Size()), record)
-			t.unacked.open[cluster].captured = true // by the snapshot that it comes from
+		if err := t.output.Resend(cluster, body); err != nil {
+			return err
 		}
 	}
 	if !known && len(body) > 0 {

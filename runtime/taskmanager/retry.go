@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 )
 
 // idleWait is how long a task with nothing due sleeps: it is woken by events, so any long time does.
@@ -17,7 +18,7 @@ func (t *task) fail(m *functions.Message, cause string) error {
 	t.tracer.Failed(m, cause)
 	function := &t.scope.Plan.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values stay as they were, and whoever asked looks for what is left
-		t.logMessage("state is not migrated", "address", short(function.Name.String()+"/"+string(m.Key)), "cause", short(stacktrace.Strip(cause)))
+		t.output.LogFailure("state is not migrated", "address", output.Truncate(function.Name.String()+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
 		t.scope.Changed()
 		return nil
 	}
@@ -38,13 +39,13 @@ func (t *task) fail(m *functions.Message, cause string) error {
 			return err
 		}
 	}
-	letter := letter{
-		topic: function.DeadLetter, cluster: t.scope.Plan.DeadLetterCluster, key: m.Key, value: m.Value, ext: headersOf(m.Ext), cause: text, where: origin(m.Ext),
-		function: function.Name.String(), address: string(m.Key), attempts: int(m.Attempts),
-		kind: m.Kind, idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), valueType: string(functions.Ext(m.Ext, functions.TagType)),
+	letter := output.Letter{
+		Topic: function.DeadLetter, Cluster: t.scope.Plan.DeadLetterCluster, Key: m.Key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: text, Where: origin(m.Ext),
+		Function: function.Name.String(), Address: string(m.Key), Attempts: int(m.Attempts),
+		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
-		letter.value = nil // an encoded message has an empty value instead
+		letter.Value = nil // an encoded message has an empty value instead
 	}
-	return t.bury(&letter)
+	return t.output.DeadLetter(&letter)
 }

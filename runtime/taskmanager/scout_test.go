@@ -139,7 +139,7 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 			if most := 2 * fetchBatches * tripsEach; state.trips > most {
 				t.Errorf("%d round trips for %d batches, want %d at most", state.trips, 2*fetchBatches, most)
 			}
-			if got, want := far.emitted+far.scope.Stats.Out.Load(), uint64(3*pollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
+			if got, want := far.scope.Stats.Out.Load(), uint64(3*pollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
 				t.Errorf("%d records of output, want %d; %d failures", got, want, far.scope.Stats.Failures.Load())
 			}
 		})

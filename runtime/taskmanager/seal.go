@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore"
 )
@@ -26,11 +27,8 @@ type snapshot struct {
 	mailbox    []queue.Part
 	recorded   [][]byte     // messages in flight to this task
 	queued     []queue.Part // messages that this task could not send yet
-	outboxes   [][][]byte   // by cluster
-	unacked    [][][]byte   // at-least-once output not yet acknowledged, by cluster
-	replies    []reply
+	output     output.Sealed
 	links      []functions.Trace // sampled invocations that wrote to the outboxes
-	samples    []int64           // arrival times (unix ms) of some of the epoch's messages
 	began      time.Time         // of the seal
 	sealing    time.Duration     // how long it took
 }
@@ -45,7 +43,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	}
 	t.exchange.Flush()
 	if barrier.Final {
-		t.unacked.flush(t) // there is no later turn
+		t.output.Flush(t.transmit) // there is no later turn
 	}
 	positions, unsettled, settled := t.positions()
 	t.sealed = &snapshot{
@@ -54,18 +52,13 @@ func (t *task) seal(barrier wire.Barrier) {
 		delta:      t.state.Seal(),
 		mailbox:    t.queue.Capture(),
 		queued:     t.exchange.Capture(),
-		outboxes:   t.outboxes.take(),
-		unacked:    t.unacked.capture(),
-		replies:    t.replies,
-		samples:    t.samples,
+		output:     t.output.Seal(),
 		links:      t.tracer.TakeLinks(),
 	}
 	t.past.add(t.sealed)
-	t.samples = nil
 	t.observe()
-	t.replies, t.replied = nil, 0
 	t.scope.Trigger = barrier.Trigger
-	t.wanted, t.urgent, t.pressing, t.scope.Dirty, t.waiting = false, false, false, false, false
+	t.wanted, t.urgent, t.pressing, t.scope.Dirty = false, false, false, false
 	t.exchange.SendBarrier(barrier)
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)

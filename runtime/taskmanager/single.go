@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -43,7 +44,7 @@ func (t *task) encodeSingles(b *invocation, f *plan.Function, groups []batch.Gro
 }
 
 // runBytes closes a run of groups, whose records get their room at once: about as much of the end of a chunk may stay empty.
-const runBytes = chunkBytes / 8
+const runBytes = output.ChunkBytes / 8
 
 // applyAll applies the effects of a batch's groups, in their order.
 func (t *task) applyAll(b *invocation) error {
@@ -137,9 +138,8 @@ func (t *task) emitAll(run []abi.Single) {
 	for _, s := range run {
 		payload += s.Payload()
 	}
-	t.emitted += uint64(len(run) - 1)
 	records := router.NewPlainEgress(to.Topic, t.scope.Now)
-	room := t.outputRoom(to.Cluster, to.Delivery, records.Size(len(run), payload), payload)
+	room := t.output.Reserve(to.Cluster, to.Delivery, len(run), records.Size(len(run), payload), payload)
 	at := 0
 	for _, s := range run {
 		both, key := s.KeyValue()

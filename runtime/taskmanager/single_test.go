@@ -109,12 +109,13 @@ func done(t *testing.T, task *task) map[string]any {
 	}
 	slices.Sort(state)
 	output := map[bool][]string{}
-	for r, err := range router.EgressRecords(bytes.Join(task.outboxes.take()[0], nil)) {
+	for r, err := range router.EgressRecords(bytes.Join(task.output.Seal().Outboxes[0], nil)) {
 		letter := len(r.Ext) > 0
 		output[letter] = append(output[letter], fmt.Sprint(*r, err))
 	}
 	slices.Sort(output[true]) // a record that is refused does not wait for the batch of those before it
 	task.exchange.Flush()
+	task.output.UpdateStats()
 	away := map[functions.Kind][]string{} // nor does one for the other task
 	for _, part := range task.exchange.Capture() {
 		var m functions.Message
@@ -129,7 +130,7 @@ func done(t *testing.T, task *task) map[string]any {
 		"state": state, "output": output[false], "letters": output[true], "records of the other task": away[functions.KindIngress], "messages for it": away[functions.KindSend],
 		"messages": bytes.Join(task.queue.Chunks(), nil),
 		"failures": task.scope.Stats.Failures.Load(), "dead letters": task.scope.Stats.DeadLetters.Load(), "ingress bytes": task.account.Unsettled(quota.IngressBytes),
-		"records": task.emitted, "egress bytes": task.account.Unsettled(quota.EgressBytes),
+		"records": task.scope.Stats.Out.Load(), "egress bytes": task.account.Unsettled(quota.EgressBytes),
 	}
 }
 

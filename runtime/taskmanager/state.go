@@ -125,7 +125,7 @@ func (t *task) settleState() error { return t.state.Write(nil) }
 func (t *task) serveState(m *functions.Message) error {
 	function := &t.scope.Plan.Functions[m.Target]
 	if function.Module < 0 {
-		t.hold(m, router.Answer{Status: http.StatusNotFound, Problem: unknownFunction(function.Name)})
+		t.output.Reply(m, router.Answer{Status: http.StatusNotFound, Problem: unknownFunction(function.Name)})
 		return nil
 	}
 	edits := functions.Ext(m.Ext, functions.TagEdit)
@@ -135,7 +135,7 @@ func (t *task) serveState(m *functions.Message) error {
 			return err
 		}
 		if refused != nil {
-			t.hold(m, router.Answer{Status: refused.Status, Problem: refused})
+			t.output.Reply(m, router.Answer{Status: refused.Status, Problem: refused})
 			return nil
 		}
 	}
@@ -155,7 +155,7 @@ func (t *task) serveState(m *functions.Message) error {
 		v := wire.Value{Name: function.Specs[len(values)].Name, Type: function.Specs[len(values)].Type, Present: len(items) > 0}
 		if size := sizeOf(items); size > shownBytes { // ahead of any copy of it
 			if edits == nil {
-				t.hold(m, router.Answer{Status: http.StatusUnprocessableEntity, Problem: tooLarge(function.Name, size)})
+				t.output.Reply(m, router.Answer{Status: http.StatusUnprocessableEntity, Problem: tooLarge(function.Name, size)})
 				return nil
 			}
 			items = nil // who edits another state is not told of this one
@@ -166,7 +166,7 @@ func (t *task) serveState(m *functions.Message) error {
 		}
 		values = append(values, v)
 	}
-	t.hold(m, router.Answer{Status: statusOK, Body: encodeState(values)})
+	t.output.Reply(m, router.Answer{Status: statusOK, Body: encodeState(values)})
 	return nil
 }
 
@@ -194,7 +194,7 @@ func (t *task) serveErase(m *functions.Message) error {
 	if err := t.state.Write(writes); err != nil {
 		return err
 	}
-	t.hold(m, router.Answer{Status: statusOK, Body: encodeState([]wire.Value{})})
+	t.output.Reply(m, router.Answer{Status: statusOK, Body: encodeState([]wire.Value{})})
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -70,16 +71,11 @@ type task struct {
 	fired      []statestore.Entry
 	timerBytes scratch // see ring; empty between batches
 	sequence   uint64
-	emitted    uint64 // records that stats.out does not have yet
-	share      int64  // fuel that each message of the last guest call spent, in the mean
+	share      int64 // fuel that each message of the last guest call spent, in the mean
 
 	ingresses []ingress
-	outboxes  outboxes
-	unacked   unacked
+	output    *output.Buffer
 	record    router.EgressRecord // the one being checked or sent: a local would be allocated for each
-	replies   []reply
-	replied   int     // bytes that they take
-	samples   []int64 // of this epoch, see snapshot
 
 	past       past
 	sealed     *snapshot // waits for barriers
@@ -89,7 +85,6 @@ type task struct {
 	account    *quota.Account
 	reclaiming reclaiming
 	done       bool // the ingresses are done, and an epoch will say so
-	waiting    bool // something waits for the commit point
 	stopped    bool // a final barrier has passed
 	broken     bool // its loop has ended in the middle of something
 	yielder    yielder
@@ -101,7 +96,7 @@ type task struct {
 type command struct {
 	barrier wire.Barrier       // seal when Trigger is not 0
 	message *functions.Message // enqueue
-	acked   *sending           // at-least-once output that the broker has
+	acked   *output.Batch      // at-least-once output that the broker has
 	ready   *prepared          // modules for an upcoming switch
 	spilled *queue.Event       // a segment was written or read
 	rest    bool               // give back what the next batch makes again
@@ -194,14 +189,13 @@ func (t *task) turn() error {
 			}
 		}
 	}
-	t.scope.Stats.Out.Add(t.emitted)
-	t.emitted = 0
+	t.output.UpdateStats()
 	t.exchange.Flush()
-	t.unacked.flush(t)
+	t.output.Flush(t.transmit)
 	t.exchange.GrantCredit()
 	t.scope.Worked = t.queue.Spill() || t.scope.Worked
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
-	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.outboxes.bytes + t.unacked.bytes + t.replied))
+	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes()))
 	t.meter.Publish()
 	if !t.scope.Worked { // else the next turn does
 		t.tell()
@@ -247,7 +241,7 @@ func (t *task) flows() bool { return t.queue.ParkedBytes() < queue.ParkedLimit &
 
 // drains tells the same of output alone.
 func (t *task) drains() bool {
-	return !t.exchange.Congested() && t.outboxes.bytes+t.unacked.bytes < outputLimit
+	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit
 }
 
 // obey carries out the worker's orders.
@@ -261,7 +255,7 @@ func (t *task) obey() {
 			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
 			t.queue.Append(c.message)
 		case c.acked != nil:
-			t.unacked.remove(c.acked)
+			t.output.Acknowledge(c.acked)
 		case c.ready != nil:
 			t.upcoming.close() // one that was prepared and not switched to
 			t.upcoming = c.ready
@@ -282,8 +276,8 @@ func (t *task) obey() {
 
 // tell lets the JobManager know, at most three times per epoch, that there is something to commit.
 func (t *task) tell() {
-	switch awaited := len(t.replies) > 0 && t.worker.drainsLittle(t.scope.Plan); {
-	case t.waiting && !t.urgent, awaited && !t.pressing:
+	switch awaited := t.output.HasReplies() && t.worker.drainsLittle(t.scope.Plan); {
+	case t.output.AwaitsCommit() && !t.urgent, awaited && !t.pressing:
 		t.urgent, t.wanted, t.pressing = true, true, awaited
 		t.worker.want(wire.Want{Urgent: true, Lone: t.abreast(), Awaited: awaited})
 	case t.scope.Dirty && !t.wanted:

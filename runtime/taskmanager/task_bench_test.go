@@ -51,7 +51,7 @@ func benchLoop(b *testing.B, t *task) {
 		}
 		if done%(64*pollRecords) == 0 { // an epoch
 			t.scope.Now++
-			t.outboxes.take()
+			t.output.Seal()
 			t.state.Seal().Release()
 		}
 		if err := t.turn(); err != nil {

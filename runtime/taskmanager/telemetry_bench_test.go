@@ -62,7 +62,7 @@ func (o *observedTask) round(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	o.task.outboxes.take()
+	o.task.output.Seal()
 	o.task.tracer.TakeLinks()
 	o.task.state.Seal().Release()
 	o.spent = append(o.spent, processor.Time()-before)

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -67,7 +68,7 @@ type worker struct {
 	switched   int          // version that a trigger has switched the tasks to
 	settled    int          // version that has a commit of this attempt
 	logs       *logRing
-	letters    letterLog
+	letters    output.LogLimiter
 	latency    latency
 	started    time.Time
 
@@ -426,10 +427,10 @@ func (w *worker) close(ctx context.Context) {
 		for _, c := range t.commands.Take(nil) {
 			c.ready.close()
 			if c.acked != nil {
-				t.unacked.remove(c.acked)
+				t.output.Acknowledge(c.acked)
 			}
 		}
-		w.sent = w.sent && !t.unacked.held()
+		w.sent = w.sent && !t.output.UnackedInSnapshot()
 	}
 	w.leaveState()
 	for _, p := range w.linked {

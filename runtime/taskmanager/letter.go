@@ -6,6 +6,20 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+)
+
+// Headers that are added to a dead letter, after the headers of the original record.
+const (
+	LetterCause       = output.LetterCause
+	LetterFunction    = output.LetterFunction
+	LetterKey         = output.LetterKey
+	LetterWhere       = output.LetterWhere
+	LetterAttempts    = output.LetterAttempts
+	LetterTime        = output.LetterTime
+	LetterJob         = output.LetterJob
+	LetterIdempotency = output.LetterIdempotency
+	LetterType        = output.LetterType
 )
 
 // AppendLetterSource appends the message extensions that let a redriven dead letter appear as its

@@ -1,0 +1,109 @@
+package output
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+)
+
+// Headers that are added to a dead letter.
+const (
+	LetterCause       = "weir-cause"
+	LetterFunction    = "weir-function"
+	LetterKey         = "weir-key"
+	LetterWhere       = "weir-coordinates"
+	LetterAttempts    = "weir-attempts"
+	LetterTime        = "weir-time"
+	LetterJob         = "weir-job"
+	LetterIdempotency = "weir-idempotency-key"
+	LetterType        = "weir-value-type"
+)
+
+// Letter is a failed message or an invalid record on its way to a dead-letter topic.
+type Letter struct {
+	Topic             string
+	Cluster           int // index into Plan.Clusters; -1 if the job does not use Kafka
+	Key, Value, Ext   []byte
+	Cause, Where      string
+	Function, Address string
+	Attempts          int
+	Idempotency       string
+	ValueType         string
+	bare, cut         bool // strip has removed the value; strip has truncated the key
+}
+
+// lineBytes limits user-supplied text in log lines and stripped letters.
+const lineBytes = 300
+
+// Truncate shortens user-supplied text for a log line.
+func Truncate(s string) string { return s[:min(len(s), lineBytes)] }
+
+// strip shrinks a letter that is too large for its topic, because one message must not stop the
+// job. The first call removes the value and the function, so the letter cannot be redriven. The
+// second truncates the key.
+func (l *Letter) strip() {
+	if l.bare {
+		l.Key, l.Address, l.cut = l.Key[:min(len(l.Key), lineBytes)], Truncate(l.Address), true
+		return
+	}
+	l.Cause = fmt.Sprintf("%s (%s: value of %d bytes omitted because it is too large for the dead-letter topic)",
+		Truncate(stacktrace.Strip(l.Cause)), l.Function, len(l.Value))
+	l.Value, l.Ext, l.Function, l.Idempotency, l.ValueType, l.bare = []byte{}, nil, "", "", "", true
+	l.Where = Truncate(l.Where) // real record coordinates are shorter
+}
+
+// MaxCauseBytes limits a failure cause, including its stack trace.
+const MaxCauseBytes = 8 << 10
+
+// DeadLetter logs a letter and emits it exactly once, in the epoch that consumes its message.
+func (o *Buffer) DeadLetter(l *Letter) error {
+	if !l.bare {
+		o.scope.Stats.DeadLetters.Add(1)
+		o.LogFailure("dead letter", "address", Truncate(l.Function+"/"+l.Address), "from", Truncate(l.Where),
+			"cause", Truncate(stacktrace.Strip(l.Cause)))
+	}
+	if len(l.Cause) > MaxCauseBytes {
+		l.Cause = l.Cause[:MaxCauseBytes]
+	}
+	o.scope.Changed()
+	if l.Cluster < 0 {
+		return nil
+	}
+	ext := append([]byte(nil), l.Ext...)
+	for _, h := range [][2]string{{LetterCause, l.Cause}, {LetterFunction, l.Function}, {LetterKey, l.Address}, {LetterWhere, l.Where},
+		{LetterAttempts, strconv.Itoa(l.Attempts)}, {LetterTime, time.UnixMilli(o.scope.Now).UTC().Format(time.RFC3339Nano)},
+		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType}} {
+		if h[1] != "" {
+			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
+		}
+	}
+	record := router.EgressRecord{Topic: []byte(l.Topic), Key: l.Key, Value: l.Value, Time: o.scope.Now, Ext: ext}
+	err := o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
+	if errors.Is(err, router.ErrTooLarge) && !l.cut {
+		less := *l
+		less.strip()
+		return o.DeadLetter(&less)
+	}
+	if err != nil {
+		return plan.Fatal(fmt.Errorf("cannot write the dead letter of %s %s to topic %s: %w", l.Function, l.Where, l.Topic, err))
+	}
+	o.Emit(l.Cluster, functions.ExactlyOnce, &record)
+	return nil
+}
+
+// Headers returns a copy of the record headers among a message's extensions.
+func Headers(ext []byte) []byte {
+	var headers []byte
+	for tag, v := range functions.Exts(ext) {
+		if tag == functions.TagHeader {
+			headers = functions.AppendExt(headers, tag, v)
+		}
+	}
+	return headers
+}
