@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -54,12 +55,12 @@ func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
 		{name: "messages", queued: true, trips: 3, read: 2*records + 1},
 		{name: "records whose states are at hand", cached: true, read: records},
 		{name: "messages whose states are at hand", queued: true, cached: true, read: records + 1},
-		{name: "large values", largest: fetchBytes/(pollRecords/2) - drawnKeyBytes, trips: 2 * (1 + fetchBatches/2), read: records + pollRecords},
+		{name: "large values", largest: keyed.MaxPrefetchBytes/(pollRecords/2) - drawnKeyBytes, trips: 2 * (1 + fetchBatches/2), read: records + pollRecords},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			want, far := runRecords(t, unseenKeys(t, c.queued)), unseenKeys(t, c.queued)
 			state := moveAfar(far)
-			far.state, state.largest = roomy{state}, c.largest
+			far.state.Backend, state.largest = roomy{state}, c.largest
 			if c.cached {
 				for name := range want {
 					state.cached[name] = true
@@ -83,7 +84,7 @@ func (cramped) Cached(*statestore.Entry) bool { return false }
 func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
 	task := unseenKeys(t, false)
 	state, in := moveAfar(task), &task.ingresses[0]
-	task.state = cramped{state}
+	task.state.Backend = cramped{state}
 	for i, fetch := range []struct {
 		trigger uint64
 		read    int

@@ -1,13 +1,13 @@
 package taskmanager
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -18,10 +18,6 @@ const (
 	scanMessages = 4 * batch.MaxMessages
 	// manyEffects is more than a usual group has. The memory of so many is not kept: a guest may return some 700 000.
 	manyEffects = 16 * batch.MaxMessages
-	// maxKeyBytes bounds a key of an address: the reference's id of a function is a name, not a payload.
-	maxKeyBytes = statestore.MaxKeyBytes - 512
-	// maxIdempotencyBytes is what idempotencyEntry has room for beside the largest key.
-	maxIdempotencyBytes = statestore.MaxKeyBytes - maxKeyBytes - 4
 )
 
 // invocation is a batch with everything that lives from prepare to apply.
@@ -389,17 +385,6 @@ func (t *task) seed() uint64 {
 	return x ^ x>>31
 }
 
-// idempotencyEntry is where the answer to a request is kept: in the key group of its address, so that it moves with it.
-func (t *task) idempotencyEntry(m *functions.Message, key []byte) statestore.Entry {
-	name := make([]byte, 0, 4+len(m.Key)+len(key))
-	name = binary.LittleEndian.AppendUint16(name, m.Target)
-	name = binary.LittleEndian.AppendUint16(name, uint16(len(m.Key)))
-	name = append(append(name, m.Key...), key...)
-	return statestore.Entry{
-		Group: t.scope.GroupOf(m.Key), State: functions.AnswersState, Hash: functions.Hash(name), Key: name,
-	}
-}
-
 // repeated answers a request whose Idempotency-Key has an answer already, and puts one aside whose first is in this batch.
 func (t *task) repeated(b *invocation, m *functions.Message) (bool, error) {
 	key := functions.Ext(m.Ext, functions.TagIdempotency)
@@ -412,11 +397,11 @@ func (t *task) repeated(b *invocation, m *functions.Message) (bool, error) {
 			return true, nil
 		}
 	}
-	answer, err := t.storedAnswer(t.idempotencyEntry(m, key))
+	answer, err := t.state.Answer(m, key)
 	if err != nil || answer.Status == 0 {
 		return false, err
 	}
-	if redriven(m) && answer.Problem != nil {
+	if keyed.Redriven(m) && answer.Problem != nil {
 		return false, nil // its first run was dead-lettered, and this is its redrive
 	}
 	answer.Replayed = true

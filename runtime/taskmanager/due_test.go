@@ -103,7 +103,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 
 func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
-	k := kept{groups: from.scope.Groups, width: 1, states: map[int]*left{0: {Backend: from.state, timers: from.timers}}}
+	k := kept{groups: from.scope.Groups, width: 1, states: map[int]*left{0: {Backend: from.state.Backend, timers: from.timers}}}
 	if !k.give(0, to) {
 		t.Error("a key group is not given to a backend with tags")
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -142,8 +143,8 @@ func (t *task) checkSend(op *effect) error {
 		last.function, last.id = &t.scope.Plan.Functions[id], id
 	}
 	op.target = t.named.id
-	if len(op.Key) == 0 || len(op.Key) > maxKeyBytes {
-		return fmt.Errorf("send to %s: key of %d bytes; it must have 1 to %d", op.Target, len(op.Key), maxKeyBytes)
+	if len(op.Key) == 0 || len(op.Key) > keyed.MaxKeyBytes {
+		return fmt.Errorf("send to %s: key of %d bytes; it must have 1 to %d", op.Target, len(op.Key), keyed.MaxKeyBytes)
 	}
 	if size := len(op.Value) + len(op.Type) + len(op.Ext); size > maxSentBytes {
 		return fmt.Errorf("send to %s: value, type and headers of %d bytes are larger than the limit of %d", op.Target, size, maxSentBytes)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -224,11 +225,11 @@ func (f *front) enter(w *worker, call *router.Call, correlation uint64) *router.
 	case !runs: // whoever sent the call here knows of a version that takes over, or of one that did
 		refused = refusal(http.StatusServiceUnavailable, "job-not-running", "the version with this function does not run right now",
 			"the job that has "+call.Type+" changes its version: try again, with the same Idempotency-Key if you sent one")
-	case len(call.Key) == 0 || len(call.Key) > maxKeyBytes:
-		refused = refusal(http.StatusBadRequest, "bad-key", "the key does not fit", fmt.Sprintf("key of %d bytes; it must have 1 to %d", len(call.Key), maxKeyBytes))
-	case len(call.Idempotency) > maxIdempotencyBytes:
+	case len(call.Key) == 0 || len(call.Key) > keyed.MaxKeyBytes:
+		refused = refusal(http.StatusBadRequest, "bad-key", "the key does not fit", fmt.Sprintf("key of %d bytes; it must have 1 to %d", len(call.Key), keyed.MaxKeyBytes))
+	case len(call.Idempotency) > keyed.MaxIdempotencyBytes:
 		refused = refusal(http.StatusBadRequest, "bad-idempotency-key", "malformed Idempotency-Key",
-			fmt.Sprintf("it has %d bytes; at most %d are taken", len(call.Idempotency), maxIdempotencyBytes))
+			fmt.Sprintf("it has %d bytes; at most %d are taken", len(call.Idempotency), keyed.MaxIdempotencyBytes))
 	case !w.enqueue(callMessage(call, id, correlation)):
 		refused = recovering()
 	default:

@@ -142,7 +142,7 @@ func (t *task) takeGlances() error {
 	if !read {
 		return nil
 	}
-	return t.settleState()
+	return t.state.Trim()
 }
 
 // glance answers with the committed state of an address, if it is known. It says whether it has read any.

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -135,7 +136,7 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 
 // usual says that a record has no headers, and nothing that an ingress would object to.
 func usual(r *router.Record) bool {
-	return len(r.Headers) == 0 && !r.Oversized && len(r.Key) > 0 && len(r.Key) <= maxKeyBytes && r.Value != nil
+	return len(r.Headers) == 0 && !r.Oversized && len(r.Key) > 0 && len(r.Key) <= keyed.MaxKeyBytes && r.Value != nil
 }
 
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
@@ -241,8 +242,8 @@ func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (k
 		}
 	}
 	switch {
-	case len(key) > maxKeyBytes:
-		return nil, fmt.Sprintf("record key has %d bytes; the limit for keys is %d", len(key), maxKeyBytes), spec.Invalid.Oversize
+	case len(key) > keyed.MaxKeyBytes:
+		return nil, fmt.Sprintf("record key has %d bytes; the limit for keys is %d", len(key), keyed.MaxKeyBytes), spec.Invalid.Oversize
 	case record.Oversized:
 		return nil, fmt.Sprintf("record of %d bytes is larger than the %d of ingress %s", len(record.Key)+len(record.Value), spec.Invalid.MaxBytes, spec.ID), spec.Invalid.Oversize
 	case len(key) == 0:

@@ -74,7 +74,7 @@ func (w *worker) leaveState() {
 		k.lanes = nil
 	}
 	for _, t := range w.local {
-		k.states[t.scope.ID] = &left{Backend: t.state, timers: t.timers}
+		k.states[t.scope.ID] = &left{Backend: t.state.Backend, timers: t.timers}
 	}
 	undecided := append(w.undecided(), w.snapshots.Take(nil)...)
 	for _, t := range w.local {
@@ -201,7 +201,7 @@ func (t *task) load(group functions.KeyGroup, block []byte) error {
 	if planted.Is(planted.AlarmsNotRestored) {
 		return t.state.Load(group, block)
 	}
-	return (&left{Backend: t.state, timers: t.timers}).load(group, block)
+	return (&left{Backend: t.state.Backend, timers: t.timers}).load(group, block)
 }
 
 // groupRange is a range of key groups, half open.

@@ -101,7 +101,7 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 				entries[0].State = function.States[0]
 				err = task.state.Read(task.scope.Now, entries)
 			} else {
-				entries, err = task.mapEntries(key, function.Maps[0])
+				entries, err = task.state.MapEntries(key, function.Maps[0])
 			}
 			if err != nil || len(entries) == 0 {
 				t.Fatalf("%s: %s has %d entries, error %v", kind, key, len(entries), err)

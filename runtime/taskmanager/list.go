@@ -30,7 +30,7 @@ type living struct {
 // home is the address at which a group finds a list, with its hash: its own, or the one that its key group shares.
 func (m *Maps) home(group int, s *plan.Collection) (address []byte, hash uint64) {
 	if address, hash = m.address(group), m.batch.Groups[group].Hash; m.task.scope.Plan.Shared(s.State) {
-		address = m.task.home(address, s.State)
+		address = m.task.state.Home(address, s.State)
 		hash = functions.Hash(address)
 	}
 	return address, hash

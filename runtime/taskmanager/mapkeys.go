@@ -98,7 +98,7 @@ func (m *Maps) list(group int, state uint16) (work int64) {
 	}
 	slices.SortFunc(made, bytes.Compare)
 	m.keys = mapKeys{group: group, state: state, valid: true, made: made}
-	address := m.task.home(m.address(group), state)
+	address := m.task.state.Home(m.address(group), state)
 	index, _ := m.read(group, state, functions.Hash(address), address)
 	for more := true; more; {
 		var key []byte

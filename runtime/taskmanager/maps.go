@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -43,7 +44,7 @@ type Maps struct {
 	unknown []statestore.Entry // see resolve
 	finals  []statestore.Entry
 	existed []bool // before the batch, of finals
-	changes mapChanges
+	changes keyed.Indexer
 	full    bool           // the batch has written as much as it may: of several messages each is run on its own then
 	asked   []askedChange  // of broadcast states
 	sizes   map[string]int // by state and key: what an entry takes when they are made
@@ -95,7 +96,7 @@ func (m *Maps) Begin() {
 // serve makes the maps of a batch those that its guest finds.
 func (m *Maps) serve(t *task, b *invocation, invoker Invoker) {
 	m.task, m.batch, m.wanted, m.trips, m.crowded = t, b, 0, 0, false
-	m.remote, _ = t.state.(statestore.Remote)
+	m.remote, _ = t.state.Backend.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {
 		guest.ServeMaps(m)
@@ -148,7 +149,7 @@ func (m *Maps) written(state uint16, hash uint64, name []byte) *mapWrite {
 
 // get is the value of an entry as the running message sees it: a view.
 func (m *Maps) get(group int, state uint16, key []byte) (value []byte, present bool) {
-	m.name = functions.AppendMapEntry(m.name[:0], m.task.home(m.address(group), state), key)
+	m.name = functions.AppendMapEntry(m.name[:0], m.task.state.Home(m.address(group), state), key)
 	return m.look(group, state|functions.MapEntries, functions.Hash(m.name), m.name)
 }
 
@@ -315,7 +316,7 @@ func (m *Maps) overflow() int {
 // resolve finds out which of the entries that were written are new, ahead of settle: together, so that the backend waits for them once.
 func (m *Maps) resolve() {
 	for writes := m.writes; len(writes) > 0; {
-		some := writes[:min(len(writes), lookedThrough)]
+		some := writes[:min(len(writes), keyed.ScanEntries)]
 		m.unknown, writes = m.unknown[:0], writes[len(some):]
 		for i := range some {
 			if w := &some[i]; w.listed && !w.known {
@@ -363,8 +364,8 @@ func (m *Maps) settle(group, done int) error {
 	if len(m.finals) == 0 {
 		return nil
 	}
-	writes, err := m.changes.make(m.task, m.address(group), m.finals, m.existed, (*[]byte)(&m.memory))
-	if err != nil && !errors.Is(err, errMapKeys) {
+	writes, err := m.changes.Update(m.task.state, m.address(group), m.finals, m.existed, (*[]byte)(&m.memory))
+	if err != nil && !errors.Is(err, keyed.ErrIndexFull) {
 		m.err = err
 	}
 	if err != nil {

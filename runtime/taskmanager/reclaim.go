@@ -2,10 +2,7 @@ package taskmanager
 
 import (
 	"errors"
-	"slices"
 	"time"
-
-	"github.com/weir-run/weir/functions"
 )
 
 const (
@@ -35,15 +32,9 @@ func (r *reclaiming) wait(now int64) time.Duration {
 
 // planReclaim begins the looks when the state has got something that expires.
 func (t *task) planReclaim() {
-	if t.reclaiming.pause == 0 && t.holdsExpiring() {
+	if t.reclaiming.pause == 0 && t.state.HasExpiring() {
 		t.reclaiming.plan(t.scope.Steady, maxReclaimPause)
 	}
-}
-
-// holdsExpiring tells that there are entries of a state that has a time to live in the version that runs, or answers to requests.
-func (t *task) holdsExpiring() bool {
-	held := func(state uint16) bool { return t.state.State(state).Keys > 0 }
-	return held(functions.AnswersState) || slices.ContainsFunc(t.scope.Plan.Expiring, held)
 }
 
 // reclaim lets the backend give up some of what has expired, when a look is due or a quota holds the task back, and memory that others need.
@@ -55,7 +46,7 @@ func (t *task) reclaim() error {
 		return nil
 	}
 	r.asked = false
-	if err := errors.Join(t.state.Read(t.scope.Now, nil), t.settleState()); err != nil {
+	if err := errors.Join(t.state.Read(t.scope.Now, nil), t.state.Trim()); err != nil {
 		return err
 	}
 	if !due { // no epoch may come that measures it
@@ -67,7 +58,7 @@ func (t *task) reclaim() error {
 	switch {
 	case t.scope.Stats.Keys.Load() < before:
 		r.plan(t.scope.Steady, minReclaimPause)
-	case t.holdsExpiring():
+	case t.state.HasExpiring():
 		r.plan(t.scope.Steady, min(2*r.pause, maxReclaimPause))
 	default:
 		*r = reclaiming{}

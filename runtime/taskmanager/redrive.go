@@ -7,7 +7,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/statestore"
 )
 
 // queryLetters tells what became of the redrives of dead letters: the answer to each is in the state of its address, from
@@ -45,7 +44,7 @@ func (w *worker) queryLetters(q *wire.Query, answer *wire.Answer) {
 
 // serveRedrive answers a read of what became of a dead letter's redrives.
 func (t *task) serveRedrive(m *functions.Message, key []byte) error {
-	answer, err := t.storedAnswer(t.idempotencyEntry(m, key))
+	answer, err := t.state.Answer(m, key)
 	if err != nil {
 		return err
 	}
@@ -55,13 +54,4 @@ func (t *task) serveRedrive(m *functions.Message, key []byte) error {
 	}
 	t.output.Reply(m, router.Answer{Status: statusOK, Body: body})
 	return nil
-}
-
-// storedAnswer is the answer that the state keeps for a request, without a status when there is none.
-func (t *task) storedAnswer(entry statestore.Entry) (router.Answer, error) {
-	entries := []statestore.Entry{entry}
-	if err := t.state.Read(t.scope.Now, entries); err != nil || !entries[0].Present {
-		return router.Answer{}, err
-	}
-	return decodeAnswer(entries[0].Value)
 }

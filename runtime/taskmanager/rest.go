@@ -70,7 +70,7 @@ func (m *Manager) makeRoom() {
 			continue
 		}
 		for _, t := range *tasks {
-			if s, ok := t.state.(sharer); ok && s.Crowds() {
+			if s, ok := t.state.Backend.(sharer); ok && s.Crowds() {
 				t.commands.Put(command{crowds: true})
 			}
 		}
@@ -89,7 +89,7 @@ func (t *task) rest() {
 	t.timers.Shrink()
 	t.yielder.close()
 	t.timerBytes = nil
-	t.ahead.entries = nil
+	t.state.Shrink()
 	t.fired, t.writes, t.effects, t.ext, t.maps = nil, nil, nil, nil, Maps{}
 	t.scope.Stats.Warm.Store(false)
 }

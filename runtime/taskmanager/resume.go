@@ -26,7 +26,7 @@ type resumer interface {
 // follow tells backends that keep state where the attempt begins.
 func (w *worker) follow(m *checkpoint.Manifest) {
 	for _, t := range w.local {
-		if r, ok := t.state.(resumer); ok && len(m.Origins) > 0 {
+		if r, ok := t.state.Backend.(resumer); ok && len(m.Origins) > 0 {
 			r.Follow(w.attempt.Job, m.Origins[len(m.Origins)-1].ID)
 		}
 	}
@@ -35,7 +35,7 @@ func (w *worker) follow(m *checkpoint.Manifest) {
 
 func (w *worker) tellFolded(number uint64) {
 	for _, t := range w.local {
-		if r, ok := t.state.(resumer); ok {
+		if r, ok := t.state.Backend.(resumer); ok {
 			r.Folding(number)
 		}
 	}
@@ -67,7 +67,7 @@ func (t *task) restore(ctx context.Context, m *checkpoint.Manifest, missing []gr
 
 // resume takes a key group as this host has kept it. Alarms are not kept: one with delayed messages is looked through for these.
 func (t *task) resume(group functions.KeyGroup, m *checkpoint.Manifest) (since uint64, err error) {
-	r, ok := t.state.(resumer)
+	r, ok := t.state.Backend.(resumer)
 	if !ok {
 		return 0, nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 )
@@ -20,8 +21,6 @@ const (
 	scoutPause, longestPause = 64, 1 << 14
 	// aheadBytes bounds what a walk reads ahead, going by the mean size of entries: it may end with the first.
 	aheadBytes = 256 << 10
-	// fetchBytes bounds what is read that nobody may want, going by the largest values: a scout asks for all that it is told is absent.
-	fetchBytes = 16 << 20
 )
 
 // scout finds out which entries a batch will ask a remote backend for, so that one round trip brings them. It is a second instance of a module, which
@@ -59,7 +58,7 @@ func (s *scout) judge(entries int, scouted, spent int64) {
 
 // scoutFor runs a batch on the scout of its module, if that is likely to pay, and reads what it has missed. found is how many entries these were, and spent its fuel.
 func (t *task) scoutFor(module int, b *invocation) (found int, spent int64) {
-	if _, remote := t.state.(statestore.Remote); !remote {
+	if _, remote := t.state.Backend.(statestore.Remote); !remote {
 		return 0, 0
 	}
 	if t.scouts == nil {
@@ -146,7 +145,7 @@ func (m *Maps) miss(e *statestore.Entry) (missing bool) {
 	}
 	again := func(noted statestore.Entry) bool { return noted.Hash == e.Hash && noted.State == e.State }
 	size := len(e.Key) + m.remote.Largest(e.State)
-	if len(m.missed) < lookedThrough && m.missing+size <= fetchBytes && !slices.ContainsFunc(m.missed[max(len(m.missed)-batch.MaxMessages, 0):], again) {
+	if len(m.missed) < keyed.ScanEntries && m.missing+size <= keyed.MaxPrefetchBytes && !slices.ContainsFunc(m.missed[max(len(m.missed)-batch.MaxMessages, 0):], again) {
 		m.missing += size
 		m.missed = append(m.missed, statestore.Entry{Group: e.Group, State: e.State, Hash: e.Hash, Key: slices.Clone(e.Key)})
 	}
@@ -165,7 +164,7 @@ func (m *Maps) fetch() {
 // lookAhead has a remote backend bring the next entries of a walk together, when the first of them is not at hand. key gives those that are left, by their
 // place. False ends the walk of a scout, which would pass all that there are for absent. What it takes is added to work.
 func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte, work *int64) bool {
-	address := m.task.home(m.address(group), state)
+	address := m.task.state.Home(m.address(group), state)
 	var e statestore.Entry
 	lacks := func(i int) bool {
 		m.name = functions.AppendMapEntry(m.name[:0], address, key(i))

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -60,8 +61,8 @@ func (a *afar) Write(entries []statestore.Entry) error {
 }
 
 func moveAfar(t *task) *afar {
-	a := &afar{Backend: t.state, cached: map[entryName]bool{}}
-	t.state = a
+	a := &afar{Backend: t.state.Backend, cached: map[entryName]bool{}}
+	t.state.Backend = a
 	return a
 }
 
@@ -217,7 +218,7 @@ func walkAfar(t *testing.T, task *task) {
 		t.Errorf("%d round trips for large entries, want ten in each", state.trips)
 	}
 	clear(state.cached)
-	state.trips, state.mean, state.largest = 0, 0, fetchBytes/11
+	state.trips, state.mean, state.largest = 0, 0, keyed.MaxPrefetchBytes/11
 	if got := walk(); got != want || state.trips != 1+10 {
 		t.Errorf("%d round trips for entries of which some may be very large, want ten in each", state.trips)
 	}

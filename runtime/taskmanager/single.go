@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
@@ -166,7 +167,7 @@ func (n *named) room(s abi.Single) int {
 	case kind == abi.Egress && n.egress != nil && n.egress.ID == string(s.Target()):
 		return n.fits
 	case kind == abi.Send && n.function != nil && string(n.function.NameBytes) == string(s.Target()):
-		return maxKeyBytes
+		return keyed.MaxKeyBytes
 	}
 	return -1
 }

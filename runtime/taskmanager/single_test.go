@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -58,7 +59,7 @@ func (d *drawing) draw(group int) {
 	case 0:
 		d.writer.Op(&abi.Op{Kind: abi.Egress, Target: seldom(benchEgress, []byte("off")), Key: key, Value: seen[:8]})
 	case 1:
-		d.writer.Op(&abi.Op{Kind: abi.Send, Target: seldom(relayed.Target, []byte("bench/other")), Key: seldom(key, make([]byte, maxKeyBytes+1)), Value: seen})
+		d.writer.Op(&abi.Op{Kind: abi.Send, Target: seldom(relayed.Target, []byte("bench/other")), Key: seldom(key, make([]byte, keyed.MaxKeyBytes+1)), Value: seen})
 	}
 	entries := mostly(2)
 	if random.IntN(100) == 0 {
@@ -89,7 +90,7 @@ func drawnRecords() []router.Record {
 		case 40:
 			r.Oversized = true
 		case 50:
-			r.Key = bytes.Repeat(r.Key, maxKeyBytes)[:maxKeyBytes+1]
+			r.Key = bytes.Repeat(r.Key, keyed.MaxKeyBytes)[:keyed.MaxKeyBytes+1]
 		}
 	}
 	return records

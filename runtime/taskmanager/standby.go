@@ -199,7 +199,7 @@ func (w *worker) adoptWarm(ctx context.Context, m *checkpoint.Manifest, missing 
 			takers[group] = w.local[i]
 		}
 	}
-	if _, resumes := w.local[0].state.(resumer); len(takers) == 0 || resumes && !s.whole.Load() {
+	if _, resumes := w.local[0].state.Backend.(resumer); len(takers) == 0 || resumes && !s.whole.Load() {
 		return nil
 	}
 	var state *warm

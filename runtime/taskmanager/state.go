@@ -85,7 +85,7 @@ func (t *task) serveReads() error {
 	for i := range t.reads {
 		m := &t.reads[i]
 		if m.Kind == functions.KindChange {
-			if err := t.takeChanges(m); err != nil {
+			if err := t.broadcast.Receive(m); err != nil {
 				return err
 			}
 			continue
@@ -108,18 +108,14 @@ func (t *task) serveReads() error {
 		t.yielder.handOver()
 	}
 	if len(t.reads) > 0 {
-		if err := t.settleState(); err != nil {
+		if err := t.state.Trim(); err != nil {
 			return err
 		}
 	}
 	clear(t.reads)
 	t.reads = t.reads[:0]
-	return t.passOn()
+	return t.broadcast.Flush()
 }
-
-// settleState lets the backend give up what reads have brought into memory, which it does when it is written to: a job that is only
-// looked at would never get there.
-func (t *task) settleState() error { return t.state.Write(nil) }
 
 // serveState makes the edits that a message asks for, all or none, and answers with the state that there is then.
 func (t *task) serveState(m *functions.Message) error {
@@ -148,7 +144,7 @@ func (t *task) serveState(m *functions.Message) error {
 		return t.answerRead(m, places, values)
 	}
 	for _, id := range function.Maps {
-		items, err := t.mapEntries(t.home(m.Key, id.State), id)
+		items, err := t.state.MapEntries(t.state.Home(m.Key, id.State), id)
 		if err != nil {
 			return err
 		}
@@ -234,7 +230,7 @@ func (t *task) edit(m *functions.Message, edits []byte, specs []functions.StateS
 				Detail: fmt.Sprintf("the version that runs has no state %q in this function; nothing was changed", v.Name)}, nil
 		}
 		if at >= len(places) { // the JobManager lets maps be deleted only
-			cleared, err := t.clearMap(m.Key, t.scope.Plan.Functions[m.Target].Maps[at-len(places)])
+			cleared, err := t.state.ClearMap(m.Key, t.scope.Plan.Functions[m.Target].Maps[at-len(places)])
 			if err != nil {
 				return nil, err
 			}

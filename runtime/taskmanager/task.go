@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -49,9 +50,10 @@ type task struct {
 	frames   [][]byte
 	orders   []command
 
-	state      statestore.Backend
+	state      *keyed.Store
+	broadcast  *keyed.Broadcaster
 	invokers   []Invoker // per module of program; nil while the task rests
-	ahead      ahead
+	prefetched int
 	scouts     []scout      // per module of program, once a batch has had a remote backend
 	upcoming   *prepared    // made ready for a switch
 	batches    []invocation // per module
@@ -64,9 +66,7 @@ type task struct {
 	effects    []effect // of the group that is applied
 	named      named
 	maps       Maps
-	copies     [][]byte // see copyKeys
-	passing    []byte   // see passOn; empty between batches
-	ext        []byte   // of the message that is being sent
+	ext        []byte // of the message that is being sent
 	timers     *timers.Index
 	fired      []statestore.Entry
 	timerBytes scratch // see ring; empty between batches

@@ -1,0 +1,58 @@
+package keyed
+
+import (
+	"iter"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/statestore"
+)
+
+// MaxPrefetchBytes limits a speculative read, estimated from the largest value of each state.
+const MaxPrefetchBytes = 16 << 20
+
+// If the states of the first sampledMessages are cached, the rest are assumed to be. Looking each
+// one up twice would slow jobs whose state is cached.
+const sampledMessages = 16
+
+// Prefetch makes a remote backend load the states of several batches in one round trip. Redis needs
+// one command per key group, and a single batch has about one entry per group (benchmark scenario
+// "stores"). Correctness does not depend on it, because each batch still reads its own states.
+func (st *Store) Prefetch(addresses iter.Seq2[uint16, []byte]) error {
+	remote, ok := st.Backend.(statestore.Remote)
+	if !ok || st.scope.Trigger < st.prefetchFrom {
+		return nil
+	}
+	entries, messages, size, missing := st.prefetched[:0], 0, 0, false
+	for target, key := range addresses {
+		hash := functions.Hash(key)
+		group := functions.GroupOf(hash, st.scope.Groups)
+		if functions.Owner(group, st.scope.Groups, st.scope.Tasks) != st.scope.ID {
+			continue
+		}
+		reads := st.scope.Plan.Functions[target].Reads
+		for _, id := range reads {
+			size += len(key) + remote.Largest(id)
+		}
+		if size > MaxPrefetchBytes || !missing && messages == sampledMessages {
+			break
+		}
+		messages++
+		for _, id := range reads {
+			entries = append(entries, statestore.Entry{Group: group, State: id, Hash: hash, Key: key})
+			missing = missing || !remote.Cached(&entries[len(entries)-1])
+		}
+	}
+	st.prefetched = entries
+	defer clear(entries) // drop references to the keys
+	if !missing || messages <= batch.MaxMessages {
+		return nil
+	}
+	if err := st.Read(st.scope.Now, entries); err != nil {
+		return err
+	}
+	if !remote.Cached(&entries[0]) && !remote.Cached(&entries[len(entries)-1]) { // the cache is full of uncommitted changes
+		st.prefetchFrom = st.scope.Trigger + 1
+	}
+	return nil
+}
