@@ -2,7 +2,6 @@ package taskmanager
 
 import (
 	"encoding/json"
-	"fmt"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -40,18 +39,4 @@ func (w *worker) queryLetters(q *wire.Query, answer *wire.Answer) {
 	if left == 0 {
 		w.send(answer)
 	}
-}
-
-// serveRedrive answers a read of what became of a dead letter's redrives.
-func (t *task) serveRedrive(m *functions.Message, key []byte) error {
-	answer, err := t.state.Answer(m, key)
-	if err != nil {
-		return err
-	}
-	body, err := json.Marshal(wire.Redrive{Times: answer.Redriven, Through: answer.Redriven > 0 && answer.Problem == nil})
-	if err != nil {
-		panic(fmt.Sprintf("taskmanager: encode redrive: %v", err))
-	}
-	t.output.Reply(m, router.Answer{Status: statusOK, Body: body})
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -146,7 +147,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		}
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
-			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), past: past{number: max(w.last.number, w.began)},
+			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.last.number, w.began)),
 			timers: timers.New(int(request.From), int(request.To), state), batches: make([]invocation, len(w.program.Modules)),
 			account: quota.NewAccount(w.tenant),
 		}
@@ -157,6 +158,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})
 		t.state = keyed.New(t.scope, state)
 		t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
+		t.inspector = inspect.New(t.scope, t.state, t.output, t.history, pollRecords)
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
 		invokers, err := instances(w.program, w.guestLog(id))

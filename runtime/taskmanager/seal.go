@@ -55,7 +55,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		output:     t.output.Seal(),
 		links:      t.tracer.TakeLinks(),
 	}
-	t.past.add(t.sealed)
+	t.history.Add(barrier.Trigger, &t.sealed.delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
 	t.wanted, t.urgent, t.pressing, t.scope.Dirty = false, false, false, false

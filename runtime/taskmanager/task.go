@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -77,7 +78,8 @@ type task struct {
 	output    *output.Buffer
 	record    router.EgressRecord // the one being checked or sent: a local would be allocated for each
 
-	past       past
+	history    *inspect.History
+	inspector  *inspect.Server
 	sealed     *snapshot // waits for barriers
 	wanted     bool      // the JobManager knows that something changed
 	urgent     bool      // and that something waits
