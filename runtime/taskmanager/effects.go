@@ -164,12 +164,14 @@ func (t *task) checkRecord(op *effect) error {
 		}
 	}
 	op.egress = last.egress
-	plain, size := len(op.Topic)+len(op.Ext) == 0, len(op.Key)+len(op.Value)
+	plain, size := len(op.Topic)+len(op.Ext) == 0 && !op.NoKey, len(op.Key)+len(op.Value)
 	if plain && size <= last.fits {
 		return nil
 	}
-	if len(op.Topic) > 0 && !op.egress.Allows(op.Topic) {
-		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", op.Target, op.Topic)
+	if len(op.Topic) > 0 {
+		if err := op.egress.CheckTopic(op.Topic); err != nil {
+			return err
+		}
 	}
 	if at := recordTime(op.Ext, 0); at < 0 || at > maxRecordTime {
 		return fmt.Errorf("egress %q: record timestamp of %d ms is outside the years 1970 to 2261", op.Target, at)

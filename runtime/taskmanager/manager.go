@@ -100,8 +100,13 @@ type EgressRequest struct {
 	Topics      map[string]int    // every topic the job may write, with the partitions to create it with (0: it must exist)
 	Compression map[string]string // by topic
 	TxnTimeout  time.Duration     // 0 is the adapter's default
-	Tasks       int               // that write by it
+	Tasks       int               // number of tasks that share the egress
 	Log         *slog.Logger
+
+	Prefix          string // the job's Kafka prefix
+	AnyTopic        bool   // the job may also write to topics that are not in Topics
+	AnyCompression  string // compression for those topics
+	DeadLettersOnly bool   // the job has no exactly-once egress to this cluster
 }
 
 // Manager is the TaskManager role: it carries out what the JobManager says.

@@ -94,22 +94,35 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	return deployed, nil
 }
 
+// egressRequest describes everything that a job writes to one of its clusters.
+func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
+	c := p.Clusters[cluster]
+	r := &EgressRequest{
+		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
+		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true,
+	}
+	for i := range p.Job.Egresses {
+		e := &p.Job.Egresses[i]
+		if wire.ClusterKey(e.Cluster) != c.Key {
+			continue
+		}
+		r.TxnTimeout = max(r.TxnTimeout, e.TxnTimeout)
+		r.DeadLettersOnly = r.DeadLettersOnly && e.Delivery == functions.AtLeastOnce
+		if e.AnyTopic {
+			r.AnyTopic, r.AnyCompression = true, e.Compression
+		}
+		for _, topic := range e.Topics {
+			r.Compression[topic] = e.Compression
+		}
+	}
+	return r
+}
+
 func (w *worker) openEgresses(ctx context.Context, group *errgroup.Group, d *wire.Deploy) error {
 	for i, c := range w.program.Clusters {
-		compression := map[string]string{}
-		var timeout time.Duration
-		for j := range w.program.Job.Egresses {
-			e := &w.program.Job.Egresses[j]
-			if wire.ClusterKey(e.Cluster) == c.Key {
-				timeout = max(timeout, e.TxnTimeout)
-				for _, topic := range e.Topics {
-					compression[topic] = e.Compression
-				}
-			}
-		}
-		egress, err := w.config.Egress(&EgressRequest{
-			Job: w.job, Cluster: c.Spec, Topics: w.program.Topics(i), Compression: compression, TxnTimeout: timeout, Tasks: len(d.Tasks), Log: w.log,
-		})
+		request := egressRequest(w.program, i)
+		request.Tasks, request.Log = len(d.Tasks), w.log
+		egress, err := w.config.Egress(request)
 		if err != nil {
 			return fmt.Errorf("open egress to %s: %w", c.Spec.Address, err)
 		}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
@@ -14,11 +15,11 @@ type Egress struct {
 	Cluster  int
 	Delivery functions.Delivery
 	Topic    []byte
-	topics   map[string]bool
-}
 
-// Allows reports whether functions may write to topic through this egress.
-func (e *Egress) Allows(topic []byte) bool { return e.topics[string(topic)] }
+	topics      map[string]bool // the declared topics
+	anyTopic    bool            // other topics are allowed too, except deadLetters
+	deadLetters map[string]bool
+}
 
 // Cluster is a Kafka cluster that a job writes to.
 type Cluster struct {
@@ -42,6 +43,7 @@ func (p *Plan) linkEgresses(job *functions.Job) {
 		for _, topic := range e.Topics {
 			target.topics[topic] = true
 		}
+		target.anyTopic, target.deadLetters = e.AnyTopic, p.deadLetterTopics(target.Cluster)
 		p.Egresses[e.ID] = target
 	}
 	for i := range job.Ingresses {
@@ -77,18 +79,7 @@ func (p *Plan) Topics(cluster int) map[string]int {
 			topics[topic] = e.Create
 		}
 	}
-	// Every cluster needs these topics, because a refused record is diverted within its own
-	// cluster.
-	letters := map[string]bool{}
-	for i := range p.Job.Modules {
-		letters[p.Job.Modules[i].DeadLetter] = true
-	}
-	for i := range p.Job.Ingresses {
-		if p.Clusters[cluster].Key == wire.ClusterKey(p.Job.Ingresses[i].Cluster) {
-			letters[p.Job.Ingresses[i].Invalid.DeadLetter] = true
-		}
-	}
-	for topic := range letters {
+	for topic := range p.deadLetterTopics(cluster) {
 		if _, declared := topics[topic]; !declared && topic != "" {
 			topics[topic] = deadLetterPartitions
 		}
@@ -129,4 +120,31 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 		routes = append(routes, r)
 	}
 	return routes
+}
+
+// CheckTopic returns an error if functions may not write to topic through e.
+func (e *Egress) CheckTopic(topic []byte) error {
+	switch {
+	case e.topics[string(topic)]:
+	case !e.anyTopic:
+		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", e.ID, topic)
+	case e.deadLetters[string(topic)]:
+		return fmt.Errorf("egress %q: topic %q holds the job's dead letters; write to another topic", e.ID, topic)
+	}
+	return nil
+}
+
+// deadLetterTopics returns the job's dead-letter topics in a cluster. Every cluster needs those of
+// the modules, because a refused record is diverted within its own cluster.
+func (p *Plan) deadLetterTopics(cluster int) map[string]bool {
+	topics := map[string]bool{}
+	for i := range p.Job.Modules {
+		topics[p.Job.Modules[i].DeadLetter] = true
+	}
+	for i := range p.Job.Ingresses {
+		if p.Clusters[cluster].Key == wire.ClusterKey(p.Job.Ingresses[i].Cluster) {
+			topics[p.Job.Ingresses[i].Invalid.DeadLetter] = true
+		}
+	}
+	return topics
 }

@@ -66,7 +66,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 	}
 	p.linkEgresses(&v.Job)
 	for _, c := range p.Clusters {
-		c.lanePrefix = "weir-" + uid + "-" + c.Key + "-"
+		c.lanePrefix = v.Job.KafkaPrefix + "weir-" + uid + "-" + c.Key + "-"
 	}
 	for i := range v.Job.Modules {
 		module, err := load(ctx, &v.Job.Modules[i])
