@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -168,7 +169,7 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 		j.state = Running
 	}
 	j.runs()
-	j.coordinator.resume(time.Now(), j.manifest, t.published, t.trigger())
+	j.coordinator.Resume(time.Now(), j.manifest, t.published, t.trigger())
 	j.note(eventTakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
 	switch {
 	case j.draining:
@@ -180,7 +181,7 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 		return j.endRunning(ctx)
 	}
 	// What tasks wanted was told to the leader before.
-	return j.step(ctx, wanted{urgent: true, now: !j.starts.open()})
+	return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.starts.open()})
 }
 
 // publish notes what a lane has published while the attempt is being taken over.

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -160,7 +161,7 @@ func (j *master) restart(ctx context.Context) error {
 	case running:
 		j.afterFinal = func(ctx context.Context) error { j.state = Restarting; return j.begin(ctx) }
 		j.state, j.goesOn = Restarting, true
-		return j.step(ctx, asked{ask{final: true}})
+		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
 	case requesting, deploying:
 		j.state = Restarting
 		j.halt(j.begin)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -41,7 +42,7 @@ func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
 		"the join first": {[]*compaction{join, fold}, "base", "4-5 6"},
 	} {
 		m := &checkpoint.Manifest{Number: 7, Bases: refs("old"), Deltas: refs("1 2 3 4 5 6")}
-		next := nextManifest(m, &openEpoch{}, test.done, m.Time)
+		next := nextManifest(m, &coordinator.Epoch{}, test.done, m.Time)
 		if names(next.Bases) != test.bases || names(next.Deltas) != test.deltas {
 			t.Errorf("%s: bases %s, deltas %s", what, names(next.Bases), names(next.Deltas))
 		}

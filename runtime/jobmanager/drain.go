@@ -3,6 +3,8 @@ package jobmanager
 import (
 	"context"
 	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 )
 
 // drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
@@ -52,7 +54,7 @@ func (j *master) drain(ctx context.Context) error {
 	switch j.phase {
 	case running:
 		j.afterFinal, j.goesOn = func(context.Context) error { return nil }, false
-		return j.step(ctx, asked{ask{final: true}})
+		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
 	case requesting, deploying:
 		j.halt(nil)
 	case idle, waiting:

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 )
 
 const (
@@ -21,11 +22,11 @@ const (
 )
 
 // step drives the coordinator and does what it says.
-func (j *master) step(ctx context.Context, e event) error {
+func (j *master) step(ctx context.Context, e coordinator.Event) error {
 	if j.coordinator == nil {
 		return nil
 	}
-	actions := j.coordinator.step(time.Now(), e)
+	actions := j.coordinator.Step(time.Now(), e)
 	for i := 0; i < len(actions) && j.coordinator != nil; i++ {
 		more, err := j.act(ctx, actions[i])
 		if err != nil {
@@ -36,47 +37,47 @@ func (j *master) step(ctx context.Context, e event) error {
 	return nil
 }
 
-func (j *master) act(ctx context.Context, a action) ([]action, error) {
+func (j *master) act(ctx context.Context, a coordinator.Action) ([]coordinator.Action, error) {
 	switch a := a.(type) {
-	case trigger:
+	case coordinator.Trigger:
 		j.broadcast(&wire.Trigger{
-			Attempt: j.attempt, Trigger: a.trigger, Number: j.manifest.Number + 1, Switch: a.ask.version, Final: a.ask.final, Inline: j.inline(),
+			Attempt: j.attempt, Trigger: a.ID, Number: j.manifest.Number + 1, Switch: a.Request.Version, Final: a.Request.Final, Inline: j.inline(),
 			Trace: j.trace.begin(ctx, j.manager.config.Tracing, j),
 		})
-		j.schedule(time.Now().Add(epochLimit))
-	case commit:
+		j.schedule(time.Now().Add(coordinator.EpochTimeout))
+	case coordinator.Commit:
 		started := time.Now()
-		if err := j.append(ctx, nextManifest(j.manifest, a.epoch, j.takeCompacted(), time.Now())); err != nil {
+		if err := j.append(ctx, nextManifest(j.manifest, a.Epoch, j.takeCompacted(), time.Now())); err != nil {
 			return nil, err
 		}
 		failpoint.Hit("manifest-written")
 		j.trace.manifest(ctx, j.manager.config.Tracing, started)
 		j.trace.end(j.manifest.Number, "")
-		j.measure(a.epoch)
+		j.measure(a.Epoch)
 		if j.manager.instruments != nil {
-			j.ledger.commit(a.epoch.acks, j.manifest)
-			j.manager.instruments.phases(ctx, j, a.epoch.acks, j.committed.Sub(started), j.committed.Sub(a.epoch.since))
+			j.ledger.commit(a.Epoch.Acks, j.manifest)
+			j.manager.instruments.phases(ctx, j, a.Epoch.Acks, j.committed.Sub(started), j.committed.Sub(a.Epoch.Started))
 		}
-		more := j.coordinator.step(time.Now(), committed{number: j.manifest.Number})
-		j.epochCommitted(ctx, a.epoch)
+		more := j.coordinator.Step(time.Now(), coordinator.Committed{Number: j.manifest.Number})
+		j.epochCommitted(ctx, a.Epoch)
 		return more, nil
-	case complete:
-		j.broadcast(&wire.Complete{Attempt: j.attempt, Trigger: a.trigger, Number: j.manifest.Number, Folded: j.folded()})
-	case abort:
+	case coordinator.Complete:
+		j.broadcast(&wire.Complete{Attempt: j.attempt, Trigger: a.ID, Number: j.manifest.Number, Folded: j.folded()})
+	case coordinator.Abort:
 		j.ledger.failed++
-		j.trace.end(0, a.reason)
-		j.log.Warn("checkpoint failed", "trigger", a.trigger, "err", a.reason)
-		j.note(eventCheckpointFailed, a.reason)
-		j.broadcast(&wire.Abort{Attempt: j.attempt, Trigger: a.trigger})
-	case settle:
+		j.trace.end(0, a.Reason)
+		j.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
+		j.note(eventCheckpointFailed, a.Reason)
+		j.broadcast(&wire.Abort{Attempt: j.attempt, Trigger: a.ID})
+	case coordinator.Settle:
 		if err := j.append(ctx, settledManifest(j.manifest, time.Now())); err != nil {
 			return nil, err
 		}
-		return j.coordinator.step(time.Now(), settled{}), nil
-	case giveUp:
-		j.failed(&wire.Failed{Attempt: j.attempt, Error: fmt.Sprintf("checkpoints fail: %s", a.reason)})
-	case wake:
-		j.schedule(a.at)
+		return j.coordinator.Step(time.Now(), coordinator.Settled{}), nil
+	case coordinator.GiveUp:
+		j.failed(&wire.Failed{Attempt: j.attempt, Error: fmt.Sprintf("checkpoints fail: %s", a.Reason)})
+	case coordinator.Wake:
+		j.schedule(a.At)
 	}
 	return nil, nil
 }
@@ -95,19 +96,19 @@ func (j *master) broadcast(m wire.Message) {
 	}
 }
 
-func (j *master) measure(e *openEpoch) {
+func (j *master) measure(e *coordinator.Epoch) {
 	j.committed = time.Now()
-	j.epochTook = append(j.epochTook, j.committed.Sub(e.since))
+	j.epochTook = append(j.epochTook, j.committed.Sub(e.Started))
 	if len(j.epochTook) > epochsMeasured {
 		j.epochTook = j.epochTook[1:]
 	}
 }
 
 // epochCommitted follows up on a commit: a version that has taken over, a fold that is due, files to sweep.
-func (j *master) epochCommitted(ctx context.Context, e *openEpoch) {
+func (j *master) epochCommitted(ctx context.Context, e *coordinator.Epoch) {
 	j.widest = 0 // the manifest names every lane that may have written
 	unresolved := ""
-	for _, ack := range e.acks {
+	for _, ack := range e.Acks {
 		unresolved = max(unresolved, ack.Unresolved)
 	}
 	j.starts.update(unresolved, time.Now())
@@ -118,10 +119,10 @@ func (j *master) epochCommitted(ctx context.Context, e *openEpoch) {
 	if c := j.change; c.begun(j.record) && j.manifest.Version == c.version { // it runs, whatever the job is to do next
 		j.finishChange(c.view(j.manifest.Number, !c.swap), nil)
 	}
-	if e.ask.save && j.saving != nil {
+	if e.Request.Savepoint && j.saving != nil {
 		j.saving.manifest = j.manifest
 	}
-	if e.idle() {
+	if e.Idle() {
 		j.inbox.Put(j.finishIdle) // behind what this commit lets out
 	}
 	j.compact()
@@ -200,7 +201,7 @@ func (j *master) namesInUse() func(name string) bool {
 	}
 	var undecided uint64 // triggers from here on are not decided
 	if j.coordinator != nil {
-		undecided = j.coordinator.next - 1
+		undecided = j.coordinator.LastTrigger()
 	}
 	return func(name string) bool {
 		if wanted[name] {

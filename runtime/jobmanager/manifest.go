@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -20,11 +21,11 @@ func repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 }
 
 // nextManifest is the manifest that commits an epoch. What a lane still owed when it acknowledged the epoch stays named.
-func nextManifest(m *checkpoint.Manifest, e *openEpoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
+func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
 	next := repeat(m, now)
 	next.Epoch, next.Sent = true, false
-	if e.ask.version != 0 {
-		next.Version = e.ask.version
+	if e.Request.Version != 0 {
+		next.Version = e.Request.Version
 	}
 	next.Bases, next.Deltas = slices.Clone(m.Bases), slices.Clone(m.Deltas)
 	for _, c := range compacted {
@@ -37,7 +38,7 @@ func nextManifest(m *checkpoint.Manifest, e *openEpoch, compacted []*compaction,
 	}
 	inline := []map[string][]byte{m.Inline}
 	for _, worker := range sortedWorkers(e) {
-		ack := e.acks[worker]
+		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
 		file, delta := ack.File, ack.Delta
 		file.Number, delta.Number = next.Number, next.Number
@@ -102,9 +103,9 @@ func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) 
 	return lanes
 }
 
-func sortedWorkers(e *openEpoch) []string {
-	workers := make([]string, 0, len(e.acks))
-	for w := range e.acks {
+func sortedWorkers(e *coordinator.Epoch) []string {
+	workers := make([]string, 0, len(e.Acks))
+	for w := range e.Acks {
 		workers = append(workers, w)
 	}
 	slices.Sort(workers)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -75,7 +76,7 @@ type master struct {
 	widest      int              // the most tasks that an attempt has started since the last epoch
 	places      map[string]bool  // TaskManagers that any attempt had tasks on
 	answered    map[string]bool  // who has answered the current phase
-	coordinator *coordinator
+	coordinator *coordinator.Coordinator
 	restarts    restarts
 	restartsN   int
 	since       time.Time // when the attempt began to run
@@ -368,7 +369,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 	j.widest = max(j.widest, len(j.placeOf))
 	j.broadcast(&wire.Start{Attempt: j.attempt})
 	j.runs()
-	j.coordinator.unsettled = j.restored.Outboxes > 0
+	j.coordinator.Recovered(j.restored.Outboxes)
 	j.note(eventRestored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
 		j.restored.Checkpoint, j.restored.Millis, j.restored.Keys, j.restored.Messages, j.restored.Outboxes))
 	j.refusalOver()
@@ -376,7 +377,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 		return j.endRunning(ctx)
 	}
 	// The first epoch makes the positions durable from which the ingresses start. With it the job counts as running.
-	return j.step(ctx, asked{})
+	return j.step(ctx, coordinator.Asked{})
 }
 
 // runs follows when every task of the attempt runs.
@@ -384,7 +385,7 @@ func (j *master) runs() {
 	j.phase, j.waitingFor, j.since = running, "", time.Now()
 	j.latest.Store(j.manifest)
 	j.route.Store(&route{attempt: j.attempt, places: j.placeOf, groups: j.version().Job.KeyGroups, log: j.manifests})
-	j.coordinator = newCoordinator(j.version().Job.Checkpoints.Interval, j.manager.config.Cores, slices.Collect(maps.Keys(j.workers)))
+	j.coordinator = coordinator.New(j.version().Job.Checkpoints.Interval, j.manager.config.Cores, slices.Collect(maps.Keys(j.workers)))
 }
 
 func (j *master) beginAfter(delay time.Duration) {
@@ -467,7 +468,7 @@ func (j *master) tick(ctx context.Context) error {
 		return j.goOn(ctx)
 	}
 	if j.coordinator != nil {
-		return j.step(ctx, ticked{})
+		return j.step(ctx, coordinator.Ticked{})
 	}
 	return nil
 }

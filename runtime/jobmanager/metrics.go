@@ -177,7 +177,7 @@ func (l *ledger) enter(j *master) {
 	if j.phase == running {
 		s.running = j.since
 	}
-	if j.coordinator != nil && j.coordinator.open != nil {
+	if j.coordinator != nil && j.coordinator.Open() != nil {
 		s.open = 1
 	}
 	if j.manifest != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 )
 
 // deploy makes a version current: modules alone are swapped at the next barrier, anything else restarts the job from a final epoch.
@@ -91,7 +92,7 @@ func (j *master) prepared(ctx context.Context, from string, question uint64, ref
 		j.finishChange(DeployedView{}, err)
 		return behind(err)
 	}
-	return j.step(ctx, asked{ask{version: c.version}})
+	return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Version: c.version}})
 }
 
 // equip has TaskManagers make ready what tasks need that the job has not yet, and says whether there is anybody to wait for. All else

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -116,16 +117,16 @@ func (j *master) finishIdle(ctx context.Context) error {
 func (j *master) endRunning(ctx context.Context) error {
 	if j.record.Desired != wantCanceled {
 		j.afterFinal, j.goesOn = j.rest, false
-		return j.step(ctx, asked{ask{final: true}})
+		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
 	}
 	j.state = Cancelling
 	j.forgetEnds()
-	if len(j.coordinator.unpublished) == 0 {
+	if !j.coordinator.Publishing() {
 		j.halt(j.rest)
 		return nil
 	}
 	j.afterPublished = j.rest
-	return j.step(ctx, cancelled{})
+	return j.step(ctx, coordinator.Cancelled{})
 }
 
 // forgetEnds forgets how the attempt was to end: it ends otherwise, or another one begins.
@@ -161,7 +162,7 @@ func (j *master) holdup() string {
 		return "its tasks to end"
 	case j.phase != running || j.coordinator == nil:
 		return j.waitingFor
-	case len(j.coordinator.unpublished) > 0:
+	case j.coordinator.Publishing():
 		return "its output to be taken by " + strings.Join(j.owedTo(), ", ")
 	}
 	return cmp.Or(j.outage(), "its final checkpoint")
@@ -177,7 +178,7 @@ func (j *master) owedTo() []string {
 		if to == functions.EmbeddedCluster {
 			to = "the server's own broker"
 		}
-		if len(j.coordinator.unpublished[lane.ID]) > 0 && !slices.Contains(owed, to) {
+		if j.coordinator.LanePublishing(lane.ID) && !slices.Contains(owed, to) {
 			owed = append(owed, to)
 		}
 	}

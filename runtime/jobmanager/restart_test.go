@@ -47,3 +47,5 @@ func TestNoRestartMeansNone(t *testing.T) {
 		t.Fatal("restarted")
 	}
 }
+
+var start = time.Unix(1_000_000, 0)

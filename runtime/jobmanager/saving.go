@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -62,7 +63,7 @@ func (j *master) beginSaving(ctx context.Context, name string, answer func(savin
 		s.manifest = j.manifest
 		return nil
 	}
-	return j.step(ctx, asked{ask{save: true}})
+	return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true}})
 }
 
 // savable says whether an epoch has to be cut for a savepoint, or why there can be none now.
@@ -114,7 +115,7 @@ func (j *master) goOnSaving(ctx context.Context) {
 	case s.writing:
 	case s.live && j.record.Discard:
 		j.endSaving(ctx, errors.New("the job is canceled, and its output discarded"))
-	case s.manifest == nil && (j.phase != running || !j.coordinator.saves()):
+	case s.manifest == nil && (j.phase != running || !j.coordinator.CanSave()):
 		j.endSaving(ctx, errors.New("the attempt ended before its checkpoint was committed"))
 	case s.manifest == nil:
 	case !j.owesThrough(s.manifest.Number):
@@ -137,12 +138,8 @@ func (j *master) owesThrough(number uint64) bool {
 	if j.coordinator == nil || j.phase != running {
 		return j.manifest == nil || owes(j.manifest)
 	}
-	for _, owed := range j.coordinator.unpublished {
-		if len(owed) > 0 && owed[0].number <= number {
-			return true
-		}
-	}
-	return false
+	oldest, _, ok := j.coordinator.OldestUnpublished()
+	return ok && oldest <= number
 }
 
 // writeSavepoint writes the files, and makes them count.

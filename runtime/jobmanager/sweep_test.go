@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -24,8 +26,9 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 		pinned:   map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true},
 		fold:     &compaction{started: 28},
 		// The epoch of trigger 12 is under way.
-		coordinator: &coordinator{next: 13},
+		coordinator: coordinator.New(0, 1, nil),
 	}
+	j.coordinator.Resume(time.Now(), j.manifest, nil, 12)
 	if _, err := j.manifests.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -9,15 +9,16 @@ import (
 
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 )
 
 // receive handles a TaskManager's or the ResourceManager's message about the current attempt.
 func (j *master) receive(ctx context.Context, from string, message wire.Message) error {
 	switch c := message.(type) {
 	case *wire.Want:
-		return j.step(ctx, wanted{urgent: c.Urgent, lone: c.Lone, awaited: c.Awaited, now: c.Now})
+		return j.step(ctx, coordinator.Wanted{Urgent: c.Urgent, Lone: c.Lone, Awaited: c.Awaited, Now: c.Now})
 	case *wire.Acknowledge:
-		return j.step(ctx, acked{worker: from, ack: c})
+		return j.step(ctx, coordinator.Acked{Worker: from, Ack: c})
 	case *wire.Running:
 		return j.reported(ctx, from, c)
 	case *wire.Adopted:
@@ -102,13 +103,13 @@ func (j *master) published(ctx context.Context, p *wire.Published) error {
 		j.takeover.publish(p.Lane, p.Number)
 	}
 	if j.coordinator != nil {
-		if since, ok := j.coordinator.owedSince(p.Lane, p.Number); ok {
+		if since, ok := j.coordinator.CommittedAt(p.Lane, p.Number); ok {
 			j.manager.instruments.phase(ctx, j, "publish", time.Since(since))
 		}
 	}
-	err := j.step(ctx, published{lane: p.Lane, number: p.Number})
+	err := j.step(ctx, coordinator.Published{Lane: p.Lane, Number: p.Number})
 	failpoint.Hit("acknowledged")
-	if j.afterPublished != nil && j.coordinator != nil && len(j.coordinator.unpublished) == 0 {
+	if j.afterPublished != nil && j.coordinator != nil && !j.coordinator.Publishing() {
 		then := j.afterPublished
 		j.afterPublished = nil
 		j.halt(then)
@@ -407,13 +408,13 @@ func (j *master) progress(now time.Time, stats *wire.Stats) *progress {
 	if c == nil {
 		return p
 	}
-	p.idleFor = now.Sub(later(j.committed, j.since)) - j.version().Job.Checkpoints.Interval
-	p.failures, p.lastFailure, p.unpublishedTo = c.declines, c.lastDecline, j.owedTo()
-	for _, owed := range c.unpublished {
-		p.unpublishedFor = max(p.unpublishedFor, now.Sub(owed[0].since))
+	p.idleFor = min(now.Sub(j.committed), now.Sub(j.since)) - j.version().Job.Checkpoints.Interval
+	p.failures, p.lastFailure = c.Failures()
+	if _, since, ok := c.OldestUnpublished(); ok {
+		p.unpublishedFor, p.unpublishedTo = now.Sub(since), j.owedTo()
 	}
-	if c.open != nil {
-		p.checkpointFor, p.unacknowledged = now.Sub(c.open.since), c.missing()
+	if c.Open() != nil {
+		p.checkpointFor, p.unacknowledged = now.Sub(c.Open().Started), c.Unacknowledged()
 	}
 	return p
 }

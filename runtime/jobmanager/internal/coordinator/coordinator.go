@@ -1,4 +1,4 @@
-package jobmanager
+package coordinator
 
 import (
 	"fmt"
@@ -30,19 +30,19 @@ const (
 	declineBackoff = 100 * time.Millisecond
 	// epochLimit is how long an epoch may be undecided, as with Flink's execution.checkpointing.timeout. Storages that are away are given
 	// up after a minute; a disk or a mount may hang for ever.
-	epochLimit = 10 * time.Minute
+	EpochTimeout = 10 * time.Minute
 )
 
 // coordinator decides the epochs of one attempt: when one is triggered, and whether it is committed. At most one is
 // undecided, and none is cut while a lane owes more than maxUnpublished outboxes, or any that its worker wants drained. Pure: time is an argument.
-type coordinator struct {
+type Coordinator struct {
 	interval time.Duration // 0 is auto
 	cores    int
 	workers  []string
 
 	next        uint64 // the next trigger
-	open        *openEpoch
-	unpublished map[string][]debt     // by lane, the oldest first; lanes that owe nothing are not in it
+	open        *Epoch
+	unpublished map[string][]outbox   // by lane, the oldest first; lanes that owe nothing are not in it
 	newest      map[string]uint64     // by lane, the last outbox that a manifest of this attempt names
 	drains      map[string]wire.Drain // by lane, what the last epoch has asked
 	unsettled   bool                  // publications not yet recorded in a manifest
@@ -51,7 +51,7 @@ type coordinator struct {
 	urgent      bool
 	lone        bool
 	awaited     bool
-	asked       []ask
+	asked       []Request
 	last        time.Time // the last trigger
 	floor       time.Duration
 	declines    int
@@ -60,92 +60,28 @@ type coordinator struct {
 }
 
 // debt is a committed outbox that is not known to be published.
-type debt struct {
+type outbox struct {
 	number uint64
 	since  time.Time // of the commit
 }
 
-// openEpoch is the undecided epoch.
-type openEpoch struct {
-	trigger uint64
-	ask     ask
-	acks    map[string]*wire.Acknowledge
-	since   time.Time
-}
-
-// idle says that nothing is left to do in the job: every ingress was done at the seal, and no message waited anywhere.
-func (e *openEpoch) idle() bool {
-	for _, ack := range e.acks {
-		if !ack.Idle {
-			return false
-		}
-	}
-	return true
-}
-
-// ask is an epoch that somebody wants in any case: to switch to a version, to stop, or for a savepoint.
-type ask struct {
-	version int
-	final   bool
-	save    bool
-}
-
-// event is what happens to a coordinator.
-type event any
-
-type (
-	wanted struct{ urgent, lone, awaited, now bool }
-	asked  struct{ ask }
-	acked  struct {
-		worker string
-		ack    *wire.Acknowledge
-	}
-	committed struct{ number uint64 } // the manifest of the open epoch is written
-	published struct {
-		lane   string
-		number uint64
-	}
-	settled   struct{} // an entry has recorded the publications
-	cancelled struct{} // no epoch is to be cut any more
-	ticked    struct{}
-)
-
-// action is what a coordinator wants done, in order.
-type action any
-
-type (
-	trigger struct {
-		trigger uint64
-		ask     ask
-	}
-	commit   struct{ epoch *openEpoch } // write the manifest, then step(committed)
-	complete struct{ trigger uint64 }
-	abort    struct {
-		trigger uint64
-		reason  string
-	}
-	settle struct{}                // write an entry that records publications, then step(settled)
-	giveUp struct{ reason string } // end the attempt
-	wake   struct{ at time.Time }  // step(ticked) no later than this
-)
-
-func newCoordinator(interval time.Duration, cores int, workers []string) *coordinator {
-	return &coordinator{interval: interval, cores: cores, workers: workers, next: 1, unpublished: map[string][]debt{}, newest: map[string]uint64{}, drains: map[string]wire.Drain{}}
+func New(interval time.Duration, cores int, workers []string) *Coordinator {
+	return &Coordinator{interval: interval, cores: cores, workers: workers, next: 1, unpublished: map[string][]outbox{}, newest: map[string]uint64{}, drains: map[string]wire.Drain{}}
 }
 
 // resume goes on where the coordinator of another leader was: behind the last trigger that any task knows, and with what the
 // lanes of the last manifest owe.
-func (c *coordinator) resume(now time.Time, m *checkpoint.Manifest, published map[string]uint64, trigger uint64) {
+func (c *Coordinator) Resume(now time.Time, m *checkpoint.Manifest, published map[string]uint64, trigger uint64) {
 	c.next = trigger + 1
 	if planted.Is(planted.TriggerUsedTwice) {
 		c.next = max(trigger, 1)
 	}
 	for i := range m.Lanes {
 		lane := &m.Lanes[i]
-		for _, outbox := range lane.Outboxes {
-			c.newest[lane.ID] = outbox.Number
-			if through, ours := published[lane.ID]; ours && outbox.Number > through {
-				c.unpublished[lane.ID] = append(c.unpublished[lane.ID], debt{outbox.Number, now})
+		for _, o := range lane.Outboxes {
+			c.newest[lane.ID] = o.Number
+			if through, ours := published[lane.ID]; ours && o.Number > through {
+				c.unpublished[lane.ID] = append(c.unpublished[lane.ID], outbox{o.Number, now})
 			} else { // what no task has was published before the tasks started
 				c.unsettled = true
 			}
@@ -154,104 +90,104 @@ func (c *coordinator) resume(now time.Time, m *checkpoint.Manifest, published ma
 }
 
 // step applies an event and says what to do.
-func (c *coordinator) step(now time.Time, e event) []action {
-	var actions []action
+func (c *Coordinator) Step(now time.Time, e Event) []Action {
+	var actions []Action
 	switch e := e.(type) {
-	case wanted:
+	case Wanted:
 		if c.wantSince.IsZero() {
 			c.wantSince = now
 		}
-		c.urgent, c.awaited = c.urgent || e.urgent, c.awaited || e.awaited
-		c.lone = e.lone
-		if e.now && len(c.asked) == 0 {
-			c.asked = append(c.asked, ask{})
+		c.urgent, c.awaited = c.urgent || e.Urgent, c.awaited || e.Awaited
+		c.lone = e.Lone
+		if e.Now && len(c.asked) == 0 {
+			c.asked = append(c.asked, Request{})
 		}
-	case asked:
-		c.asked = append(c.asked, e.ask)
-	case acked:
+	case Asked:
+		c.asked = append(c.asked, e.Request)
+	case Acked:
 		actions = c.acknowledge(now, e)
-	case committed:
-		actions = append(actions, complete{trigger: c.open.trigger})
-		c.commit(now, e.number)
-	case published:
+	case Committed:
+		actions = append(actions, Complete{ID: c.open.ID})
+		c.commit(now, e.Number)
+	case Published:
 		c.publish(e)
-	case settled:
+	case Settled:
 		c.unsettled = false
-	case cancelled:
+	case Cancelled:
 		c.ended = true
 		if planted.Is(planted.CancelAwaitsOneLane) {
 			clear(c.unpublished)
 		}
-	case ticked:
-		actions = c.await(now)
+	case Ticked:
+		actions = c.checkTimeout(now)
 	}
-	return append(actions, c.cut(now)...)
+	return append(actions, c.triggerIfDue(now)...)
 }
 
 // acknowledge takes one worker's answer to the open trigger; a stale one changes nothing.
-func (c *coordinator) acknowledge(now time.Time, e acked) []action {
-	if c.open == nil || e.ack.Trigger != c.open.trigger {
+func (c *Coordinator) acknowledge(now time.Time, e Acked) []Action {
+	if c.open == nil || e.Ack.Trigger != c.open.ID {
 		return nil
 	}
-	if e.ack.Error != "" {
-		return c.decline(now, e.ack.Error)
+	if e.Ack.Error != "" {
+		return c.decline(now, e.Ack.Error)
 	}
-	c.open.acks[e.worker] = e.ack
-	if len(c.open.acks) < len(c.workers) && !planted.Is(planted.ManifestBeforeAllAcknowledgements) {
+	c.open.Acks[e.Worker] = e.Ack
+	if len(c.open.Acks) < len(c.workers) && !planted.Is(planted.ManifestBeforeAllAcknowledgements) {
 		return nil
 	}
-	return []action{commit{epoch: c.open}}
+	return []Action{Commit{Epoch: c.open}}
 }
 
 // await ends the attempt when the open epoch has waited too long for some worker, and else says when to look again.
-func (c *coordinator) await(now time.Time) []action {
+func (c *Coordinator) checkTimeout(now time.Time) []Action {
 	if c.open == nil {
 		return nil
 	}
-	if limit := c.open.since.Add(epochLimit); now.Before(limit) {
-		return []action{wake{at: limit}}
+	if limit := c.open.Started.Add(EpochTimeout); now.Before(limit) {
+		return []Action{Wake{At: limit}}
 	}
-	missing := c.missing()
+	missing := c.Unacknowledged()
 	c.open, c.ended = nil, true
-	return []action{giveUp{reason: fmt.Sprintf("%s did not write one within %v", strings.Join(missing, " and "), epochLimit)}}
+	return []Action{GiveUp{Reason: fmt.Sprintf("%s did not write one within %v", strings.Join(missing, " and "), EpochTimeout)}}
 }
 
 // missing returns the workers that have not acknowledged the open epoch.
-func (c *coordinator) missing() []string {
-	return slices.DeleteFunc(slices.Sorted(slices.Values(c.workers)), func(w string) bool { return c.open.acks[w] != nil })
+func (c *Coordinator) Unacknowledged() []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(c.workers)), func(w string) bool { return c.open.Acks[w] != nil })
 }
 
 // decline gives the open epoch up. It takes no number, and its changes join the next.
-func (c *coordinator) decline(now time.Time, reason string) []action {
+func (c *Coordinator) decline(now time.Time, reason string) []Action {
 	failed := c.open
 	c.open = nil
 	c.declines++
 	c.lastDecline = reason
-	if c.declines >= maxDeclines || failed.ask.final {
+	if c.declines >= maxDeclines || failed.Request.Final {
 		c.ended = true
-		return []action{giveUp{reason: reason}}
+		return []Action{GiveUp{Reason: reason}}
 	}
-	if failed.ask.version != 0 || failed.ask.save { // tasks have switched already, which only a commit makes last
-		c.asked = append([]ask{failed.ask}, c.asked...)
+	if failed.Request.Version != 0 || failed.Request.Savepoint { // tasks have switched already, which only a commit makes last
+		c.asked = append([]Request{failed.Request}, c.asked...)
 	}
 	c.wantSince, c.urgent, c.lone, c.awaited = now, true, false, true // it may have held answers
-	return []action{abort{trigger: failed.trigger, reason: reason}}
+	return []Action{Abort{ID: failed.ID, Reason: reason}}
 }
 
 // publish notes that a lane has published everything up to an epoch.
-func (c *coordinator) publish(e published) {
-	owed := c.unpublished[e.lane]
-	for len(owed) > 0 && owed[0].number <= e.number {
+func (c *Coordinator) publish(e Published) {
+	owed := c.unpublished[e.Lane]
+	for len(owed) > 0 && owed[0].number <= e.Number {
 		owed = owed[1:]
 		c.unsettled = true
 	}
-	if c.unpublished[e.lane] = owed; len(owed) == 0 {
-		delete(c.unpublished, e.lane)
+	if c.unpublished[e.Lane] = owed; len(owed) == 0 {
+		delete(c.unpublished, e.Lane)
 	}
 }
 
 // owedSince is when an outbox was committed that a lane still owes.
-func (c *coordinator) owedSince(lane string, number uint64) (time.Time, bool) {
+func (c *Coordinator) CommittedAt(lane string, number uint64) (time.Time, bool) {
 	for _, d := range c.unpublished[lane] {
 		if d.number == number {
 			return d.since, true
@@ -261,7 +197,7 @@ func (c *coordinator) owedSince(lane string, number uint64) (time.Time, bool) {
 }
 
 // backlog says that some lane owes too much for another epoch.
-func (c *coordinator) backlog() bool {
+func (c *Coordinator) backlog() bool {
 	for lane, owed := range c.unpublished {
 		if len(owed) > maxUnpublished || c.drainsFirst(lane) {
 			return true
@@ -271,19 +207,19 @@ func (c *coordinator) backlog() bool {
 }
 
 // drainsFirst says that the next epoch waits until a lane owes nothing.
-func (c *coordinator) drainsFirst(lane string) bool {
+func (c *Coordinator) drainsFirst(lane string) bool {
 	drain := c.drains[lane]
 	return len(c.asked) == 0 && (drain == wire.DrainFirst || drain == wire.DrainUnlessAwaited && !c.awaited)
 }
 
 // saves says that an epoch may still be cut for a savepoint, or is.
-func (c *coordinator) saves() bool { return !c.ended || c.open != nil && c.open.ask.save }
+func (c *Coordinator) CanSave() bool { return !c.ended || c.open != nil && c.open.Request.Savepoint }
 
 // commit notes what the committed epoch owes, and what it cost.
-func (c *coordinator) commit(now time.Time, number uint64) {
+func (c *Coordinator) commit(now time.Time, number uint64) {
 	var cost time.Duration
 	c.unsettled = false
-	for _, ack := range c.open.acks {
+	for _, ack := range c.open.Acks {
 		cost += ack.Cost
 		for _, lane := range ack.Lanes {
 			c.drains[lane.ID] = ack.Drain
@@ -292,17 +228,17 @@ func (c *coordinator) commit(now time.Time, number uint64) {
 			}
 			if lane.Output {
 				c.newest[lane.ID] = number
-				c.unpublished[lane.ID] = append(c.unpublished[lane.ID], debt{number, now})
+				c.unpublished[lane.ID] = append(c.unpublished[lane.ID], outbox{number, now})
 			}
 		}
 	}
 	c.floor = min(time.Duration(float64(cost)/(cpuShare*float64(c.cores))), maxFloor)
-	c.ended = c.ended || c.open.ask.final // a cancel may have come while it was open
+	c.ended = c.ended || c.open.Request.Final // a cancel may have come while it was open
 	c.open, c.declines = nil, 0
 }
 
 // cut triggers an epoch when one is due, and otherwise says when to look again.
-func (c *coordinator) cut(now time.Time) []action {
+func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	if c.open != nil || c.ended || c.backlog() {
 		return nil
 	}
@@ -312,26 +248,26 @@ func (c *coordinator) cut(now time.Time) []action {
 			return nil
 		}
 		if at := c.last.Add(settleAfter); now.Before(at) {
-			return []action{wake{at: at}}
+			return []Action{Wake{At: at}}
 		}
-		return []action{settle{}}
+		return []Action{Settle{}}
 	}
 	if now.Before(due) {
-		return []action{wake{at: due}}
+		return []Action{Wake{At: due}}
 	}
-	c.open = &openEpoch{trigger: c.next, acks: map[string]*wire.Acknowledge{}, since: now}
+	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
 	c.next++
 	if len(c.asked) > 0 {
-		c.open.ask = c.asked[0]
+		c.open.Request = c.asked[0]
 		c.asked = c.asked[1:]
 	}
 	c.last = now
 	c.wantSince, c.urgent, c.lone, c.awaited = time.Time{}, false, false, false
-	return []action{trigger{trigger: c.open.trigger, ask: c.open.ask}}
+	return []Action{Trigger{ID: c.open.ID, Request: c.open.Request}}
 }
 
 // due is when the next epoch is to be cut, if anything wants one.
-func (c *coordinator) due() (time.Time, bool) {
+func (c *Coordinator) due() (time.Time, bool) {
 	pause := c.last.Add(time.Duration(c.declines) * declineBackoff)
 	switch {
 	case c.declines > 0 && (len(c.asked) > 0 || !c.wantSince.IsZero()):
@@ -355,4 +291,32 @@ func later(a, b time.Time) time.Time {
 		return a
 	}
 	return b
+}
+
+// Open returns the epoch in progress, or nil.
+func (c *Coordinator) Open() *Epoch { return c.open }
+
+// LastTrigger returns the ID of the latest trigger. All earlier ones are decided.
+func (c *Coordinator) LastTrigger() uint64 { return c.next - 1 }
+
+// Failures returns the number of consecutive failed epochs, and the cause of the last.
+func (c *Coordinator) Failures() (int, string) { return c.declines, c.lastDecline }
+
+// Recovered records how many outboxes recovery published. A manifest has yet to record them.
+func (c *Coordinator) Recovered(outboxes int) { c.unsettled = outboxes > 0 }
+
+// Publishing reports whether any committed outbox is unpublished.
+func (c *Coordinator) Publishing() bool { return len(c.unpublished) > 0 }
+
+// LanePublishing reports whether the lane has an unpublished outbox.
+func (c *Coordinator) LanePublishing(lane string) bool { return len(c.unpublished[lane]) > 0 }
+
+// OldestUnpublished returns the number and commit time of the oldest unpublished outbox, if any.
+func (c *Coordinator) OldestUnpublished() (number uint64, committed time.Time, ok bool) {
+	for _, pending := range c.unpublished {
+		if !ok || pending[0].number < number {
+			number, committed, ok = pending[0].number, pending[0].since, true
+		}
+	}
+	return number, committed, ok
 }
