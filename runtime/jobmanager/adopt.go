@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -35,7 +36,7 @@ type takeover struct {
 func (j *master) inherit() bool {
 	fresh := j.inherits
 	j.inherits = false
-	if !fresh || j.record.Desired != wantRunning || j.manifest.Number == 0 || j.manifest.Final || j.manifest.Version != j.record.Current {
+	if !fresh || j.record.Desired != lifecycle.WantRunning || j.manifest.Number == 0 || j.manifest.Final || j.manifest.Version != j.record.Current {
 		return false
 	}
 	j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
@@ -174,10 +175,10 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 	switch {
 	case j.draining:
 		return j.drain(ctx)
-	case j.record.Desired == wantCanceled && j.record.Discard:
+	case j.record.Desired == lifecycle.WantCanceled && j.record.Discard:
 		j.discardRunning()
 		return nil
-	case j.record.Desired != wantRunning:
+	case j.record.Desired != lifecycle.WantRunning:
 		return j.endRunning(ctx)
 	}
 	// What tasks wanted was told to the leader before.

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -86,7 +87,7 @@ func (j *master) remember(ctx context.Context, next *deployedVersion) error {
 	}
 	j.change.before, j.change.failed = before, failed
 	j.note(kind, detail)
-	j.restarts = restarts{policy: j.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
 	return nil
 }
 
@@ -139,9 +140,9 @@ func (j *master) takeBack(ctx context.Context, cause error) error {
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.restarts = restarts{policy: j.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
 	j.note(eventTakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
-	if down := r.Desired != wantRunning; down || c.failed != "" {
+	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
 		j.finishChange(DeployedView{}, fmt.Errorf("version %d is back, and the job down as before: %w", c.previous, cause))
 		if down {
 			return j.settleDown(ctx)
@@ -260,14 +261,14 @@ func (j *master) resume(ctx context.Context) error {
 	}
 	defer release()
 	r := *j.record
-	r.Desired, r.Refused, r.Diverting, r.Discard = wantRunning, nil, j.diverting, false
+	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.diverting, false
 	r.reinstate()
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
 	j.rests.Store(nil)
 	j.note(eventResumed, "as asked")
-	j.restarts = restarts{policy: j.version().Job.Restart}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
 	if j.state == Failed {
 		// The log is read again: the failure may have been a write whose result was unclear.
 		err := j.open(ctx)
@@ -285,7 +286,7 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 		if err := j.alive(ctx); err != nil {
 			return err
 		}
-		if j.phase != idle || j.record.Desired != wantRunning || j.record.Current != view.Version {
+		if j.phase != idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
 			return nil
 		}
 		view.Unchanged, view.Restarted, view.Checkpoint, j.lastError = false, true, 0, ""

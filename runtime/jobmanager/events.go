@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 const (
@@ -49,7 +50,7 @@ const (
 )
 
 // endings are the kinds of events by which a job is told to come to rest.
-var endings = map[desired]string{wantFinished: "stopping", wantSuspended: "pausing", wantCanceled: "canceling"}
+var endings = map[lifecycle.Desired]string{lifecycle.WantFinished: "stopping", lifecycle.WantSuspended: "pausing", lifecycle.WantCanceled: "canceling"}
 
 // Event is one line of a job's history.
 type Event struct {

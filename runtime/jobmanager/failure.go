@@ -101,10 +101,10 @@ func (j *master) restartAtOnce(ctx context.Context) error {
 
 // restartLater asks the restart strategy, once all tasks have ended.
 func (j *master) restartLater(context.Context) error {
-	delay, ok := j.restarts.failed(time.Now(), j.since, rand.Float64())
+	delay, ok := j.restarts.Next(time.Now(), j.since, rand.Float64())
 	j.since = time.Time{}
 	if !ok {
-		j.giveUp(fmt.Sprintf("restart strategy %s: %s", j.restarts.policy.Strategy, j.lastError))
+		j.giveUp(fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.lastError))
 		return nil
 	}
 	j.restartsN++

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -421,7 +422,7 @@ func (m *Manager) create(ctx context.Context, job *functions.Job, plan *plan, vi
 	if err != nil {
 		return DeployedView{}, err
 	}
-	r := &record{Sequence: above, fresh: true, UID: newUID(), Name: job.Name, Desired: wantRunning, Current: plan.next.Number, Versions: []deployedVersion{*plan.next}, CreatedAt: time.Now(), From: plan.from}
+	r := &record{Sequence: above, fresh: true, UID: newUID(), Name: job.Name, Desired: lifecycle.WantRunning, Current: plan.next.Number, Versions: []deployedVersion{*plan.next}, CreatedAt: time.Now(), From: plan.from}
 	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // who asks may go, and the record would be there without its job
 	defer cancel()
 	if err := m.registry.save(saving, r); err != nil {

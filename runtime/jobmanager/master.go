@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -77,7 +78,7 @@ type master struct {
 	places      map[string]bool  // TaskManagers that any attempt had tasks on
 	answered    map[string]bool  // who has answered the current phase
 	coordinator *coordinator.Coordinator
-	restarts    restarts
+	restarts    lifecycle.RestartStrategy
 	restartsN   int
 	since       time.Time // when the attempt began to run
 	restored    *RestoredView
@@ -188,7 +189,7 @@ func (j *master) guard(ctx context.Context, err error) {
 // open reads what the job left, and starts it when it is wanted to run. The first write is an entry of a term of our own, so
 // that a leader that was only paused finds its number taken.
 func (j *master) open(ctx context.Context) error {
-	j.restarts.policy = j.version().Job.Restart // ahead of what may fail: it says when that is tried again
+	j.restarts.Policy = j.version().Job.Restart // ahead of what may fail: it says when that is tried again
 	if err := j.lacking; err != nil {
 		j.lacking = nil
 		return err
@@ -279,7 +280,7 @@ func (j *master) begin(ctx context.Context) error {
 	j.forgetEnds()
 	j.phase, j.waitingFor, j.coordinator, j.fold, j.join = requesting, "", nil, nil, nil // refused says what slots it waits for
 	switch {
-	case j.record.Desired == wantCanceled:
+	case j.record.Desired == lifecycle.WantCanceled:
 		j.state = Cancelling
 	case j.state != Restarting:
 		j.state = Created
@@ -361,7 +362,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 	if len(j.answered) < len(j.workers) {
 		return nil
 	}
-	if j.record.Desired == wantCanceled { // what it owed is published
+	if j.record.Desired == lifecycle.WantCanceled { // what it owed is published
 		j.refusalOver()
 		j.halt(j.rest)
 		return nil
@@ -373,7 +374,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 	j.note(eventRestored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
 		j.restored.Checkpoint, j.restored.Millis, j.restored.Keys, j.restored.Messages, j.restored.Outboxes))
 	j.refusalOver()
-	if j.record.Desired != wantRunning {
+	if j.record.Desired != lifecycle.WantRunning {
 		return j.endRunning(ctx)
 	}
 	// The first epoch makes the positions durable from which the ingresses start. With it the job counts as running.

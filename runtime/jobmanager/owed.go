@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -30,11 +31,11 @@ func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, e
 
 func (j *master) endDiscarding(ctx context.Context) error {
 	r := *j.record
-	r.Desired, r.Discard = wantCanceled, true
+	r.Desired, r.Discard = lifecycle.WantCanceled, true
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.note(endings[wantCanceled], "as asked, and what it owes is dropped")
+	j.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
 	j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
 	if j.takeover != nil { // as in end
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // owners finds the job that has a function: a call that looked through a thousand jobs spent a third of its time there (BenchmarkFleet).
@@ -47,7 +48,7 @@ type ownership struct {
 // own shows the current version's functions to other masters, and what the job uses of its quota.
 func (j *master) own() {
 	job := j.version().Job
-	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == wantRunning))
+	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == lifecycle.WantRunning))
 	var kept []ownedFunction
 	if owned := j.owned.Load(); owned != nil {
 		kept = owned.kept

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -83,7 +84,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		if running.Job.Parallelism != job.Parallelism {
 			p.view.TasksBefore = running.Job.Parallelism
 		}
-		if same(job, &running.Job) && current.Desired == wantRunning {
+		if same(job, &running.Job) && current.Desired == lifecycle.WantRunning {
 			p.view.Version, p.view.Unchanged = running.Number, true
 			p.view.Functions = functionNames(job)
 			return p, nil

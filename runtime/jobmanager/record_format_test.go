@@ -9,12 +9,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 func recorded() *record {
 	return &record{
-		Format: recordFormat, Sequence: 3, Name: "counts", UID: "ab12", Desired: wantRunning, Current: 1,
+		Format: recordFormat, Sequence: 3, Name: "counts", UID: "ab12", Desired: lifecycle.WantRunning, Current: 1,
 		Versions: []deployedVersion{{
 			Version:   wire.Version{Number: 1, Job: functions.Job{Name: "counts", Namespace: "default", KeyGroups: 128, Parallelism: 2}},
 			CreatedAt: time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC),

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -34,16 +35,6 @@ const (
 	maxRecordBytes = 64 << 20
 )
 
-// desired is what the user wants of a job; it survives every crash.
-type desired string
-
-const (
-	wantRunning   desired = "running"
-	wantSuspended desired = "suspended"
-	wantFinished  desired = "finished"
-	wantCanceled  desired = "canceled"
-)
-
 // record is everything the JobManager remembers of a job but its manifests. Every change is a new file under the next
 // sequence number, by create-if-absent, so that a crash leaves the old record or the new one.
 type record struct {
@@ -51,7 +42,7 @@ type record struct {
 	Sequence  uint64            `json:"sequence"`
 	UID       string            `json:"uid"`
 	Name      string            `json:"name"`
-	Desired   desired           `json:"desired"`
+	Desired   lifecycle.Desired `json:"desired"`
 	Current   int               `json:"current"` // version
 	Versions  []deployedVersion `json:"versions"`
 	CreatedAt time.Time         `json:"createdAt"`
@@ -141,7 +132,7 @@ func (r *record) activate(next *deployedVersion) {
 		r.version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
 		r.version(next.Number).Offsets = next.Offsets
 	}
-	r.Current, r.Desired, r.Refused, r.Discard = next.Number, wantRunning, nil, false
+	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false
 }
 
 // revert undoes the activation of a version that could not run; before is the earlier record. The

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -13,7 +14,7 @@ import (
 func saved(t *testing.T) (g *registry, current, stale *record) {
 	t.Helper()
 	g = &registry{storage: &checkpoint.MemoryStorage{}}
-	current = &record{UID: "ab12", Name: "job", Desired: wantRunning, fresh: true}
+	current = &record{UID: "ab12", Name: "job", Desired: lifecycle.WantRunning, fresh: true}
 	if err := g.save(t.Context(), current); err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +25,7 @@ func saved(t *testing.T) (g *registry, current, stale *record) {
 func TestARecordIsNotWrittenWhereSuccessorsHaveGoneOn(t *testing.T) {
 	for changes := 1; changes <= 2*keptRecords; changes++ {
 		g, current, stale := saved(t)
-		current.Desired = wantCanceled
+		current.Desired = lifecycle.WantCanceled
 		for range changes {
 			if err := g.save(t.Context(), current); err != nil {
 				t.Fatal(err)
@@ -34,7 +35,7 @@ func TestARecordIsNotWrittenWhereSuccessorsHaveGoneOn(t *testing.T) {
 			t.Errorf("%d changes by another: %v", changes, err)
 		}
 		records, err := g.load(t.Context())
-		if err != nil || len(records) != 1 || records[0].Desired != wantCanceled {
+		if err != nil || len(records) != 1 || records[0].Desired != lifecycle.WantCanceled {
 			t.Errorf("%d changes by another, and the records say %+v, %v", changes, records, err)
 		}
 	}
@@ -63,7 +64,7 @@ func TestARecordInDoubtThatCannotBeReadIsNotAnothers(t *testing.T) {
 func makeAgain(t *testing.T, g *registry) *record {
 	t.Helper()
 	above, err := g.vacate(t.Context(), "job")
-	again := &record{Sequence: above, fresh: true, UID: "cd34", Name: "job", Desired: wantRunning}
+	again := &record{Sequence: above, fresh: true, UID: "cd34", Name: "job", Desired: lifecycle.WantRunning}
 	if err = errors.Join(err, g.save(t.Context(), again)); err != nil {
 		t.Fatalf("the job cannot be made again: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -30,12 +31,12 @@ func (j *master) goOn(ctx context.Context) error {
 	if j.manifest == nil {
 		return j.open(ctx)
 	}
-	if j.record.Refused != nil && j.record.Desired == wantSuspended { // an attempt would meet it again
+	if j.record.Refused != nil && j.record.Desired == lifecycle.WantSuspended { // an attempt would meet it again
 		j.phase, j.state = idle, Suspended
 		return nil
 	}
-	ending := j.record.Desired != wantRunning
-	if ending && (j.manifest.Number == 0 || j.manifest.Final || j.record.Desired == wantCanceled && (j.record.Discard || !owes(j.manifest))) {
+	ending := j.record.Desired != lifecycle.WantRunning
+	if ending && (j.manifest.Number == 0 || j.manifest.Final || j.record.Desired == lifecycle.WantCanceled && (j.record.Discard || !owes(j.manifest))) {
 		return j.rest(ctx)
 	}
 	return j.begin(ctx)
@@ -73,7 +74,7 @@ func (j *master) rest(ctx context.Context) error {
 		}
 	}
 	j.phase = idle
-	j.state = map[desired]JobState{wantFinished: Finished, wantSuspended: Suspended, wantCanceled: Canceled}[j.record.Desired]
+	j.state = map[lifecycle.Desired]JobState{lifecycle.WantFinished: Finished, lifecycle.WantSuspended: Suspended, lifecycle.WantCanceled: Canceled}[j.record.Desired]
 	j.note(string(j.state), fmt.Sprintf("checkpoint %d is the last", j.manifest.Number))
 	j.noted[len(j.noted)-1].Result, j.result = j.result, nil
 	return nil
@@ -81,7 +82,7 @@ func (j *master) rest(ctx context.Context) error {
 
 // end brings the job to rest: finished and suspended behind a final epoch when it runs, canceled once what is committed is
 // published.
-func (j *master) end(ctx context.Context, to desired, why string) error {
+func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) error {
 	r := *j.record
 	r.Desired = to
 	if err := j.save(ctx, &r); err != nil {
@@ -107,15 +108,15 @@ func (j *master) end(ctx context.Context, to desired, why string) error {
 // finishIdle ends a job whose bounded ingresses are done, once an epoch has proved that nothing is left: as a stop does, so
 // that a crash on the way finds what is wanted in the record, and requests that came meanwhile are in the final epoch.
 func (j *master) finishIdle(ctx context.Context) error {
-	if j.phase != running || j.record.Desired != wantRunning || j.afterFinal != nil || j.draining {
+	if j.phase != running || j.record.Desired != lifecycle.WantRunning || j.afterFinal != nil || j.draining {
 		return nil // it ends or restarts already; a restart proves it anew
 	}
-	return j.end(ctx, wantFinished, "every ingress is read up to its end, and nothing waits")
+	return j.end(ctx, lifecycle.WantFinished, "every ingress is read up to its end, and nothing waits")
 }
 
 // endRunning is what an attempt does that is to be the last.
 func (j *master) endRunning(ctx context.Context) error {
-	if j.record.Desired != wantCanceled {
+	if j.record.Desired != lifecycle.WantCanceled {
 		j.afterFinal, j.goesOn = j.rest, false
 		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
 	}
@@ -141,7 +142,7 @@ func (j *master) settleDown(ctx context.Context) error {
 	if j.manifest == nil || owes(j.manifest) {
 		return j.goOn(ctx)
 	}
-	if j.record.Desired == wantFinished {
+	if j.record.Desired == lifecycle.WantFinished {
 		unsent, err := j.unsent(ctx)
 		if err != nil {
 			return err
@@ -156,7 +157,7 @@ func (j *master) settleDown(ctx context.Context) error {
 // holdup says what the job waits for: on its way to rest, the next thing that keeps it from there.
 func (j *master) holdup() string {
 	switch {
-	case j.record.Desired == wantRunning && !j.draining:
+	case j.record.Desired == lifecycle.WantRunning && !j.draining:
 		return cmp.Or(j.outage(), j.waitingFor, j.starts.waiting(time.Now()))
 	case j.phase == halting:
 		return "its tasks to end"

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -72,7 +73,7 @@ func (j *master) savable(ctx context.Context) (runs bool, err error) {
 		return false, err
 	}
 	switch {
-	case j.phase == running && j.record.Desired == wantRunning && j.change == nil && j.afterFinal == nil && !j.draining:
+	case j.phase == running && j.record.Desired == lifecycle.WantRunning && j.change == nil && j.afterFinal == nil && !j.draining:
 		return true, nil
 	case j.phase != idle || j.takeover != nil:
 		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job neither runs nor rests",

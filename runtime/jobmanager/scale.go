@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
@@ -36,7 +37,7 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 
 // outdated refuses to scale a version that is not the current one any more, or a job that is to come to rest.
 func (o *DeployOptions) outdated(r *record) error {
-	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == wantRunning {
+	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == lifecycle.WantRunning {
 		return nil
 	}
 	return refusal(http.StatusConflict, "deploy-in-progress", "the job was changed meanwhile", "look at it with weir jobs, and scale it again")

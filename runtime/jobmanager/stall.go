@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // stallAfter is how long a checkpoint or output may be pending before the job is shown as stalled.
@@ -36,7 +38,7 @@ func (p *progress) stall() string {
 		delays = ": " + strings.Join(p.delays, "; ")
 	}
 	switch {
-	case p.state.rests() || p.state == Reconciling:
+	case lifecycle.Stopped(p.state) || p.state == Reconciling:
 		return ""
 	case p.outage != "":
 		return p.outage

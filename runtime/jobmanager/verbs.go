@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // receive handles a TaskManager's or the ResourceManager's message about the current attempt.
@@ -195,7 +196,7 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 		if err != nil && ctx.Err() != nil && last.Name != "" { // it ended while the job was looked at
 			return last, nil
 		}
-		if err != nil || view.State.rests() || slices.Contains(states, view.State) {
+		if err != nil || lifecycle.Stopped(view.State) || slices.Contains(states, view.State) {
 			return view, err
 		}
 		last = view
@@ -209,7 +210,7 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 
 // Stop ends a job behind a final checkpoint, once everything of it is published.
 func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, wantFinished, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantFinished, "as asked") }); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -217,7 +218,7 @@ func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
 
 // Cancel ends a job without a final checkpoint; what is committed is still published.
 func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, wantCanceled, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantCanceled, "as asked") }); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -225,7 +226,7 @@ func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
 
 // Pause ends a job's tasks behind a final checkpoint and gives its slots back; Resume goes on from there.
 func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, wantSuspended, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantSuspended, "as asked") }); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -250,7 +251,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 		if j.afterPublished != nil {
 			return canceling()
 		}
-		if j.record.Desired != wantRunning {
+		if j.record.Desired != lifecycle.WantRunning {
 			return refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "restart it when it is there; weir jobs shows it")
 		}
 		j.note(eventRestart, "as asked")
@@ -304,7 +305,7 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 // dropping the record is for a person to decide.
 func (j *master) suspendRefused(ctx context.Context) error {
 	r := *j.record
-	r.Desired, r.Refused, r.Diverting = wantSuspended, j.refusedRecord, j.diverting
+	r.Desired, r.Refused, r.Diverting = lifecycle.WantSuspended, j.refusedRecord, j.diverting
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}

@@ -4,29 +4,25 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
-// JobState is a state of the job's life cycle (Flink's names).
-type JobState string
+// JobState is the state of a job. The names are Flink's.
+type JobState = lifecycle.JobState
 
+// The states of a job. In Reconciling, a new leader is waiting for running tasks to report.
 const (
-	Created    JobState = "created"
-	Running    JobState = "running"
-	Failing    JobState = "failing"
-	Restarting JobState = "restarting"
-	// Reconciling: a JobManager that has begun to lead waits for the tasks of the job, which run on, to report.
-	Reconciling JobState = "reconciling"
-	Cancelling  JobState = "cancelling"
-	Canceled    JobState = "canceled"
-	Failed      JobState = "failed"
-	Finished    JobState = "finished"
-	Suspended   JobState = "suspended"
+	Created     = lifecycle.Created
+	Running     = lifecycle.Running
+	Failing     = lifecycle.Failing
+	Restarting  = lifecycle.Restarting
+	Reconciling = lifecycle.Reconciling
+	Cancelling  = lifecycle.Cancelling
+	Canceled    = lifecycle.Canceled
+	Failed      = lifecycle.Failed
+	Finished    = lifecycle.Finished
+	Suspended   = lifecycle.Suspended
 )
-
-// rests says that the job runs again only when somebody starts it.
-func (s JobState) rests() bool {
-	return s == Canceled || s == Failed || s == Finished || s == Suspended
-}
 
 // JobView is a job as the API shows it.
 type JobView struct {

@@ -1,0 +1,2 @@
+// Package lifecycle defines the states of a job and its restart strategies.
+package lifecycle
