@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -58,7 +59,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 	}
 	t.reports[from] = r
 	if !r.Steady || r.Version != j.record.Current {
-		j.note(eventNotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
+		j.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
 		return j.leave(ctx)
 	}
 	tasks := 0
@@ -76,7 +77,7 @@ func (j *master) adopt(ctx context.Context) error {
 	t := j.takeover
 	places, ok := t.places(j.version().Job.Parallelism)
 	if !ok {
-		j.note(eventNotTakenOver, "two TaskManagers report the same task")
+		j.note(eventlog.NotTakenOver, "two TaskManagers report the same task")
 		return j.leave(ctx)
 	}
 	if err := j.overwrite(ctx); err != nil {
@@ -171,7 +172,7 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 	}
 	j.runs()
 	j.coordinator.Resume(time.Now(), j.manifest, t.published, t.trigger())
-	j.note(eventTakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
+	j.note(eventlog.TakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
 	switch {
 	case j.draining:
 		return j.drain(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -141,7 +142,7 @@ func (j *master) takeBack(ctx context.Context, cause error) error {
 		return err
 	}
 	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
-	j.note(eventTakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
+	j.note(eventlog.TakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
 	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
 		j.finishChange(DeployedView{}, fmt.Errorf("version %d is back, and the job down as before: %w", c.previous, cause))
 		if down {
@@ -188,7 +189,7 @@ func (j *master) move(ctx context.Context, why string) error {
 	if j.phase != running || j.change != nil || j.ends() || j.warming != nil {
 		return nil
 	}
-	j.note(eventMoving, why)
+	j.note(eventlog.Moving, why)
 	if j.warmForMove() {
 		return nil
 	}
@@ -204,7 +205,7 @@ func (j *master) finished(ctx context.Context, from string, did *wire.Stats) err
 		j.result = nil
 	}
 	if !j.answeredFinal[from] {
-		j.result = j.result.plus(did)
+		j.result = addStats(j.result, did)
 	}
 	j.answeredFinal[from] = true
 	if len(j.answeredFinal) < len(j.workers) {
@@ -239,18 +240,18 @@ func deployment(r *record, next *deployedVersion) (kind, detail string) {
 	before := r.version(r.Current)
 	detail = fmt.Sprintf("version %d in place of %d", next.Number, before.Number)
 	if r.version(next.Number) != nil {
-		return eventRolledBack, detail
+		return eventlog.RolledBack, detail
 	}
 	if next.Job.Parallelism == before.Job.Parallelism {
-		return eventDeployed, detail
+		return eventlog.Deployed, detail
 	}
 	detail += fmt.Sprintf(", parallelism %d in place of %d", next.Job.Parallelism, before.Job.Parallelism)
 	job := next.Job
 	job.Parallelism = before.Job.Parallelism
 	if same(&job, &before.Job) {
-		return eventScaled, detail
+		return eventlog.Scaled, detail
 	}
-	return eventDeployed, detail
+	return eventlog.Deployed, detail
 }
 
 // resume lets a job run again that was brought to rest, or that failed.
@@ -267,7 +268,7 @@ func (j *master) resume(ctx context.Context) error {
 		return err
 	}
 	j.rests.Store(nil)
-	j.note(eventResumed, "as asked")
+	j.note(eventlog.Resumed, "as asked")
 	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
 	if j.state == Failed {
 		// The log is read again: the failure may have been a write whose result was unclear.

@@ -105,7 +105,7 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	if j == nil {
 		return JobView{}, unknownJob(name)
 	}
-	j.history.read(ctx)
+	j.history.AwaitLoaded(ctx)
 	view, err := m.job(ctx, j)
 	if err != nil || view.State != Running {
 		return view, err

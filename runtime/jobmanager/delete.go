@@ -84,7 +84,7 @@ func (j *master) discard(ctx context.Context) error {
 // bury removes what there is of a job whose tombstone is durable.
 func (j *master) bury(ctx context.Context) {
 	j.ended = true
-	j.history.end(ctx)
+	j.history.Close(ctx)
 	j.manager.forget(j)
 	j.manager.quotas.forget(j.name)
 	for place := range j.places {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -16,8 +17,6 @@ const (
 	erasedTogether = 1000
 	// erasing is how many such messages wait for their commits at once: each may take a whole checkpoint interval.
 	erasing = 64
-
-	eventStateDropped = "state-dropped"
 )
 
 // DroppedState tells what became of a state that was dropped.
@@ -115,7 +114,7 @@ func (j *master) forget(ctx context.Context, state functions.StateKey, by string
 		if err := j.save(ctx, &r); err != nil {
 			return nil, nil, err
 		}
-		j.note(eventStateDropped, fmt.Sprintf("%s of %s, for every key, as %s asked", state.State, state.Function, by))
+		j.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, as %s asked", state.State, state.Function, by))
 		latest = r.Versions[len(r.Versions)-1].Dictionary
 	}
 	if ids = latest.Dropped(state); len(ids) == 0 {

@@ -9,11 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
-)
-
-const (
-	eventStateSet     = "state-set"
-	eventStateDeleted = "state-deleted"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 )
 
 // StateEdit is what somebody changes in the state of a key, in place of its function.
@@ -97,9 +93,9 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 	for _, v := range edits {
 		names = append(names, v.Name)
 	}
-	kind := eventStateSet
+	kind := eventlog.StateSet
 	if e.Delete {
-		kind = eventStateDeleted
+		kind = eventlog.StateDeleted
 	}
 	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, as %s asked", strings.Join(names, ", "), function, key, e.By)}
 }
@@ -123,7 +119,7 @@ func (m *Manager) enter(ctx context.Context, j *master, e Event) error {
 	if _, err := ask1(ctx, j, func() (struct{}, error) { return struct{}{}, nil }); err != nil {
 		return err
 	}
-	if !j.history.stored(ctx) {
+	if !j.history.Sync(ctx) {
 		return refusal(http.StatusServiceUnavailable, "edit-not-recorded", "the edit cannot be entered into the job's events",
 			fmt.Sprintf("the storage of checkpoints does not take the events of job %s, and nothing was changed: try again when it does", j.name))
 	}

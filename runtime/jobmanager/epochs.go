@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 )
 
 const (
@@ -67,7 +68,7 @@ func (j *master) act(ctx context.Context, a coordinator.Action) ([]coordinator.A
 		j.ledger.failed++
 		j.trace.end(0, a.Reason)
 		j.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
-		j.note(eventCheckpointFailed, a.Reason)
+		j.note(eventlog.CheckpointFailed, a.Reason)
 		j.broadcast(&wire.Abort{Attempt: j.attempt, Trigger: a.ID})
 	case coordinator.Settle:
 		if err := j.append(ctx, settledManifest(j.manifest, time.Now())); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -58,7 +59,7 @@ func (j *master) failedThen(f *wire.Failed, again func(context.Context) error) {
 	}
 	j.forgetEnds()
 	j.lastError, j.failedIn = f.Error, append(j.failedIn, f.TaskManager)
-	j.note(eventFailed, f.Error)
+	j.note(eventlog.Failed, f.Error)
 	j.log.Warn("attempt failed", "attempt", j.attempt.Attempt, "err", f.Error)
 	j.state = Failing
 	// A version whose change is under way has committed nothing: a record that is refused is of the one before.
@@ -117,6 +118,6 @@ func (j *master) restartLater(context.Context) error {
 // giveUp leaves the job down until somebody starts it again.
 func (j *master) giveUp(why string) {
 	j.state = Failed
-	j.note(eventGaveUp, why)
+	j.note(eventlog.GaveUp, why)
 	j.finishChange(DeployedView{}, fmt.Errorf("job %s has failed: %s", j.name, why))
 }

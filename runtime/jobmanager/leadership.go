@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -84,7 +85,7 @@ func Leader(ctx context.Context, storage checkpoint.Storage) (*Leadership, error
 	if err != nil || last == 0 {
 		return nil, err
 	}
-	body, err := readWhole(ctx, storage, leaderName(last), maxLeaderBytes)
+	body, err := smallfile.Read(ctx, storage, leaderName(last), maxLeaderBytes)
 	if err != nil {
 		return nil, err
 	}

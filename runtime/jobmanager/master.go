@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -125,7 +126,7 @@ func newMaster(m *Manager, r *record) *master {
 		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), questions: newQuestions(), places: map[string]bool{}, answeredFinal: map[string]bool{},
 		over: make(chan struct{}), outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
 	}
-	j.history, j.manifests = newHistory(m.config.Storage, r, j.log), checkpoint.OpenLog(m.config.Storage, filesPrefix(r.UID)) // both for readers, from the start
+	j.history, j.manifests = eventlog.New(m.config.Storage, r.UID, r.Discarded, j.log), checkpoint.OpenLog(m.config.Storage, filesPrefix(r.UID)) // both for readers, from the start
 	j.lookups = checkpoint.NewLookups(m.config.Storage)
 	j.lacking = r.complete()
 	j.own()
@@ -144,7 +145,7 @@ func (j *master) run(ctx context.Context) error {
 			j.saving.answer(savingDone{err: stopping("weir savepoints list shows, when it is back, what came of the savepoint")})
 		}
 	}()
-	j.history.keep(ctx, &j.manager.background)
+	j.history.Persist(ctx, &j.manager.background)
 	j.guard(ctx, j.open(ctx))
 	for !j.ended {
 		select {
@@ -304,7 +305,7 @@ func (j *master) granted(places []wire.Place) {
 	lanes, away, warm := j.orphans(), j.away(), j.cool(j.workers)
 	j.settled, j.leftSince = false, time.Time{}
 	j.phase, j.waitingFor = deploying, ""
-	j.note(eventStarting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
+	j.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
 		j.manager.endpoint.Send(place, &wire.Deploy{
 			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: filesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
@@ -333,7 +334,7 @@ func (j *master) refused(ctx context.Context, reason string) error {
 		return nil
 	}
 	j.waitingFor = "slots: " + reason
-	j.note(eventWaiting, j.waitingFor)
+	j.note(eventlog.Waiting, j.waitingFor)
 	j.log.Warn("no slots", "err", reason)
 	if j.change != nil {
 		j.phase = idle
@@ -371,7 +372,7 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 	j.broadcast(&wire.Start{Attempt: j.attempt})
 	j.runs()
 	j.coordinator.Recovered(j.restored.Outboxes)
-	j.note(eventRestored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
+	j.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
 		j.restored.Checkpoint, j.restored.Millis, j.restored.Keys, j.restored.Messages, j.restored.Outboxes))
 	j.refusalOver()
 	if j.record.Desired != lifecycle.WantRunning {
@@ -429,7 +430,7 @@ func (j *master) halted(ctx context.Context) error {
 		return err
 	}
 	if j.draining {
-		j.note(eventDrained, "its JobManager ends, and the next one goes on with it")
+		j.note(eventlog.Drained, "its JobManager ends, and the next one goes on with it")
 		j.ended = true
 		return nil
 	}

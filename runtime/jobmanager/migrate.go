@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -18,8 +19,6 @@ const (
 	// interval, which each of them takes, there are more.
 	migrating       = 8
 	migratingSlowly = 64
-
-	eventStateMigrated = "state-migrated"
 )
 
 // MigratedState tells what became of the values that a function moves.
@@ -47,7 +46,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	if err := m.enter(ctx, j, Event{Kind: eventStateMigrated, Detail: fmt.Sprintf("all of %s, as %s asked", function, by)}); err != nil {
+	if err := m.enter(ctx, j, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all of %s, as %s asked", function, by)}); err != nil {
 		return migrated, err
 	}
 	before := 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 )
 
 const (
@@ -39,7 +40,7 @@ func (j *master) unanswered(ctx context.Context, w way, why string) {
 	if o == nil {
 		o = &outage{}
 		j.outages[w] = o
-		j.note(eventWaiting, why)
+		j.note(eventlog.Waiting, why)
 		j.log.Warn("job waits", "for", why)
 	}
 	o.why = why

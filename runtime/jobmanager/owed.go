@@ -10,15 +10,13 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // keptDiscards is how many notes of dropped output a job's record keeps: each was a person's decision.
 const keptDiscards = 20
-
-// outputDiscarded is the kind of event that names output which was dropped.
-const outputDiscarded = "output-discarded"
 
 // CancelDiscarding ends a job without a final checkpoint, and drops what it has committed and not published: for a broker
 // that does not come back. The job's events and its record name what is dropped.
@@ -119,9 +117,9 @@ func (j *master) discardOwed(ctx context.Context) error {
 	}
 	detail := strings.Join(dropped, ", ") + ": dropped as asked, unless it was published already"
 	j.log.Warn("output discarded", "what", detail)
-	j.note(outputDiscarded, detail)
+	j.note(eventlog.OutputDiscarded, detail)
 	r := *j.record
-	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: j.attempt.Attempt, Kind: outputDiscarded, Detail: detail})
+	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: j.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
 	if over := len(r.Discarded) - keptDiscards; over > 0 {
 		r.Discarded = r.Discarded[over:]
 	}

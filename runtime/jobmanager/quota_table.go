@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -74,7 +75,7 @@ func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, [
 			return &quotaTable{}, nil, nil
 		}
 		newest := names[len(names)-1]
-		body, err := readWhole(ctx, storage, newest, maxQuotaBytes)
+		body, err := smallfile.Read(ctx, storage, newest, maxQuotaBytes)
 		if errors.Is(err, checkpoint.ErrNotExist) { // later ones were written since, and this one deleted
 			gone = err
 			continue

@@ -16,7 +16,9 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -388,21 +390,7 @@ func (g *registry) newest(ctx context.Context, job string) (*record, error) {
 
 // bytes reads a record's file.
 func (g *registry) bytes(ctx context.Context, name string) ([]byte, error) {
-	return readWhole(ctx, g.storage, name, maxRecordBytes)
-}
-
-// readWhole reads a file, up to a limit.
-func readWhole(ctx context.Context, storage checkpoint.Storage, name string, limit int64) ([]byte, error) {
-	file, err := storage.Open(ctx, name)
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", name, err)
-	}
-	defer file.Close()
-	body := make([]byte, min(file.Size(), limit))
-	if _, err := file.ReadAt(body, 0); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	return body, nil
+	return smallfile.Read(ctx, g.storage, name, maxRecordBytes)
 }
 
 func (g *registry) read(ctx context.Context, name string) (*record, error) {
@@ -421,7 +409,7 @@ func (g *registry) read(ctx context.Context, name string) (*record, error) {
 // job of that name.
 func (g *registry) remove(ctx context.Context, r *record) error {
 	tombstone := recordName(r.Name, r.Sequence)
-	for _, prefix := range []string{filesPrefix(r.UID), historyPrefix + r.UID + "/", registryPrefix + r.Name + "/"} {
+	for _, prefix := range []string{filesPrefix(r.UID), eventlog.Prefix(r.UID), registryPrefix + r.Name + "/"} {
 		names, err := g.storage.List(ctx, prefix)
 		if err != nil {
 			return fmt.Errorf("list files of job %s: %w", r.Name, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -165,7 +166,7 @@ func (j *master) endSaving(ctx context.Context, err error) {
 	s := j.saving
 	j.saving = nil
 	made := func(made *checkpoint.Savepoint) {
-		j.note(eventSavepoint, fmt.Sprintf("%s of checkpoint %d, %d bytes", made.Name, made.Checkpoint, made.Bytes()))
+		j.note(eventlog.Savepoint, fmt.Sprintf("%s of checkpoint %d, %d bytes", made.Name, made.Checkpoint, made.Bytes()))
 	}
 	if err == nil {
 		made(s.savepoint)
@@ -201,7 +202,7 @@ func (j *master) endSaving(ctx context.Context, err error) {
 		j.log.Warn("savepoint failed", "savepoint", s.savepoint.Name, "err", err)
 		s.answer(failed)
 		j.inbox.Put(func(context.Context) error { // when the master still runs
-			j.note(eventSavepointFailed, s.savepoint.Name+": "+err.Error())
+			j.note(eventlog.SavepointFailed, s.savepoint.Name+": "+err.Error())
 			return nil
 		})
 		return nil

@@ -15,9 +15,6 @@ const (
 	maxRangesBytes = 128
 )
 
-// TaskState is a state of a task's life (Flink's names).
-type TaskState string
-
 const (
 	TaskScheduled TaskState = "scheduled" // it waits for a slot
 	TaskDeploying TaskState = "deploying" // it restores
@@ -34,14 +31,6 @@ type TaskView struct {
 	Since       time.Time `json:"since"`
 	Cause       string    `json:"cause,omitempty"`
 	TaskManager string    `json:"taskManager,omitempty" doc:"where it is, or was"`
-}
-
-// TaskChange tells of tasks that came to one state together.
-type TaskChange struct {
-	Tasks       string    `json:"tasks" doc:"their numbers, such as 0-3,7"`
-	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
-	Time        time.Time `json:"time"`
-	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only those that have failed are named"`
 }
 
 // tellTasks follows the attempt from phase to phase. What changes goes with the next event, and has its time when that is noted already.

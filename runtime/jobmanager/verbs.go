@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
@@ -88,7 +89,7 @@ func (j *master) waits(w *wire.Waiting) {
 	}
 	j.waitingFor = w.For
 	if w.For != "" {
-		j.note(eventWaiting, w.For)
+		j.note(eventlog.Waiting, w.For)
 	}
 	j.log.Warn("job waits", "for", w.For)
 	if change := j.change; change.begun(j.record) && !change.swap {
@@ -254,7 +255,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 		if j.record.Desired != lifecycle.WantRunning {
 			return refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "restart it when it is there; weir jobs shows it")
 		}
-		j.note(eventRestart, "as asked")
+		j.note(eventlog.Restart, "as asked")
 		return j.restart(ctx)
 	})
 }

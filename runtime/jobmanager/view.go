@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
@@ -215,3 +216,14 @@ func upcoming(schedules []functions.Schedule, now time.Time) []ScheduleView {
 	}
 	return views
 }
+
+type (
+	// Event is one entry in a job's history.
+	Event = eventlog.Event
+	// Result holds the totals of an attempt that ended with a final checkpoint.
+	Result = eventlog.Result
+	// TaskState is the state of a task. The names are Flink's.
+	TaskState = eventlog.TaskState
+	// TaskChange describes tasks that entered a state together.
+	TaskChange = eventlog.TaskChange
+)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -71,7 +72,7 @@ func (j *master) warmAt(places []string) {
 		}
 	}
 	if len(w.readers) > 0 {
-		j.note(eventWarming, w.String())
+		j.note(eventlog.Warming, w.String())
 	}
 }
 

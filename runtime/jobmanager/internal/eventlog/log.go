@@ -1,4 +1,4 @@
-package jobmanager
+package eventlog
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -20,13 +21,15 @@ const (
 	// historyPrefix holds what has happened to jobs: history/<uid>/<claim>-<write>.
 	historyPrefix = "history/"
 	// historyRetry is the pause after a write that the storage did not take: events wait, and nobody waits for them.
-	historyRetry = 5 * time.Second
+	retryDelay = 5 * time.Second
 	// historyPatience is how long who reads events waits until the storage has them too.
-	historyPatience = time.Second
+	FlushTimeout = time.Second
+	// syncTimeout bounds Sync.
+	syncTimeout = 10 * time.Second
 	// maxHistoryFile bounds what is read back: JSON may make six bytes of one.
 	maxHistoryFile = 8 * maxHistoryBytes
 	// historyLooks is how often a file that is gone when it is opened is looked for again: its writer has replaced it.
-	historyLooks = 8
+	readAttempts = 8
 
 	historyFormat = 1
 	historyWord   = "weir-history" // of checkpoint.SealText
@@ -38,7 +41,7 @@ const (
 // The name of a file begins with the claim of its writer: the sequence of a record of the job that only this one JobManager could write
 // (see master.claim). Whoever claims the job goes on behind the newest file that is there, under a higher claim; so what a JobManager
 // that was replaced still writes lies below, and is never read.
-type history struct {
+type Log struct {
 	storage checkpoint.Storage
 	prefix  string
 	log     *slog.Logger
@@ -56,30 +59,34 @@ type history struct {
 	claim   uint64     // 0 while the job is not this JobManager's: nothing is written then
 	busy    bool       // the goroutine is there
 	failing bool       // its last try
-	over    bool       // the job is deleted
+	closed  bool       // the job is deleted
 	stop    context.CancelFunc
 	changed chan struct{} // closed, and made anew, with every change of the above
 }
 
-func newHistory(storage checkpoint.Storage, r *record, log *slog.Logger) *history {
-	return &history{storage: storage, prefix: historyPrefix + r.UID + "/", log: log, first: r.Discarded, changed: make(chan struct{})}
+// Prefix returns the storage prefix of a job's events.
+func Prefix(uid string) string { return historyPrefix + uid + "/" }
+
+// New returns the log of a job. If the storage has no events, the log starts with first.
+func New(storage checkpoint.Storage, uid string, first []Event, log *slog.Logger) *Log {
+	return &Log{storage: storage, prefix: Prefix(uid), log: log, first: first, changed: make(chan struct{})}
 }
 
 // change runs do under the lock, and tells who waits.
-func (h *history) change(do func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (l *Log) change(do func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	do()
-	close(h.changed)
-	h.changed = make(chan struct{})
+	close(l.changed)
+	l.changed = make(chan struct{})
 }
 
 // wait returns when is, which is called under the lock, says so; or when ctx ends, or over is closed.
-func (h *history) wait(ctx context.Context, over <-chan struct{}, is func() bool) {
+func (l *Log) wait(ctx context.Context, over <-chan struct{}, is func() bool) {
 	for {
-		h.mu.Lock()
-		done, changed := is(), h.changed
-		h.mu.Unlock()
+		l.mu.Lock()
+		done, changed := is(), l.changed
+		l.mu.Unlock()
 		if done {
 			return
 		}
@@ -94,102 +101,102 @@ func (h *history) wait(ctx context.Context, over <-chan struct{}, is func() bool
 }
 
 // read waits for a moment until what the storage had is known.
-func (h *history) read(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+func (l *Log) AwaitLoaded(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, FlushTimeout)
 	defer cancel()
-	h.wait(ctx, nil, func() bool { return h.failing || h.loaded })
+	l.wait(ctx, nil, func() bool { return l.failing || l.loaded })
 }
 
 // flush waits for a moment until the storage has everything that it is to have, or is known not to take it.
-func (h *history) flush(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+func (l *Log) Flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, FlushTimeout)
 	defer cancel()
-	h.wait(ctx, nil, func() bool { return h.failing || h.loaded && !h.busy })
+	l.wait(ctx, nil, func() bool { return l.failing || l.loaded && !l.busy })
 }
 
 // stored waits until the storage has every event that there is by now, and says whether it does.
-func (h *history) stored(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, readLimit)
+func (l *Log) Sync(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	h.wait(ctx, nil, func() bool { return h.loaded || h.failing || h.over }) // before, events have other numbers
-	h.mu.Lock()
-	last := lastNumber(h.events)
-	h.mu.Unlock()
+	l.wait(ctx, nil, func() bool { return l.loaded || l.failing || l.closed }) // before, events have other numbers
+	l.mu.Lock()
+	last := lastNumber(l.events)
+	l.mu.Unlock()
 	has := false
-	h.wait(ctx, nil, func() bool { has = h.loaded && h.saved >= last; return has || h.failing || h.over })
+	l.wait(ctx, nil, func() bool { has = l.loaded && l.saved >= last; return has || l.failing || l.closed })
 	return has
 }
 
 // add appends events, which the storage gets as long as the job is this JobManager's.
-func (h *history) add(events []Event, claim uint64) {
-	h.change(func() {
+func (l *Log) Append(events []Event, claim uint64) {
+	l.change(func() {
 		for _, e := range events {
-			h.events = extend(h.events, e)
+			l.events = extend(l.events, e)
 		}
-		h.claim = claim
+		l.claim = claim
 	})
 }
 
 // keep has the storage brought up to date in background, if there is anything to do.
-func (h *history) keep(ctx context.Context, background *errgroup.Group) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.busy || !h.due() {
+func (l *Log) Persist(ctx context.Context, background *errgroup.Group) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.busy || !l.due() {
 		return
 	}
-	ctx, h.stop = context.WithCancel(ctx)
-	h.busy = true
-	background.Go(func() error { h.run(ctx); return nil })
+	ctx, l.stop = context.WithCancel(ctx)
+	l.busy = true
+	background.Go(func() error { l.run(ctx); return nil })
 }
 
-func (h *history) due() bool {
-	return !h.over && (!h.loaded || h.claim > 0 && lastNumber(h.events) > h.saved)
+func (l *Log) due() bool {
+	return !l.closed && (!l.loaded || l.claim > 0 && lastNumber(l.events) > l.saved)
 }
 
 // run reads and writes until there is nothing left to do. Nobody waits for it but readers of events, for a moment.
-func (h *history) run(ctx context.Context) {
-	defer h.stop()
+func (l *Log) run(ctx context.Context) {
+	defer l.stop()
 	for more := true; more; {
-		err := h.step(ctx)
-		if err != nil && ctx.Err() == nil && !h.failing { // only this goroutine sets it
-			h.log.Warn("events are not in the storage yet", "err", err, "retry", historyRetry)
+		err := l.step(ctx)
+		if err != nil && ctx.Err() == nil && !l.failing { // only this goroutine sets it
+			l.log.Warn("events are not in the storage yet", "err", err, "retry", retryDelay)
 		}
-		h.change(func() { h.failing = err != nil })
+		l.change(func() { l.failing = err != nil })
 		if err != nil {
 			select {
 			case <-ctx.Done():
-			case <-time.After(historyRetry):
+			case <-time.After(retryDelay):
 			}
 		}
-		h.change(func() {
-			more = ctx.Err() == nil && h.due()
-			h.busy = more
+		l.change(func() {
+			more = ctx.Err() == nil && l.due()
+			l.busy = more
 		})
 	}
 }
 
 // step looks at what the storage has when the job has been claimed since the last look, and writes what it lacks.
-func (h *history) step(ctx context.Context) error {
-	h.mu.Lock()
-	claim, look := h.claim, !h.loaded || h.claim > h.under
-	h.mu.Unlock()
-	if look {
-		if err := h.look(ctx); err != nil {
+func (l *Log) step(ctx context.Context) error {
+	l.mu.Lock()
+	claim, reload := l.claim, !l.loaded || l.claim > l.under
+	l.mu.Unlock()
+	if reload {
+		if err := l.reload(ctx); err != nil {
 			return err
 		}
-		if claim > h.under {
-			h.under, h.writes = claim, 0
+		if claim > l.under {
+			l.under, l.writes = claim, 0
 		}
 	}
-	h.mu.Lock()
-	events, due := slices.Clone(h.events), h.due() && h.claim == claim
-	h.mu.Unlock()
+	l.mu.Lock()
+	events, due := slices.Clone(l.events), l.due() && l.claim == claim
+	l.mu.Unlock()
 	if !due {
 		return nil
 	}
-	h.writes++
-	name := fmt.Sprintf("%s%016d-%016d", h.prefix, claim, h.writes)
-	err := h.storage.Create(ctx, name, func(w io.Writer) error {
+	l.writes++
+	name := fmt.Sprintf("%s%016d-%016d", l.prefix, claim, l.writes)
+	err := l.storage.Create(ctx, name, func(w io.Writer) error {
 		_, err := w.Write(encodeHistory(events))
 		return err
 	})
@@ -199,58 +206,58 @@ func (h *history) step(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("write events: %w", err)
 	}
-	h.change(func() { h.saved = lastNumber(events) })
-	for _, old := range h.files {
+	l.change(func() { l.saved = lastNumber(events) })
+	for _, old := range l.files {
 		if old < name { // a later one is of who has the job by now
-			_ = h.storage.Delete(ctx, old) // one that stays is passed over, and goes with the job
+			_ = l.storage.Delete(ctx, old) // one that stays is passed over, and goes with the job
 		}
 	}
-	h.files = []string{name}
+	l.files = []string{name}
 	return nil
 }
 
 // look reads the newest file, and puts behind it what this JobManager has noted and not written.
-func (h *history) look(ctx context.Context) error {
-	found, names, err := h.newest(ctx)
+func (l *Log) reload(ctx context.Context) error {
+	found, names, err := l.newest(ctx)
 	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) { // no job ends for that
-		h.log.Warn("the events of the job cannot be read, and begin anew", "file", names[len(names)-1], "err", err)
+		l.log.Warn("the events of the job cannot be read, and begin anew", "file", names[len(names)-1], "err", err)
 		err = nil
 	}
 	if err != nil {
 		return fmt.Errorf("read events: %w", err)
 	}
-	h.files = names
-	h.change(func() {
+	l.files = names
+	l.change(func() {
 		saved, attempt := lastNumber(found), uint64(0)
 		if saved > 0 {
 			attempt = found[len(found)-1].Attempt
-		} else if !h.loaded {
-			for _, e := range h.first {
+		} else if !l.loaded {
+			for _, e := range l.first {
 				found = extend(found, e)
 			}
 		}
-		if h.loaded = true; len(found) == 0 {
+		if l.loaded = true; len(found) == 0 {
 			return
 		}
-		for _, e := range h.events {
-			if e.Number > h.saved && e.Attempt >= attempt { // an earlier one was noted before others went on
+		for _, e := range l.events {
+			if e.Number > l.saved && e.Attempt >= attempt { // an earlier one was noted before others went on
 				found = extend(found, e)
 			}
 		}
-		h.events, h.saved = found, saved
+		l.events, l.saved = found, saved
 	})
 	return nil
 }
 
 // newest reads the newest file, and lists all.
-func (h *history) newest(ctx context.Context) (events []Event, names []string, err error) {
-	for range historyLooks {
-		names, err = h.storage.List(ctx, h.prefix)
+func (l *Log) newest(ctx context.Context) (events []Event, names []string, err error) {
+	for range readAttempts {
+		names, err = l.storage.List(ctx, l.prefix)
 		if err != nil || len(names) == 0 {
 			return nil, nil, err
 		}
 		var body []byte
-		if body, err = readWhole(ctx, h.storage, names[len(names)-1], maxHistoryFile); err == nil {
+		if body, err = smallfile.Read(ctx, l.storage, names[len(names)-1], maxHistoryFile); err == nil {
 			events, err = decodeHistory(body)
 		}
 		if !errors.Is(err, checkpoint.ErrNotExist) {
@@ -261,14 +268,14 @@ func (h *history) newest(ctx context.Context) (events []Event, names []string, e
 }
 
 // end stops writing, for good: the files are about to be deleted.
-func (h *history) end(ctx context.Context) {
-	h.change(func() {
-		h.over = true
-		if h.busy {
-			h.stop()
+func (l *Log) Close(ctx context.Context) {
+	l.change(func() {
+		l.closed = true
+		if l.busy {
+			l.stop()
 		}
 	})
-	h.wait(ctx, nil, func() bool { return !h.busy })
+	l.wait(ctx, nil, func() bool { return !l.busy })
 }
 
 // encodeHistory is the bytes of a file: JSON in one line, and one that says format, length and CRC32C.
@@ -290,4 +297,27 @@ func decodeHistory(b []byte) (events []Event, err error) {
 		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
 	}
 	return events, nil
+}
+
+// Await blocks until there is an event with a number above after, the log is closed, ctx ends or
+// cancel is closed.
+func (l *Log) Await(ctx context.Context, cancel <-chan struct{}, after uint64) {
+	l.wait(ctx, cancel, func() bool { return l.closed || lastNumber(l.events) > after })
+}
+
+// After returns the events with higher numbers, oldest first. ok is false if the log is closed.
+func (l *Log) After(number uint64) (events []Event, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(append([]Event{}, l.events...), func(e Event) bool { return e.Number <= number }), !l.closed
+}
+
+// LastTransition returns the event that led to the current state, or the zero Event if unknown.
+func (l *Log) LastTransition() Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.loaded || len(l.events) == 0 {
+		return Event{}
+	}
+	return l.events[stateSince(l.events)]
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package eventlog
 
 import (
 	"context"
@@ -15,22 +15,23 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // chronicler is one JobManager's part in the history of a job.
 type chronicler struct {
-	*history
+	*Log
 	background errgroup.Group
 	ctx        context.Context
 	end        context.CancelFunc
 }
 
 func chronicles(t *testing.T, storage checkpoint.Storage) *chronicler {
-	c := &chronicler{history: newHistory(storage, &record{UID: "ab12"}, slog.New(slog.NewTextHandler(t.Output(), nil)))}
+	c := &chronicler{Log: New(storage, "ab12", nil, slog.New(slog.NewTextHandler(t.Output(), nil)))}
 	c.ctx, c.end = context.WithCancel(t.Context())
 	t.Cleanup(c.kill)
-	c.keep(c.ctx, &c.background)
+	c.Persist(c.ctx, &c.background)
 	return c
 }
 
@@ -38,13 +39,13 @@ func (c *chronicler) kill() { c.end(); _ = c.background.Wait() }
 
 // note notes an event of an attempt under a claim.
 func (c *chronicler) note(claim, attempt uint64, detail string) {
-	c.add([]Event{{Time: time.Now(), State: Running, Kind: eventSavepoint, Attempt: attempt, Detail: detail}}, claim)
-	c.keep(c.ctx, &c.background)
+	c.Append([]Event{{Time: time.Now(), State: lifecycle.Running, Kind: Savepoint, Attempt: attempt, Detail: detail}}, claim)
+	c.Persist(c.ctx, &c.background)
 }
 
 // told is what the history says, once it is settled.
 func (c *chronicler) told() string {
-	c.flush(c.ctx)
+	c.Flush(c.ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var b strings.Builder
@@ -109,12 +110,12 @@ func TestEventsThatTheStorageRefusesWaitAndNobodyWaitsForThem(t *testing.T) {
 				c := chronicles(t, storage)
 				c.note(2, 1, "b")
 				began := time.Now()
-				if got := c.told(); !strings.HasSuffix(got, "b") || time.Since(began) > historyPatience {
+				if got := c.told(); !strings.HasSuffix(got, "b") || time.Since(began) > FlushTimeout {
 					t.Errorf("after %v: %q", time.Since(began), got)
 				}
 				c.note(2, 1, "c")
 				refuses.Store(false)
-				time.Sleep(2 * historyRetry)
+				time.Sleep(2 * retryDelay)
 				expectTold(t, c, "1a 2b 3c")
 				c.kill()
 				expectTold(t, chronicles(t, storage), "1a 2b 3c")
@@ -134,7 +135,7 @@ func TestAStorageThatHangsHoldsUpAReaderForAMoment(t *testing.T) {
 		c.note(2, 1, "a")
 		began := time.Now()
 		expectTold(t, c, "1a")
-		if took := time.Since(began); took != historyPatience {
+		if took := time.Since(began); took != FlushTimeout {
 			t.Errorf("after %v", took)
 		}
 	})
@@ -142,24 +143,24 @@ func TestAStorageThatHangsHoldsUpAReaderForAMoment(t *testing.T) {
 
 func TestTheOldestEventsGoAndTheFirstFailureStays(t *testing.T) {
 	var events []Event
-	add := func(kind string, state JobState, detail string) {
+	add := func(kind string, state lifecycle.JobState, detail string) {
 		events = extend(events, Event{Kind: kind, State: state, Detail: detail})
 	}
-	add(eventFailed, Failing, "of the version before")
-	add(eventDeployed, Created, "version 2")
-	add(string(Running), Running, "")
+	add(Failed, lifecycle.Failing, "of the version before")
+	add(Deployed, lifecycle.Created, "version 2")
+	add(string(lifecycle.Running), lifecycle.Running, "")
 	for i := range 2 * keptEvents {
-		add(eventFailed, Failing, fmt.Sprintf("cause %d", i))
-		add(string(Running), Running, "")
+		add(Failed, lifecycle.Failing, fmt.Sprintf("cause %d", i))
+		add(string(lifecycle.Running), lifecycle.Running, "")
 	}
 	if len(events) != keptEvents || events[0].Detail != "cause 0" || events[1].Number != lastNumber(events)-keptEvents+2 {
 		t.Errorf("%d events: %+v, %+v", len(events), events[0], events[1])
 	}
 	long := strings.Repeat("x", maxDetailBytes)
 	for i := range keptEvents {
-		add(eventCheckpointFailed, Running, fmt.Sprint(i, long))
+		add(CheckpointFailed, lifecycle.Running, fmt.Sprint(i, long))
 	}
-	if events[0].Detail != "cause 0" || events[1].Kind != string(Running) || len(encodeHistory(events)) > maxHistoryBytes {
+	if events[0].Detail != "cause 0" || events[1].Kind != string(lifecycle.Running) || len(encodeHistory(events)) > maxHistoryBytes {
 		t.Errorf("%d events in %d bytes: %+v, %+v", len(events), len(encodeHistory(events)), events[0], events[1])
 	}
 }
@@ -167,8 +168,8 @@ func TestTheOldestEventsGoAndTheFirstFailureStays(t *testing.T) {
 func chronicled() []Event {
 	at := time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC)
 	return []Event{
-		{Number: 4, Time: at, State: Failing, Kind: eventFailed, Attempt: 3, Version: 2, Detail: "taskmanager tm2 is lost"},
-		{Number: 9, Time: at.Add(time.Hour), State: Finished, Kind: string(Finished), Attempt: 5, Version: 2, Detail: "checkpoint 41 is the last", Result: &Result{In: 7, Keys: 2}},
+		{Number: 4, Time: at, State: lifecycle.Failing, Kind: Failed, Attempt: 3, Version: 2, Detail: "taskmanager tm2 is lost"},
+		{Number: 9, Time: at.Add(time.Hour), State: lifecycle.Finished, Kind: string(lifecycle.Finished), Attempt: 5, Version: 2, Detail: "checkpoint 41 is the last", Result: &Result{In: 7, Keys: 2}},
 	}
 }
 
@@ -219,7 +220,7 @@ func TestOutputThatWasDroppedBeforeThereWasAHistoryIsTold(t *testing.T) {
 
 func droppedBefore(t *testing.T) {
 	storage := &checkpoint.MemoryStorage{}
-	c := &chronicler{history: newHistory(storage, &record{UID: "ab12", Discarded: []Event{{Kind: outputDiscarded, Detail: "x"}, {Kind: outputDiscarded, Detail: "y"}}}, slog.New(slog.DiscardHandler))}
+	c := &chronicler{Log: New(storage, "ab12", []Event{{Kind: OutputDiscarded, Detail: "x"}, {Kind: OutputDiscarded, Detail: "y"}}, slog.New(slog.DiscardHandler))}
 	c.ctx, c.end = context.WithCancel(t.Context())
 	t.Cleanup(c.kill)
 	c.note(1, 1, "a")

@@ -1,0 +1,170 @@
+// Package eventlog keeps the bounded history of a job's events in the checkpoint storage. Events are
+// written in the background, so a slow or failing storage never delays the job.
+package eventlog
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+)
+
+const (
+	// keptEvents is how many events a job keeps: years of a quiet one, the last sixty attempts of one that fails over and over.
+	keptEvents = 300
+	// maxHistoryBytes bounds them together, since each event costs the storage a file with all of them.
+	maxHistoryBytes = 128 << 10
+	// maxDetailBytes bounds what one event says: errors may quote what somebody has sent.
+	maxDetailBytes = 4 << 10
+	// eventBytes is what an event takes beside its detail, about.
+	eventBytes = 200
+	// taskChangeBytes is what a change of tasks takes beside their numbers and their TaskManager, about.
+	taskChangeBytes = 90
+)
+
+// Event kinds. An event that only reports a new job state has the state's name as its kind.
+const (
+	Deployed         = "deployed" // a version
+	Scaled           = "scaled"   // a version that differs in its parallelism only
+	RolledBack       = "rolled-back"
+	TakenBack        = "taken-back" // a version that did not run
+	Resumed          = "resumed"    // by somebody
+	Restart          = "restart"    // likewise
+	Waiting          = "waiting"    // for slots, or for a broker
+	Starting         = "starting"   // slots are there, and tasks restore
+	Restored         = "restored"
+	Failed           = "failed" // the attempt
+	GaveUp           = "gave-up"
+	Overtaken        = "overtaken" // another JobManager has written, and the job is read again
+	Drained          = "drained"   // its JobManager ends
+	Moving           = "moving"
+	Warming          = "warming" // TaskManagers read what is to come to them
+	TakenOver        = "taken-over"
+	NotTakenOver     = "not-taken-over"
+	CheckpointFailed = "checkpoint-failed"
+	Savepoint        = "savepoint"
+	SavepointFailed  = "savepoint-failed"
+	StateSet         = "state-set"
+	StateDeleted     = "state-deleted"
+	StateDropped     = "state-dropped"
+	StateMigrated    = "state-migrated"
+	OutputDiscarded  = "output-discarded"
+)
+
+// Event is one entry in a job's history.
+type Event struct {
+	Number  uint64             `json:"number" doc:"one higher with each event of the job"`
+	Time    time.Time          `json:"time"`
+	State   lifecycle.JobState `json:"state" doc:"of the job from here on"`
+	Kind    string             `json:"kind" doc:"what has happened: docs/events.md lists them"`
+	Attempt uint64             `json:"attempt" doc:"0 before the first one"`
+	Version int                `json:"version"`
+	Detail  string             `json:"detail" doc:"the cause, or what else there is to know, in one line"`
+	Result  *Result            `json:"result,omitempty"`
+
+	Tasks []TaskChange `json:"tasks,omitempty" doc:"how states of tasks have changed with it, or since the event before; the oldest first"`
+}
+
+// bytes estimates the encoded size of the event.
+func (e *Event) bytes() int {
+	size := eventBytes + len(e.Detail)
+	for _, c := range e.Tasks {
+		size += taskChangeBytes + len(c.Tasks) + len(c.TaskManager)
+	}
+	return size
+}
+
+// Result holds the totals of an attempt that ended with a final checkpoint.
+type Result struct {
+	In          uint64 `json:"in" doc:"messages taken from ingresses"`
+	Out         uint64 `json:"out" doc:"egress records published"`
+	Invocations uint64 `json:"invocations"`
+	Fuel        uint64 `json:"fuel"`
+	DeadLetters uint64 `json:"deadLetters"`
+	Keys        int64  `json:"keys"`
+	StateBytes  int64  `json:"stateBytes"`
+}
+
+// TaskState is the state of a task. The names are Flink's.
+type TaskState string
+
+// TaskChange describes tasks that entered a state together.
+type TaskChange struct {
+	Tasks       string    `json:"tasks" doc:"their numbers, such as 0-3,7"`
+	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
+	Time        time.Time `json:"time"`
+	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only those that have failed are named"`
+}
+
+// Detail makes text fit for Event.Detail: one line of bounded length.
+func Detail(text string) string {
+	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
+	if len(text) > maxDetailBytes {
+		text = strings.ToValidUTF8(text[:maxDetailBytes], "") + "…"
+	}
+	return text
+}
+
+// extend appends e unless it repeats the last event, and evicts old events to stay within the
+// limits. It may modify events.
+func extend(events []Event, e Event) []Event {
+	if n := len(events); n > 0 {
+		last := &events[n-1]
+		counts := e.Kind == StateSet || e.Kind == StateDeleted || len(e.Tasks) > 0
+		if e.State == last.State && !counts && (e.Kind == string(e.State) || e.Kind == last.Kind && e.Detail == last.Detail) {
+			return events
+		}
+		e.Attempt = max(e.Attempt, last.Attempt) // one whose beginning was in doubt may never have been
+	}
+	e.Number = lastNumber(events) + 1
+	events = append(events, e)
+	size := 0
+	for i := range events {
+		size += events[i].bytes()
+	}
+	for len(events) > keptEvents || size > maxHistoryBytes {
+		at := oldest(events)
+		size -= events[at].bytes()
+		events = slices.Delete(events, at, at+1)
+	}
+	return events
+}
+
+// oldest returns the index of the next event to evict. Two events are always kept: the one that led
+// to the current state, and the first failure since the last deploy or resume, which is often the
+// root cause.
+func oldest(events []Event) int {
+	state, failure := stateSince(events), -1
+	for i := range events {
+		switch events[i].Kind {
+		case Deployed, Scaled, RolledBack, Resumed, Restart:
+			failure = -1
+		case Failed:
+			if failure < 0 {
+				failure = i
+			}
+		}
+	}
+	at := 0
+	for at == state || at == failure {
+		at++
+	}
+	return at
+}
+
+// stateSince returns the index of the event that led to the current state.
+func stateSince(events []Event) int {
+	at := len(events) - 1
+	for at > 0 && events[at-1].State == events[at].State {
+		at--
+	}
+	return at
+}
+
+func lastNumber(events []Event) uint64 {
+	if len(events) == 0 {
+		return 0
+	}
+	return events[len(events)-1].Number
+}

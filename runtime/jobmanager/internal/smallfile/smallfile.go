@@ -1,0 +1,25 @@
+// Package smallfile reads the JobManager's metadata files, which fit in memory.
+package smallfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Read returns the first limit bytes of a file. A longer file then fails its checksum.
+func Read(ctx context.Context, storage checkpoint.Storage, name string, limit int64) ([]byte, error) {
+	file, err := storage.Open(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", name, err)
+	}
+	defer file.Close()
+	body := make([]byte, min(file.Size(), limit))
+	if _, err := file.ReadAt(body, 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return body, nil
+}
