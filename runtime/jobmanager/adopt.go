@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -126,7 +127,7 @@ func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
 		j.claimedBy = 0
-		j.manifests = checkpoint.OpenLog(j.manager.config.Storage, filesPrefix(j.record.UID))
+		j.manifests = checkpoint.OpenLog(j.manager.config.Storage, registry.FilesPrefix(j.record.UID))
 		latest, unread := j.manifests.Latest(ctx)
 		if unread != nil {
 			return unread

@@ -13,13 +13,14 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // change is a deployment, or another wish of a user, that is under way: who asked waits for done.
 type change struct {
 	version  int // that is to run
-	next     *deployedVersion
+	next     *registry.Version
 	previous int
 	swap     bool            // modules are swapped at a barrier; otherwise the job restarts
 	question uint64          // that was asked before anything of the running version ends
@@ -27,18 +28,18 @@ type change struct {
 	places   []string        // where its tasks are to come, once that is known
 	equipped bool            // TaskManagers were asked for what tasks need there
 	asked    time.Time
-	release  func()    // gives back what is kept of the quota for it; nil of a job's first version
-	kept     bool      // slots may be kept for the version beside those of the attempt
-	doubtful uint64    // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
-	late     time.Time // when a term first ended with its version as the current one
-	before   record    // until the version became the current one
-	failed   string    // why the job was down then, of one that had given up
+	release  func()          // gives back what is kept of the quota for it; nil of a job's first version
+	kept     bool            // slots may be kept for the version beside those of the attempt
+	doubtful uint64          // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
+	late     time.Time       // when a term first ended with its version as the current one
+	before   registry.Record // until the version became the current one
+	failed   string          // why the job was down then, of one that had given up
 	view     func(checkpoint uint64, restarted bool) DeployedView
 	done     chan<- changed
 }
 
 // begun says that its version is the current one: until then the one before runs, and what the job does is no answer.
-func (c *change) begun(r *record) bool { return c != nil && r.Current == c.version }
+func (c *change) begun(r *registry.Record) bool { return c != nil && r.Current == c.version }
 
 type changed struct {
 	view   DeployedView
@@ -75,14 +76,14 @@ func (j *master) finishChange(view DeployedView, err error) {
 }
 
 // remember makes a version the current one in the record; it survives a crash from here on.
-func (j *master) remember(ctx context.Context, next *deployedVersion) error {
+func (j *master) remember(ctx context.Context, next *registry.Version) error {
 	before, failed := *j.record, ""
 	if j.state == Failed {
 		failed = j.lastError
 	}
 	r := before
 	kind, detail := deployment(&r, next)
-	r.activate(next)
+	r.Activate(next)
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (j *master) remember(ctx context.Context, next *deployedVersion) error {
 }
 
 // doubt notes that a manifest may have been written that has the first checkpoint of a version.
-func (c *change) doubt(r *record, m *checkpoint.Manifest) {
+func (c *change) doubt(r *registry.Record, m *checkpoint.Manifest) {
 	if c.begun(r) && m.Epoch {
 		c.doubtful = m.Number
 	}
@@ -136,7 +137,7 @@ func (j *master) takeBack(ctx context.Context, cause error) error {
 		return err
 	}
 	r := *j.record
-	r.revert(&c.before)
+	r.Revert(&c.before)
 	r.Refused = j.refusedRecord // the refused record may have been published by now
 	if err := j.save(ctx, &r); err != nil {
 		return err
@@ -236,10 +237,10 @@ func (j *master) repeated() *checkpoint.Manifest {
 }
 
 // deployment words an event of a version that becomes the current one.
-func deployment(r *record, next *deployedVersion) (kind, detail string) {
-	before := r.version(r.Current)
+func deployment(r *registry.Record, next *registry.Version) (kind, detail string) {
+	before := r.Version(r.Current)
 	detail = fmt.Sprintf("version %d in place of %d", next.Number, before.Number)
-	if r.version(next.Number) != nil {
+	if r.Version(next.Number) != nil {
 		return eventlog.RolledBack, detail
 	}
 	if next.Job.Parallelism == before.Job.Parallelism {
@@ -263,7 +264,7 @@ func (j *master) resume(ctx context.Context) error {
 	defer release()
 	r := *j.record
 	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.diverting, false
-	r.reinstate()
+	r.Reinstate()
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}

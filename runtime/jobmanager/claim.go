@@ -8,19 +8,20 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // save makes r the job's record. One that does not lead any more writes nothing above a record in doubt: the one that does may have acted
 // on that.
-func (j *master) save(ctx context.Context, r *record) error {
+func (j *master) save(ctx context.Context, r *registry.Record) error {
 	if j.doubted {
 		if err := j.manager.leading(ctx); err != nil {
 			return err
 		}
 	}
 	deletes := r.Deleted
-	if err := j.manager.registry.save(ctx, r); err != nil {
+	if err := j.manager.registry.Save(ctx, r); err != nil {
 		j.claimed, j.doubted = false, !errors.Is(err, checkpoint.ErrExists)
 		if j.doubted { // it may be there, though who asked is told that it failed: the next claim writes what is wanted above it
 			j.schedule(time.Now().Add(slotRetry))
@@ -79,7 +80,7 @@ func (j *master) outrun(ctx context.Context, err error) error {
 			return fmt.Errorf("this JobManager does not lead any more: %w", err)
 		}
 	}
-	newest, unread := j.manager.registry.newest(ctx, j.name)
+	newest, unread := j.manager.registry.Newest(ctx, j.name)
 	if unread != nil {
 		return unread
 	}
@@ -120,7 +121,7 @@ func (j *master) confirmClaim(ctx context.Context) error {
 	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
 		return nil
 	}
-	newest, err := j.manager.registry.fresh(ctx, j.name)
+	newest, err := j.manager.registry.Refresh(ctx, j.name)
 	if err == nil && (newest == nil || newest.UID != j.record.UID || newest.Sequence > j.record.Sequence) {
 		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, j.name)
 	}

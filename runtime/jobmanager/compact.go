@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -81,7 +82,7 @@ func (j *master) folded() uint64 {
 
 // borrows says that state is in files of the savepoint that the job was started from: a fold makes it the job's own.
 func (j *master) borrows() bool {
-	own := filesPrefix(j.record.UID)
+	own := registry.FilesPrefix(j.record.UID)
 	return slices.ContainsFunc(j.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
 }
 
@@ -92,7 +93,7 @@ func (j *master) ask(deltas []checkpoint.FileRef, merge bool) *compaction {
 	}
 	c := &compaction{
 		deltas: slices.Clone(deltas), merge: merge, started: j.manifest.Number,
-		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", filesPrefix(j.record.UID), j.term, j.attempt.Attempt, j.manifest.Number, kind),
+		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt, j.manifest.Number, kind),
 	}
 	for _, w := range slices.Sorted(maps.Keys(j.workers))[:1] {
 		j.manager.endpoint.Send(w, &wire.Fold{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -73,7 +74,7 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &master{
-			manager: &Manager{endpoint: wire.NewNetwork().Join("jobmanager")}, record: &record{}, log: slog.New(slog.DiscardHandler),
+			manager: &Manager{endpoint: wire.NewNetwork().Join("jobmanager")}, record: &registry.Record{}, log: slog.New(slog.DiscardHandler),
 			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}, workers: map[string][]int{"taskmanager": nil},
 		}
 		var folds, joins []int
@@ -105,7 +106,7 @@ func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 		network := wire.NewNetwork()
 		folds := network.Join("taskmanager")
 		j := &master{
-			manager: &Manager{endpoint: network.Join("jobmanager")}, record: &record{}, workers: map[string][]int{"taskmanager": nil},
+			manager: &Manager{endpoint: network.Join("jobmanager")}, record: &registry.Record{}, workers: map[string][]int{"taskmanager": nil},
 			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))},
 		}
 		j.compact()

@@ -114,7 +114,7 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	if err != nil || r == nil {
 		return view, err
 	}
-	view.Schedules = upcoming(r.version(r.Current).Job.Schedules, time.Now())
+	view.Schedules = upcoming(r.Version(r.Current).Job.Schedules, time.Now())
 	return view, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -90,7 +91,7 @@ func (j *master) bury(ctx context.Context) {
 	for place := range j.places {
 		j.manager.endpoint.Send(place, &wire.Forget{Job: j.record.UID})
 	}
-	err := j.manager.registry.remove(ctx, j.record)
+	err := j.manager.registry.Remove(ctx, j.record)
 	if err != nil {
 		j.log.Warn("files of a deleted job stay for now", "err", err)
 	}
@@ -105,7 +106,7 @@ const tombstoneSweep = time.Hour
 
 // removal is a job that was deleted.
 type removal struct {
-	record *record
+	record *registry.Record
 	files  bool // are removed, but for its tombstone
 	state  bool // is forgotten, where backends keep it outside of Weir
 }
@@ -132,9 +133,9 @@ func (m *Manager) sweepRemoved(ctx context.Context) {
 				errState = m.config.Forget(ctx, r.record.UID)
 			}
 			r.state = errState == nil
-			old := r.state && time.Since(r.record.DeletedAt) >= keptTombstone
+			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention
 			if !r.files || old {
-				errFiles = m.registry.remove(ctx, r.record)
+				errFiles = m.registry.Remove(ctx, r.record)
 				r.files = errFiles == nil
 			}
 			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {

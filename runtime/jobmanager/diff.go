@@ -46,7 +46,7 @@ func (m *Manager) diff(ctx context.Context, name, from, to string, yield func(Va
 	}
 	var differs func(*checkpoint.Difference) bool
 	if yield != nil {
-		types, err := ask1(ctx, j, func() (map[functions.StateKey]string, error) { return j.stateTypes(), nil })
+		types, err := ask1(ctx, j, func() (map[functions.StateKey]string, error) { return j.record.StateTypes(), nil })
 		if err != nil {
 			return CheckpointDiff{}, err
 		}
@@ -111,34 +111,4 @@ func valueDiff(d *checkpoint.Difference, state functions.StateKey, kind string, 
 		v.After = readable(kind, d.After)
 	}
 	return v, true
-}
-
-// stateTypes are the types of all states. Jobs of an older release have them in what their kept versions declare, or those of the savepoint that they were started
-// from.
-func (j *master) stateTypes() map[functions.StateKey]string {
-	types := map[functions.StateKey]string{}
-	add := func(job *functions.Job) {
-		for i := range job.Modules {
-			for _, f := range job.Modules[i].Description.Functions {
-				for _, s := range f.States {
-					types[functions.StateKey{Function: s.Owner(f.Type), State: s.Name}] = s.Type
-				}
-			}
-		}
-	}
-	if j.record.From != nil {
-		for i := range j.record.From.Versions {
-			add(&j.record.From.Versions[i])
-		}
-	}
-	for i := range j.record.Versions {
-		add(&j.record.Versions[i].Job)
-	}
-	latest := &j.record.Versions[len(j.record.Versions)-1].Dictionary
-	for i, kind := range latest.Types {
-		if kind != "" {
-			types[latest.States[i]] = kind
-		}
-	}
-	return types
 }

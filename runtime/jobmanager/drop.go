@@ -102,7 +102,7 @@ func (j *master) forget(ctx context.Context, state functions.StateKey, by string
 	}
 	r := *j.record
 	latest := r.Versions[len(r.Versions)-1].Dictionary
-	if r.version(r.Current).Job.Declares(state) {
+	if r.Version(r.Current).Job.Declares(state) {
 		return latest.Dropped(state), refusal(http.StatusConflict, "state-in-use", "the state is in use", fmt.Sprintf(
 			"version %d declares state %q of %s; deploy one without it first", r.Current, state.State, state.Function)), nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 const (
@@ -166,7 +167,7 @@ func (j *master) sweep(ctx context.Context) {
 // attempt's, namesInUse knows those that a manifest may name yet; its segments are no matter of this, as all of them may be. What has a
 // later term or attempt is of the next leader's tasks, if this one was replaced and does not know.
 func (j *master) leftBehind() func(name string) bool {
-	own, term, attempt := filesPrefix(j.record.UID), j.term, j.attempt.Attempt
+	own, term, attempt := registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt
 	return func(name string) bool {
 		for _, directory := range []string{"data/", "base/"} {
 			if of, by, ok := makerOf(name, own+directory); ok {
@@ -181,9 +182,9 @@ func (j *master) leftBehind() func(name string) bool {
 // manifest. They carry term and attempt in their names. Of an attempt that began under another leader its segments are kept too,
 // which no manifest may name yet, until the attempt ends.
 func (j *master) namesInUse() func(name string) bool {
-	data := fmt.Sprintf("%sdata/%d-%d-", filesPrefix(j.record.UID), j.term, j.attempt.Attempt)
-	base := fmt.Sprintf("%sbase/%d-%d-", filesPrefix(j.record.UID), j.term, j.attempt.Attempt)
-	spill, term, attempt := filesPrefix(j.record.UID)+"spill/", j.term, j.attempt.Attempt
+	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt)
+	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt)
+	spill, term, attempt := registry.FilesPrefix(j.record.UID)+"spill/", j.term, j.attempt.Attempt
 	oldest := j.manifest.Number // folds and joins from here on may be under way
 	for _, c := range []*compaction{j.fold, j.join} {
 		if c != nil {

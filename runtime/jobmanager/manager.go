@@ -22,7 +22,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -72,7 +72,7 @@ type Letter struct {
 type Manager struct {
 	config      Config
 	endpoint    *wire.Endpoint
-	registry    registry
+	registry    *registry.Registry
 	background  errgroup.Group // sweeps
 	instruments *instruments   // nil without a Meter
 	calls       *calls
@@ -90,11 +90,11 @@ type Manager struct {
 	masters    map[string]*master
 	byUID      map[string]*master
 	owners     owners
-	proposal   map[string][]ownedFunction // jobs that somebody waits for a deployment of, and what they are to have
-	unmade     map[ownedFunction]*record  // first records whose write has failed, and that may be there
-	savepoints map[string]int             // readers of those with which something is done
-	removed    []removal                  // jobs that were deleted and whose last record is still there
-	start      func(*master)              // nil when Run has ended, or is about to
+	proposal   map[string][]ownedFunction         // jobs that somebody waits for a deployment of, and what they are to have
+	unmade     map[ownedFunction]*registry.Record // first records whose write has failed, and that may be there
+	savepoints map[string]int                     // readers of those with which something is done
+	removed    []removal                          // jobs that were deleted and whose last record is still there
+	start      func(*master)                      // nil when Run has ended, or is about to
 	stopping   bool
 }
 
@@ -105,8 +105,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		config.Inline = checkpoint.InlineBytes
 	}
 	m := &Manager{
-		config: config, endpoint: endpoint, registry: registry{storage: config.Storage}, ready: make(chan struct{}), over: make(chan struct{}),
-		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string][]ownedFunction{}, unmade: map[ownedFunction]*record{},
+		config: config, endpoint: endpoint, registry: registry.New(config.Storage), ready: make(chan struct{}), over: make(chan struct{}),
+		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
 		savepoints: map[string]int{}, quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: newReaders(),
 	}
 	_, number := wire.ParseLeader(endpoint.Name())
@@ -171,7 +171,7 @@ func (m *Manager) load(ctx context.Context) error {
 	if err := m.loadQuotas(ctx); err != nil {
 		return err
 	}
-	records, err := m.registry.load(ctx)
+	records, err := m.registry.Load(ctx)
 	if err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (m *Manager) add(j *master) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.masters[j.record.Name], m.byUID[j.record.UID] = j, j
-	maps.DeleteFunc(m.unmade, func(_ ownedFunction, r *record) bool { return r.Name == j.name })
+	maps.DeleteFunc(m.unmade, func(_ ownedFunction, r *registry.Record) bool { return r.Name == j.name })
 	m.owners.changes.Add(1)
 	if m.start == nil {
 		close(j.over)
@@ -390,7 +390,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	}
 	j.inbox.Put(func(ctx context.Context) error {
 		err := options.outdated(j.record)
-		if err == nil && (plan.next.Number <= j.record.latest() || !plan.current(j.record)) {
+		if err == nil && (plan.next.Number <= j.record.Latest() || !plan.current(j.record)) {
 			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "look at it with weir jobs, and deploy again")
 		}
 		if err != nil {
@@ -415,17 +415,17 @@ func (m *Manager) create(ctx context.Context, job *functions.Job, plan *plan, vi
 			return DeployedView{}, err
 		}
 	}
-	above, err := m.registry.vacate(ctx, job.Name)
+	above, err := m.registry.Vacate(ctx, job.Name)
 	if errors.Is(err, checkpoint.ErrExists) && m.leads {
 		return DeployedView{}, m.pickUp(ctx, job.Name, err)
 	}
 	if err != nil {
 		return DeployedView{}, err
 	}
-	r := &record{Sequence: above, fresh: true, UID: newUID(), Name: job.Name, Desired: lifecycle.WantRunning, Current: plan.next.Number, Versions: []deployedVersion{*plan.next}, CreatedAt: time.Now(), From: plan.from}
+	r := registry.NewRecord(newUID(), above, plan.next, plan.from)
 	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // who asks may go, and the record would be there without its job
 	defer cancel()
-	if err := m.registry.save(saving, r); err != nil {
+	if err := m.registry.Save(saving, r); err != nil {
 		m.config.Log.Warn("job is not made, or is there with the next JobManager", "job", job.Name, "err", err)
 		m.keepUnmade(r)
 		return DeployedView{}, err
@@ -439,7 +439,7 @@ func (m *Manager) create(ctx context.Context, job *functions.Job, plan *plan, vi
 
 // pickUp makes a job this leader's that the one before has made since this one read the registry.
 func (m *Manager) pickUp(ctx context.Context, name string, cause error) error {
-	r, err := m.registry.newest(ctx, name)
+	r, err := m.registry.Newest(ctx, name)
 	if err != nil {
 		return err
 	}

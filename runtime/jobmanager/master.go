@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -48,7 +49,7 @@ type master struct {
 	questions questions
 	log       *slog.Logger
 	inbox     *wire.Inbox[func(context.Context) error]
-	record    *record
+	record    *registry.Record
 	claimed   bool  // this term has written the newest record: see claim
 	doubted   bool  // above the newest record there may be one that says what was refused
 	dying     bool  // that may be a tombstone
@@ -120,15 +121,15 @@ type master struct {
 	chronicle
 }
 
-func newMaster(m *Manager, r *record) *master {
+func newMaster(m *Manager, r *registry.Record) *master {
 	j := &master{
 		manager: m, name: r.Name, log: m.config.Log.With("job", r.Name), inbox: wire.NewInbox[func(context.Context) error](nil), record: r,
 		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), questions: newQuestions(), places: map[string]bool{}, answeredFinal: map[string]bool{},
 		over: make(chan struct{}), outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
 	}
-	j.history, j.manifests = eventlog.New(m.config.Storage, r.UID, r.Discarded, j.log), checkpoint.OpenLog(m.config.Storage, filesPrefix(r.UID)) // both for readers, from the start
+	j.history, j.manifests = eventlog.New(m.config.Storage, r.UID, r.Discarded, j.log), checkpoint.OpenLog(m.config.Storage, registry.FilesPrefix(r.UID)) // both for readers, from the start
 	j.lookups = checkpoint.NewLookups(m.config.Storage)
-	j.lacking = r.complete()
+	j.lacking = r.Repair()
 	j.own()
 	return j
 }
@@ -208,7 +209,7 @@ func (j *master) open(ctx context.Context) error {
 func (j *master) read(ctx context.Context) error {
 	j.manifest, j.claimedBy = nil, 0
 	j.cool(nil) // what was read ahead may not be in the past of this log
-	j.manifests = checkpoint.OpenLog(j.manager.config.Storage, filesPrefix(j.record.UID))
+	j.manifests = checkpoint.OpenLog(j.manager.config.Storage, registry.FilesPrefix(j.record.UID))
 	latest, err := j.manifests.Latest(ctx)
 	if err != nil {
 		return err
@@ -229,7 +230,7 @@ func (j *master) read(ctx context.Context) error {
 	return nil
 }
 
-func (j *master) version() *deployedVersion { return j.record.version(j.record.Current) }
+func (j *master) version() *registry.Version { return j.record.Version(j.record.Current) }
 
 // append writes the next manifest of a job that is this JobManager's; any error but a clean refusal ends the term.
 func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
@@ -308,7 +309,7 @@ func (j *master) granted(places []wire.Place) {
 	j.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
 		j.manager.endpoint.Send(place, &wire.Deploy{
-			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: filesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
+			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: registry.FilesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
 			Places: places, Widest: j.widest, Warm: warm,
 		})
 		lanes = nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // RereadView is a topic whose stored offsets a deployment does not use.
@@ -17,10 +18,10 @@ type RereadView struct {
 
 // planOffsets decides which offsets next takes over from the current version of r. A new job has
 // no record, and from is its savepoint, if any.
-func planOffsets(ctx context.Context, config *Config, r *record, from *origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {
+func planOffsets(ctx context.Context, config *Config, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {
 	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: sameCluster(ctx, config)}
 	if r != nil {
-		current := r.version(r.Current)
+		current := r.Version(r.Current)
 		change.Current, change.Carry, from = &current.Job, current.Offsets, r.From
 		for _, v := range slices.Backward(r.Versions) {
 			if !v.TakenBack {

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // owners finds the job that has a function: a call that looked through a thousand jobs spent a third of its time there (BenchmarkFleet).
@@ -92,10 +93,10 @@ func (j *master) addFunctions(next *functions.Job) error {
 }
 
 // keepUnmade keeps the functions of a job whose first record may be there though its write failed: the next JobManager would run it.
-func (m *Manager) keepUnmade(r *record) {
+func (m *Manager) keepUnmade(r *registry.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, f := range functionsOf(&r.version(r.Current).Job) {
+	for _, f := range functionsOf(&r.Version(r.Current).Job) {
 		m.unmade[f] = r
 	}
 }
@@ -110,13 +111,13 @@ func (m *Manager) vacant(ctx context.Context, job *functions.Job) error {
 		if r == nil || r.Name == job.Name {
 			continue
 		}
-		newest, err := m.registry.fresh(ctx, r.Name)
+		newest, err := m.registry.Refresh(ctx, r.Name)
 		if err != nil {
 			return err
 		}
 		if newest == nil || newest.Deleted {
 			m.mu.Lock()
-			maps.DeleteFunc(m.unmade, func(_ ownedFunction, of *record) bool { return of == r }) // not those of a try since
+			maps.DeleteFunc(m.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // not those of a try since
 			m.mu.Unlock()
 		}
 	}

@@ -13,13 +13,14 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // plan is a deployment that has passed every check.
 type plan struct {
-	next      *deployedVersion
-	from      *origin
+	next      *registry.Version
+	from      *registry.Origin
 	savepoint *checkpoint.Savepoint // that from names
 	view      DeployedView
 	// names are what states were called when it was made: another rollback or drop may have given their numbers away since.
@@ -27,17 +28,17 @@ type plan struct {
 }
 
 // current says that states are called as they were when the plan was made.
-func (p *plan) current(r *record) bool {
+func (p *plan) current(r *registry.Record) bool {
 	return slices.Equal(p.names, r.Versions[len(r.Versions)-1].Dictionary.States)
 }
 
 // current is a copy of a job's record, or nil when there is no such job.
-func (m *Manager) current(ctx context.Context, name string) (*record, error) {
+func (m *Manager) current(ctx context.Context, name string) (*registry.Record, error) {
 	j := m.master(name)
 	if j == nil {
 		return nil, nil
 	}
-	r, err := ask1(ctx, j, func() (*record, error) {
+	r, err := ask1(ctx, j, func() (*registry.Record, error) {
 		r := *j.record
 		return &r, nil
 	})
@@ -48,21 +49,21 @@ func (m *Manager) current(ctx context.Context, name string) (*record, error) {
 }
 
 // sized is a job with its parallelism: one that does not say keeps what it has, also when that comes from a scale.
-func sized(job *functions.Job, current *record) *functions.Job {
+func sized(job *functions.Job, current *registry.Record) *functions.Job {
 	if job.Parallelism > 0 {
 		return job
 	}
 	sized := *job
 	sized.Parallelism = functions.DefaultParallelism
 	if current != nil {
-		sized.Parallelism = current.version(current.Current).Job.Parallelism
+		sized.Parallelism = current.Version(current.Current).Job.Parallelism
 	}
 	return &sized
 }
 
 // plan checks a job against everything that could refuse it, and changes nothing.
-func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record, options *DeployOptions) (*plan, error) {
-	p := &plan{next: &deployedVersion{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now()}}
+func (m *Manager) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
+	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now()}}
 	p.view = DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
 	var dictionary functions.Dictionary
 	switch {
@@ -75,11 +76,11 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		if err != nil {
 			return nil, err
 		}
-		p.savepoint, p.from, dictionary = s, &origin{Savepoint: s.Name, Versions: s.Versions}, s.Dictionary
+		p.savepoint, p.from, dictionary = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions}, s.Dictionary
 		p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
 	case current != nil:
-		running := current.version(current.Current)
-		p.next.Number = current.latest() + 1
+		running := current.Version(current.Current)
+		p.next.Number = current.Latest() + 1
 		p.view.Version, p.view.Previous = p.next.Number, running.Number
 		if running.Job.Parallelism != job.Parallelism {
 			p.view.TasksBefore = running.Job.Parallelism
@@ -91,7 +92,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 		}
 		dictionary = current.Versions[len(current.Versions)-1].Dictionary
 		p.names = dictionary.States
-		if err := current.fits(job, &dictionary); err != nil && !planted.Is(planted.StateTypesNotCompared) {
+		if err := checkStateTypes(current, job, &dictionary); err != nil && !planted.Is(planted.StateTypesNotCompared) {
 			return nil, err
 		}
 		p.view.Dropped = functions.Dropped(&running.Job, job)
@@ -128,7 +129,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *record,
 
 // fits refuses a job as the next version whose states have other types than before. One that a version dropped is still there, as that version wrote it: each
 // that is kept has to fit, and the dictionary knows those that are not.
-func (r *record) fits(job *functions.Job, dictionary *functions.Dictionary) error {
+func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functions.Dictionary) error {
 	if r.From != nil {
 		for i := range r.From.Versions {
 			if err := dictionary.Compatible(&r.From.Versions[i], job); err != nil {
@@ -139,17 +140,17 @@ func (r *record) fits(job *functions.Job, dictionary *functions.Dictionary) erro
 	}
 	for i := range r.Versions {
 		if err := dictionary.Compatible(&r.Versions[i].Job, job); err != nil {
-			return incompatible(err, r.Versions[i].Number, r.latest()+1, r.Current)
+			return incompatible(err, r.Versions[i].Number, r.Latest()+1, r.Current)
 		}
 	}
 	if err := dictionary.Fits(job); err != nil {
-		return incompatible(err, 0, r.latest()+1, r.Current)
+		return incompatible(err, 0, r.Latest()+1, r.Current)
 	}
 	return nil
 }
 
 // older is the version below the current one, for a rollback. It runs with the newest numbers, which are never taken back, and so does what is deployed after it.
-func (r *record) older() (*deployedVersion, error) {
+func rollbackTarget(r *registry.Record) (*registry.Version, error) {
 	at := -1
 	for i := range r.Versions {
 		if v := &r.Versions[i]; v.Number < r.Current && !v.TakenBack {
@@ -188,4 +189,25 @@ func same(a, b *functions.Job) bool {
 	x, errX := json.Marshal(a)
 	y, errY := json.Marshal(b)
 	return errX == nil && errY == nil && string(x) == string(y)
+}
+
+// sameButModules says whether a running attempt can switch from one version to the other at a barrier. It has opened the
+// dead-letter topics of its own version only.
+func sameButModules(a, b *functions.Job) bool {
+	strip := func(j functions.Job) string {
+		letters := map[string]bool{}
+		for i := range j.Modules {
+			letters[j.Modules[i].DeadLetter] = true
+		}
+		j.Modules = nil
+		body, err := json.Marshal(struct {
+			Job     functions.Job
+			Letters map[string]bool
+		}{j, letters})
+		if err != nil {
+			panic(fmt.Sprintf("jobmanager: encode job: %v", err))
+		}
+		return string(body)
+	}
+	return strip(*a) == strip(*b)
 }

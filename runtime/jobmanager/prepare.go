@@ -8,11 +8,12 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // deploy makes a version current: modules alone are swapped at the next barrier, anything else restarts the job from a final epoch.
 // What runs goes on until all are ready for the version that have to be; one that is refused changes nothing.
-func (j *master) deploy(ctx context.Context, next *deployedVersion, view func(uint64, bool) DeployedView, done chan<- changed) error {
+func (j *master) deploy(ctx context.Context, next *registry.Version, view func(uint64, bool) DeployedView, done chan<- changed) error {
 	if j.change != nil {
 		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", "wait for it, or cancel the job")}
 		return nil

@@ -40,12 +40,6 @@ type SavepointView struct {
 	UsedBy      []string  `json:"usedBy,omitempty" doc:"in the description of one alone: jobs that were started from it and still read its files; it cannot be deleted meanwhile"`
 }
 
-// origin is where a job comes from that was started from a savepoint.
-type origin struct {
-	Savepoint string          `json:"savepoint"`
-	Versions  []functions.Job `json:"versions"` // whose states may be in it
-}
-
 func defaultName(job string) string { return job + "-" + time.Now().UTC().Format("20060102T150405Z") }
 
 func checkName(name string) error {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -49,7 +48,7 @@ func (j *master) beginSaving(ctx context.Context, name string, answer func(savin
 	}
 	s := &saving{answer: answer, savepoint: &checkpoint.Savepoint{
 		Name: name, Job: j.name, UID: j.record.UID, Version: j.record.Current, Time: time.Now(),
-		Versions: j.inherited(), Dictionary: j.record.Versions[len(j.record.Versions)-1].Dictionary,
+		Versions: j.record.Lineage(), Dictionary: j.record.Versions[len(j.record.Versions)-1].Dictionary,
 	}}
 	err = s.savepoint.Begin(ctx, j.manager.config.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
@@ -94,20 +93,6 @@ func (j *master) savable(ctx context.Context) (runs bool, err error) {
 				"weir resume %s and weir stop %s publish it", j.name, j.state, strings.Join(owed, ", "), j.name, j.name))
 	}
 	return false, err
-}
-
-// inherited are all versions whose states may be in the job's checkpoints, the current one last.
-func (j *master) inherited() (versions []functions.Job) {
-	if j.record.From != nil {
-		versions = append(versions, j.record.From.Versions...)
-	}
-	for i := range j.record.Versions {
-		if j.record.Versions[i].Number != j.record.Current {
-			versions = append(versions, j.record.Versions[i].Job)
-		}
-	}
-	versions = append(versions, j.version().Job)
-	return versions[max(0, len(versions)-keptVersions):]
 }
 
 // goOnSaving takes a savepoint a step on, after whatever has happened to the job.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
@@ -36,7 +37,7 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 }
 
 // outdated refuses to scale a version that is not the current one any more, or a job that is to come to rest.
-func (o *DeployOptions) outdated(r *record) error {
+func (o *DeployOptions) outdated(r *registry.Record) error {
 	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == lifecycle.WantRunning {
 		return nil
 	}

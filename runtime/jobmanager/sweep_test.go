@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -20,7 +21,7 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 	storage := &checkpoint.MemoryStorage{}
 	j := &master{
 		manager: &Manager{config: Config{Storage: storage}}, log: slog.New(slog.DiscardHandler), inbox: wire.NewInbox[func(context.Context) error](nil),
-		record: &record{UID: "ab12", Current: 1, Versions: []deployedVersion{{Version: wire.Version{Number: 1}}}},
+		record: &registry.Record{UID: "ab12", Current: 1, Versions: []registry.Version{{Version: wire.Version{Number: 1}}}},
 		term:   7, attempt: wire.Attempt{Job: "ab12", Attempt: 4}, manifests: checkpoint.OpenLog(storage, own),
 		manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
 		pinned:   map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true},

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // receive handles a TaskManager's or the ResourceManager's message about the current attempt.
@@ -269,18 +270,18 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 	if err := m.leading(ctx); err != nil {
 		return JobView{}, err
 	}
-	planned, err := ask1(ctx, j, func() (record, error) { return *j.record, nil })
+	planned, err := ask1(ctx, j, func() (registry.Record, error) { return *j.record, nil })
 	if err != nil {
 		return JobView{}, err
 	}
-	older, err := planned.older()
+	older, err := rollbackTarget(&planned)
 	if err != nil {
 		return JobView{}, err
 	}
 	carry, _ := planOffsets(ctx, &m.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	done := make(chan changed, 1)
 	j.inbox.Put(func(ctx context.Context) error {
-		target, err := j.record.older()
+		target, err := rollbackTarget(j.record)
 		if err == nil && j.record.Current != planned.Current {
 			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -43,7 +44,7 @@ type warming struct {
 }
 
 // warm begins a warm-up, whose places follow. It says false when this JobManager makes none.
-func (j *master) warm(next *deployedVersion, since time.Time, then func(context.Context) error) bool {
+func (j *master) warm(next *registry.Version, since time.Time, then func(context.Context) error) bool {
 	if j.manager.config.Behind < 0 {
 		return false
 	}

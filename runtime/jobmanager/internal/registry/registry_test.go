@@ -1,4 +1,4 @@
-package jobmanager
+package registry
 
 import (
 	"errors"
@@ -11,11 +11,11 @@ import (
 )
 
 // saved makes a record of a job, and what a JobManager knows of it that is then left behind.
-func saved(t *testing.T) (g *registry, current, stale *record) {
+func saved(t *testing.T) (g *Registry, current, stale *Record) {
 	t.Helper()
-	g = &registry{storage: &checkpoint.MemoryStorage{}}
-	current = &record{UID: "ab12", Name: "job", Desired: lifecycle.WantRunning, fresh: true}
-	if err := g.save(t.Context(), current); err != nil {
+	g = &Registry{storage: &checkpoint.MemoryStorage{}}
+	current = &Record{UID: "ab12", Name: "job", Desired: lifecycle.WantRunning, fresh: true}
+	if err := g.Save(t.Context(), current); err != nil {
 		t.Fatal(err)
 	}
 	known := *current
@@ -27,14 +27,14 @@ func TestARecordIsNotWrittenWhereSuccessorsHaveGoneOn(t *testing.T) {
 		g, current, stale := saved(t)
 		current.Desired = lifecycle.WantCanceled
 		for range changes {
-			if err := g.save(t.Context(), current); err != nil {
+			if err := g.Save(t.Context(), current); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := g.save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
+		if err := g.Save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
 			t.Errorf("%d changes by another: %v", changes, err)
 		}
-		records, err := g.load(t.Context())
+		records, err := g.Load(t.Context())
 		if err != nil || len(records) != 1 || records[0].Desired != lifecycle.WantCanceled {
 			t.Errorf("%d changes by another, and the records say %+v, %v", changes, records, err)
 		}
@@ -50,22 +50,22 @@ func TestARecordInDoubtThatCannotBeReadIsNotAnothers(t *testing.T) {
 			}
 			return nil
 		}
-		if err := g.save(t.Context(), current); !errors.Is(err, syscall.EIO) || errors.Is(err, checkpoint.ErrExists) {
+		if err := g.Save(t.Context(), current); !errors.Is(err, syscall.EIO) || errors.Is(err, checkpoint.ErrExists) {
 			t.Errorf("%s: %v", step, err)
 		}
 	}
 	g.storage.(*checkpoint.MemoryStorage).Fail = nil
-	if err := g.save(t.Context(), current); err != nil || current.Sequence != 3 {
+	if err := g.Save(t.Context(), current); err != nil || current.Sequence != 3 {
 		t.Errorf("record %d: %v", current.Sequence, err)
 	}
 }
 
 // makeAgain makes a job of the name of one that was deleted.
-func makeAgain(t *testing.T, g *registry) *record {
+func makeAgain(t *testing.T, g *Registry) *Record {
 	t.Helper()
-	above, err := g.vacate(t.Context(), "job")
-	again := &record{Sequence: above, fresh: true, UID: "cd34", Name: "job", Desired: lifecycle.WantRunning}
-	if err = errors.Join(err, g.save(t.Context(), again)); err != nil {
+	above, err := g.Vacate(t.Context(), "job")
+	again := &Record{Sequence: above, fresh: true, UID: "cd34", Name: "job", Desired: lifecycle.WantRunning}
+	if err = errors.Join(err, g.Save(t.Context(), again)); err != nil {
 		t.Fatalf("the job cannot be made again: %v", err)
 	}
 	return again
@@ -74,17 +74,17 @@ func makeAgain(t *testing.T, g *registry) *record {
 func TestARecordIsNotWrittenBehindTheEndOfItsJob(t *testing.T) {
 	g, current, stale := saved(t)
 	current.Deleted, current.DeletedAt = true, time.Now()
-	if err := errors.Join(g.save(t.Context(), current), g.remove(t.Context(), current)); err != nil {
+	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
+	if err := g.Save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
 		t.Errorf("a job that was deleted is changed: %v", err)
 	}
 	makeAgain(t, g)
-	if err := g.save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
+	if err := g.Save(t.Context(), stale); !errors.Is(err, checkpoint.ErrExists) {
 		t.Errorf("the next job of that name is changed: %v", err)
 	}
-	if records, err := g.load(t.Context()); err != nil || len(records) != 1 || records[0].UID != "cd34" {
+	if records, err := g.Load(t.Context()); err != nil || len(records) != 1 || records[0].UID != "cd34" {
 		t.Errorf("%+v, %v", records, err)
 	}
 }
@@ -94,19 +94,19 @@ func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 	for changes := range 3 * keptRecords {
 		g, current, _ := saved(t)
 		current.Deleted, current.DeletedAt = true, time.Now()
-		if err := errors.Join(g.save(t.Context(), current), g.remove(t.Context(), current)); err != nil {
+		if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
 			t.Fatal(err)
 		}
 		again := makeAgain(t, g)
 		for range changes {
-			if err := g.save(t.Context(), again); err != nil {
+			if err := g.Save(t.Context(), again); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := g.remove(t.Context(), current); err != nil {
+		if err := g.Remove(t.Context(), current); err != nil {
 			t.Fatal(err)
 		}
-		if records, err := g.load(t.Context()); err != nil || len(records) != 1 || records[0].UID != "cd34" {
+		if records, err := g.Load(t.Context()); err != nil || len(records) != 1 || records[0].UID != "cd34" {
 			t.Errorf("%d changes of the new job: %+v, %v", changes, records, err)
 		}
 	}
@@ -114,8 +114,8 @@ func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 
 func TestNothingIsLeftOfAJobThatWasDeletedADayAgo(t *testing.T) {
 	g, current, _ := saved(t)
-	current.Deleted, current.DeletedAt = true, time.Now().Add(-keptTombstone)
-	if err := errors.Join(g.save(t.Context(), current), g.remove(t.Context(), current)); err != nil {
+	current.Deleted, current.DeletedAt = true, time.Now().Add(-TombstoneRetention)
+	if err := errors.Join(g.Save(t.Context(), current), g.Remove(t.Context(), current)); err != nil {
 		t.Fatal(err)
 	}
 	if names, err := g.storage.List(t.Context(), ""); err != nil || len(names) > 0 {
@@ -125,13 +125,13 @@ func TestNothingIsLeftOfAJobThatWasDeletedADayAgo(t *testing.T) {
 
 func TestTheCurrentVersionStaysHoweverManyFollow(t *testing.T) {
 	for _, takenBack := range []bool{false, true} {
-		r := &record{Current: 1}
+		r := &Record{Current: 1}
 		for number := range 3 * keptVersions {
-			next := &deployedVersion{TakenBack: takenBack}
+			next := &Version{TakenBack: takenBack}
 			next.Number = number + 1
 			r.add(next)
 		}
-		if r.version(1) == nil || len(r.Versions) != keptVersions {
+		if r.Version(1) == nil || len(r.Versions) != keptVersions {
 			t.Errorf("taken back %v: %d versions %+v", takenBack, len(r.Versions), r.Versions)
 		}
 	}

@@ -1,4 +1,4 @@
-package jobmanager
+package registry
 
 import (
 	"errors"
@@ -13,10 +13,10 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-func recorded() *record {
-	return &record{
+func recorded() *Record {
+	return &Record{
 		Format: recordFormat, Sequence: 3, Name: "counts", UID: "ab12", Desired: lifecycle.WantRunning, Current: 1,
-		Versions: []deployedVersion{{
+		Versions: []Version{{
 			Version:   wire.Version{Number: 1, Job: functions.Job{Name: "counts", Namespace: "default", KeyGroups: 128, Parallelism: 2}},
 			CreatedAt: time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC),
 		}},

@@ -1,0 +1,218 @@
+package registry
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Record is the durable metadata of a job: everything except its checkpoints and events. Copies
+// share their slices, so methods clone a slice before they change it.
+type Record struct {
+	Format    int               `json:"format"`
+	Sequence  uint64            `json:"sequence"`
+	UID       string            `json:"uid"`
+	Name      string            `json:"name"`
+	Desired   lifecycle.Desired `json:"desired"`
+	Current   int               `json:"current"` // version
+	Versions  []Version         `json:"versions"`
+	CreatedAt time.Time         `json:"createdAt"`
+	From      *Origin           `json:"from,omitempty"`    // of a job that was started from a savepoint
+	Deleted   bool              `json:"deleted,omitempty"` // a tombstone: its files are being removed, or are
+	DeletedAt time.Time         `json:"deletedAt,omitzero"`
+	Refused   *wire.Refused     `json:"refused,omitempty"`   // the record that suspended the job
+	Diverting []wire.Refused    `json:"diverting,omitempty"` // records that the next attempt sends to the dead-letter topic
+	Discard   bool              `json:"discard,omitempty"`   // what the canceled job owes is dropped
+	Discarded []eventlog.Event  `json:"discarded,omitempty"` // what was dropped so far
+
+	fresh bool // of a job that is being made: nothing of it is written yet
+}
+
+// Version is a deployed version of a job.
+type Version struct {
+	wire.Version
+	CreatedAt time.Time `json:"createdAt"`
+	TakenBack bool      `json:"takenBack,omitempty"` // it could not run, and nobody rolls back to it
+}
+
+// Origin describes the savepoint that a job was started from.
+type Origin struct {
+	Savepoint string          `json:"savepoint"`
+	Versions  []functions.Job `json:"versions"` // whose states may be in it
+}
+
+// NewRecord returns the unsaved first record of a job. above is the result of Registry.Vacate.
+func NewRecord(uid string, above uint64, first *Version, from *Origin) *Record {
+	return &Record{
+		Sequence: above, fresh: true, UID: uid, Name: first.Job.Name, Desired: lifecycle.WantRunning,
+		Current: first.Number, Versions: []Version{*first}, CreatedAt: time.Now(), From: from,
+	}
+}
+
+const (
+	recordFormat = 1
+	recordWord   = "weir-job" // of checkpoint.SealText
+)
+
+// encode returns one line of JSON and a trailer with the format, length and CRC32C.
+func (r *Record) encode() ([]byte, error) {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return nil, fmt.Errorf("encode record of job %s: %w", r.Name, err)
+	}
+	return checkpoint.SealText(recordWord, recordFormat, append(text, '\n')), nil
+}
+
+// decodeRecord reverses encode. It returns checkpoint.ErrNewer for a later format, and
+// checkpoint.ErrDamaged for other invalid input.
+func decodeRecord(b []byte) (*Record, error) {
+	text, _, err := checkpoint.OpenText(recordWord, recordFormat, b)
+	if err != nil {
+		return nil, err
+	}
+	r := &Record{}
+	if err := json.Unmarshal(text, r); err != nil {
+		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
+	}
+	return r, nil
+}
+
+// Version returns the version with a number, or nil if it is not retained.
+func (r *Record) Version(number int) *Version {
+	for i := range r.Versions {
+		if r.Versions[i].Number == number {
+			return &r.Versions[i]
+		}
+	}
+	return nil
+}
+
+// Dictionary returns the newest assignment of IDs to functions and states.
+func (r *Record) Dictionary() *functions.Dictionary { return &r.Versions[len(r.Versions)-1].Dictionary }
+
+// Latest returns the highest version number used so far.
+func (r *Record) Latest() int {
+	number := 0
+	for i := range r.Versions {
+		number = max(number, r.Versions[i].Number)
+	}
+	return number
+}
+
+// add appends a version. To make room it evicts reverted versions first and then the oldest, but
+// never the current one, which runs again if the new one cannot.
+func (r *Record) add(next *Version) {
+	versions := slices.Clone(r.Versions)
+	for len(versions) >= keptVersions {
+		at := slices.IndexFunc(versions, func(v Version) bool { return v.TakenBack && v.Number != r.Current })
+		if at < 0 {
+			at = slices.IndexFunc(versions, func(v Version) bool { return v.Number != r.Current })
+		}
+		versions = slices.Delete(versions, at, at+1)
+	}
+	r.Versions = append(versions, *next)
+}
+
+// Activate makes a new version, or the target of a rollback, the current one.
+func (r *Record) Activate(next *Version) {
+	if r.Version(next.Number) == nil {
+		r.add(next)
+	} else {
+		r.Versions = slices.Clone(r.Versions)
+		r.Version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
+		r.Version(next.Number).Offsets = next.Offsets
+	}
+	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false
+}
+
+// Revert undoes the activation of a version that could not run; before is the earlier record. The
+// state names that the version introduced are freed, but no version number or state ID is reused.
+func (r *Record) Revert(before *Record) {
+	failed := *r.Version(r.Current)
+	names := failed.Dictionary.Without(&before.Version(before.Current).Dictionary)
+	// Restore the versions that activate evicted, unless they had been reverted themselves.
+	r.Versions = slices.DeleteFunc(slices.Clone(before.Versions), func(v Version) bool {
+		return v.TakenBack && r.Version(v.Number) == nil
+	})
+	if r.Version(failed.Number) == nil { // otherwise it was a rollback, which may be tried again
+		failed.TakenBack = true
+		r.Versions = append(r.Versions, failed)
+	}
+	r.Versions[len(r.Versions)-1].Dictionary = names
+	r.Current, r.Desired, r.Discard = before.Current, before.Desired, before.Discard
+}
+
+// Repair returns an error if the current version is missing, and substitutes the latest so that the
+// job can still be inspected and deployed. An operator decides whether that version should run.
+func (r *Record) Repair() error {
+	lacks := r.Current
+	if r.Version(lacks) != nil {
+		return nil
+	}
+	r.Current = r.Latest()
+	return fmt.Errorf("record %d of job %s is %w: it lacks version %d, the current one; deploy that again, or run version %d with weir restart %s",
+		r.Sequence, r.Name, checkpoint.ErrDamaged, lacks, r.Current, r.Name)
+}
+
+// Reinstate makes the current version runnable if it had been reverted, which can happen after
+// Repair. The states that only this version declares get new IDs.
+func (r *Record) Reinstate() {
+	if !r.Version(r.Current).TakenBack {
+		return
+	}
+	r.Versions = slices.Clone(r.Versions)
+	v, last := r.Version(r.Current), &r.Versions[len(r.Versions)-1]
+	last.Dictionary = last.Dictionary.Extend(&v.Job)
+	v.TakenBack, v.Dictionary = false, last.Dictionary
+}
+
+// Lineage returns the versions whose state may be in the job's checkpoints, the current one last.
+func (r *Record) Lineage() (versions []functions.Job) {
+	if r.From != nil {
+		versions = append(versions, r.From.Versions...)
+	}
+	for i := range r.Versions {
+		if r.Versions[i].Number != r.Current {
+			versions = append(versions, r.Versions[i].Job)
+		}
+	}
+	versions = append(versions, r.Version(r.Current).Job)
+	return versions[max(0, len(versions)-keptVersions):]
+}
+
+// StateTypes returns the type of every state. Older releases did not store types in the dictionary,
+// so they are also collected from the retained versions and the origin savepoint.
+func (r *Record) StateTypes() map[functions.StateKey]string {
+	types := map[functions.StateKey]string{}
+	add := func(job *functions.Job) {
+		for i := range job.Modules {
+			for _, f := range job.Modules[i].Description.Functions {
+				for _, s := range f.States {
+					types[functions.StateKey{Function: s.Owner(f.Type), State: s.Name}] = s.Type
+				}
+			}
+		}
+	}
+	if r.From != nil {
+		for i := range r.From.Versions {
+			add(&r.From.Versions[i])
+		}
+	}
+	for i := range r.Versions {
+		add(&r.Versions[i].Job)
+	}
+	latest := &r.Versions[len(r.Versions)-1].Dictionary
+	for i, kind := range latest.Types {
+		if kind != "" {
+			types[latest.States[i]] = kind
+		}
+	}
+	return types
+}

@@ -1,0 +1,297 @@
+// Package registry stores job records in the checkpoint storage. Each change is a new file with the
+// next sequence number, written by create-if-absent. A crash therefore leaves either the old record
+// or the new one, and of two JobManagers that read the same record only one can write the next.
+package registry
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// registryPrefix holds the records of all jobs: registry/<job>/<sequence>.
+	registryPrefix = "registry/"
+	// keptVersions bounds a record: how far a rollback can go.
+	keptVersions = 20
+	// keptRecords of a job are left behind the newest, for who looks into a damaged directory.
+	keptRecords = 2
+	// keptTombstone is how long the last record of a job stays after its deletion: sequences of a job of that name go on above it, so
+	// that a JobManager that was left behind in the middle of the deletion takes no record of the new job for one of the old.
+	// None is left behind for so long.
+	TombstoneRetention = 24 * time.Hour
+	// maxRecordBytes bounds what is read back: keptVersions descriptions of large jobs.
+	maxRecordBytes = 64 << 20
+)
+
+// registry keeps records in the checkpoint storage.
+type Registry struct {
+	storage checkpoint.Storage
+
+	mu      sync.Mutex                            // guards unclear; a leaf
+	inDoubt map[string]map[[sha256.Size]byte]bool // what this process wrote in doubt, by file name
+}
+
+// New returns a Registry in storage.
+func New(storage checkpoint.Storage) *Registry { return &Registry{storage: storage} }
+
+func recordName(job string, sequence uint64) string {
+	return fmt.Sprintf("%s%s/%016d", registryPrefix, job, sequence)
+}
+
+// save writes r as the next record of its job, above records of this process that were written in doubt. Above a tombstone it
+// becomes one: whoever has read that is removing the job's files.
+// checkpoint.ErrExists says that another JobManager was faster, or has deleted the job.
+func (g *Registry) Save(ctx context.Context, r *Record) error {
+	next := *r
+	next.Format = recordFormat
+	err := error(checkpoint.ErrExists)
+	for errors.Is(err, checkpoint.ErrExists) {
+		next.Sequence++
+		var body []byte
+		if body, err = next.encode(); err != nil {
+			return err
+		}
+		if len(body) > maxRecordBytes {
+			return fmt.Errorf("record of job %s: %d bytes, and more than %d are not read", r.Name, len(body), maxRecordBytes)
+		}
+		err = g.write(ctx, r, recordName(r.Name, next.Sequence), body)
+		if !errors.Is(err, checkpoint.ErrExists) {
+			break
+		}
+		mine, unread := g.own(ctx, recordName(r.Name, next.Sequence))
+		if unread != nil {
+			err = unread
+		}
+		if mine == nil {
+			break
+		}
+		// Whoever has read the unclear record runs its job. This one has to be the same, or it would take its state away.
+		if r.fresh && !mine.Deleted {
+			next.UID = mine.UID
+		} else if !r.fresh && mine.Deleted {
+			next.Deleted, next.DeletedAt = true, mine.DeletedAt
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("save record %d of job %s: %w", next.Sequence, r.Name, err)
+	}
+	next.fresh = false
+	*r = next
+	if next.Sequence > keptRecords {
+		// A record that stays is only ever skipped over.
+		_ = g.storage.Delete(ctx, recordName(r.Name, next.Sequence-keptRecords))
+	}
+	return nil
+}
+
+// write creates the file of the record after r, and remembers it when it is unclear whether it is there.
+func (g *Registry) write(ctx context.Context, r *Record, name string, body []byte) error {
+	err := g.storage.Create(ctx, name, func(w io.Writer) error {
+		_, err := w.Write(body)
+		return err
+	})
+	if errors.Is(err, checkpoint.ErrExists) {
+		return err
+	}
+	if err == nil {
+		err = g.checkNewest(ctx, r, name)
+	}
+	if err != nil && !errors.Is(err, checkpoint.ErrExists) {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.inDoubt == nil {
+			g.inDoubt = map[string]map[[sha256.Size]byte]bool{}
+		}
+		if g.inDoubt[name] == nil {
+			g.inDoubt[name] = map[[sha256.Size]byte]bool{}
+		}
+		g.inDoubt[name][sha256.Sum256(body)] = true
+		if r.fresh {
+			err = fmt.Errorf("%w; the job may be there all the same, and begin with the next start of the JobManager: deploy it again", err)
+		}
+	}
+	return err
+}
+
+// follows says whether a record that was just written behind r is the newest of its job. The name was free for a JobManager
+// that was left behind also when its successors have used it and gone on, or have deleted the job.
+func (g *Registry) checkNewest(ctx context.Context, r *Record, name string) error {
+	names, err := g.storage.List(ctx, registryPrefix+r.Name+"/")
+	if err != nil {
+		return fmt.Errorf("list records of job %s: %w", r.Name, err)
+	}
+	switch at := slices.Index(names, name); {
+	case at < 0:
+		return fmt.Errorf("%w: the job was deleted", checkpoint.ErrExists)
+	case at < len(names)-1:
+		return fmt.Errorf("%w: the job has record %s", checkpoint.ErrExists, names[len(names)-1])
+	case r.fresh:
+		return nil
+	case at > 0:
+		before, err := g.read(ctx, names[at-1])
+		if err != nil || before.UID == r.UID {
+			return err
+		}
+	}
+	// Of a job that was deleted nothing may stay, or the next start would run it again.
+	if err := g.storage.Delete(ctx, name); err != nil {
+		return fmt.Errorf("delete %s: %w", name, err)
+	}
+	return fmt.Errorf("%w: the job was deleted", checkpoint.ErrExists)
+}
+
+// own is the record in a file that this process wrote in doubt, nil in any other.
+func (g *Registry) own(ctx context.Context, name string) (*Record, error) {
+	g.mu.Lock()
+	written := len(g.inDoubt[name])
+	g.mu.Unlock()
+	if written == 0 {
+		return nil, nil
+	}
+	body, err := g.bytes(ctx, name)
+	if errors.Is(err, checkpoint.ErrNotExist) { // only successors sweep it
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	g.mu.Lock()
+	mine := g.inDoubt[name][sha256.Sum256(body)]
+	g.mu.Unlock()
+	if !mine {
+		return nil, nil
+	}
+	return decodeRecord(body)
+}
+
+// vacate makes way for a job of a name that this JobManager has none of: it ends the removal of one that was deleted, and returns the
+// sequence above which the new one's records go. checkpoint.ErrExists says that somebody else has made one.
+func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err error) {
+	r, err := g.Newest(ctx, job)
+	switch {
+	case err != nil || r == nil:
+		return 0, err
+	case r.Deleted:
+		if planted.Is(planted.NewJobsRecordDeleted) {
+			return 0, g.Remove(ctx, r)
+		}
+		return r.Sequence, g.Remove(ctx, r)
+	}
+	mine, err := g.own(ctx, recordName(job, r.Sequence))
+	if err == nil && mine == nil {
+		err = fmt.Errorf("record %d of job %s: %w", r.Sequence, job, checkpoint.ErrExists)
+	}
+	return r.Sequence - 1, err // save finds that it is ours, and goes above
+}
+
+// load returns the newest record of every job.
+func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
+	names, err := g.storage.List(ctx, registryPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("list jobs: %w", err)
+	}
+	newest := map[string]uint64{}
+	for _, name := range names {
+		job, sequence, ok := strings.Cut(strings.TrimPrefix(name, registryPrefix), "/")
+		n, err := strconv.ParseUint(sequence, 10, 64)
+		if !ok || err != nil {
+			return nil, fmt.Errorf("file %s is not a job record: %w", name, checkpoint.ErrDamaged)
+		}
+		newest[job] = max(newest[job], n)
+	}
+	var records []*Record
+	for job, sequence := range newest {
+		r, err := g.read(ctx, recordName(job, sequence))
+		if errors.Is(err, checkpoint.ErrNotExist) { // swept, or removed, since it was listed
+			r, err = g.Newest(ctx, job)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if r == nil {
+			continue
+		}
+		records = append(records, r)
+	}
+	return records, nil
+}
+
+// fresh is newest, also of what other processes have just written.
+func (g *Registry) Refresh(ctx context.Context, job string) (*Record, error) {
+	if err := g.storage.Refresh(ctx, registryPrefix+job); err != nil {
+		return nil, fmt.Errorf("look for records of job %s: %w", job, err)
+	}
+	return g.Newest(ctx, job)
+}
+
+// newest reads the newest record of a job, nil when there is none.
+func (g *Registry) Newest(ctx context.Context, job string) (*Record, error) {
+	names, err := g.storage.List(ctx, registryPrefix+job+"/")
+	if err != nil {
+		return nil, fmt.Errorf("list records of job %s: %w", job, err)
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	return g.read(ctx, names[len(names)-1])
+}
+
+// bytes reads a record's file.
+func (g *Registry) bytes(ctx context.Context, name string) ([]byte, error) {
+	return smallfile.Read(ctx, g.storage, name, maxRecordBytes)
+}
+
+func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
+	body, err := g.bytes(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r, err := decodeRecord(body)
+	if err != nil {
+		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to go on with the one before it (docs/operations.md#a-damaged-checkpoint)", name, err)
+	}
+	return r, nil
+}
+
+// remove deletes everything of a job behind its tombstone, and that when it is old. What lies above the tombstone is of another
+// job of that name.
+func (g *Registry) Remove(ctx context.Context, r *Record) error {
+	tombstone := recordName(r.Name, r.Sequence)
+	for _, prefix := range []string{FilesPrefix(r.UID), eventlog.Prefix(r.UID), registryPrefix + r.Name + "/"} {
+		names, err := g.storage.List(ctx, prefix)
+		if err != nil {
+			return fmt.Errorf("list files of job %s: %w", r.Name, err)
+		}
+		for _, name := range names {
+			if strings.HasPrefix(name, registryPrefix) && name >= tombstone && !planted.Is(planted.NewJobsRecordDeleted) {
+				continue
+			}
+			if err := g.storage.Delete(ctx, name); err != nil {
+				return fmt.Errorf("delete %s: %w", name, err)
+			}
+		}
+	}
+	if time.Since(r.DeletedAt) < TombstoneRetention || planted.Is(planted.NewJobsRecordDeleted) {
+		return nil
+	}
+	if err := g.storage.Delete(ctx, tombstone); err != nil {
+		return fmt.Errorf("delete %s: %w", tombstone, err)
+	}
+	return nil
+}
+
+// filesPrefix is where a job's manifests and snapshot files are.
+func FilesPrefix(uid string) string { return "jobs/" + uid + "/" }
