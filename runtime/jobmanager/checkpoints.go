@@ -47,24 +47,6 @@ type OutboxView struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// CheckpointDiff is how the state of two checkpoints differs.
-type CheckpointDiff struct {
-	From   uint64      `json:"from"`
-	To     uint64      `json:"to"`
-	States []StateDiff `json:"states"`
-}
-
-// StateDiff is how the values of one state differ.
-type StateDiff struct {
-	Function string `json:"function" doc:"empty: state of the platform's own, which are answers that are kept for an Idempotency-Key, and delayed messages"`
-	State    string `json:"state"`
-	Added    int64  `json:"added" doc:"values that only the second has"`
-	Changed  int64  `json:"changed"`
-	Removed  int64  `json:"removed" doc:"values that only the first has"`
-	Same     int64  `json:"same"`
-	Bytes    int64  `json:"bytes" doc:"by which the values grew"`
-}
-
 // kept reads a manifest of a job that is kept.
 func (m *Manager) kept(ctx context.Context, name string, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
 	log, err := with(ctx, m, name, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })

@@ -51,7 +51,7 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	}
 	defer c.release()
 	err = m.askOwners(ctx, j, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
-		return c.scan(ctx, 0, functions.KeyGroup(c.manifest.KeyGroups), func(block []byte) (more bool, err error) {
+		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
 			for values := range slices.Chunk(left(block, ids, &err), erasedTogether) {
 				dropped.Values += len(values)
 				address := values[0].Key

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
 // StateEdit is what somebody changes in the state of a key, in place of its function.
@@ -76,10 +77,10 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 		}
 		return edits, nil
 	}
-	if mapped(specs[at].Type) {
+	if statequery.IsCollection(specs[at].Type) {
 		return nil, unsettable(function, specs[at])
 	}
-	stored, err := storable(specs[at].Type, e.Form, e.Value)
+	stored, err := statequery.Encode(specs[at].Type, e.Form, e.Value)
 	if err != nil {
 		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "the value does not fit the state",
 			fmt.Sprintf("state %q of %s is %s: %v; nothing was changed", e.State, function, specs[at].Type, err))
@@ -135,4 +136,10 @@ func editInDoubt(a *wire.Answer) error {
 	}
 	return refusal(http.StatusGatewayTimeout, "edit-in-doubt", "it is not known whether the state was changed",
 		why+"; look at the state before you try again")
+}
+
+// unsettable refuses to set a map or a list.
+func unsettable(function functions.TypeName, state functions.StateSpec) error {
+	return refusal(http.StatusUnprocessableEntity, "state-value", "a map or a list cannot be set", fmt.Sprintf(
+		"state %q of %s is %s: delete it, or have the function set its entries; nothing was changed", state.Name, function, state.Type))
 }

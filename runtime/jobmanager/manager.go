@@ -23,6 +23,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -79,7 +80,7 @@ type Manager struct {
 	quotas      quotas
 	surveys     surveys
 	looks       singleflight.Group // for Kafka clusters, by their keys
-	readers     readers            // of checkpoints
+	readers     *statequery.Pool   // of checkpoints
 	resources   string             // endpoint of the ResourceManager
 	leads       bool               // of several JobManagers, or after one: tasks may run that have begun under another
 	stale       atomic.Uint64      // control messages dropped
@@ -107,7 +108,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m := &Manager{
 		config: config, endpoint: endpoint, registry: registry.New(config.Storage), ready: make(chan struct{}), over: make(chan struct{}),
 		calls: newCalls(), masters: map[string]*master{}, byUID: map[string]*master{}, proposal: map[string][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
-		savepoints: map[string]int{}, quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: newReaders(),
+		savepoints: map[string]int{}, quotas: quotas{send: endpoint.Send, jobs: map[string]*holding{}}, readers: statequery.NewPool(config.Storage),
 	}
 	_, number := wire.ParseLeader(endpoint.Name())
 	m.resources, m.leads = cmp.Or(config.Resources, wire.LeaderName(resourceManager, number)), number > 0

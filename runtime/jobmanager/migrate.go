@@ -9,7 +9,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/statestore"
 )
 
 const (
@@ -59,47 +58,9 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	migrated.Left, err = m.unmoved(ctx, j, function, moves, nil)
+	migrated.Left, err = m.unmoved(ctx, j, function, moves, func([][]byte) {})
 	migrated.Keys = max(before-migrated.Left, 0)
 	return migrated, err
-}
-
-// unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
-// a time, unless yield is nil.
-func (m *Manager) unmoved(ctx context.Context, j *master, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
-	c, err := m.cut(ctx, j, "")
-	if err != nil {
-		return 0, err
-	}
-	defer c.release()
-	ids := map[uint16]bool{}
-	for _, state := range moves {
-		if id, known := c.dictionary.StateID(function, state); known {
-			ids[id] = true
-		}
-	}
-	c.wanted = func(e *statestore.Entry) bool { return ids[e.State] }
-	err = c.scan(ctx, 0, functions.KeyGroup(c.manifest.KeyGroups), func(block []byte) (more bool, err error) {
-		seen := map[string]bool{} // a key may have several such states
-		var keys [][]byte
-		for e, err := range statestore.Entries(block) {
-			if err != nil {
-				return false, err
-			}
-			if !seen[string(e.Key)] {
-				seen[string(e.Key)] = true
-				count++
-				if yield != nil {
-					keys = append(keys, slices.Clone(e.Key))
-				}
-			}
-		}
-		for some := range slices.Chunk(keys, migratedTogether) {
-			yield(some)
-		}
-		return true, nil
-	})
-	return count, err
 }
 
 // moves are the states whose values a function of the running version moves to others.
@@ -116,4 +77,21 @@ func (j *master) moves(function functions.TypeName) ([]string, error) {
 			"version %d of job %s declares no state of %s with weir.Migrate, or was built by a weir that could not migrate all keys: build it again", j.record.Current, j.name, function))
 	}
 	return spec.Moves, nil
+}
+
+// unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
+// a time.
+func (m *Manager) unmoved(ctx context.Context, j *master, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
+	c, err := m.cut(ctx, j, "")
+	if err != nil {
+		return 0, err
+	}
+	defer c.release()
+	err = c.KeysWith(ctx, function, moves, func(keys [][]byte) {
+		count += len(keys)
+		for some := range slices.Chunk(keys, migratedTogether) {
+			yield(some)
+		}
+	})
+	return count, err
 }

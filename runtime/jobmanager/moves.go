@@ -55,11 +55,11 @@ func (m *Manager) foresee(ctx context.Context, name string, view *DeployedView) 
 		return err
 	}
 	defer c.release()
-	state, err := checkpoint.OpenState(ctx, m.config.Storage, c.manifest, time.Now().UnixMilli())
+	state, err := checkpoint.OpenState(ctx, m.config.Storage, c.Manifest, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
-	view.Plan = planOf(before, found.Places, c.manifest.KeyGroups, state.Bytes)
+	view.Plan = planOf(before, found.Places, c.Manifest.KeyGroups, state.Bytes)
 	return state.Close()
 }
 

@@ -1,11 +1,7 @@
 package jobmanager
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -19,6 +15,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -105,9 +102,9 @@ func (m *Manager) currentState(ctx context.Context, j *master, q wire.Query) (St
 
 // answered is what a task has answered, when this was the latest manifest.
 func answered(q *wire.Query, a *wire.Answer, latest *checkpoint.Manifest) StateView {
-	view := StateView{Function: q.Function.String(), Key: string(q.Key), Checkpoint: a.Number, Age: ageMillis(latest.Time), States: []StateValue{}}
+	view := StateView{Function: q.Function.String(), Key: string(q.Key), Checkpoint: a.Number, Age: statequery.AgeMillis(latest.Time), States: []StateValue{}}
 	for _, v := range a.State {
-		view.States = append(view.States, valueOf(functions.StateSpec{Name: v.Name, Type: v.Type}, v.Present, v.Bytes))
+		view.States = append(view.States, statequery.Value(functions.StateSpec{Name: v.Name, Type: v.Type}, v.Present, v.Bytes))
 	}
 	return view
 }
@@ -136,10 +133,6 @@ func (m *Manager) knownState(ctx context.Context, j *master, q wire.Query) (view
 		}
 	}
 	return view, false
-}
-
-func ageMillis(committed time.Time) float64 {
-	return float64(time.Since(committed).Microseconds()) / 1000
 }
 
 // askOwner puts a question to the task that has a key, and waits for its commit point, if the answer has one. A question that meets a restart
@@ -273,80 +266,4 @@ func (j *master) spec(function functions.TypeName) (functions.FunctionSpec, erro
 	}
 	return functions.FunctionSpec{}, refusal(http.StatusNotFound, "unknown-function", "no such function",
 		fmt.Sprintf("job %s has no function %s; it has %v", j.name, function, functionNames(job)))
-}
-
-func valueOf(spec functions.StateSpec, present bool, stored []byte) StateValue {
-	v := StateValue{Name: spec.Name, Type: spec.Type, Present: present}
-	if present {
-		v.Value, v.Stored = readable(spec.Type, stored), stored
-	}
-	return v
-}
-
-// readable shows a state's bytes by its type; storable takes it back.
-func readable(kind string, b []byte) any {
-	if _, value, mapped := functions.MapType(kind); mapped {
-		return readableMap(kind, value, b)
-	}
-	switch {
-	case (kind == "int64" || functions.Aggregated(kind)) && len(b) == 8:
-		return int64(binary.LittleEndian.Uint64(b))
-	case kind == "string":
-		return string(b)
-	case kind == "json" && json.Valid(b):
-		return json.RawMessage(b)
-	}
-	return b
-}
-
-// ValueForm is how a value is written for EditState: a media type.
-type ValueForm string
-
-const (
-	FormStored ValueForm = "application/octet-stream" // the bytes that a function finds
-	FormText   ValueForm = "text/plain"               // as weir state get prints it
-	FormJSON   ValueForm = "application/json"         // as State answers with it
-)
-
-// storable is the bytes that a function finds for a value. What it could not read is refused.
-func storable(kind string, form ValueForm, value []byte) ([]byte, error) {
-	if functions.Aggregated(kind) {
-		kind = "int64"
-	}
-	if form == FormStored {
-		if kind == "int64" && len(value) != 8 {
-			return nil, fmt.Errorf("%d bytes, and an int64 has 8, the lowest first", len(value))
-		}
-		if kind == "json" && !json.Valid(value) {
-			return nil, fmt.Errorf("it is not JSON")
-		}
-		return value, nil
-	}
-	if form == FormJSON && kind != "int64" && kind != "json" {
-		var text string
-		if err := json.Unmarshal(value, &text); err != nil {
-			return nil, fmt.Errorf("want a JSON string: %w", err)
-		}
-		value = []byte(text)
-	}
-	switch kind {
-	case "int64":
-		n, err := strconv.ParseInt(string(bytes.TrimSpace(value)), 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("want a whole number of 64 bits: %w", err)
-		}
-		return binary.LittleEndian.AppendUint64(nil, uint64(n)), nil
-	case "string":
-		return value, nil
-	case "json":
-		if !json.Valid(value) {
-			return nil, fmt.Errorf("it is not JSON")
-		}
-		return value, nil
-	}
-	stored, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(value))
-	if err != nil {
-		return nil, fmt.Errorf("want base64: %w", err)
-	}
-	return stored, nil
 }

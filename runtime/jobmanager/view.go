@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
 // JobState is the state of a job. The names are Flink's.
@@ -132,15 +133,6 @@ type StateView struct {
 	States     []StateValue `json:"states"`
 }
 
-// StateValue is one named state; Value is JSON for int64, string and json, base64 text for others.
-type StateValue struct {
-	Name    string `json:"name"`
-	Type    string `json:"type"`
-	Present bool   `json:"present"`
-	Value   any    `json:"value,omitempty"`
-	Stored  []byte `json:"-"` // the bytes that a function finds
-}
-
 // LaneView is one publisher of exactly-once output.
 type LaneView struct {
 	ID        string `json:"id"`
@@ -226,4 +218,34 @@ type (
 	TaskState = eventlog.TaskState
 	// TaskChange describes tasks that entered a state together.
 	TaskChange = eventlog.TaskChange
+)
+
+type (
+	// StateCounts reports how much state a job has in a checkpoint.
+	StateCounts = statequery.StateCounts
+	// FunctionCount reports how much state a function has.
+	FunctionCount = statequery.FunctionCount
+	// KeyRange selects keys of a function.
+	KeyRange = statequery.KeyRange
+	// KeyPage is one page of a function's keys, ordered by key group.
+	KeyPage = statequery.KeyPage
+	// KeyView is a key with its state.
+	KeyView = statequery.KeyView
+	// StateValue is one named state. Value is JSON for int64, string and json, and base64 otherwise.
+	StateValue = statequery.StateValue
+	// ValueDiff is a value that differs between two checkpoints.
+	ValueDiff = statequery.ValueDiff
+	// CheckpointDiff summarizes the differences between two checkpoints.
+	CheckpointDiff = statequery.CheckpointDiff
+	// StateDiff summarizes the differences in one state.
+	StateDiff = statequery.StateDiff
+	// ValueForm is the media type in which a state value is given.
+	ValueForm = statequery.ValueForm
+)
+
+// The forms of a value for EditState.
+const (
+	FormStored = statequery.FormStored // the bytes that a function reads
+	FormText   = statequery.FormText   // as printed by weir state get
+	FormJSON   = statequery.FormJSON   // as returned by State
 )

@@ -1,9 +1,7 @@
-package jobmanager
+package statequery
 
 import (
 	"bytes"
-	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 
@@ -43,7 +41,7 @@ func readableMap(kind, value string, b []byte) any {
 }
 
 // mapped tells that a state of that type is a map or a list. It has a value where it has entries: the list of its keys may outlast those that expire.
-func mapped(kind string) bool {
+func IsCollection(kind string) bool {
 	_, _, ok := functions.MapType(kind)
 	return ok
 }
@@ -82,7 +80,7 @@ func (m mapRows) add(e *statestore.Entry) bool {
 // them that comes.
 func (m mapRows) whole(e *statestore.Entry, types []string) (key []byte, counts bool) {
 	if e.State&functions.MapEntries == 0 {
-		return e.Key, e.Expires == 0 || int(e.State) >= len(types) || !mapped(types[e.State])
+		return e.Key, e.Expires == 0 || int(e.State) >= len(types) || !IsCollection(types[e.State])
 	}
 	address, _, ok := functions.SplitMapEntry(e.Key)
 	if !ok || e.Expires == 0 {
@@ -92,10 +90,4 @@ func (m mapRows) whole(e *statestore.Entry, types []string) (key []byte, counts 
 	_, again := m[row]
 	m[row] = nil
 	return address, !again
-}
-
-// unsettable refuses to set a map or a list.
-func unsettable(function functions.TypeName, state functions.StateSpec) error {
-	return refusal(http.StatusUnprocessableEntity, "state-value", "a map or a list cannot be set", fmt.Sprintf(
-		"state %q of %s is %s: delete it, or have the function set its entries; nothing was changed", state.Name, function, state.Type))
 }

@@ -1,0 +1,57 @@
+package statequery
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+)
+
+// Count counts the keys and values of every function. It reads the whole snapshot.
+func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
+	counts := StateCounts{Checkpoint: c.Manifest.Number, Age: AgeMillis(c.Manifest.Time), Functions: []FunctionCount{}}
+	places := map[functions.TypeName]int{}
+	of := make([]int, len(c.Dictionary.States)) // place of the function of a state
+	states := []int{}                           // of each function
+	for id, s := range c.Dictionary.States {
+		if _, known := places[s.Function]; !known {
+			places[s.Function] = len(counts.Functions)
+			counts.Functions, states = append(counts.Functions, FunctionCount{Function: s.Function.String()}), append(states, 0)
+		}
+		of[id] = places[s.Function]
+		states[of[id]]++
+	}
+	type address struct {
+		function int
+		key      string
+	}
+	err := c.Blocks(ctx, func(block []byte) (bool, error) {
+		seen, maps := map[address]bool{}, mapRows{} // of functions with several states, and of maps whose entries expire
+		for e, err := range statestore.Entries(block) {
+			if err != nil {
+				return false, err
+			}
+			id := int(e.State &^ functions.MapEntries)
+			if e.State >= functions.DelayedState || id >= len(of) {
+				continue
+			}
+			f := &counts.Functions[of[id]]
+			f.Bytes += int64(len(e.Key) + len(e.Value))
+			key, whole := maps.whole(&e, c.Dictionary.Types)
+			if !whole {
+				continue
+			}
+			f.Values++
+			if states[of[id]] > 1 {
+				a := address{of[id], string(key)}
+				if seen[a] {
+					continue
+				}
+				seen[a] = true
+			}
+			f.Keys++
+		}
+		return true, nil
+	})
+	return counts, err
+}

@@ -1,0 +1,92 @@
+// Package statequery reads keyed state from checkpoint and savepoint files: single keys, key lists,
+// counts and diffs. It does not involve the job's tasks.
+package statequery
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// stateScans bounds who reads all state of a checkpoint at once: each holds a key group in memory, and takes a fourth of a core.
+	stateScans = 4
+	// stateLookups bounds likewise who reads the state of one key, which is a matter of milliseconds: they do not wait behind scans.
+	stateLookups = 4
+)
+
+// Pool limits concurrent reads of a storage.
+type Pool struct {
+	storage        checkpoint.Storage
+	scans, lookups chan struct{} // semaphores
+}
+
+// NewPool returns a Pool for storage.
+func NewPool(storage checkpoint.Storage) *Pool {
+	return &Pool{storage: storage, scans: make(chan struct{}, stateScans), lookups: make(chan struct{}, stateLookups)}
+}
+
+// Snapshot is the immutable state of a job in one checkpoint or savepoint. The caller keeps its
+// files from being deleted while it is in use.
+type Snapshot struct {
+	Pool       *Pool
+	Manifest   *checkpoint.Manifest
+	Dictionary functions.Dictionary
+	// Lookups, if set, caches open files for reads of one key group.
+	Lookups *checkpoint.Lookups
+	// Missing, if set, replaces the error for a file that does not exist.
+	Missing func(context.Context, error) error
+}
+
+// Blocks calls yield with the state of each key group that has any, until it returns false. A block
+// is valid only during the call.
+func (c *Snapshot) Blocks(ctx context.Context, yield func(block []byte) (more bool, err error)) error {
+	return c.scan(ctx, 0, functions.KeyGroup(c.Manifest.KeyGroups), nil, yield)
+}
+
+// scan is Blocks for the key groups [from, to) and the entries that wanted accepts (all, if nil).
+func (c *Snapshot) scan(ctx context.Context, from, to functions.KeyGroup, wanted func(*statestore.Entry) bool, yield func(block []byte) (more bool, err error)) error {
+	turn := c.Pool.scans
+	if to-from == 1 {
+		turn = c.Pool.lookups
+	}
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-turn }()
+	state, err := c.open(ctx, from, to)
+	if err != nil {
+		return c.explain(ctx, err)
+	}
+	state.Only(wanted)
+	more := true
+	for group := from; group < to && more && err == nil; group++ {
+		var block []byte
+		if block, err = state.Group(ctx, group); err == nil && block != nil {
+			more, err = yield(block)
+		}
+	}
+	return errors.Join(err, state.Close())
+}
+
+// open opens the files of the key groups [from, to).
+func (c *Snapshot) open(ctx context.Context, from, to functions.KeyGroup) (*checkpoint.State, error) {
+	now := time.Now().UnixMilli()
+	if c.Lookups != nil && to-from == 1 {
+		return c.Lookups.Open(ctx, c.Manifest, from, now)
+	}
+	return checkpoint.OpenState(ctx, c.Pool.storage, c.Manifest, now)
+}
+
+func (c *Snapshot) explain(ctx context.Context, err error) error {
+	if c.Missing == nil || !errors.Is(err, checkpoint.ErrNotExist) {
+		return err
+	}
+	return c.Missing(ctx, err)
+}

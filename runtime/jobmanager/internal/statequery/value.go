@@ -1,0 +1,94 @@
+package statequery
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/functions"
+)
+
+func keyView(key string) KeyView {
+	if utf8.ValidString(key) {
+		return KeyView{Key: key}
+	}
+	return KeyView{Key: key, Bytes: []byte(key)}
+}
+
+// AgeMillis returns the time since a commit, in milliseconds.
+func AgeMillis(committed time.Time) float64 {
+	return float64(time.Since(committed).Microseconds()) / 1000
+}
+
+// Value returns the API form of a stored state.
+func Value(spec functions.StateSpec, present bool, stored []byte) StateValue {
+	v := StateValue{Name: spec.Name, Type: spec.Type, Present: present}
+	if present {
+		v.Value, v.Stored = readable(spec.Type, stored), stored
+	}
+	return v
+}
+
+// readable decodes a stored value for display. Encode is its inverse.
+func readable(kind string, b []byte) any {
+	if _, value, mapped := functions.MapType(kind); mapped {
+		return readableMap(kind, value, b)
+	}
+	switch {
+	case (kind == "int64" || functions.Aggregated(kind)) && len(b) == 8:
+		return int64(binary.LittleEndian.Uint64(b))
+	case kind == "string":
+		return string(b)
+	case kind == "json" && json.Valid(b):
+		return json.RawMessage(b)
+	}
+	return b
+}
+
+// Encode converts a value to its stored form. It rejects values that the function could not decode.
+func Encode(kind string, form ValueForm, value []byte) ([]byte, error) {
+	if functions.Aggregated(kind) {
+		kind = "int64"
+	}
+	if form == FormStored {
+		if kind == "int64" && len(value) != 8 {
+			return nil, fmt.Errorf("%d bytes, and an int64 has 8, the lowest first", len(value))
+		}
+		if kind == "json" && !json.Valid(value) {
+			return nil, fmt.Errorf("it is not JSON")
+		}
+		return value, nil
+	}
+	if form == FormJSON && kind != "int64" && kind != "json" {
+		var text string
+		if err := json.Unmarshal(value, &text); err != nil {
+			return nil, fmt.Errorf("want a JSON string: %w", err)
+		}
+		value = []byte(text)
+	}
+	switch kind {
+	case "int64":
+		n, err := strconv.ParseInt(string(bytes.TrimSpace(value)), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("want a whole number of 64 bits: %w", err)
+		}
+		return binary.LittleEndian.AppendUint64(nil, uint64(n)), nil
+	case "string":
+		return value, nil
+	case "json":
+		if !json.Valid(value) {
+			return nil, fmt.Errorf("it is not JSON")
+		}
+		return value, nil
+	}
+	stored, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(value))
+	if err != nil {
+		return nil, fmt.Errorf("want base64: %w", err)
+	}
+	return stored, nil
+}
