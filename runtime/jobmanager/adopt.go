@@ -44,7 +44,7 @@ func (j *master) inherit() bool {
 	j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
 	j.state, j.phase, j.waitingFor = Reconciling, waiting, "its tasks to report"
 	j.note(string(Reconciling), "a JobManager has begun to lead: tasks may run on, and report to it")
-	j.beginAfter(j.manager.config.Reconcile)
+	j.beginAfter(j.env.config.Reconcile)
 	return true
 }
 
@@ -55,7 +55,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil // it was told of us more than once
 	}
 	if t == nil || t.ours {
-		j.manager.dismiss(from, r)
+		j.env.dismiss(from, r)
 		return nil
 	}
 	t.reports[from] = r
@@ -91,11 +91,11 @@ func (j *master) adopt(ctx context.Context) error {
 		j.workers[from], j.places[from] = r.Tasks, true
 	}
 	j.phase, j.waitingFor = deploying, ""
-	j.manager.quotas.place(j.name, j.workers)
+	j.env.quotas.place(j.name, j.workers)
 	j.slotsOf = j.attempt
 	j.hold()
 	for _, w := range slices.Sorted(maps.Keys(j.workers)) {
-		j.manager.endpoint.Send(w, told)
+		j.env.endpoint.Send(w, told)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
 		j.claimedBy = 0
-		j.manifests = checkpoint.OpenLog(j.manager.config.Storage, registry.FilesPrefix(j.record.UID))
+		j.manifests = checkpoint.OpenLog(j.env.config.Storage, registry.FilesPrefix(j.record.UID))
 		latest, unread := j.manifests.Latest(ctx)
 		if unread != nil {
 			return unread
@@ -209,16 +209,7 @@ func (j *master) abandon() {
 		return
 	}
 	for from, r := range j.takeover.reports {
-		j.manager.dismiss(from, r)
+		j.env.dismiss(from, r)
 	}
 	j.takeover = nil
-}
-
-// dismiss ends tasks that report and that nobody has a place for: of a job that was deleted, or of an attempt that is over. Of tasks that
-// have failed it lets their TaskManager forget, which else tells every JobManager that leads.
-func (m *Manager) dismiss(from string, message wire.Message) {
-	switch message.(type) {
-	case *wire.Running, *wire.Failed:
-		m.endpoint.Send(from, &wire.Halt{Attempt: attemptOf(message)})
-	}
 }

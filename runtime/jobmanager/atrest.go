@@ -9,8 +9,8 @@ import (
 )
 
 // unread says why nobody answered a read of the job's state within readLimit.
-func (j *master) unread(ctx context.Context) error {
-	problem, err := ask1(ctx, j, func() (error, error) {
+func (h *jobHandle) unread(ctx context.Context) error {
+	problem, err := ask(ctx, h, func(j *master) (error, error) {
 		interval := j.version().Job.Checkpoints.Interval
 		switch {
 		case j.phase == running && interval > 0:
@@ -61,11 +61,11 @@ func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch {
 		if p := answer.Problem; err != nil || p == nil || p.Type != "job-not-running" && p.Type != "function-not-running" {
 			return answer, err
 		}
-		if !m.loaded() {
+		if !m.env.jobs.loaded() {
 			return starting(), nil
 		}
-		if j := m.owner(call); j != nil {
-			return j.turnAway(call.Type), nil
+		if h := m.env.jobs.owner(call); h != nil {
+			return h.turnAway(call.Type), nil
 		}
 		return answer, nil
 	}

@@ -2,7 +2,6 @@ package jobmanager
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"sync"
@@ -156,50 +155,12 @@ func turnedAway(status int, kind, title, detail string) router.Answer {
 
 // Call brings a call to the TaskManager whose task owns its address, and waits for the answer; it is a router.Dispatch.
 func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
-	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return m.take(call, tell) }, m.calls.forget)
-}
-
-// take sends a call on, and has tell called once, unless the id that it returns is forgotten before. It goes past the masters,
-// which may be waiting for their storage.
-func (m *Manager) take(call *router.Call, tell func(router.Answer)) (id uint64) {
-	m.mu.Lock()
-	stopping := m.stopping
-	m.mu.Unlock()
-	if stopping || !m.loaded() {
-		tell(starting())
-		return 0
-	}
-	j := m.owner(call)
-	if j == nil {
-		tell(turnedAway(http.StatusNotFound, "function-not-running", "no running job has this function",
-			fmt.Sprintf("function %s of tenant %s is not deployed: see weir jobs", call.Type, call.Namespace)))
-		return 0
-	}
-	r := j.route.Load()
-	if r == nil {
-		tell(j.turnAway(call.Type))
-		return 0
-	}
-	id, ok := m.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
-	if !ok {
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "the JobManager has more calls to pass on than it gets through",
-			"the request was not sent: try again, best at a TaskManager's data plane"))
-		return 0
-	}
-	c := wire.NewCall(call, id, m.endpoint.Name())
-	c.Attempt = r.attempt
-	if !m.endpoint.TrySend(r.place(call.Key), c) {
-		m.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
-	}
-	if j.route.Load() != r { // its end may have come before put
-		m.calls.answer(id, recovering())
-	}
-	return id
+	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return m.dispatcher.take(call, tell) }, m.env.calls.forget)
 }
 
 // turnAway is the answer to a call of a job that does not run.
-func (j *master) turnAway(function string) router.Answer {
-	if rests := j.rests.Load(); rests != nil {
+func (h *jobHandle) turnAway(function string) router.Answer {
+	if rests := h.rests.Load(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
 	return turnedAway(http.StatusServiceUnavailable, "job-not-running", "the job does not run right now",
@@ -208,7 +169,7 @@ func (j *master) turnAway(function string) router.Answer {
 
 // attemptEnded tells who waits for an answer of the attempt that none will come.
 func (j *master) attemptEnded() {
-	j.route.Store(nil)
-	j.questions.end()
-	j.manager.calls.end(j.attempt)
+	j.handle.route.Store(nil)
+	j.handle.questions.end()
+	j.env.calls.end(j.attempt)
 }

@@ -2,13 +2,9 @@ package jobmanager
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -47,14 +43,6 @@ type changed struct {
 	starts startGate
 }
 
-func refusal(status int, kind, title, detail string) error {
-	return &router.Problem{Type: kind, Title: title, Status: status, Detail: detail, Docs: "docs/errors.md#" + kind}
-}
-
-func unknownJob(name string) error {
-	return refusal(http.StatusNotFound, "unknown-job", "no such job", fmt.Sprintf("job %q does not exist; weir jobs lists those that do", name))
-}
-
 // finishChange answers who waits for a change, if anyone does.
 func (j *master) finishChange(view DeployedView, err error) {
 	c := j.change
@@ -62,12 +50,12 @@ func (j *master) finishChange(view DeployedView, err error) {
 		return
 	}
 	j.change = nil
-	j.keepFunctions(nil)
+	j.handle.keepFunctions(nil)
 	if c.release != nil {
 		c.release()
 	}
 	if c.kept {
-		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
+		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt})
 	}
 	if !c.begun(j.record) {
 		j.cool(nil)
@@ -257,7 +245,7 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 
 // resume lets a job run again that was brought to rest, or that failed.
 func (j *master) resume(ctx context.Context) error {
-	release, err := j.manager.quotas.admit(j.name, useOf(&j.version().Job, true))
+	release, err := j.env.quotas.admit(j.name, useOf(&j.version().Job, true))
 	if err != nil {
 		return err
 	}
@@ -268,7 +256,7 @@ func (j *master) resume(ctx context.Context) error {
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.rests.Store(nil)
+	j.handle.rests.Store(nil)
 	j.note(eventlog.Resumed, "as asked")
 	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
 	if j.state == Failed {
@@ -280,32 +268,4 @@ func (j *master) resume(ctx context.Context) error {
 		return err
 	}
 	return j.begin(ctx)
-}
-
-// revive starts a job that is meant to run, does not, and is deployed again as it is: its modules may have been mended by that.
-func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
-	_, err := m.verb(ctx, view.Job, func(ctx context.Context, j *master) error {
-		if err := j.alive(ctx); err != nil {
-			return err
-		}
-		if j.phase != idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
-			return nil
-		}
-		view.Unchanged, view.Restarted, view.Checkpoint, j.lastError = false, true, 0, ""
-		if j.manifest != nil {
-			view.Checkpoint = j.manifest.Number
-		}
-		return j.resume(ctx)
-	})
-	return view, err
-}
-
-// incompatible words a refusal as both versions' numbers need it.
-func incompatible(err error, old, next, running int) error {
-	var states *functions.Incompatible
-	if errors.As(err, &states) {
-		return refusal(http.StatusConflict, "state-incompatible", "state type changed",
-			fmt.Sprintf("%s; nothing was changed; version %d is still running", states.Between(old, next), running))
-	}
-	return refusal(http.StatusConflict, "job-incompatible", "the job cannot change this way", err.Error()+"; nothing was changed")
 }

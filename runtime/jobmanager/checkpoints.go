@@ -48,37 +48,33 @@ type OutboxView struct {
 }
 
 // kept reads a manifest of a job that is kept.
-func (m *Manager) kept(ctx context.Context, name string, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
-	log, err := with(ctx, m, name, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
+func (h *jobHandle) kept(ctx context.Context, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
+	log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
 	if err != nil {
 		return nil, nil, err
 	}
 	c, err := log.Get(ctx, number)
 	if errors.Is(err, checkpoint.ErrNotExist) {
-		err = unknownCheckpoint(name, number)
+		err = unknownCheckpoint(h.name, number)
 	}
 	return log, c, err
 }
 
 // pin is kept for who reads all of it: no sweep that begins later removes its files before release.
-func (m *Manager) pin(ctx context.Context, name string, number uint64) (log *checkpoint.Log, c *checkpoint.Manifest, release func(), err error) {
-	if log, c, err = m.kept(ctx, name, number); err != nil {
+func (h *jobHandle) pin(ctx context.Context, number uint64) (log *checkpoint.Log, c *checkpoint.Manifest, release func(), err error) {
+	if log, c, err = h.kept(ctx, number); err != nil {
 		return nil, nil, nil, err
 	}
-	j := m.master(name)
-	if j == nil {
-		return nil, nil, nil, unknownJob(name)
-	}
-	if _, err := ask1(ctx, j, func() (struct{}, error) { j.pinned[c] = true; return struct{}{}, nil }); err != nil {
-		j.unpin(c)
+	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { j.pinned[c] = true; return struct{}{}, nil }); err != nil {
+		h.unpin(c)
 		return nil, nil, nil, err
 	}
-	return log, c, func() { j.unpin(c) }, nil
+	return log, c, func() { h.unpin(c) }, nil
 }
 
 // unpin releases a manifest, also one that is still to be pinned for somebody who has gone.
-func (j *master) unpin(c *checkpoint.Manifest) {
-	j.inbox.Put(func(context.Context) error { delete(j.pinned, c); return nil })
+func (h *jobHandle) unpin(c *checkpoint.Manifest) {
+	h.post(func(_ context.Context, j *master) error { delete(j.pinned, c); return nil })
 }
 
 func unknownCheckpoint(job string, number uint64) error {
@@ -99,7 +95,11 @@ func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, 
 
 // Checkpoint describes one manifest that is kept.
 func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (CheckpointDetail, error) {
-	log, c, err := m.kept(ctx, name, number)
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return CheckpointDetail{}, unknownJob(name)
+	}
+	log, c, err := h.kept(ctx, number)
 	if err != nil {
 		return CheckpointDetail{}, err
 	}
@@ -126,7 +126,7 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 	}
 	for _, ref := range c.Snapshots {
 		if err == nil {
-			err = m.positions(ctx, c, ref, &detail)
+			err = readPositions(ctx, m.env.config.Storage, c, ref, &detail)
 		}
 	}
 	slices.SortFunc(detail.Positions, func(a, b PositionView) int {
@@ -135,8 +135,8 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 	return detail, swept(ctx, log, name, number, err)
 }
 
-func (m *Manager) positions(ctx context.Context, c *checkpoint.Manifest, ref checkpoint.FileRef, detail *CheckpointDetail) error {
-	file, err := checkpoint.OpenSnapshot(ctx, c.Over(m.config.Storage), ref)
+func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest, ref checkpoint.FileRef, detail *CheckpointDetail) error {
+	file, err := checkpoint.OpenSnapshot(ctx, c.Over(storage), ref)
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,11 @@ func (m *Manager) positions(ctx context.Context, c *checkpoint.Manifest, ref che
 
 // VerifyCheckpoint reads every section of every file that a manifest names, and compares it with its checksum.
 func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint64) (CheckpointView, error) {
-	log, c, release, err := m.pin(ctx, name, number)
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return CheckpointView{}, unknownJob(name)
+	}
+	log, c, release, err := h.pin(ctx, number)
 	if err != nil {
 		return CheckpointView{}, err
 	}
@@ -168,5 +172,9 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 
 // DiffCheckpoints compares the state of two checkpoints that are kept.
 func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uint64) (CheckpointDiff, error) {
-	return m.diff(ctx, name, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return CheckpointDiff{}, unknownJob(name)
+	}
+	return h.diff(ctx, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
 }

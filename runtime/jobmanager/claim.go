@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/internal/planted"
@@ -16,12 +15,12 @@ import (
 // on that.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	if j.doubted {
-		if err := j.manager.leading(ctx); err != nil {
+		if err := j.env.leading(ctx); err != nil {
 			return err
 		}
 	}
 	deletes := r.Deleted
-	if err := j.manager.registry.Save(ctx, r); err != nil {
+	if err := j.env.registry.Save(ctx, r); err != nil {
 		j.claimed, j.doubted = false, !errors.Is(err, checkpoint.ErrExists)
 		if j.doubted { // it may be there, though who asked is told that it failed: the next claim writes what is wanted above it
 			j.schedule(time.Now().Add(slotRetry))
@@ -53,25 +52,13 @@ func behind(err error) error {
 	return nil
 }
 
-// leading refuses what a user wants of a JobManager that does not lead any more: the one that leads would not know of it.
-func (m *Manager) leading(ctx context.Context) error {
-	if !m.leads || m.config.Superseded == nil {
-		return nil
-	}
-	over, err := m.config.Superseded(ctx)
-	if err == nil && over {
-		err = refusal(http.StatusServiceUnavailable, "not-leader", "this JobManager does not lead any more", "another one does; ask that")
-	}
-	return err
-}
-
 // outrun looks at an error of a write that found its number taken. Of two leaders the later one goes on, behind what the other has
 // written; the other one's job is over.
 func (j *master) outrun(ctx context.Context, err error) error {
-	if !j.manager.leads || !errors.Is(err, checkpoint.ErrExists) {
+	if !j.env.leads || !errors.Is(err, checkpoint.ErrExists) {
 		return err
 	}
-	if superseded := j.manager.config.Superseded; superseded != nil {
+	if superseded := j.env.config.Superseded; superseded != nil {
 		over, unknown := superseded(ctx)
 		if unknown != nil {
 			return unknown
@@ -80,15 +67,15 @@ func (j *master) outrun(ctx context.Context, err error) error {
 			return fmt.Errorf("this JobManager does not lead any more: %w", err)
 		}
 	}
-	newest, unread := j.manager.registry.Newest(ctx, j.name)
+	newest, unread := j.env.registry.Newest(ctx, j.name)
 	if unread != nil {
 		return unread
 	}
 	if newest == nil || newest.Deleted {
 		j.abandon()
 		j.ended, j.claimed = true, false // and nothing more is written of it
-		j.manager.forget(j)
-		j.manager.quotas.forget(j.name)
+		j.env.jobs.forget(j.handle)
+		j.env.quotas.forget(j.name)
 		return unknownJob(j.name)
 	}
 	if newest.UID != j.record.UID {
@@ -121,7 +108,7 @@ func (j *master) confirmClaim(ctx context.Context) error {
 	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
 		return nil
 	}
-	newest, err := j.manager.registry.Refresh(ctx, j.name)
+	newest, err := j.env.registry.Refresh(ctx, j.name)
 	if err == nil && (newest == nil || newest.UID != j.record.UID || newest.Sequence > j.record.Sequence) {
 		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, j.name)
 	}

@@ -96,7 +96,7 @@ func (j *master) ask(deltas []checkpoint.FileRef, merge bool) *compaction {
 		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt, j.manifest.Number, kind),
 	}
 	for _, w := range slices.Sorted(maps.Keys(j.workers))[:1] {
-		j.manager.endpoint.Send(w, &wire.Fold{
+		j.env.endpoint.Send(w, &wire.Fold{
 			Attempt: j.attempt, Name: c.name,
 			Bases: j.manifest.Bases, Deltas: c.deltas, Groups: j.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: j.manifest.InlineOf(c.deltas),
 		})

@@ -74,7 +74,7 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &master{
-			manager: &Manager{endpoint: wire.NewNetwork().Join("jobmanager")}, record: &registry.Record{}, log: slog.New(slog.DiscardHandler),
+			env: &environment{endpoint: wire.NewNetwork().Join("jobmanager")}, record: &registry.Record{}, log: slog.New(slog.DiscardHandler),
 			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}, workers: map[string][]int{"taskmanager": nil},
 		}
 		var folds, joins []int
@@ -106,7 +106,7 @@ func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 		network := wire.NewNetwork()
 		folds := network.Join("taskmanager")
 		j := &master{
-			manager: &Manager{endpoint: network.Join("jobmanager")}, record: &registry.Record{}, workers: map[string][]int{"taskmanager": nil},
+			env: &environment{endpoint: network.Join("jobmanager")}, record: &registry.Record{}, workers: map[string][]int{"taskmanager": nil},
 			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))},
 		}
 		j.compact()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -24,70 +23,12 @@ const (
 	dispatchLimit = 30 * time.Second
 )
 
-// ask1 runs do in the master's goroutine and returns its answer.
-func ask1[T any](ctx context.Context, j *master, do func() (T, error)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	answered := make(chan answer, 1)
-	j.inbox.Put(func(context.Context) error {
-		v, err := do()
-		answered <- answer{v, err}
-		return nil
-	})
-	a, err := reply(ctx, j, answered)
-	if err != nil {
-		return a.value, err
-	}
-	return a.value, a.err
-}
-
-// reply waits for what a master answers. One that has ended takes nothing more: its job is deleted, or this JobManager ends.
-func reply[T any](ctx context.Context, j *master, answered <-chan T) (answer T, err error) {
-	select {
-	case answer = <-answered:
-		return answer, nil
-	case <-ctx.Done():
-		return answer, ctx.Err()
-	case <-j.over:
-	}
-	select {
-	case answer = <-answered: // the last thing that it did
-		return answer, nil
-	default:
-	}
-	if j.manager.master(j.name) != j {
-		return answer, unknownJob(j.name)
-	}
-	return answer, stopping("ask again when it is back; of a change, weir jobs " + j.name + " shows then whether it was made")
-}
-
-func stopping(what string) error {
-	return refusal(http.StatusServiceUnavailable, "stopping", "weir is stopping", what)
-}
-
-// gone says that an answer is an error only because the job was deleted since it was listed.
-func (m *Manager) gone(j *master, err error) bool {
-	return isProblem(err, "unknown-job") && m.master(j.name) != j
-}
-
-// with runs do in the goroutine of a job's master.
-func with[T any](ctx context.Context, m *Manager, name string, do func(*master) (T, error)) (T, error) {
-	j := m.master(name)
-	if j == nil {
-		var none T
-		return none, unknownJob(name)
-	}
-	return ask1(ctx, j, func() (T, error) { return do(j) })
-}
-
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
-	for _, j := range m.all() {
-		v, err := m.job(ctx, j)
-		if m.gone(j, err) {
+	for _, h := range m.env.jobs.all() {
+		v, err := h.job(ctx)
+		if h.gone(err) {
 			continue
 		}
 		if err != nil {
@@ -101,16 +42,16 @@ func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 
 // Job describes one job; its figures are asked of its tasks.
 func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return JobView{}, unknownJob(name)
 	}
-	j.history.AwaitLoaded(ctx)
-	view, err := m.job(ctx, j)
+	h.history.AwaitLoaded(ctx)
+	view, err := h.job(ctx)
 	if err != nil || view.State != Running {
 		return view, err
 	}
-	r, err := m.current(ctx, name)
+	r, err := m.env.jobs.current(ctx, name)
 	if err != nil || r == nil {
 		return view, err
 	}
@@ -118,14 +59,9 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	return view, nil
 }
 
-func (m *Manager) job(ctx context.Context, j *master) (JobView, error) {
-	answers := m.query(ctx, j, func(string) wire.Query { return wire.Query{Stats: true} })
-	return ask1(ctx, j, func() (JobView, error) { return j.show(answers), nil })
-}
-
 // Versions lists the versions that are kept, the oldest first.
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
-	return with(ctx, m, name, func(j *master) ([]VersionView, error) {
+	return with(ctx, m.env.jobs, name, func(j *master) ([]VersionView, error) {
 		views := []VersionView{}
 		for _, v := range j.record.Versions {
 			views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == j.record.Current, Spec: v.Job})
@@ -136,7 +72,7 @@ func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, err
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	manifests, err := with(ctx, m, name, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
+	manifests, err := with(ctx, m.env.jobs, name, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
 	if err != nil {
 		return nil, err
 	}
@@ -172,12 +108,12 @@ func checkpointView(c *checkpoint.Manifest) CheckpointView {
 
 // Lanes shows the publishers of a job's exactly-once output.
 func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return nil, unknownJob(name)
 	}
-	answers := m.query(ctx, j, func(string) wire.Query { return wire.Query{Stats: true} })
-	return ask1(ctx, j, func() ([]LaneView, error) {
+	answers := h.stats(ctx)
+	return ask(ctx, h, func(j *master) ([]LaneView, error) {
 		addresses := addressesOf(&j.version().Job)
 		live := map[string]wire.Lane{}
 		for _, a := range answers {
@@ -217,44 +153,10 @@ func addressesOf(job *functions.Job) map[string]string {
 	return addresses
 }
 
-// query asks every TaskManager of a running job, and returns the answers that come before ctx ends.
-func (m *Manager) query(ctx context.Context, j *master, ask func(taskManager string) wire.Query) []*wire.Answer {
-	ctx, cancel := context.WithTimeout(ctx, readLimit)
-	defer cancel()
-	answers := make(chan *wire.Answer, 1)
-	asked, err := ask1(ctx, j, func() (int, error) {
-		if j.phase != running { // TaskManagers that restore do not answer before they are done
-			return 0, nil
-		}
-		answers = make(chan *wire.Answer, len(j.workers))
-		for w := range j.workers {
-			q := ask(w) // in the master's goroutine
-			q.Attempt, q.ID = j.attempt, j.questions.put(answers)
-			m.endpoint.Send(w, &q)
-		}
-		return len(j.workers), nil
-	})
-	if err != nil {
-		return nil
-	}
-	var all []*wire.Answer
-	for range asked {
-		select {
-		case a := <-answers:
-			if a.Problem == "" {
-				all = append(all, a)
-			}
-		case <-ctx.Done():
-			return all
-		}
-	}
-	return all
-}
-
 // Logs yields the lines that a job's guests wrote.
 func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return unknownJob(name)
 	}
 	type source struct { // of lines, which numbers its own
@@ -264,8 +166,8 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 	seen := map[source]uint64{}
 	for {
 		before := maps.Clone(seen) // the master may look at it after this has given up waiting
-		answers := m.query(ctx, j, func(taskManager string) wire.Query {
-			return wire.Query{LogsFrom: before[source{j.attempt, taskManager}] + 1}
+		answers := h.query(ctx, func(attempt wire.Attempt, taskManager string) wire.Query {
+			return wire.Query{LogsFrom: before[source{attempt, taskManager}] + 1}
 		})
 		var lines []wire.Line
 		for _, a := range answers {
@@ -289,7 +191,7 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-j.over:
+		case <-h.over:
 			return nil
 		case <-time.After(logPoll):
 		}
@@ -301,7 +203,9 @@ func levelName(level int) string { return strings.ToLower(slog.Level(level).Stri
 // DeadLetters reads a job's dead-letter topics, and asks the job, when it runs, what became of those that were redriven.
 func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
 	letters, err := m.letters(ctx, name, Selection{Newest: limit})
-	m.markRedriven(ctx, name, letters)
+	if h := m.env.jobs.get(name); h != nil {
+		h.markRedriven(ctx, letters)
+	}
 	views := []DeadLetterView{}
 	for i := range letters {
 		views = append(views, letters[i].DeadLetterView)
@@ -310,16 +214,9 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 }
 
 func (m *Manager) letters(ctx context.Context, name string, which Selection) ([]Letter, error) {
-	job, err := with(ctx, m, name, func(j *master) (functions.Job, error) { return j.version().Job, nil })
+	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) { return j.version().Job, nil })
 	if err != nil {
 		return nil, err
 	}
-	return m.config.Letters(ctx, &job, which)
-}
-
-// each has every job do something in its turn.
-func (m *Manager) each(do func(*master)) {
-	for _, j := range m.all() {
-		j.inbox.Put(func(context.Context) error { do(j); return nil })
-	}
+	return m.env.config.Letters(ctx, &job, which)
 }

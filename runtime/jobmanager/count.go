@@ -6,11 +6,11 @@ import (
 
 // CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
 func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return StateCounts{}, unknownJob(name)
 	}
-	c, err := m.cut(ctx, j, at)
+	c, err := h.cut(ctx, at)
 	if err != nil {
 		return StateCounts{}, err
 	}

@@ -19,21 +19,21 @@ type cut struct {
 }
 
 // cut finds what at names: the last checkpoint when it is empty, one by its number, or a savepoint by its name.
-func (m *Manager) cut(ctx context.Context, j *master, at string) (*cut, error) {
+func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 	number, err := strconv.ParseUint(at, 10, 64)
 	if at != "" && err != nil {
-		return m.savedCut(ctx, j, at)
+		return h.savedCut(ctx, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: m.readers}}
+	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers}}
 	if at != "" {
 		var log *checkpoint.Log
-		c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, j.name, number, err) }
-		if log, c.Manifest, c.release, err = m.pin(ctx, j.name, number); err != nil {
+		c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
+		if log, c.Manifest, c.release, err = h.pin(ctx, number); err != nil {
 			return nil, err
 		}
 	}
 	latest := new(checkpoint.Manifest) // each reader releases its own
-	c.Dictionary, err = ask1(ctx, j, func() (functions.Dictionary, error) {
+	c.Dictionary, err = ask(ctx, h, func(j *master) (functions.Dictionary, error) {
 		switch {
 		case at != "":
 		case j.manifest == nil:
@@ -46,7 +46,7 @@ func (m *Manager) cut(ctx context.Context, j *master, at string) (*cut, error) {
 		return j.record.Versions[len(j.record.Versions)-1].Dictionary, nil
 	})
 	if at == "" {
-		c.Lookups, c.Manifest, c.release = j.lookups, latest, func() { j.unpin(latest) }
+		c.Lookups, c.Manifest, c.release = h.lookups, latest, func() { h.unpin(latest) }
 	}
 	if err != nil {
 		c.release()
@@ -56,27 +56,27 @@ func (m *Manager) cut(ctx context.Context, j *master, at string) (*cut, error) {
 }
 
 // savedCut is a savepoint of the job, or of the one that it was started from.
-func (m *Manager) savedCut(ctx context.Context, j *master, name string) (*cut, error) {
-	release, err := m.reserve(name, false)
+func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
+	release, err := h.env.savepoints.reserve(name, false)
 	if err != nil {
 		return nil, err
 	}
 	var names functions.Dictionary
-	s, err := m.completeSavepoint(ctx, name)
+	s, err := h.env.savepoints.completeSavepoint(ctx, name)
 	if err == nil {
-		names, err = j.related(ctx, s)
+		names, err = h.related(ctx, s)
 	}
 	if err != nil {
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: m.readers, Manifest: s.Manifest(), Dictionary: names}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names}, release: release}, nil
 }
 
 // related is what the states of a savepoint are called now. One with other numbers for them, or other key groups, than the job has is refused: states are compared by
 // both.
-func (j *master) related(ctx context.Context, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
-	same, err := ask1(ctx, j, func() (same bool, _ error) {
+func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
+	same, err := ask(ctx, h, func(j *master) (same bool, _ error) {
 		names, same = j.record.Versions[len(j.record.Versions)-1].Dictionary.Rename(&s.Dictionary)
 		return same && s.KeyGroups == j.version().Job.KeyGroups, nil
 	})
@@ -84,17 +84,17 @@ func (j *master) related(ctx context.Context, s *checkpoint.Savepoint) (names fu
 		return names, err
 	}
 	return names, refusal(http.StatusConflict, "savepoint-of-another-job", "the savepoint is of another job", fmt.Sprintf(
-		"savepoint %s is of job %s: those of job %s can be read here, and the one that it was started from", s.Name, s.Job, j.name))
+		"savepoint %s is of job %s: those of job %s can be read here, and the one that it was started from", s.Name, s.Job, h.name))
 }
 
 // committedState reads the state of a key out of the storage, unless its task knows the same.
-func (m *Manager) committedState(ctx context.Context, j *master, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
+func (h *jobHandle) committedState(ctx context.Context, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
 	if at == "" {
-		if view, known := m.knownState(ctx, j, wire.Query{Function: function, Key: []byte(key)}); known {
+		if view, known := h.knownState(ctx, wire.Query{Function: function, Key: []byte(key)}); known {
 			return view, nil
 		}
 	}
-	c, err := m.cut(ctx, j, at)
+	c, err := h.cut(ctx, at)
 	if err != nil {
 		return StateView{}, err
 	}

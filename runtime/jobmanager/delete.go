@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -86,65 +85,17 @@ func (j *master) discard(ctx context.Context) error {
 func (j *master) bury(ctx context.Context) {
 	j.ended = true
 	j.history.Close(ctx)
-	j.manager.forget(j)
-	j.manager.quotas.forget(j.name)
+	j.env.jobs.forget(j.handle)
+	j.env.quotas.forget(j.name)
 	for place := range j.places {
-		j.manager.endpoint.Send(place, &wire.Forget{Job: j.record.UID})
+		j.env.endpoint.Send(place, &wire.Forget{Job: j.record.UID})
 	}
-	err := j.manager.registry.Remove(ctx, j.record)
+	err := j.env.registry.Remove(ctx, j.record)
 	if err != nil {
 		j.log.Warn("files of a deleted job stay for now", "err", err)
 	}
-	j.manager.remember(removal{record: j.record, files: err == nil}) // what is left goes with the next sweep
-	if j.manager.config.Forget != nil {                              // in background: what it asks may be away
-		j.manager.sweepRemoved(ctx)
+	j.env.reaper.add(removal{record: j.record, files: err == nil}) // what is left goes with the next sweep
+	if j.env.config.Forget != nil {                                // in background: what it asks may be away
+		j.env.reaper.sweep(ctx)
 	}
-}
-
-// tombstoneSweep is how often records of jobs that were deleted are looked through for those that may go.
-const tombstoneSweep = time.Hour
-
-// removal is a job that was deleted.
-type removal struct {
-	record *registry.Record
-	files  bool // are removed, but for its tombstone
-	state  bool // is forgotten, where backends keep it outside of Weir
-}
-
-func (m *Manager) remember(r removal) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.removed = append(m.removed, r)
-}
-
-// sweepRemoved removes, in background, what is left of deleted jobs, and tombstones that are old enough.
-func (m *Manager) sweepRemoved(ctx context.Context) {
-	m.mu.Lock()
-	removed := m.removed
-	m.removed = nil
-	m.mu.Unlock()
-	if len(removed) == 0 {
-		return
-	}
-	m.background.Go(func() error {
-		for _, r := range removed {
-			var errState, errFiles error
-			if !r.state && m.config.Forget != nil {
-				errState = m.config.Forget(ctx, r.record.UID)
-			}
-			r.state = errState == nil
-			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention
-			if !r.files || old {
-				errFiles = m.registry.Remove(ctx, r.record)
-				r.files = errFiles == nil
-			}
-			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {
-				m.config.Log.Warn("what is left of a deleted job is not removed yet", "job", r.record.Name, "err", err)
-			}
-			if !r.files || !old {
-				m.remember(r)
-			}
-		}
-		return nil
-	})
 }

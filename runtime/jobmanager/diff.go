@@ -10,18 +10,18 @@ import (
 // DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
 // names, until yield returns false. Only states that functions declare are compared.
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
-	_, err := m.diff(ctx, name, from, to, yield)
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return unknownJob(name)
+	}
+	_, err := h.diff(ctx, from, to, yield)
 	return err
 }
 
-func (m *Manager) diff(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
-	j := m.master(name)
-	if j == nil {
-		return CheckpointDiff{}, unknownJob(name)
-	}
+func (h *jobHandle) diff(ctx context.Context, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
 	var cuts [2]*cut
 	for i, at := range []string{from, to} {
-		c, err := m.cut(ctx, j, at)
+		c, err := h.cut(ctx, at)
 		if err != nil {
 			return CheckpointDiff{}, err
 		}
@@ -31,7 +31,7 @@ func (m *Manager) diff(ctx context.Context, name, from, to string, yield func(Va
 	var types map[functions.StateKey]string
 	if yield != nil {
 		var err error
-		if types, err = ask1(ctx, j, func() (map[functions.StateKey]string, error) { return j.record.StateTypes(), nil }); err != nil {
+		if types, err = ask(ctx, h, func(j *master) (map[functions.StateKey]string, error) { return j.record.StateTypes(), nil }); err != nil {
 			return CheckpointDiff{}, err
 		}
 	}

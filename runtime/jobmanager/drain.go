@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 )
 
 // drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
@@ -20,12 +21,10 @@ const drainNotice = 2 * time.Second
 func (m *Manager) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainLimit)
 	defer cancel()
-	m.mu.Lock()
-	m.stopping = true
-	m.mu.Unlock()
-	left := m.all()
-	for _, j := range left {
-		j.inbox.Put(j.drain)
+	m.env.jobs.refuseNewWork()
+	left := m.env.jobs.all()
+	for _, h := range left {
+		h.post(func(ctx context.Context, j *master) error { return j.drain(ctx) })
 	}
 	notice := time.NewTimer(drainNotice)
 	defer notice.Stop()
@@ -34,13 +33,13 @@ func (m *Manager) Drain(ctx context.Context) error {
 		case <-left[0].over: // at rest, or deleted meanwhile
 			left = left[1:]
 		case <-notice.C:
-			m.tellHoldups()
+			m.env.jobs.tellHoldups()
 		case <-ctx.Done():
-			m.config.Log.Warn("not every job took a final checkpoint in time; they go on from their last one, and nothing is lost", "limit", drainLimit)
+			m.env.config.Log.Warn("not every job took a final checkpoint in time; they go on from their last one, and nothing is lost", "limit", drainLimit)
 			return nil
 		}
 	}
-	m.flushHistories(ctx)
+	m.env.jobs.flushHistories(ctx)
 	return nil
 }
 
@@ -64,11 +63,20 @@ func (j *master) drain(ctx context.Context) error {
 }
 
 // tellHoldups logs what each job waits for that has not come to rest.
-func (m *Manager) tellHoldups() {
-	for _, j := range m.all() {
-		j.inbox.Put(func(context.Context) error { // a master that has ended does not take it
+func (d *directory) tellHoldups() {
+	for _, h := range d.all() {
+		h.post(func(_ context.Context, j *master) error { // a master that has ended does not take it
 			j.log.Warn("job is not at rest yet", "for", j.holdup(), "limit", drainLimit)
 			return nil
 		})
+	}
+}
+
+// flushHistories waits briefly for the events of all jobs to be stored.
+func (d *directory) flushHistories(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, eventlog.FlushTimeout)
+	defer cancel()
+	for _, h := range d.all() {
+		h.history.Flush(ctx)
 	}
 }

@@ -33,7 +33,7 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	var ids []uint16
 	var inUse error
 	var anybody functions.TypeName // the question goes to a function as all do, but concerns none
-	err := m.change(ctx, name, func(ctx context.Context, j *master) (err error) {
+	err := m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) (err error) {
 		anybody = j.version().Job.Modules[0].Description.Functions[0].Type
 		ids, inUse, err = j.forget(ctx, functions.StateKey{Function: function, State: state}, by)
 		return err
@@ -41,16 +41,16 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	if err != nil {
 		return dropped, err
 	}
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return dropped, unknownJob(name)
 	}
-	c, err := m.cut(ctx, j, "")
+	c, err := h.cut(ctx, "")
 	if err != nil {
 		return dropped, err
 	}
 	defer c.release()
-	err = m.askOwners(ctx, j, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
+	err = h.askOwners(ctx, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
 		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
 			for values := range slices.Chunk(left(block, ids, &err), erasedTogether) {
 				dropped.Values += len(values)

@@ -26,11 +26,11 @@ type StateEdit struct {
 // mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
 // that they cannot take is refused.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return StateView{}, unknownJob(name)
 	}
-	spec, err := j.spec(function)
+	spec, err := h.spec(function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -41,10 +41,10 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err != nil {
 		return StateView{}, err
 	}
-	if err := m.enter(ctx, j, edit.event(function, key, edits)); err != nil {
+	if err := h.enter(ctx, edit.event(function, key, edits)); err != nil {
 		return StateView{}, err
 	}
-	return m.currentState(ctx, j, wire.Query{Function: function, Key: []byte(key), Edits: edits})
+	return h.currentState(ctx, wire.Query{Function: function, Key: []byte(key), Edits: edits})
 }
 
 // values are what the task is to write.
@@ -102,8 +102,8 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 }
 
 // enter puts an event into a job's history, and returns when the storage has it. The log has it too: a history is bounded.
-func (m *Manager) enter(ctx context.Context, j *master, e Event) error {
-	err := m.change(ctx, j.name, func(ctx context.Context, j *master) error {
+func (h *jobHandle) enter(ctx context.Context, e Event) error {
+	err := h.change(ctx, func(ctx context.Context, j *master) error {
 		if rests := j.atRest(); rests != nil {
 			return rests
 		}
@@ -117,14 +117,14 @@ func (m *Manager) enter(ctx context.Context, j *master, e Event) error {
 		return err
 	}
 	// Behind its turn, what the master has noted is told.
-	if _, err := ask1(ctx, j, func() (struct{}, error) { return struct{}{}, nil }); err != nil {
+	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
 		return err
 	}
-	if !j.history.Sync(ctx) {
+	if !h.history.Sync(ctx) {
 		return refusal(http.StatusServiceUnavailable, "edit-not-recorded", "the edit cannot be entered into the job's events",
-			fmt.Sprintf("the storage of checkpoints does not take the events of job %s, and nothing was changed: try again when it does", j.name))
+			fmt.Sprintf("the storage of checkpoints does not take the events of job %s, and nothing was changed: try again when it does", h.name))
 	}
-	j.log.Info("state is edited in place of its function", "kind", e.Kind, "detail", e.Detail)
+	h.log.Info("state is edited in place of its function", "kind", e.Kind, "detail", e.Detail)
 	return nil
 }
 

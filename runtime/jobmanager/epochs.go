@@ -44,7 +44,7 @@ func (j *master) act(ctx context.Context, a coordinator.Action) ([]coordinator.A
 	case coordinator.Trigger:
 		j.broadcast(&wire.Trigger{
 			Attempt: j.attempt, Trigger: a.ID, Number: j.manifest.Number + 1, Switch: a.Request.Version, Final: a.Request.Final, Inline: j.inline(),
-			Trace: j.trace.begin(ctx, j.manager.config.Tracing, j),
+			Trace: j.trace.begin(ctx, j.env.config.Tracing, j),
 		})
 		j.schedule(time.Now().Add(coordinator.EpochTimeout))
 	case coordinator.Commit:
@@ -53,12 +53,12 @@ func (j *master) act(ctx context.Context, a coordinator.Action) ([]coordinator.A
 			return nil, err
 		}
 		failpoint.Hit("manifest-written")
-		j.trace.manifest(ctx, j.manager.config.Tracing, started)
+		j.trace.manifest(ctx, j.env.config.Tracing, started)
 		j.trace.end(j.manifest.Number, "")
 		j.measure(a.Epoch)
-		if j.manager.instruments != nil {
+		if j.env.instruments != nil {
 			j.ledger.commit(a.Epoch.Acks, j.manifest)
-			j.manager.instruments.phases(ctx, j, a.Epoch.Acks, j.committed.Sub(started), j.committed.Sub(a.Epoch.Started))
+			j.env.instruments.phases(ctx, j, a.Epoch.Acks, j.committed.Sub(started), j.committed.Sub(a.Epoch.Started))
 		}
 		more := j.coordinator.Step(time.Now(), coordinator.Committed{Number: j.manifest.Number})
 		j.epochCommitted(ctx, a.Epoch)
@@ -89,12 +89,12 @@ func (j *master) inline() int {
 	if j.manifest.Crowded() {
 		return 0
 	}
-	return max(j.manager.config.Inline, 0) / max(len(j.workers), 1)
+	return max(j.env.config.Inline, 0) / max(len(j.workers), 1)
 }
 
 func (j *master) broadcast(m wire.Message) {
 	for w := range j.workers {
-		j.manager.endpoint.Send(w, m)
+		j.env.endpoint.Send(w, m)
 	}
 }
 
@@ -144,7 +144,7 @@ func (j *master) sweep(ctx context.Context) {
 	oldest := newest + 1 - min(retain, newest) // fixed here, like inUse: a savepoint that begins meanwhile reads later manifests
 	age := j.version().Job.Checkpoints.RetainFor
 	manifests, left := j.manifests, j.leftBehind()
-	j.manager.background.Go(func() error {
+	j.env.background.Go(func() error {
 		err := manifests.Reclaim(ctx, left)
 		if err == nil && age > 0 {
 			oldest, err = manifests.Since(ctx, time.Now().Add(-age), newest+1-min(functions.MaxRetain, newest), oldest)

@@ -92,38 +92,29 @@ func (j *master) tell(ctx context.Context) {
 	j.told = now
 	j.history.Append(j.noted, now.claim)
 	j.noted = nil
-	j.history.Persist(ctx, &j.manager.background)
+	j.history.Persist(ctx, &j.env.background)
 }
 
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
 // it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return nil, unknownJob(name)
 	}
 	// Behind its turn, what the master has done is told.
-	if _, err := ask1(ctx, j, func() (struct{}, error) { return struct{}{}, nil }); err != nil {
+	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
 		return nil, err
 	}
 	if wait {
-		j.history.Await(ctx, j.over, after)
+		h.history.Await(ctx, h.over, after)
 	}
-	j.history.Flush(ctx)
-	events, ok := j.history.After(after)
+	h.history.Flush(ctx)
+	events, ok := h.history.After(after)
 	if !ok {
 		return nil, unknownJob(name)
 	}
 	return events, nil
-}
-
-// flushHistories waits for a moment until the storage has the events of all jobs.
-func (m *Manager) flushHistories(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, eventlog.FlushTimeout)
-	defer cancel()
-	for _, j := range m.all() {
-		j.history.Flush(ctx)
-	}
 }
 
 // showHistory says since when and why the job is in its state, and what its last attempt has done while none runs.

@@ -50,10 +50,10 @@ func (j *master) failed(f *wire.Failed) { j.failedThen(f, j.restartLater) }
 func (j *master) failedThen(f *wire.Failed, again func(context.Context) error) {
 	if t := j.takeover; t != nil && !t.ours {
 		j.abandon()
-		j.manager.dismiss(f.TaskManager, f)
+		j.env.dismiss(f.TaskManager, f)
 	} else if j.phase != deploying && j.phase != running {
 		if j.phase != halting { // whoever halts is told by all
-			j.manager.dismiss(f.TaskManager, f)
+			j.env.dismiss(f.TaskManager, f)
 		}
 		return
 	}

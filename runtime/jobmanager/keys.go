@@ -9,7 +9,7 @@ import (
 
 // Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
 func (m *Manager) Keys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (KeyPage, error) {
-	keys, release, err := readKeys(ctx, m, name, function, r)
+	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
 	if err != nil {
 		return KeyPage{}, err
 	}
@@ -20,7 +20,7 @@ func (m *Manager) Keys(ctx context.Context, name string, function functions.Type
 // EachKey yields the keys of a function in one checkpoint until yield returns false. It ignores
 // r.Limit.
 func (m *Manager) EachKey(ctx context.Context, name string, function functions.TypeName, r KeyRange, yield func(KeyView) bool) error {
-	keys, release, err := readKeys(ctx, m, name, function, r)
+	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
 	if err != nil {
 		return err
 	}
@@ -28,16 +28,16 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 	return keys.All(ctx, yield)
 }
 
-func readKeys(ctx context.Context, m *Manager, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
-	j := m.master(name)
-	if j == nil {
+func readKeys(ctx context.Context, jobs *directory, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
+	h := jobs.get(name)
+	if h == nil {
 		return nil, nil, unknownJob(name)
 	}
-	spec, err := j.spec(function)
+	spec, err := h.spec(function)
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := m.cut(ctx, j, r.At)
+	c, err := h.cut(ctx, r.At)
 	if err != nil {
 		return nil, nil, err
 	}

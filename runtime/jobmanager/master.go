@@ -8,11 +8,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -39,26 +37,20 @@ const slotRetry = 5 * time.Second
 // master runs one job: its attempts, its coordinator, and the changes that users ask for. Its goroutine owns all fields
 // but inbox, name, owned, route, rests, latest, questions and lookups.
 type master struct {
-	manager   *Manager
-	name      string
-	owned     atomic.Pointer[ownership]           // for other masters' deployments
-	route     atomic.Pointer[route]               // of calls; nil while no attempt runs
-	rests     atomic.Pointer[router.Problem]      // what calls are told of a job that somebody has to start; nil of any other
-	latest    atomic.Pointer[checkpoint.Manifest] // while an attempt runs
-	offered   atomic.Uint64                       // the last epoch whose manifest others may have seen, committed or not
-	questions questions
-	log       *slog.Logger
-	inbox     *wire.Inbox[func(context.Context) error]
-	record    *registry.Record
-	claimed   bool  // this term has written the newest record: see claim
-	doubted   bool  // above the newest record there may be one that says what was refused
-	dying     bool  // that may be a tombstone
-	lacking   error // what the record lacked when it was loaded: the job does not begin by itself
+	env     *environment
+	handle  *jobHandle
+	name    string
+	log     *slog.Logger
+	inbox   *wire.Inbox[func(context.Context) error]
+	record  *registry.Record
+	claimed bool  // this term has written the newest record: see claim
+	doubted bool  // above the newest record there may be one that says what was refused
+	dying   bool  // that may be a tombstone
+	lacking error // what the record lacked when it was loaded: the job does not begin by itself
 
 	inherits bool      // nothing was done yet with what an earlier leader may have left running
 	takeover *takeover // nil: there is none under way
 
-	lookups   *checkpoint.Lookups
 	manifests *checkpoint.Log
 	manifest  *checkpoint.Manifest // the latest entry
 	sent      bool                 // no task that has ended had at-least-once output that its snapshots hold: see unsent
@@ -114,21 +106,21 @@ type master struct {
 	stats          *wire.Stats
 	statsAt        time.Time
 	rates          [2]float64
-	ledger         ledger
+	ledger         *ledger
 	trace          epochTrace
 	ended          bool
-	over           chan struct{} // closed when run has returned
 	chronicle
 }
 
-func newMaster(m *Manager, r *registry.Record) *master {
+func newMaster(env *environment, r *registry.Record, inherits bool) *master {
+	h := newHandle(env, r)
 	j := &master{
-		manager: m, name: r.Name, log: m.config.Log.With("job", r.Name), inbox: wire.NewInbox[func(context.Context) error](nil), record: r,
-		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), questions: newQuestions(), places: map[string]bool{}, answeredFinal: map[string]bool{},
-		over: make(chan struct{}), outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
+		env: env, handle: h, name: h.name, log: h.log, inbox: h.inbox, ledger: &h.ledger, inherits: inherits, record: r,
+		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), places: map[string]bool{}, answeredFinal: map[string]bool{},
+		outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
 	}
-	j.history, j.manifests = eventlog.New(m.config.Storage, r.UID, r.Discarded, j.log), checkpoint.OpenLog(m.config.Storage, registry.FilesPrefix(r.UID)) // both for readers, from the start
-	j.lookups = checkpoint.NewLookups(m.config.Storage)
+	j.history, j.manifests = h.history, checkpoint.OpenLog(env.config.Storage, registry.FilesPrefix(r.UID)) // both for readers, from the start
+	h.master = j
 	j.lacking = r.Repair()
 	j.own()
 	return j
@@ -138,15 +130,15 @@ func newMaster(m *Manager, r *registry.Record) *master {
 // error shown, and the process running.
 func (j *master) run(ctx context.Context) error {
 	defer j.timer.Stop()
-	defer close(j.over)
-	defer j.lookups.Close()
+	defer close(j.handle.over)
+	defer j.handle.lookups.Close()
 	defer j.attemptEnded()
 	defer func() {
 		if j.saving != nil {
 			j.saving.answer(savingDone{err: stopping("weir savepoints list shows, when it is back, what came of the savepoint")})
 		}
 	}()
-	j.history.Persist(ctx, &j.manager.background)
+	j.history.Persist(ctx, &j.env.background)
 	j.guard(ctx, j.open(ctx))
 	for !j.ended {
 		select {
@@ -167,7 +159,7 @@ func (j *master) run(ctx context.Context) error {
 		if j.saving != nil {
 			j.goOnSaving(ctx)
 		}
-		if j.manager.instruments != nil {
+		if j.env.instruments != nil {
 			j.ledger.enter(j)
 		}
 	}
@@ -185,7 +177,7 @@ func (j *master) guard(ctx context.Context, err error) {
 	}
 	j.giveBack()
 	j.tell(ctx)
-	j.rests.Store(j.atRest())
+	j.handle.rests.Store(j.atRest())
 }
 
 // open reads what the job left, and starts it when it is wanted to run. The first write is an entry of a term of our own, so
@@ -209,7 +201,7 @@ func (j *master) open(ctx context.Context) error {
 func (j *master) read(ctx context.Context) error {
 	j.manifest, j.claimedBy = nil, 0
 	j.cool(nil) // what was read ahead may not be in the past of this log
-	j.manifests = checkpoint.OpenLog(j.manager.config.Storage, registry.FilesPrefix(j.record.UID))
+	j.manifests = checkpoint.OpenLog(j.env.config.Storage, registry.FilesPrefix(j.record.UID))
 	latest, err := j.manifests.Latest(ctx)
 	if err != nil {
 		return err
@@ -243,7 +235,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 	}
 	next.Term, next.Claim, next.Attempt = j.term, j.claimedBy, j.attempt.Attempt
 	if len(next.Snapshots) > 0 {
-		j.offered.Store(next.Snapshots[0].Number)
+		j.handle.offered.Store(next.Snapshots[0].Number)
 	}
 	err := j.manifests.Append(ctx, next)
 	if err == nil && (first || j.manifest.Final) {
@@ -255,7 +247,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 		return j.outrun(ctx, fmt.Errorf("write manifest %d, so that what is committed is unclear: %w", next.Number, err))
 	}
 	j.manifest = next
-	j.latest.Store(next)
+	j.handle.latest.Store(next)
 	j.diverted()
 	return nil
 }
@@ -301,14 +293,14 @@ func (j *master) granted(places []wire.Place) {
 		j.workers[place.Endpoint] = append(j.workers[place.Endpoint], task)
 		j.places[place.Endpoint] = true
 	}
-	j.manager.quotas.place(j.name, j.workers)
+	j.env.quotas.place(j.name, j.workers)
 	v := j.version()
 	lanes, away, warm := j.orphans(), j.away(), j.cool(j.workers)
 	j.settled, j.leftSince = false, time.Time{}
 	j.phase, j.waitingFor = deploying, ""
 	j.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
-		j.manager.endpoint.Send(place, &wire.Deploy{
+		j.env.endpoint.Send(place, &wire.Deploy{
 			Attempt: j.attempt, Version: v.Version, Tasks: j.workers[place], Prefix: registry.FilesPrefix(j.record.UID), Term: j.term, Manifest: j.manifest, Orphans: lanes, Divert: j.diverting,
 			Places: places, Widest: j.widest, Warm: warm,
 		})
@@ -323,7 +315,7 @@ func (j *master) granted(places []wire.Place) {
 // what is sent to them, as one that comes back meanwhile has not heard of it.
 func (j *master) away() (names []string) {
 	for name := range j.workers {
-		if j.manager.config.Resources != "" && !j.manager.endpoint.Reaches(name) {
+		if j.env.config.Resources != "" && !j.env.endpoint.Reaches(name) {
 			names = append(names, name)
 		}
 	}
@@ -386,9 +378,9 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 // runs follows when every task of the attempt runs.
 func (j *master) runs() {
 	j.phase, j.waitingFor, j.since = running, "", time.Now()
-	j.latest.Store(j.manifest)
-	j.route.Store(&route{attempt: j.attempt, places: j.placeOf, groups: j.version().Job.KeyGroups, log: j.manifests})
-	j.coordinator = coordinator.New(j.version().Job.Checkpoints.Interval, j.manager.config.Cores, slices.Collect(maps.Keys(j.workers)))
+	j.handle.latest.Store(j.manifest)
+	j.handle.route.Store(&route{attempt: j.attempt, places: j.placeOf, groups: j.version().Job.KeyGroups, log: j.manifests})
+	j.coordinator = coordinator.New(j.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.workers)))
 }
 
 func (j *master) beginAfter(delay time.Duration) {
@@ -399,7 +391,7 @@ func (j *master) beginAfter(delay time.Duration) {
 // halt ends the tasks of the attempt, then does what follows.
 func (j *master) halt(then func(context.Context) error) {
 	j.coordinator, j.afterHalt = nil, then
-	j.route.Store(nil)
+	j.handle.route.Store(nil)
 	if j.takeover != nil && !j.takeover.ours {
 		j.abandon()
 	}
@@ -414,7 +406,7 @@ func (j *master) halt(then func(context.Context) error) {
 	}
 	j.phase, j.answered, j.sent = halting, map[string]bool{}, true
 	for w := range j.workers {
-		j.manager.endpoint.Send(w, &wire.Halt{Attempt: j.attempt})
+		j.env.endpoint.Send(w, &wire.Halt{Attempt: j.attempt})
 	}
 }
 
@@ -423,7 +415,7 @@ func (j *master) halted(ctx context.Context) error {
 	j.phase = idle
 	clear(j.outages)
 	j.attemptEnded()
-	j.manager.quotas.place(j.name, nil)
+	j.env.quotas.place(j.name, nil)
 	if j.outdated { // whatever follows: somebody may have wished for something else meanwhile
 		j.manifest, j.outdated = nil, false
 	}

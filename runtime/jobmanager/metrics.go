@@ -3,6 +3,7 @@ package jobmanager
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -48,7 +49,7 @@ type instruments struct {
 	gauges   map[string]metric.Float64Observable
 }
 
-func newInstruments(m *Manager, meter metric.Meter) *instruments {
+func newInstruments(jobs *directory, stale *atomic.Uint64, meter metric.Meter) *instruments {
 	declared := Metrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &instruments{
@@ -64,17 +65,17 @@ func newInstruments(m *Manager, meter metric.Meter) *instruments {
 		}
 	}
 	set.Observe(func(o metric.Observer) {
-		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(m.stale.Load()))
-		for _, j := range m.all() {
-			i.observe(o, j)
+		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(stale.Load()))
+		for _, h := range jobs.all() {
+			i.observe(o, h)
 		}
 	})
 	return i
 }
 
-func (i *instruments) observe(o metric.Observer, j *master) {
-	now, l := time.Now(), j.ledger.read()
-	job := telemetry.Job.String(j.name)
+func (i *instruments) observe(o metric.Observer, h *jobHandle) {
+	now, l := time.Now(), h.ledger.read()
+	job := telemetry.Job.String(h.name)
 	since := func(t time.Time) float64 {
 		if t.IsZero() {
 			return 0

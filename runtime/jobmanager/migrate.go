@@ -31,12 +31,12 @@ type MigratedState struct {
 // asked for again when it did not come to its end.
 func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
 	migrated := MigratedState{Function: function.String()}
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return migrated, unknownJob(name)
 	}
 	atOnce := migrating
-	moves, err := ask1(ctx, j, func() ([]string, error) {
+	moves, err := ask(ctx, h, func(j *master) ([]string, error) {
 		if j.version().Job.Checkpoints.Interval > 0 {
 			atOnce = migratingSlowly
 		}
@@ -45,12 +45,12 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	if err := m.enter(ctx, j, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all of %s, as %s asked", function, by)}); err != nil {
+	if err := h.enter(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all of %s, as %s asked", function, by)}); err != nil {
 		return migrated, err
 	}
 	before := 0
-	err = m.askOwners(ctx, j, atOnce, func(ctx context.Context, ask func(*wire.Query)) (err error) {
-		before, err = m.unmoved(ctx, j, function, moves, func(keys [][]byte) {
+	err = h.askOwners(ctx, atOnce, func(ctx context.Context, ask func(*wire.Query)) (err error) {
+		before, err = h.unmoved(ctx, function, moves, func(keys [][]byte) {
 			ask(&wire.Query{Function: function, Key: keys[0], Migrate: keys})
 		})
 		return err
@@ -58,7 +58,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	migrated.Left, err = m.unmoved(ctx, j, function, moves, func([][]byte) {})
+	migrated.Left, err = h.unmoved(ctx, function, moves, func([][]byte) {})
 	migrated.Keys = max(before-migrated.Left, 0)
 	return migrated, err
 }
@@ -68,7 +68,7 @@ func (j *master) moves(function functions.TypeName) ([]string, error) {
 	if err := j.settledVersion("values of the version before may still come; migrate the state when it is over"); err != nil {
 		return nil, err
 	}
-	spec, err := j.spec(function)
+	spec, err := j.handle.spec(function)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +81,8 @@ func (j *master) moves(function functions.TypeName) ([]string, error) {
 
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
 // a time.
-func (m *Manager) unmoved(ctx context.Context, j *master, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
-	c, err := m.cut(ctx, j, "")
+func (h *jobHandle) unmoved(ctx context.Context, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
+	c, err := h.cut(ctx, "")
 	if err != nil {
 		return 0, err
 	}

@@ -25,13 +25,13 @@ type MoveView struct {
 }
 
 // foresee completes the view of a dry run: what would become of the state of a job that runs, with so many tasks.
-func (m *Manager) foresee(ctx context.Context, name string, view *DeployedView) error {
-	j := m.master(name)
-	if j == nil {
+func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView) error {
+	h := d.env.jobs.get(name)
+	if h == nil {
 		return unknownJob(name)
 	}
 	var before []string
-	question, err := ask1(ctx, j, func() (*wire.Survey, error) {
+	question, err := ask(ctx, h, func(j *master) (*wire.Survey, error) {
 		if j.phase == running {
 			for _, place := range j.placeOf {
 				before = append(before, place.Endpoint)
@@ -42,7 +42,7 @@ func (m *Manager) foresee(ctx context.Context, name string, view *DeployedView) 
 	if err != nil || before == nil { // it restarts: what it has in memory is gone
 		return err
 	}
-	found, err := m.survey(ctx, question)
+	found, err := d.env.surveys.ask(ctx, question)
 	if err != nil {
 		return err
 	}
@@ -50,12 +50,12 @@ func (m *Manager) foresee(ctx context.Context, name string, view *DeployedView) 
 		view.Waiting = "slots: " + found.Short
 		return nil
 	}
-	c, err := m.cut(ctx, j, "")
+	c, err := h.cut(ctx, "")
 	if err != nil {
 		return err
 	}
 	defer c.release()
-	state, err := checkpoint.OpenState(ctx, m.config.Storage, c.Manifest, time.Now().UnixMilli())
+	state, err := checkpoint.OpenState(ctx, d.env.config.Storage, c.Manifest, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

@@ -45,15 +45,15 @@ func (j *master) unanswered(ctx context.Context, w way, why string) {
 	}
 	o.why = why
 	cluster, needed := wire.Clusters(&j.version().Job)[w.cluster]
-	if o.looking || !needed || j.manager.config.Reach == nil {
+	if o.looking || !needed || j.env.config.Reach == nil {
 		return
 	}
 	o.looking = true
-	j.manager.background.Go(func() error {
-		_, err, _ := j.manager.looks.Do(w.cluster, func() (any, error) {
+	j.env.background.Go(func() error {
+		_, err, _ := j.env.looks.Do(w.cluster, func() (any, error) {
 			limited, cancel := context.WithTimeout(ctx, ownLookLimit)
 			defer cancel()
-			return nil, j.manager.config.Reach(limited, cluster)
+			return nil, j.env.config.Reach(limited, cluster)
 		})
 		j.inbox.Put(func(context.Context) error { j.looked(o, err == nil); return nil })
 		return nil
@@ -68,7 +68,7 @@ func (j *master) looked(o *outage, answered bool) {
 	}
 	o.alone++
 	if _, alone := j.toLeave(); alone != nil {
-		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt, Evade: true})
+		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt, Evade: true})
 	}
 }
 
@@ -94,7 +94,7 @@ func (j *master) evade() {
 	if w, o := j.toLeave(); o != nil {
 		j.failedThen(&wire.Failed{Attempt: j.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, j.restartAtOnce)
 	} else if j.phase != halting && (j.change == nil || j.change.swap) { // else the next attempt, or that version, has its own in their place
-		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
+		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt})
 	}
 }
 

@@ -67,7 +67,7 @@ func (j *master) unsent(ctx context.Context) (unsent []string, err error) {
 		return nil, nil
 	}
 	for _, ref := range j.manifest.Snapshots {
-		file, err := checkpoint.OpenSnapshot(ctx, j.manifest.Over(j.manager.config.Storage), ref)
+		file, err := checkpoint.OpenSnapshot(ctx, j.manifest.Over(j.env.config.Storage), ref)
 		if err != nil {
 			return unsent, fmt.Errorf("look for unacknowledged output: %w", err)
 		}

@@ -1,7 +1,6 @@
 package jobmanager
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,7 +24,7 @@ type owners struct {
 // ownersAt is who owned what when so many changes had been made. It is not written to.
 type ownersAt struct {
 	changes uint64
-	jobs    map[ownedFunction]*master
+	jobs    map[ownedFunction]*jobHandle
 }
 
 type ownedFunction struct{ namespace, function string }
@@ -49,106 +48,106 @@ type ownership struct {
 // own shows the current version's functions to other masters, and what the job uses of its quota.
 func (j *master) own() {
 	job := j.version().Job
-	j.manager.quotas.enter(j.name, useOf(&job, j.record.Desired == lifecycle.WantRunning))
+	j.env.quotas.enter(j.name, useOf(&job, j.record.Desired == lifecycle.WantRunning))
 	var kept []ownedFunction
-	if owned := j.owned.Load(); owned != nil {
+	if owned := j.handle.owned.Load(); owned != nil {
 		kept = owned.kept
 	}
-	j.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
-	j.manager.owners.changes.Add(1)
+	j.handle.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
+	j.env.jobs.owners.changes.Add(1)
 }
 
 // propose keeps a job from being deployed twice at once, and other jobs from its functions: a new one has no master to do so yet. The
 // first return value gives it back.
-func (m *Manager) propose(job *functions.Job) (func(), error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch _, proposed := m.proposal[job.Name]; {
-	case m.stopping:
+func (d *directory) propose(job *functions.Job) (func(), error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch _, proposed := d.proposal[job.Name]; {
+	case d.stopping:
 		return nil, stopping("deploy again when it is back")
 	case proposed:
 		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is under way", "wait for it to end")
 	}
-	if err := m.contested(job); err != nil {
+	if err := d.contested(job); err != nil {
 		return nil, err
 	}
-	m.proposal[job.Name] = functionsOf(job)
+	d.proposal[job.Name] = functionsOf(job)
 	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		delete(m.proposal, job.Name)
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.proposal, job.Name)
 	}, nil
 }
 
 // addFunctions keeps for the job those of a version that is to take over, and those that it has, unless another job came first. Looking
 // and keeping are one step: else two jobs both find a function free.
-func (j *master) addFunctions(next *functions.Job) error {
-	j.manager.mu.Lock()
-	defer j.manager.mu.Unlock()
-	if err := j.manager.contested(next); err != nil {
+func (d *directory) addFunctions(h *jobHandle, next *functions.Job) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.contested(next); err != nil {
 		return err
 	}
-	j.keepFunctions(slices.Concat(functionsOf(next), j.owned.Load().functions))
+	h.keepFunctions(slices.Concat(functionsOf(next), h.owned.Load().functions))
 	return nil
 }
 
 // keepUnmade keeps the functions of a job whose first record may be there though its write failed: the next JobManager would run it.
-func (m *Manager) keepUnmade(r *registry.Record) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (d *directory) keepUnmade(r *registry.Record) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, f := range functionsOf(&r.Version(r.Current).Job) {
-		m.unmade[f] = r
+		d.unmade[f] = r
 	}
 }
 
 // vacant is contested for a job that is only looked at, and keeps nothing. Functions that are kept for a job which was not made are free
 // from here on when the storage has no record of it.
-func (m *Manager) vacant(ctx context.Context, job *functions.Job) error {
+func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 	for _, f := range functionsOf(job) {
-		m.mu.Lock()
-		r := m.unmade[f]
-		m.mu.Unlock()
+		d.mu.Lock()
+		r := d.unmade[f]
+		d.mu.Unlock()
 		if r == nil || r.Name == job.Name {
 			continue
 		}
-		newest, err := m.registry.Refresh(ctx, r.Name)
+		newest, err := d.registry.Refresh(ctx, r.Name)
 		if err != nil {
 			return err
 		}
 		if newest == nil || newest.Deleted {
-			m.mu.Lock()
-			maps.DeleteFunc(m.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // not those of a try since
-			m.mu.Unlock()
+			d.mu.Lock()
+			maps.DeleteFunc(d.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // not those of a try since
+			d.mu.Unlock()
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.contested(job)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.contested(job)
 }
 
 // contested refuses a job whose function type another job of the same tenant has, is about to, or may get back: its HTTP ingress would be
 // ambiguous. The caller holds mu.
-func (m *Manager) contested(job *functions.Job) error {
+func (d *directory) contested(job *functions.Job) error {
 	taken := func(format string, args ...any) error {
 		return refusal(http.StatusConflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
 	}
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {
-		if r := m.unmade[f]; r != nil && r.Name != job.Name {
+		if r := d.unmade[f]; r != nil && r.Name != job.Name {
 			return taken("job %s of namespace %s may have been made with function %s, though its deployment failed; deploy that job again, and delete it if it is not wanted",
 				r.Name, f.namespace, f.function)
 		}
 		mine[f] = true
 	}
-	for _, j := range m.masters {
-		owned := j.owned.Load()
+	for _, h := range d.byName {
+		owned := h.owned.Load()
 		for _, f := range slices.Concat(owned.functions, owned.kept) {
-			if mine[f] && j.name != job.Name {
-				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, j.name, f.namespace)
+			if mine[f] && h.name != job.Name {
+				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, h.name, f.namespace)
 			}
 		}
 	}
-	for other, wanted := range m.proposal {
+	for other, wanted := range d.proposal {
 		for _, f := range wanted {
 			if mine[f] && other != job.Name {
 				return taken("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, f.namespace, f.function)
@@ -159,35 +158,24 @@ func (m *Manager) contested(job *functions.Job) error {
 }
 
 // keepFunctions keeps those of some versions for the job, whichever becomes the current one, until it is called with nil.
-func (j *master) keepFunctions(kept []ownedFunction) {
-	owned := *j.owned.Load()
+func (h *jobHandle) keepFunctions(kept []ownedFunction) {
+	owned := *h.owned.Load()
 	owned.kept = kept
-	j.owned.Store(&owned)
+	h.owned.Store(&owned)
 }
 
 // owner is the job of a tenant that has a function, or nil.
-func (m *Manager) owner(call *router.Call) *master {
-	changes := m.owners.changes.Load()
-	known := m.owners.known.Load()
+func (d *directory) owner(call *router.Call) *jobHandle {
+	changes := d.owners.changes.Load()
+	known := d.owners.known.Load()
 	if known == nil || known.changes != changes {
-		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*master{}}
-		for _, j := range slices.Backward(m.all()) { // of two with the same function, which two leaders may have made, the first has it
-			for _, f := range j.owned.Load().functions {
-				known.jobs[f] = j
+		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*jobHandle{}}
+		for _, h := range slices.Backward(d.all()) { // of two with the same function, which two leaders may have made, the first has it
+			for _, f := range h.owned.Load().functions {
+				known.jobs[f] = h
 			}
 		}
-		m.owners.known.Store(known)
+		d.owners.known.Store(known)
 	}
 	return known.jobs[ownedFunction{call.Namespace, call.Type}]
-}
-
-func (m *Manager) all() []*master {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	all := make([]*master, 0, len(m.masters))
-	for _, j := range m.masters {
-		all = append(all, j)
-	}
-	slices.SortFunc(all, func(a, b *master) int { return cmp.Compare(a.name, b.name) })
-	return all
 }

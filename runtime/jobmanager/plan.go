@@ -32,22 +32,6 @@ func (p *plan) current(r *registry.Record) bool {
 	return slices.Equal(p.names, r.Versions[len(r.Versions)-1].Dictionary.States)
 }
 
-// current is a copy of a job's record, or nil when there is no such job.
-func (m *Manager) current(ctx context.Context, name string) (*registry.Record, error) {
-	j := m.master(name)
-	if j == nil {
-		return nil, nil
-	}
-	r, err := ask1(ctx, j, func() (*registry.Record, error) {
-		r := *j.record
-		return &r, nil
-	})
-	if m.gone(j, err) {
-		return nil, nil
-	}
-	return r, err
-}
-
 // sized is a job with its parallelism: one that does not say keeps what it has, also when that comes from a scale.
 func sized(job *functions.Job, current *registry.Record) *functions.Job {
 	if job.Parallelism > 0 {
@@ -62,7 +46,7 @@ func sized(job *functions.Job, current *registry.Record) *functions.Job {
 }
 
 // plan checks a job against everything that could refuse it, and changes nothing.
-func (m *Manager) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
+func (d *deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
 	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now()}}
 	p.view = DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
 	var dictionary functions.Dictionary
@@ -72,7 +56,7 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *registr
 			"job %s has state of its own, and savepoint %s would take its place; weir stop %s and weir delete %s remove the job, not its savepoints",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
-		s, err := m.startFrom(ctx, job, options)
+		s, err := d.env.savepoints.startFrom(ctx, job, options)
 		if err != nil {
 			return nil, err
 		}
@@ -107,22 +91,22 @@ func (m *Manager) plan(ctx context.Context, job *functions.Job, current *registr
 		return nil, refusal(http.StatusConflict, "job-too-old", "the job has no numbers left", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
-	if err := m.vacant(ctx, job); err != nil {
+	if err := d.env.jobs.vacant(ctx, job); err != nil {
 		return nil, err
 	}
-	quota, err := m.quotas.check(job.Name, useOf(job, true))
+	quota, err := d.env.quotas.check(job.Name, useOf(job, true))
 	if err != nil {
 		return nil, err
 	}
 	if quota != "" {
 		p.view.Checked = append(p.view.Checked, quota)
 	}
-	checked, err := m.config.Check(ctx, job)
+	checked, err := d.env.config.Check(ctx, job)
 	if err != nil {
 		return nil, err
 	}
 	p.view.Checked = append(p.view.Checked, checked...)
-	p.next.Offsets, p.view.Reread = planOffsets(ctx, &m.config, current, p.from, job, false)
+	p.next.Offsets, p.view.Reread = planOffsets(ctx, &d.env.config, current, p.from, job, false)
 	p.view.Functions = functionNames(job)
 	return p, nil
 }

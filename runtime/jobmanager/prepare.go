@@ -22,12 +22,12 @@ func (j *master) deploy(ctx context.Context, next *registry.Version, view func(u
 		done <- changed{err: canceling()}
 		return nil
 	}
-	release, err := j.manager.quotas.admit(j.name, useOf(&next.Job, true)) // also when nobody waits for the change any more
+	release, err := j.env.quotas.admit(j.name, useOf(&next.Job, true)) // also when nobody waits for the change any more
 	if err != nil {
 		done <- changed{err: err}
 		return nil
 	}
-	if err := j.addFunctions(&next.Job); err != nil {
+	if err := j.env.jobs.addFunctions(j.handle, &next.Job); err != nil {
 		release()
 		done <- changed{err: err}
 		return nil
@@ -39,11 +39,6 @@ func (j *master) deploy(ctx context.Context, next *registry.Version, view func(u
 	j.cool(nil) // of a move, which is asked for again
 	j.prepare()
 	return nil
-}
-
-// canceling refuses what needs another epoch of an attempt that cuts none any more, and only publishes what is committed.
-func canceling() error {
-	return refusal(http.StatusConflict, "deploy-in-progress", "the job is being canceled", "try again when it is at rest; weir jobs shows it")
 }
 
 // ends says that the attempt, which runs, is about to end.
@@ -62,7 +57,7 @@ func (j *master) prepare() {
 	}
 	j.broadcast(&wire.Prepare{Attempt: j.attempt, ID: c.question, Version: c.next.Version, Restart: !c.swap})
 	if !c.swap {
-		c.kept, c.waiting[j.manager.resources] = true, true
+		c.kept, c.waiting[j.env.resources] = true, true
 		j.demand(&wire.Reserve{Attempt: j.attempt, ID: c.question, Tasks: c.next.Job.Parallelism, Placement: c.next.Job.Placement})
 	}
 }
@@ -111,7 +106,7 @@ func (j *master) equip() bool {
 	c.question = j.nextQuery
 	for w, theirs := range tasks {
 		c.waiting[w] = true
-		j.manager.endpoint.Send(w, &wire.Prepare{Attempt: j.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
+		j.env.endpoint.Send(w, &wire.Prepare{Attempt: j.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
 	}
 	return len(tasks) > 0
 }
@@ -151,7 +146,7 @@ func (j *master) replace(ctx context.Context) error {
 // vacate moves the job's tasks from a TaskManager that does not wait for long. A version that has waited for slots meanwhile is refused.
 func (j *master) vacate(ctx context.Context, taskManager string) error {
 	why := "taskmanager " + taskManager + " is about to end"
-	if c := j.change; c != nil && c.waiting[j.manager.resources] {
+	if c := j.change; c != nil && c.waiting[j.env.resources] {
 		j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the version has waited for slots, and the job has to move", why+"; "+j.unchanged()+"; deploy again"))
 	}
 	if j.leftSince.IsZero() {
@@ -169,7 +164,7 @@ func (j *master) outlived(ctx context.Context) error {
 	case c == nil:
 	case c.begun(j.record):
 		c.swap = false // it takes over with the next attempt
-	case c.swap || c.waiting[j.manager.resources] || j.draining:
+	case c.swap || c.waiting[j.env.resources] || j.draining:
 		j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "look at the job with weir jobs, and deploy again"))
 	default:
 		c.waiting = nil

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
 // QuotaView is what a namespace may use, and what it uses.
@@ -18,41 +17,19 @@ type QuotaView struct {
 	Held      []string        `json:"held,omitempty" doc:"limits that have held its tasks back in the last seconds"`
 }
 
-func (m *Manager) loadQuotas(ctx context.Context) error {
-	table, _, err := readQuotas(ctx, m.config.Storage)
-	if err == nil {
-		m.quotas.adopt(table)
-	}
-	return err
-}
-
-// proposeUse is propose, and keeps what a new job would use for it. The master of one that is there does so itself.
-func (m *Manager) proposeUse(job *functions.Job, is bool) (func(), error) {
-	done, err := m.propose(job)
-	if err != nil || is {
-		return done, err
-	}
-	release, err := m.quotas.admit(job.Name, useOf(job, true))
-	if err != nil {
-		done()
-		return nil, err
-	}
-	return func() { release(); done() }, nil
-}
-
 // SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.
 func (m *Manager) SetQuota(ctx context.Context, namespace string, quota functions.Quota) (QuotaView, error) {
-	if err := errors.Join(m.Ready(ctx), m.leading(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
 		return QuotaView{}, err
 	}
-	table, err := writeQuota(ctx, m.config.Storage, namespace, quota)
+	table, err := writeQuota(ctx, m.env.config.Storage, namespace, quota)
 	if err != nil {
 		return QuotaView{}, err
 	}
-	if err := m.leading(ctx); err != nil { // whoever leads by now may have read the quotas before this one was there
+	if err := m.env.leading(ctx); err != nil { // whoever leads by now may have read the quotas before this one was there
 		return QuotaView{}, err
 	}
-	m.quotas.adopt(table)
+	m.env.quotas.adopt(table)
 	return m.Quota(ctx, namespace)
 }
 
@@ -61,14 +38,14 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 	if err := m.Ready(ctx); err != nil {
 		return QuotaView{}, err
 	}
-	view, jobs := m.quotas.view(namespace)
+	view, jobs := m.env.quotas.view(namespace)
 	asked := map[string]bool{} // TaskManagers: each tells of all its tasks of the namespace
 	for _, job := range jobs {
-		j := m.master(job)
-		if j == nil {
+		h := m.env.jobs.get(job)
+		if h == nil {
 			continue
 		}
-		for _, a := range m.query(ctx, j, func(string) wire.Query { return wire.Query{Stats: true} }) {
+		for _, a := range h.stats(ctx) {
 			if a.Stats == nil || asked[a.TaskManager] {
 				continue
 			}
@@ -87,7 +64,7 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 // Quotas describes the namespaces that have a quota or a job, by name.
 func (m *Manager) Quotas(ctx context.Context) ([]QuotaView, error) {
 	views := []QuotaView{}
-	for _, namespace := range m.quotas.namespaces() {
+	for _, namespace := range m.env.quotas.namespaces() {
 		view, err := m.Quota(ctx, namespace)
 		if err != nil {
 			return nil, err

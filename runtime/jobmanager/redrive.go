@@ -36,7 +36,7 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 	if err != nil {
 		return RedriveView{}, err
 	}
-	namespace, err := with(ctx, m, name, func(j *master) (string, error) { return j.version().Job.Namespace, nil })
+	namespace, err := with(ctx, m.env.jobs, name, func(j *master) (string, error) { return j.version().Job.Namespace, nil })
 	if err != nil {
 		return RedriveView{}, err
 	}
@@ -62,19 +62,19 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 			if len(wanted) > 0 {
 				return view, fmt.Errorf("%d dead letters were there, and could not be read again: redrive once more", len(wanted))
 			}
-			err = m.redrive(ctx, namespace, letters, &view)
+			err = redrive(ctx, m.env.config.Dispatch, namespace, letters, &view)
 		}
 	}
 	return view, err
 }
 
 // redrive sends letters with their values, and counts what became of them.
-func (m *Manager) redrive(ctx context.Context, namespace string, letters []Letter, view *RedriveView) error {
+func redrive(ctx context.Context, dispatch router.Dispatch, namespace string, letters []Letter, view *RedriveView) error {
 	for i := range letters {
 		l := &letters[i]
 		call := &router.Call{Namespace: namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value, Idempotency: l.redriveKey(), Ext: l.Ext, Redrive: true}
 		limited, cancel := context.WithTimeout(ctx, dispatchLimit)
-		answer, err := m.config.Dispatch(limited, call)
+		answer, err := dispatch(limited, call)
 		cancel()
 		switch {
 		case err != nil:
@@ -108,8 +108,7 @@ func (l *Letter) message() message { return message{l.Function, l.Key, l.redrive
 
 // markRedriven asks the tasks of a running job what became of the redrives of letters. Those of which nobody answers in
 // time stay unmarked: who looks at dead letters may do so because the job does not get on.
-func (m *Manager) markRedriven(ctx context.Context, name string, letters []Letter) {
-	j := m.master(name)
+func (h *jobHandle) markRedriven(ctx context.Context, letters []Letter) {
 	query := wire.Query{}
 	var asked []*Letter // in the order of the query
 	for i := range letters {
@@ -119,12 +118,12 @@ func (m *Manager) markRedriven(ctx context.Context, name string, letters []Lette
 			asked = append(asked, l)
 		}
 	}
-	if j == nil || len(asked) == 0 {
+	if len(asked) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, markLimit)
 	defer cancel()
-	for _, a := range m.query(ctx, j, func(string) wire.Query { return query }) {
+	for _, a := range h.query(ctx, func(wire.Attempt, string) wire.Query { return query }) {
 		for _, r := range a.Redrives {
 			asked[r.Letter].Redriven = &Redriven{Times: r.Times, Through: r.Through}
 		}

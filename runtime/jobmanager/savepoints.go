@@ -12,9 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -50,58 +47,32 @@ func checkName(name string) error {
 		fmt.Sprintf("%q: use up to 250 letters, digits, '.', '_' and '-', a letter or a digit first; a number alone is a checkpoint's", name))
 }
 
-// alone is how many readers a savepoint has that is being created or deleted.
-const alone = -1
-
-// reserve keeps a savepoint from being created or deleted beside anything else that is done with it; several may read it at once. The
-// first return value gives it back.
-func (m *Manager) reserve(name string, exclusive bool) (func(), error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	readers := m.savepoints[name]
-	if readers == alone || exclusive && readers > 0 {
-		return nil, refusal(http.StatusConflict, "savepoint-in-progress", "something else is done with this savepoint",
-			fmt.Sprintf("savepoint %s is being created, deleted, verified, or started from; try again when that is over", name))
-	}
-	m.savepoints[name] = readers + 1
-	if exclusive {
-		m.savepoints[name] = alone
-	}
-	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.savepoints[name]--; exclusive || m.savepoints[name] == 0 {
-			delete(m.savepoints, name)
-		}
-	}, nil
-}
-
 // CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
 // job's and the time. When the caller goes away it is completed all the same.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
-	j := m.master(job)
-	if j == nil {
+	h := m.env.jobs.get(job)
+	if h == nil {
 		return SavepointView{}, unknownJob(job)
 	}
 	if name == "" {
 		name = defaultName(job)
 	}
-	if err := errors.Join(checkName(name), m.Ready(ctx), m.leading(ctx)); err != nil {
+	if err := errors.Join(checkName(name), m.Ready(ctx), m.env.leading(ctx)); err != nil {
 		return SavepointView{}, err
 	}
-	release, err := m.reserve(name, true)
+	release, err := m.env.savepoints.reserve(name, true)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	var begun atomic.Int32 // 1: by the master, which gives the name back; 2: it will not be
 	done := make(chan savingDone, 1)
-	j.inbox.Put(func(ctx context.Context) error {
+	h.post(func(ctx context.Context, j *master) error {
 		if !begun.CompareAndSwap(0, 1) {
 			return nil
 		}
 		return j.beginSaving(ctx, name, func(a savingDone) { release(); done <- a })
 	})
-	a, err := reply(ctx, j, done)
+	a, err := reply(ctx, h, done)
 	if err != nil && begun.CompareAndSwap(0, 2) {
 		release()
 		return SavepointView{}, err
@@ -127,7 +98,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	if err := checkName(name); err != nil {
 		return JobView{}, err
 	}
-	if _, err := checkpoint.ReadSavepoint(ctx, m.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
+	if _, err := checkpoint.ReadSavepoint(ctx, m.env.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
 		return JobView{}, unusable(name, err)
 	} else if err == nil {
 		return JobView{}, refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name",
@@ -160,7 +131,7 @@ func viewOf(s *checkpoint.Savepoint) SavepointView {
 
 // Savepoints lists all savepoints by name, of jobs that are there and of others.
 func (m *Manager) Savepoints(ctx context.Context) ([]SavepointView, error) {
-	list, err := checkpoint.ListSavepoints(ctx, m.config.Storage)
+	list, err := checkpoint.ListSavepoints(ctx, m.env.config.Storage)
 	views := make([]SavepointView, 0, len(list))
 	for _, s := range list {
 		views = append(views, viewOf(s))
@@ -170,44 +141,21 @@ func (m *Manager) Savepoints(ctx context.Context) ([]SavepointView, error) {
 
 // Savepoint describes one savepoint.
 func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, error) {
-	s, err := m.readSavepoint(ctx, name)
+	s, err := m.env.savepoints.readSavepoint(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	view := viewOf(s)
-	used, err := m.usersOf(ctx, s)
+	used, err := m.env.jobs.usersOf(ctx, s)
 	view.UsedBy = append(view.UsedBy, used...)
 	return view, err
 }
 
-// readSavepoint reads the description of a savepoint, in whatever state.
-func (m *Manager) readSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
-	err := error(checkpoint.ErrNotExist)
-	var s *checkpoint.Savepoint
-	if savepointName.MatchString(name) {
-		s, err = checkpoint.ReadSavepoint(ctx, m.config.Storage, name)
-	}
-	if errors.Is(err, checkpoint.ErrNotExist) {
-		return nil, refusal(http.StatusNotFound, "unknown-savepoint", "no such savepoint",
-			fmt.Sprintf("savepoint %q does not exist; weir savepoints list lists those that do", name))
-	}
-	return s, unusable(name, err)
-}
-
-// unusable words what is wrong with a savepoint's files.
-func unusable(name string, err error) error {
-	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) {
-		return refusal(http.StatusConflict, "savepoint-damaged", "the savepoint cannot be read",
-			fmt.Sprintf("%v; nothing is guessed\nbring its files back, or delete it with weir savepoints delete %s", err, name))
-	}
-	return err
-}
-
 // usersOf are the jobs that read files of a savepoint, or are about to.
-func (m *Manager) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
-	for _, j := range m.all() {
+func (d *directory) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
+	for _, h := range d.all() {
 		from, copied := false, false
-		log, err := ask1(ctx, j, func() (*checkpoint.Log, error) {
+		log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) {
 			if from = j.record.From != nil && j.record.From.Savepoint == s.Name; !from { // no manifest of its can name the files
 				return nil, nil
 			}
@@ -218,7 +166,7 @@ func (m *Manager) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []
 			}
 			return j.manifests, nil
 		})
-		if m.gone(j, err) {
+		if h.gone(err) {
 			continue
 		}
 		if err != nil {
@@ -232,15 +180,10 @@ func (m *Manager) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []
 			return nil, err
 		}
 		if named || copied || empty && from {
-			jobs = append(jobs, j.name)
+			jobs = append(jobs, h.name)
 		}
 	}
 	return jobs, nil
-}
-
-func isProblem(err error, kind string) bool {
-	var p *router.Problem
-	return errors.As(err, &p) && p.Type == kind
 }
 
 // VerifySavepoint reads all of a savepoint, and compares it with its checksums.
@@ -248,39 +191,29 @@ func (m *Manager) VerifySavepoint(ctx context.Context, name string) (SavepointVi
 	if err := m.Ready(ctx); err != nil {
 		return SavepointView{}, err
 	}
-	release, err := m.reserve(name, false)
+	release, err := m.env.savepoints.reserve(name, false)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	defer release()
-	s, err := m.completeSavepoint(ctx, name)
+	s, err := m.env.savepoints.completeSavepoint(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
-	return viewOf(s), unusable(name, s.Verify(ctx, m.config.Storage))
-}
-
-// completeSavepoint reads the description of a savepoint that a job can be started from.
-func (m *Manager) completeSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
-	s, err := m.readSavepoint(ctx, name)
-	if err == nil && s.State != checkpoint.SavepointComplete {
-		err = refusal(http.StatusConflict, "savepoint-incomplete", "the savepoint is not complete",
-			strings.TrimSpace(fmt.Sprintf("savepoint %s is %s %s", name, s.State, s.Failed)))
-	}
-	return s, err
+	return viewOf(s), unusable(name, s.Verify(ctx, m.env.config.Storage))
 }
 
 // DeleteSavepoint removes a savepoint that no job reads any more, complete or not.
 func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
-	if err := errors.Join(m.Ready(ctx), m.leading(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
 		return err
 	}
-	release, err := m.reserve(name, true)
+	release, err := m.env.savepoints.reserve(name, true)
 	if err != nil {
 		return err
 	}
 	defer release()
-	s, err := m.readSavepoint(ctx, name)
+	s, err := m.env.savepoints.readSavepoint(ctx, name)
 	damaged := false
 	if err != nil {
 		views, unlisted := m.Savepoints(ctx) // one that cannot be read can be deleted all the same
@@ -290,7 +223,7 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 		}
 		s = &checkpoint.Savepoint{Name: name}
 	}
-	users, err := m.usersOf(ctx, s)
+	users, err := m.env.jobs.usersOf(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -299,118 +232,15 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 			"job %s was started from savepoint %s, and has no copy of it yet; it makes one beside its first checkpoints, and forgets it with the manifests that name it",
 			strings.Join(users, ", "), name))
 	}
-	if err := m.leading(ctx); err != nil { // who leads by now may have started a job from it
+	if err := m.env.leading(ctx); err != nil { // who leads by now may have started a job from it
 		return err
 	}
-	return s.Delete(ctx, m.config.Storage)
-}
-
-// abandonSavepoints says of savepoints that were begun under an earlier leader that they failed: in background, as who leads first of
-// all takes jobs over. Until then nothing else can be done with them.
-func (m *Manager) abandonSavepoints(ctx context.Context) error {
-	names, err := checkpoint.BegunSavepoints(ctx, m.config.Storage)
-	held := map[string]func(){}
-	for _, name := range names {
-		release, taken := m.reserve(name, true)
-		if err = errors.Join(err, taken); taken == nil {
-			held[name] = release
-		}
-	}
-	m.background.Go(func() error {
-		for name, release := range held {
-			s, err := checkpoint.ReadSavepoint(ctx, m.config.Storage, name)
-			if err == nil && s.State == checkpoint.SavepointBegun {
-				err = s.Fail(ctx, m.config.Storage, "the JobManager ended while it was written")
-			}
-			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // that says that it was completed meanwhile
-				m.config.Log.Warn("what is left of a savepoint is not removed; the next start tries again", "savepoint", name, "err", err)
-			}
-			release()
-		}
-		return nil
-	})
-	return err
-}
-
-// startFrom makes the plan of a job that is to start from a savepoint.
-func (m *Manager) startFrom(ctx context.Context, job *functions.Job, options *DeployOptions) (*checkpoint.Savepoint, error) {
-	s, err := m.completeSavepoint(ctx, options.Savepoint)
-	if err != nil {
-		return nil, err
-	}
-	err = s.Dictionary.Fits(job)
-	for i := range s.Versions {
-		if err == nil {
-			err = s.Dictionary.Compatible(&s.Versions[i], job)
-		}
-	}
-	if err != nil {
-		return nil, refusal(http.StatusConflict, "state-incompatible", "the savepoint's state is of another type",
-			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
-	}
-	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !options.AllowNonRestoredState {
-		return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
-			"savepoint %s is of job %s, and job %s has no %s; nothing was changed\nadd it, or deploy with --allow-non-restored-state, which leaves it behind",
-			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
-	}
-	keys, err := m.unsentOf(ctx, s)
-	for _, key := range keys {
-		if !clustersOf(job)[key] {
-			return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
-				"savepoint %s holds at-least-once output that its broker had not acknowledged, for a Kafka cluster that job %s does not name; nothing was changed\n"+
-					"name %v, or start from a savepoint of weir stop --savepoint, which holds none", s.Name, job.Name, addressesOf(s.Spec())[key]))
-		}
-	}
-	return s, err
-}
-
-// unsentOf are the clusters that a savepoint holds at-least-once output for, by their keys.
-func (m *Manager) unsentOf(ctx context.Context, s *checkpoint.Savepoint) (keys []string, err error) {
-	file, err := checkpoint.OpenSnapshot(ctx, m.config.Storage, s.Manifest().Snapshots[0])
-	if err != nil {
-		return nil, unusable(s.Name, err)
-	}
-	for _, section := range file.Sections() {
-		if key, unsent := strings.CutPrefix(section.Name, wire.SendSection); unsent && section.Kind == checkpoint.KindOutbox && section.Length > 0 {
-			keys = append(keys, key)
-		}
-	}
-	return keys, file.Close()
-}
-
-// unrestored is what a savepoint's job had and another one has not.
-func unrestored(old, next *functions.Job) (lost []string) {
-	has := map[string]bool{}
-	for _, name := range functionNames(next) {
-		has["function "+name] = true
-	}
-	for i := range next.Ingresses {
-		has["ingress "+next.Ingresses[i].ID] = true
-	}
-	for i := range next.Schedules {
-		has["schedule "+next.Schedules[i].ID] = true
-	}
-	for _, name := range functionNames(old) {
-		if !has["function "+name] {
-			lost = append(lost, "function "+name)
-		}
-	}
-	for i := range old.Ingresses {
-		if id := "ingress " + old.Ingresses[i].ID; !has[id] {
-			lost = append(lost, id)
-		}
-	}
-	for i := range old.Schedules {
-		if id := "schedule " + old.Schedules[i].ID; !has[id] {
-			lost = append(lost, id)
-		}
-	}
-	return lost
+	return s.Delete(ctx, m.env.config.Storage)
 }
 
 // firstManifest is what a job that was started from a savepoint begins with.
 func (j *master) firstManifest(ctx context.Context) (*checkpoint.Manifest, error) {
-	s, err := checkpoint.ReadSavepoint(ctx, j.manager.config.Storage, j.record.From.Savepoint)
+	s, err := checkpoint.ReadSavepoint(ctx, j.env.config.Storage, j.record.From.Savepoint)
 	if err == nil && s.State != checkpoint.SavepointComplete {
 		err = fmt.Errorf("savepoint %s is %s: %w", s.Name, s.State, checkpoint.ErrNotExist)
 	}

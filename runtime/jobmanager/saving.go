@@ -50,7 +50,7 @@ func (j *master) beginSaving(ctx context.Context, name string, answer func(savin
 		Name: name, Job: j.name, UID: j.record.UID, Version: j.record.Current, Time: time.Now(),
 		Versions: j.record.Lineage(), Dictionary: j.record.Versions[len(j.record.Versions)-1].Dictionary,
 	}}
-	err = s.savepoint.Begin(ctx, j.manager.config.Storage)
+	err = s.savepoint.Begin(ctx, j.env.config.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
 		return fail(refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name",
 			fmt.Sprintf("savepoint %s exists; give another name, or delete it with weir savepoints delete %s", name, name)))
@@ -107,8 +107,8 @@ func (j *master) goOnSaving(ctx context.Context) {
 	case s.manifest == nil:
 	case !j.owesThrough(s.manifest.Number):
 		s.writing = true
-		j.manager.background.Go(func() error {
-			err := j.manager.writeSavepoint(ctx, s)
+		j.env.background.Go(func() error {
+			err := j.writeSavepoint(ctx, s)
 			j.inbox.Put(func(ctx context.Context) error { j.endSaving(ctx, err); return nil })
 			return nil
 		})
@@ -130,19 +130,19 @@ func (j *master) owesThrough(number uint64) bool {
 }
 
 // writeSavepoint writes the files, and makes them count.
-func (m *Manager) writeSavepoint(ctx context.Context, s *saving) error {
+func (j *master) writeSavepoint(ctx context.Context, s *saving) error {
 	// At-least-once output that its broker may not have yet goes along: who starts from the savepoint sends it.
 	unsent := func(section *checkpoint.Section) bool {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
-	if err := s.savepoint.Write(ctx, m.config.Storage, s.manifest, unsent); err != nil {
+	if err := s.savepoint.Write(ctx, j.env.config.Storage, s.manifest, unsent); err != nil {
 		return err
 	}
 	failpoint.Hit("savepoint-written")
-	if err := m.leading(ctx); err != nil {
+	if err := j.env.leading(ctx); err != nil {
 		return err
 	}
-	return s.savepoint.Complete(ctx, m.config.Storage)
+	return s.savepoint.Complete(ctx, j.env.config.Storage)
 }
 
 // endSaving answers who waits for a savepoint. One that failed says so from now on; of a process that ends the next leader says it.
@@ -164,8 +164,8 @@ func (j *master) endSaving(ctx context.Context, err error) {
 		s.answer(failed)
 		return
 	}
-	storage := j.manager.config.Storage
-	j.manager.background.Go(func() error {
+	storage := j.env.config.Storage
+	j.env.background.Go(func() error {
 		unmarked := s.savepoint.Fail(ctx, storage, err.Error())
 		if errors.Is(unmarked, checkpoint.ErrExists) {
 			there, unread := checkpoint.ReadSavepoint(ctx, storage, s.savepoint.Name)

@@ -13,7 +13,7 @@ import (
 // Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
 // wanted go on from there. A dry run says what becomes of the state. A job at rest stays so, and is refused.
 func (m *Manager) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
-	job, err := with(ctx, m, name, func(j *master) (functions.Job, error) {
+	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) {
 		job := j.version().Job
 		options.scales = j.record.Current
 		if rests := j.atRest(); rests != nil {
@@ -31,7 +31,7 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 	job.Parallelism = parallelism
 	view, err := m.Deploy(ctx, &job, options)
 	if err == nil && options.DryRun && !view.Unchanged {
-		err = m.foresee(ctx, name, &view)
+		err = m.deployer.foresee(ctx, name, &view)
 	}
 	return view, err
 }

@@ -19,8 +19,8 @@ func (j *master) request() {
 
 // demand sends the ResourceManager what the job waits for an answer to.
 func (j *master) demand(request wire.Message) {
-	j.manager.endpoint.Send(j.manager.resources, request)
-	if !j.manager.endpoint.Reaches(j.manager.resources) {
+	j.env.endpoint.Send(j.env.resources, request)
+	if !j.env.endpoint.Reaches(j.env.resources) {
 		j.forsaken()
 	}
 }
@@ -34,7 +34,7 @@ func (j *master) forsaken() {
 	if j.warming.unplaced() {
 		j.warmAt(nil)
 	}
-	if c := j.change; c != nil && (c.waiting[j.manager.resources] || j.warming != nil && j.phase == running && !c.begun(j.record)) { // what was kept for it is forgotten
+	if c := j.change; c != nil && (c.waiting[j.env.resources] || j.warming != nil && j.phase == running && !c.begun(j.record)) { // what was kept for it is forgotten
 		j.finishChange(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "there is nobody to ask for slots", away+"; "+j.unchanged()))
 	}
 }
@@ -42,7 +42,7 @@ func (j *master) forsaken() {
 // hold tells of slots that the ResourceManager does not know of: it, or this leadership, has begun after the attempt.
 func (j *master) hold() {
 	job := &j.version().Job
-	j.manager.endpoint.Send(j.manager.resources, &wire.Hold{Attempt: j.slotsOf, Namespace: job.Namespace, Places: j.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
+	j.env.endpoint.Send(j.env.resources, &wire.Hold{Attempt: j.slotsOf, Namespace: job.Namespace, Places: j.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
 }
 
 // introduce tells a ResourceManager in another process, with which there is a new connection, what the job has and what it waits for.
@@ -61,6 +61,6 @@ func (j *master) giveBack() {
 	if j.phase != idle && !j.ended || j.slotsOf == (wire.Attempt{}) {
 		return
 	}
-	j.manager.endpoint.Send(j.manager.resources, &wire.Release{Attempt: j.slotsOf})
+	j.env.endpoint.Send(j.env.resources, &wire.Release{Attempt: j.slotsOf})
 	j.slotsOf = wire.Attempt{}
 }

@@ -30,11 +30,11 @@ type StateRead struct {
 // State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
 // what is committed, for which it may wait.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
-	j := m.master(name)
-	if j == nil {
+	h := m.env.jobs.get(name)
+	if h == nil {
 		return StateView{}, unknownJob(name)
 	}
-	spec, err := j.spec(function)
+	spec, err := h.spec(function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -47,9 +47,9 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	}
 	var view StateView
 	if read.Committed || read.At != "" {
-		view, err = m.committedState(ctx, j, function, key, specs, read.At)
+		view, err = h.committedState(ctx, function, key, specs, read.At)
 	} else {
-		view, err = m.currentState(ctx, j, wire.Query{Function: function, Key: []byte(key)})
+		view, err = h.currentState(ctx, wire.Query{Function: function, Key: []byte(key)})
 	}
 	if err != nil {
 		return StateView{}, err
@@ -89,15 +89,15 @@ func checkKey(key string) error {
 }
 
 // currentState asks the task that has a key.
-func (m *Manager) currentState(ctx context.Context, j *master, q wire.Query) (StateView, error) {
-	if latest := j.latest.Load(); latest != nil && len(latest.Snapshots) > 0 {
-		q.Latest = max(latest.Snapshots[0].Number, j.offered.Load()) // a successor may have shown that one
+func (h *jobHandle) currentState(ctx context.Context, q wire.Query) (StateView, error) {
+	if latest := h.latest.Load(); latest != nil && len(latest.Snapshots) > 0 {
+		q.Latest = max(latest.Snapshots[0].Number, h.offered.Load()) // a successor may have shown that one
 	}
-	a, err := m.askOwner(ctx, j, &q, readLimit)
+	a, err := h.askOwner(ctx, &q, readLimit)
 	if err != nil {
 		return StateView{}, err
 	}
-	return answered(&q, a, j.latest.Load()), nil
+	return answered(&q, a, h.latest.Load()), nil
 }
 
 // answered is what a task has answered, when this was the latest manifest.
@@ -114,16 +114,16 @@ const glanceLimit = 50 * time.Millisecond
 
 // knownState asks the task that has a key for its committed state; false when it does not know that any more, or does not answer soon. That
 // reads no files.
-func (m *Manager) knownState(ctx context.Context, j *master, q wire.Query) (view StateView, known bool) {
+func (h *jobHandle) knownState(ctx context.Context, q wire.Query) (view StateView, known bool) {
 	limited, cancel := context.WithTimeout(ctx, glanceLimit)
 	defer cancel()
 	for limited.Err() == nil {
-		latest := j.latest.Load()
-		if latest == nil || len(latest.Snapshots) == 0 || j.route.Load() == nil {
+		latest := h.latest.Load()
+		if latest == nil || len(latest.Snapshots) == 0 || h.route.Load() == nil {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
-		a, _, err := askOnce(limited, j, &q)
+		a, _, err := askOnce(limited, h, &q)
 		switch {
 		case err != nil || a == nil || a.Problem != "" || a.Refused != nil:
 			return view, false
@@ -137,11 +137,11 @@ func (m *Manager) knownState(ctx context.Context, j *master, q wire.Query) (view
 
 // askOwner puts a question to the task that has a key, and waits for its commit point, if the answer has one. A question that meets a restart
 // is put again, to the next attempt; but not one that changes something, as that may have been committed.
-func (m *Manager) askOwner(ctx context.Context, j *master, q *wire.Query, limit time.Duration) (*wire.Answer, error) {
+func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Duration) (*wire.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		a, asked, err := askOnce(limited, j, q)
+		a, asked, err := askOnce(limited, h, q)
 		switch {
 		case a != nil && a.Refused != nil:
 			return nil, a.Refused
@@ -156,7 +156,7 @@ func (m *Manager) askOwner(ctx context.Context, j *master, q *wire.Query, limit 
 		select {
 		case <-time.After(settlePoll):
 		case <-limited.Done():
-			return nil, j.unread(ctx)
+			return nil, h.unread(ctx)
 		}
 	}
 }
@@ -165,12 +165,12 @@ func (m *Manager) askOwner(ctx context.Context, j *master, q *wire.Query, limit 
 const ownersLimit = 2 * time.Hour
 
 // askOwners has scan ask the owners of many keys, of which so many answer at once: each answer may take a whole checkpoint interval.
-func (m *Manager) askOwners(ctx context.Context, j *master, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
+func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	err := scan(gctx, func(q *wire.Query) {
 		group.Go(func() error {
-			_, err := m.askOwner(gctx, j, q, ownersLimit)
+			_, err := h.askOwner(gctx, q, ownersLimit)
 			return err
 		})
 	})
@@ -182,10 +182,10 @@ func (m *Manager) askOwners(ctx context.Context, j *master, atOnce int, scan fun
 
 // askOnce is askOwner for one attempt. There is no answer when none runs, and when ctx ends before; an error says that none is to begin. It goes past
 // the master, as calls do, which may be waiting for its storage.
-func askOnce(ctx context.Context, j *master, q *wire.Query) (a *wire.Answer, of *route, err error) {
-	r := j.route.Load()
+func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, of *route, err error) {
+	r := h.route.Load()
 	if r == nil {
-		rests, err := ask1(ctx, j, func() (*router.Problem, error) { return j.atRest(), nil })
+		rests, err := ask(ctx, h, func(j *master) (*router.Problem, error) { return j.atRest(), nil })
 		if rests != nil {
 			return nil, nil, rests
 		}
@@ -193,15 +193,15 @@ func askOnce(ctx context.Context, j *master, q *wire.Query) (a *wire.Answer, of 
 	}
 	answers := make(chan *wire.Answer, 1)
 	asked := *q
-	asked.Attempt, asked.ID = r.attempt, j.questions.put(answers)
-	j.manager.endpoint.Send(r.place(q.Key), &asked)
-	if j.route.Load() != r { // its end may have come before put
-		j.questions.answer(&wire.Answer{ID: asked.ID, Problem: attemptOver})
+	asked.Attempt, asked.ID = r.attempt, h.questions.put(answers)
+	h.env.endpoint.Send(r.place(q.Key), &asked)
+	if h.route.Load() != r { // its end may have come before put
+		h.questions.answer(&wire.Answer{ID: asked.ID, Problem: attemptOver})
 	}
 	select {
 	case a = <-answers:
 	case <-ctx.Done():
-		j.questions.forget(asked.ID)
+		h.questions.forget(asked.ID)
 	}
 	return a, r, nil
 }
@@ -255,8 +255,8 @@ func (q *questions) end() {
 }
 
 // spec is what the current version says of a function. Any goroutine may ask.
-func (j *master) spec(function functions.TypeName) (functions.FunctionSpec, error) {
-	job := j.owned.Load().job
+func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, error) {
+	job := h.owned.Load().job
 	for i := range job.Modules {
 		for _, f := range job.Modules[i].Description.Functions {
 			if f.Type == function {
@@ -265,5 +265,5 @@ func (j *master) spec(function functions.TypeName) (functions.FunctionSpec, erro
 		}
 	}
 	return functions.FunctionSpec{}, refusal(http.StatusNotFound, "unknown-function", "no such function",
-		fmt.Sprintf("job %s has no function %s; it has %v", j.name, function, functionNames(job)))
+		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, functionNames(job)))
 }

@@ -20,7 +20,7 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 	const own = "jobs/ab12/"
 	storage := &checkpoint.MemoryStorage{}
 	j := &master{
-		manager: &Manager{config: Config{Storage: storage}}, log: slog.New(slog.DiscardHandler), inbox: wire.NewInbox[func(context.Context) error](nil),
+		env: &environment{config: Config{Storage: storage}}, log: slog.New(slog.DiscardHandler), inbox: wire.NewInbox[func(context.Context) error](nil),
 		record: &registry.Record{UID: "ab12", Current: 1, Versions: []registry.Version{{Version: wire.Version{Number: 1}}}},
 		term:   7, attempt: wire.Attempt{Job: "ab12", Attempt: 4}, manifests: checkpoint.OpenLog(storage, own),
 		manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
@@ -54,7 +54,7 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 		}
 	}
 	j.sweep(t.Context())
-	if err := j.manager.background.Wait(); err != nil {
+	if err := j.env.background.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	left, err := storage.List(t.Context(), own)

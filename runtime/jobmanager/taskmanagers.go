@@ -14,6 +14,10 @@ type TaskManagerView = wire.TaskManager
 
 // surveys are questions which TaskManagers there are, whose answers have not come.
 type surveys struct {
+	endpoint  *wire.Endpoint
+	resources string
+	over      chan struct{} // closed when the JobManager stops receiving
+
 	mu      sync.Mutex // guards what follows; a leaf
 	last    uint64
 	waiting map[uint64]chan *wire.Surveyed // capacity 1
@@ -24,44 +28,20 @@ func (m *Manager) TaskManagers(ctx context.Context) ([]TaskManagerView, error) {
 	if err := m.Ready(ctx); err != nil {
 		return nil, err
 	}
-	found, err := m.survey(ctx, &wire.Survey{})
+	found, err := m.env.surveys.ask(ctx, &wire.Survey{})
 	if err != nil {
 		return nil, err
 	}
 	all := found.TaskManagers
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	for i := range all {
 		for k, uid := range all[i].Jobs {
-			if j := m.byUID[uid]; j != nil { // else it was deleted meanwhile
-				all[i].Jobs[k] = j.name
+			if h := m.env.jobs.withUID(uid); h != nil { // else it was deleted meanwhile
+				all[i].Jobs[k] = h.name
 			}
 		}
 		slices.Sort(all[i].Jobs)
 	}
 	return all, nil
-}
-
-// survey puts a question to the ResourceManager.
-func (m *Manager) survey(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
-	id, answer := m.surveys.open()
-	defer m.surveys.take(id)
-	question.ID = id
-	away := refusal(http.StatusServiceUnavailable, "unreachable", "the ResourceManager cannot be reached right now", "the ResourceManager knows which TaskManagers there are, and has no connection with the JobManager: try again")
-	if !m.endpoint.TrySend(m.resources, question) {
-		return nil, away
-	}
-	select {
-	case found := <-answer:
-		if found == nil {
-			return nil, away
-		}
-		return found, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-m.over:
-		return nil, stopping("ask again when it is back")
-	}
 }
 
 func (s *surveys) open() (uint64, <-chan *wire.Surveyed) {
@@ -96,5 +76,27 @@ func (s *surveys) lost() {
 func (s *surveys) answer(a *wire.Surveyed) {
 	if waits := s.take(a.ID); waits != nil {
 		waits <- a
+	}
+}
+
+// ask sends a survey to the ResourceManager and waits for the response.
+func (s *surveys) ask(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
+	id, answer := s.open()
+	defer s.take(id)
+	question.ID = id
+	away := refusal(http.StatusServiceUnavailable, "unreachable", "the ResourceManager cannot be reached right now", "the ResourceManager knows which TaskManagers there are, and has no connection with the JobManager: try again")
+	if !s.endpoint.TrySend(s.resources, question) {
+		return nil, away
+	}
+	select {
+	case found := <-answer:
+		if found == nil {
+			return nil, away
+		}
+		return found, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-s.over:
+		return nil, stopping("ask again when it is back")
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
 // receive handles a TaskManager's or the ResourceManager's message about the current attempt.
@@ -107,7 +106,7 @@ func (j *master) published(ctx context.Context, p *wire.Published) error {
 	}
 	if j.coordinator != nil {
 		if since, ok := j.coordinator.CommittedAt(p.Lane, p.Number); ok {
-			j.manager.instruments.phase(ctx, j, "publish", time.Since(since))
+			j.env.instruments.phase(ctx, j, "publish", time.Since(since))
 		}
 	}
 	err := j.step(ctx, coordinator.Published{Lane: p.Lane, Number: p.Number})
@@ -155,35 +154,10 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 
 // verb runs a change of a job's state in its master and returns the job as it then is.
 func (m *Manager) verb(ctx context.Context, name string, do func(context.Context, *master) error) (JobView, error) {
-	if err := m.change(ctx, name, do); err != nil {
+	if err := m.env.jobs.change(ctx, name, do); err != nil {
 		return JobView{}, err
 	}
 	return m.Job(ctx, name)
-}
-
-// change is verb for who does not look at the job.
-func (m *Manager) change(ctx context.Context, name string, do func(context.Context, *master) error) error {
-	j := m.master(name)
-	if j == nil {
-		return unknownJob(name)
-	}
-	if err := m.leading(ctx); err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	j.inbox.Put(func(ctx context.Context) error {
-		err := do(ctx, j)
-		done <- err
-		return behind(err)
-	})
-	failed, err := reply(ctx, j, done)
-	if err != nil {
-		return err
-	}
-	if failed != nil {
-		return failed
-	}
-	return m.leading(ctx) // whoever leads by now may have read the job before this was in its record
 }
 
 // settlePoll is how often a verb looks whether its job has come to rest.
@@ -261,46 +235,9 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 	})
 }
 
-// Rollback makes the version below the current one current: code goes back, state stays.
-func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
-	j := m.master(name)
-	if j == nil {
-		return JobView{}, unknownJob(name)
-	}
-	if err := m.leading(ctx); err != nil {
-		return JobView{}, err
-	}
-	planned, err := ask1(ctx, j, func() (registry.Record, error) { return *j.record, nil })
-	if err != nil {
-		return JobView{}, err
-	}
-	older, err := rollbackTarget(&planned)
-	if err != nil {
-		return JobView{}, err
-	}
-	carry, _ := planOffsets(ctx, &m.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
-	done := make(chan changed, 1)
-	j.inbox.Put(func(ctx context.Context) error {
-		target, err := rollbackTarget(j.record)
-		if err == nil && j.record.Current != planned.Current {
-			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
-		}
-		if err != nil {
-			done <- changed{err: err}
-			return nil
-		}
-		target.Offsets = carry
-		return j.deploy(ctx, target, func(uint64, bool) DeployedView { return DeployedView{} }, done)
-	})
-	if _, err := m.await(ctx, j, done); err != nil {
-		return JobView{}, err
-	}
-	return m.Job(ctx, name)
-}
-
 // Delete forgets a job at rest: its versions, its state, its checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	return m.change(ctx, name, func(ctx context.Context, j *master) error { return j.remove(ctx) })
+	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error { return j.remove(ctx) })
 }
 
 // suspendRefused brings a job to rest whose committed output a broker refuses for good: restarting would not help, and

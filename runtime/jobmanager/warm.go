@@ -45,7 +45,7 @@ type warming struct {
 
 // warm begins a warm-up, whose places follow. It says false when this JobManager makes none.
 func (j *master) warm(next *registry.Version, since time.Time, then func(context.Context) error) bool {
-	if j.manager.config.Behind < 0 {
+	if j.env.config.Behind < 0 {
 		return false
 	}
 	j.nextQuery++
@@ -65,7 +65,7 @@ func (j *master) warmAt(places []string) {
 		from, to := j.placeOf[functions.Owner(group, job.KeyGroups, len(j.placeOf))].Endpoint, places[functions.Owner(group, job.KeyGroups, len(places))]
 		_, works := j.workers[to]
 		switch {
-		case from == to || !j.manager.endpoint.Reaches(to):
+		case from == to || !j.env.endpoint.Reaches(to):
 		case job.State.Kind() != functions.RedisState: // which each attempt writes anew
 			w.readers[to] = append(w.readers[to], group)
 		case !works:
@@ -140,7 +140,7 @@ func (j *master) lagging() bool {
 		return len(w.readers) > 0
 	}
 	bytes, ok := j.manifest.Since(w.read.Number)
-	return ok && bytes > cmp.Or(j.manager.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
+	return ok && bytes > cmp.Or(j.env.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
 }
 
 func (j *master) round() {
@@ -150,7 +150,7 @@ func (j *master) round() {
 	j.pinned[w.read] = true
 	for name, groups := range w.readers {
 		w.waiting[name] = true
-		j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
+		j.env.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
 	}
 	j.schedule(j.warmUntil())
 }
@@ -196,11 +196,11 @@ func (j *master) cool(workers map[string][]int) (id uint64) {
 	j.warming = nil
 	delete(j.pinned, w.read)
 	if w.change == nil && workers == nil { // a deployment gives its slots back itself
-		j.manager.endpoint.Send(j.manager.resources, &wire.Reserve{Attempt: j.attempt})
+		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt})
 	}
 	for name := range w.readers {
 		if workers[name] == nil {
-			j.manager.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id})
+			j.env.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id})
 		}
 	}
 	return w.id

@@ -1,0 +1,210 @@
+package jobmanager
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Deploy creates a job or a new version of one. It returns when the version is running.
+func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
+	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
+		return DeployedView{}, err
+	}
+	current, err := m.env.jobs.current(ctx, job.Name)
+	if err != nil {
+		return DeployedView{}, err
+	}
+	if options.Savepoint != "" {
+		release, err := m.env.savepoints.reserve(options.Savepoint, false)
+		if err != nil {
+			return DeployedView{}, err
+		}
+		defer release()
+	}
+	if err := options.outdated(current); err != nil {
+		return DeployedView{}, err
+	}
+	job = sized(job, current)
+	plan, err := m.deployer.plan(ctx, job, current, &options)
+	if err != nil || options.DryRun || plan.view.Unchanged {
+		if plan == nil {
+			return DeployedView{}, err
+		}
+		plan.view.DryRun = options.DryRun
+		if err == nil && !options.DryRun {
+			return m.revive(ctx, plan.view)
+		}
+		return plan.view, err
+	}
+	release, err := m.deployer.proposeUse(job, current != nil)
+	if err != nil {
+		return DeployedView{}, err
+	}
+	defer release()
+	view := func(checkpoint uint64, restarted bool) DeployedView {
+		v := plan.view
+		v.Checkpoint, v.Restarted = checkpoint, restarted
+		return v
+	}
+	done := make(chan changed, 1)
+	if current == nil {
+		return m.deployer.create(ctx, job, plan, view, done)
+	}
+	deleted := refusal(http.StatusConflict, "deploy-in-progress", "the job was deleted meanwhile", "deploy again, which makes it anew")
+	h := m.env.jobs.get(job.Name)
+	if h == nil {
+		return DeployedView{}, deleted
+	}
+	h.post(func(ctx context.Context, j *master) error {
+		err := options.outdated(j.record)
+		if err == nil && (plan.next.Number <= j.record.Latest() || !plan.current(j.record)) {
+			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "look at it with weir jobs, and deploy again")
+		}
+		if err != nil {
+			done <- changed{err: err}
+			return nil
+		}
+		return j.deploy(ctx, plan.next, view, done)
+	})
+	deployed, err := h.await(ctx, done)
+	if h.gone(err) {
+		err = deleted
+	}
+	return deployed, err
+}
+
+// revive restarts a failed job that is deployed again unchanged, because the upload may have
+// repaired its modules.
+func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
+	_, err := m.verb(ctx, view.Job, func(ctx context.Context, j *master) error {
+		if err := j.alive(ctx); err != nil {
+			return err
+		}
+		if j.phase != idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
+			return nil
+		}
+		view.Unchanged, view.Restarted, view.Checkpoint, j.lastError = false, true, 0, ""
+		if j.manifest != nil {
+			view.Checkpoint = j.manifest.Number
+		}
+		return j.resume(ctx)
+	})
+	return view, err
+}
+
+// Rollback makes the previous version current. The job keeps its state.
+func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return JobView{}, unknownJob(name)
+	}
+	if err := m.env.leading(ctx); err != nil {
+		return JobView{}, err
+	}
+	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.record, nil })
+	if err != nil {
+		return JobView{}, err
+	}
+	older, err := rollbackTarget(&planned)
+	if err != nil {
+		return JobView{}, err
+	}
+	carry, _ := planOffsets(ctx, &m.env.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
+	done := make(chan changed, 1)
+	h.post(func(ctx context.Context, j *master) error {
+		target, err := rollbackTarget(j.record)
+		if err == nil && j.record.Current != planned.Current {
+			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
+		}
+		if err != nil {
+			done <- changed{err: err}
+			return nil
+		}
+		target.Offsets = carry
+		return j.deploy(ctx, target, func(uint64, bool) DeployedView { return DeployedView{} }, done)
+	})
+	if _, err := h.await(ctx, done); err != nil {
+		return JobView{}, err
+	}
+	return m.Job(ctx, name)
+}
+
+// deployer does the part of a deployment that runs in the caller's goroutine: checking the job and
+// creating a new one. The job's rollout does the rest.
+type deployer struct{ env *environment }
+
+// proposeUse reserves a job's name and functions, and the quota of a new job. It returns the
+// release.
+func (d *deployer) proposeUse(job *functions.Job, exists bool) (func(), error) {
+	done, err := d.env.jobs.propose(job)
+	if err != nil || exists {
+		return done, err
+	}
+	release, err := d.env.quotas.admit(job.Name, useOf(job, true))
+	if err != nil {
+		done()
+		return nil, err
+	}
+	return func() { release(); done() }, nil
+}
+
+// createLimit bounds the write of a job's first record, including the storage's retries.
+const createLimit = time.Minute
+
+func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, view func(uint64, bool) DeployedView, done chan changed) (DeployedView, error) {
+	if plan.savepoint != nil {
+		if err := plan.savepoint.Sync(ctx, d.env.config.Storage); err != nil {
+			return DeployedView{}, err
+		}
+	}
+	above, err := d.env.registry.Vacate(ctx, job.Name)
+	if errors.Is(err, checkpoint.ErrExists) && d.env.leads {
+		return DeployedView{}, d.pickUp(ctx, job.Name, err)
+	}
+	if err != nil {
+		return DeployedView{}, err
+	}
+	r := registry.NewRecord(newUID(), above, plan.next, plan.from)
+	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // who asks may go, and the record would be there without its job
+	defer cancel()
+	if err := d.env.registry.Save(saving, r); err != nil {
+		d.env.config.Log.Warn("job is not made, or is there with the next JobManager", "job", job.Name, "err", err)
+		d.env.jobs.keepUnmade(r)
+		return DeployedView{}, err
+	}
+	j := newMaster(d.env, r, false)
+	j.made()
+	j.change = &change{version: plan.next.Number, view: func(checkpoint uint64, _ bool) DeployedView { return view(checkpoint, false) }, done: done}
+	d.env.jobs.add(j.handle)
+	return j.handle.await(ctx, done)
+}
+
+// pickUp takes over a job that the previous leader created after this one loaded the registry.
+func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
+	r, err := d.env.registry.Newest(ctx, name)
+	if err != nil {
+		return err
+	}
+	if r == nil || r.Deleted {
+		return cause
+	}
+	d.env.jobs.add(newMaster(d.env, r, true).handle)
+	return refusal(http.StatusConflict, "deploy-in-progress", "another JobManager has made this job meanwhile", "look at it with weir jobs, and deploy again")
+}
+
+// newUID returns a new job UID, so that a job shares no lanes or files with a deleted one of its
+// name.
+func newUID() string {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}

@@ -1,0 +1,178 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// dispatcher delivers incoming control messages and calls to the right job.
+type dispatcher struct {
+	env   *environment
+	stale atomic.Uint64 // messages dropped because they belong to another attempt
+}
+
+// route handles one message. It never waits for a master.
+func (d *dispatcher) route(r wire.Received) {
+	switch c := r.Message.(type) {
+	case *wire.Lost:
+		d.lost(c.TaskManager)
+		return
+	case *wire.Gone:
+		if r.From == d.env.resources {
+			d.env.surveys.lost()
+			d.env.jobs.each((*master).forsaken)
+		}
+		d.lost(r.From)
+		return
+	case *wire.Here:
+		if d.env.config.Resources != "" && r.From == d.env.resources {
+			d.env.jobs.each((*master).introduce)
+		}
+		return
+	case *wire.Leave:
+		d.leaves(r.From)
+		return
+	case *wire.Call:
+		d.take(c.Call(), func(a router.Answer) {
+			d.env.endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // who waits has a deadline
+		})
+		return
+	case *wire.Reply:
+		d.env.calls.answer(c.ID, c.Answer())
+		return
+	case *wire.Surveyed:
+		d.env.surveys.answer(c)
+		return
+	}
+	attempt := attemptOf(r.Message)
+	h := d.env.jobs.withUID(attempt.Job)
+	if h == nil {
+		d.env.dismiss(r.From, r.Message)
+		return
+	}
+	if a, ok := r.Message.(*wire.Answer); ok {
+		a.TaskManager = r.From
+		h.questions.answer(a)
+		return
+	}
+	h.post(func(ctx context.Context, j *master) error {
+		if attempt != j.attempt {
+			j.env.dismiss(r.From, r.Message)
+			d.stale.Add(1)
+			j.log.Debug("stale message dropped", "from", r.From, "attempt", attempt.Attempt)
+			return nil
+		}
+		return j.receive(ctx, r.From, r.Message)
+	})
+}
+
+func (d *dispatcher) lost(taskManager string) {
+	for _, h := range d.env.jobs.all() {
+		h.post(func(ctx context.Context, j *master) error { return j.lost(ctx, taskManager) })
+	}
+}
+
+// leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
+func (d *dispatcher) leaves(taskManager string) {
+	all := d.env.jobs.all()
+	var left atomic.Int64 // of those that use it, and of this one, which asks
+	left.Store(int64(len(all)) + 1)
+	free := func() {
+		if left.Add(-1) == 0 {
+			d.env.endpoint.Send(taskManager, &wire.Free{})
+		}
+	}
+	for _, h := range all {
+		h.post(func(ctx context.Context, j *master) error {
+			if j.uses(taskManager) { // then nobody says that it is free
+				return j.vacate(ctx, taskManager)
+			}
+			j.warmWithout(taskManager)
+			free()
+			return nil
+		})
+	}
+	free()
+}
+
+// take forwards a call to its task, bypassing the master. It calls tell exactly once, unless the
+// returned ID is forgotten first.
+func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint64) {
+	if !d.env.jobs.accepting() {
+		tell(starting())
+		return 0
+	}
+	h := d.env.jobs.owner(call)
+	if h == nil {
+		tell(turnedAway(http.StatusNotFound, "function-not-running", "no running job has this function",
+			fmt.Sprintf("function %s of tenant %s is not deployed: see weir jobs", call.Type, call.Namespace)))
+		return 0
+	}
+	r := h.route.Load()
+	if r == nil {
+		tell(h.turnAway(call.Type))
+		return 0
+	}
+	id, ok := d.env.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
+	if !ok {
+		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "the JobManager has more calls to pass on than it gets through",
+			"the request was not sent: try again, best at a TaskManager's data plane"))
+		return 0
+	}
+	c := wire.NewCall(call, id, d.env.endpoint.Name())
+	c.Attempt = r.attempt
+	if !d.env.endpoint.TrySend(r.place(call.Key), c) {
+		d.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
+	}
+	if h.route.Load() != r { // its end may have come before put
+		d.env.calls.answer(id, recovering())
+	}
+	return id
+}
+
+func attemptOf(message wire.Message) wire.Attempt {
+	switch a := message.(type) {
+	case *wire.Deployed:
+		return a.Attempt
+	case *wire.Running:
+		return a.Attempt
+	case *wire.Adopted:
+		return a.Attempt
+	case *wire.Prepared:
+		return a.Attempt
+	case *wire.Warmed:
+		return a.Attempt
+	case *wire.Failed:
+		return a.Attempt
+	case *wire.Waiting:
+		return a.Attempt
+	case *wire.Want:
+		return a.Attempt
+	case *wire.Acknowledge:
+		return a.Attempt
+	case *wire.Published:
+		return a.Attempt
+	case *wire.Folded:
+		return a.Attempt
+	case *wire.Halted:
+		return a.Attempt
+	case *wire.Finished:
+		return a.Attempt
+	case *wire.Answer:
+		return a.Attempt
+	case *wire.Grant:
+		return a.Attempt
+	case *wire.Refuse:
+		return a.Attempt
+	case *wire.Reserved:
+		return a.Attempt
+	case *wire.Rebalance:
+		return a.Attempt
+	}
+	return wire.Attempt{}
+}

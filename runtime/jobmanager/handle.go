@@ -1,0 +1,178 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// jobHandle is the part of a job that any goroutine may use. It holds the values that the master
+// publishes, so that calls and state reads need not wait for a master that is blocked on storage.
+// Everything else goes through post.
+type jobHandle struct {
+	env       *environment
+	name, uid string
+	log       *slog.Logger
+	history   *eventlog.Log
+	lookups   *checkpoint.Lookups
+
+	master *master // only for functions that run in its goroutine
+	inbox  *wire.Inbox[func(context.Context) error]
+	over   chan struct{} // closed when the master has exited
+
+	owned     atomic.Pointer[ownership]
+	route     atomic.Pointer[route]          // nil unless tasks are running
+	rests     atomic.Pointer[router.Problem] // the response to calls while the job is stopped
+	latest    atomic.Pointer[checkpoint.Manifest]
+	offered   atomic.Uint64 // the last epoch whose manifest may be visible, committed or not
+	questions questions
+	ledger    ledger
+}
+
+func newHandle(env *environment, r *registry.Record) *jobHandle {
+	log := env.config.Log.With("job", r.Name)
+	return &jobHandle{
+		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), questions: newQuestions(),
+		inbox:   wire.NewInbox[func(context.Context) error](nil),
+		history: eventlog.New(env.config.Storage, r.UID, r.Discarded, log),
+		lookups: checkpoint.NewLookups(env.config.Storage),
+	}
+}
+
+// post queues do for the master's goroutine. An error from do ends the master's term.
+func (h *jobHandle) post(do func(context.Context, *master) error) {
+	h.inbox.Put(func(ctx context.Context) error { return do(ctx, h.master) })
+}
+
+// ask runs do in the master's goroutine and returns its result.
+func ask[T any](ctx context.Context, h *jobHandle, do func(*master) (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	h.post(func(_ context.Context, j *master) error {
+		v, err := do(j)
+		done <- result{v, err}
+		return nil
+	})
+	r, err := reply(ctx, h, done)
+	return r.value, cmp.Or(err, r.err)
+}
+
+// reply waits for a response from the master. It fails if the master exits first, because the job
+// was deleted or the JobManager is stopping.
+func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer T, err error) {
+	select {
+	case answer = <-answered:
+		return answer, nil
+	case <-ctx.Done():
+		return answer, ctx.Err()
+	case <-h.over:
+	}
+	select {
+	case answer = <-answered: // the last thing that it did
+		return answer, nil
+	default:
+	}
+	if h.env.jobs.get(h.name) != h {
+		return answer, unknownJob(h.name)
+	}
+	return answer, stopping("ask again when it is back; of a change, weir jobs " + h.name + " shows then whether it was made")
+}
+
+// change runs a user's command in the master, provided that this JobManager is the leader.
+func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master) error) error {
+	if err := h.env.leading(ctx); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	h.post(func(ctx context.Context, j *master) error {
+		err := do(ctx, j)
+		done <- err
+		return behind(err)
+	})
+	failed, err := reply(ctx, h, done)
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	return h.env.leading(ctx) // whoever leads by now may have read the job before this was in its record
+}
+
+// await waits for the result of a deployment, which continues if ctx ends.
+func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedView, error) {
+	c, err := reply(ctx, h, done)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return DeployedView{}, fmt.Errorf("the change goes on, see weir jobs: %w", err)
+	case err != nil:
+		return DeployedView{}, err
+	case c.err == nil: // as in change
+		if c.view.Waiting == "" {
+			c.view.Waiting = c.starts.await(ctx)
+		}
+		c.err = h.env.leading(ctx)
+	}
+	return c.view, c.err
+}
+
+// gone reports whether err only means that the job was deleted after it was looked up.
+func (h *jobHandle) gone(err error) bool {
+	return isProblem(err, "unknown-job") && h.env.jobs.get(h.name) != h
+}
+
+// job returns the job's view, with statistics from its tasks.
+func (h *jobHandle) job(ctx context.Context) (JobView, error) {
+	answers := h.stats(ctx)
+	return ask(ctx, h, func(j *master) (JobView, error) { return j.show(answers), nil })
+}
+
+func (h *jobHandle) stats(ctx context.Context) []*wire.Answer {
+	return h.query(ctx, func(wire.Attempt, string) wire.Query { return wire.Query{Stats: true} })
+}
+
+// query sends a query to every TaskManager of a running job and returns the responses that arrive
+// in time.
+func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, taskManager string) wire.Query) []*wire.Answer {
+	ctx, cancel := context.WithTimeout(ctx, readLimit)
+	defer cancel()
+	answers := make(chan *wire.Answer, 1)
+	asked, err := ask(ctx, h, func(j *master) (int, error) {
+		if j.phase != running { // TaskManagers that restore do not answer before they are done
+			return 0, nil
+		}
+		answers = make(chan *wire.Answer, len(j.workers))
+		for w := range j.workers {
+			q := build(j.attempt, w) // in the master's goroutine
+			q.Attempt, q.ID = j.attempt, j.handle.questions.put(answers)
+			j.env.endpoint.Send(w, &q)
+		}
+		return len(j.workers), nil
+	})
+	if err != nil {
+		return nil
+	}
+	var all []*wire.Answer
+	for range asked {
+		select {
+		case a := <-answers:
+			if a.Problem == "" {
+				all = append(all, a)
+			}
+		case <-ctx.Done():
+			return all
+		}
+	}
+	return all
+}

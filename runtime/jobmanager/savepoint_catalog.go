@@ -1,0 +1,188 @@
+package jobmanager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// savepointCatalog reads stored savepoints and keeps conflicting operations on one savepoint apart.
+type savepointCatalog struct {
+	storage    checkpoint.Storage
+	log        *slog.Logger
+	background *errgroup.Group
+
+	mu      sync.Mutex
+	readers map[string]int // by name, for savepoints in use
+}
+
+// exclusively is the reader count of a savepoint that is being created or deleted.
+const exclusively = -1
+
+// reserve takes a shared or exclusive lock on a savepoint without waiting, and returns its release.
+func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	readers := c.readers[name]
+	if readers == exclusively || exclusive && readers > 0 {
+		return nil, refusal(http.StatusConflict, "savepoint-in-progress", "something else is done with this savepoint",
+			fmt.Sprintf("savepoint %s is being created, deleted, verified, or started from; try again when that is over", name))
+	}
+	c.readers[name] = readers + 1
+	if exclusive {
+		c.readers[name] = exclusively
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.readers[name]--; exclusive || c.readers[name] == 0 {
+			delete(c.readers, name)
+		}
+	}, nil
+}
+
+// readSavepoint reads the metadata of a savepoint in any state.
+func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
+	err := error(checkpoint.ErrNotExist)
+	var s *checkpoint.Savepoint
+	if savepointName.MatchString(name) {
+		s, err = checkpoint.ReadSavepoint(ctx, c.storage, name)
+	}
+	if errors.Is(err, checkpoint.ErrNotExist) {
+		return nil, refusal(http.StatusNotFound, "unknown-savepoint", "no such savepoint",
+			fmt.Sprintf("savepoint %q does not exist; weir savepoints list lists those that do", name))
+	}
+	return s, unusable(name, err)
+}
+
+// completeSavepoint reads the metadata of a savepoint and requires it to be complete.
+func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
+	s, err := c.readSavepoint(ctx, name)
+	if err == nil && s.State != checkpoint.SavepointComplete {
+		err = refusal(http.StatusConflict, "savepoint-incomplete", "the savepoint is not complete",
+			strings.TrimSpace(fmt.Sprintf("savepoint %s is %s %s", name, s.State, s.Failed)))
+	}
+	return s, err
+}
+
+// unusable turns an error about a savepoint's files into an API error.
+func unusable(name string, err error) error {
+	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) {
+		return refusal(http.StatusConflict, "savepoint-damaged", "the savepoint cannot be read",
+			fmt.Sprintf("%v; nothing is guessed\nbring its files back, or delete it with weir savepoints delete %s", err, name))
+	}
+	return err
+}
+
+// abandonSavepoints marks the savepoints that an earlier leader left unfinished as failed. It works
+// in the background so that takeovers are not delayed, and keeps them locked meanwhile.
+func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
+	names, err := checkpoint.BegunSavepoints(ctx, c.storage)
+	held := map[string]func(){}
+	for _, name := range names {
+		release, taken := c.reserve(name, true)
+		if err = errors.Join(err, taken); taken == nil {
+			held[name] = release
+		}
+	}
+	c.background.Go(func() error {
+		for name, release := range held {
+			s, err := checkpoint.ReadSavepoint(ctx, c.storage, name)
+			if err == nil && s.State == checkpoint.SavepointBegun {
+				err = s.Fail(ctx, c.storage, "the JobManager ended while it was written")
+			}
+			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // that says that it was completed meanwhile
+				c.log.Warn("what is left of a savepoint is not removed; the next start tries again", "savepoint", name, "err", err)
+			}
+			release()
+		}
+		return nil
+	})
+	return err
+}
+
+// startFrom checks that a job can start from the savepoint in options, and returns the savepoint.
+func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, options *DeployOptions) (*checkpoint.Savepoint, error) {
+	s, err := c.completeSavepoint(ctx, options.Savepoint)
+	if err != nil {
+		return nil, err
+	}
+	err = s.Dictionary.Fits(job)
+	for i := range s.Versions {
+		if err == nil {
+			err = s.Dictionary.Compatible(&s.Versions[i], job)
+		}
+	}
+	if err != nil {
+		return nil, refusal(http.StatusConflict, "state-incompatible", "the savepoint's state is of another type",
+			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
+	}
+	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !options.AllowNonRestoredState {
+		return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
+			"savepoint %s is of job %s, and job %s has no %s; nothing was changed\nadd it, or deploy with --allow-non-restored-state, which leaves it behind",
+			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
+	}
+	keys, err := c.unsentOf(ctx, s)
+	for _, key := range keys {
+		if !clustersOf(job)[key] {
+			return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
+				"savepoint %s holds at-least-once output that its broker had not acknowledged, for a Kafka cluster that job %s does not name; nothing was changed\n"+
+					"name %v, or start from a savepoint of weir stop --savepoint, which holds none", s.Name, job.Name, addressesOf(s.Spec())[key]))
+		}
+	}
+	return s, err
+}
+
+// unsentOf returns the keys of the clusters for which a savepoint holds at-least-once output.
+func (c *savepointCatalog) unsentOf(ctx context.Context, s *checkpoint.Savepoint) (keys []string, err error) {
+	file, err := checkpoint.OpenSnapshot(ctx, c.storage, s.Manifest().Snapshots[0])
+	if err != nil {
+		return nil, unusable(s.Name, err)
+	}
+	for _, section := range file.Sections() {
+		if key, unsent := strings.CutPrefix(section.Name, wire.SendSection); unsent && section.Kind == checkpoint.KindOutbox && section.Length > 0 {
+			keys = append(keys, key)
+		}
+	}
+	return keys, file.Close()
+}
+
+// unrestored lists the functions, ingresses and schedules of old that next lacks.
+func unrestored(old, next *functions.Job) (lost []string) {
+	has := map[string]bool{}
+	for _, name := range functionNames(next) {
+		has["function "+name] = true
+	}
+	for i := range next.Ingresses {
+		has["ingress "+next.Ingresses[i].ID] = true
+	}
+	for i := range next.Schedules {
+		has["schedule "+next.Schedules[i].ID] = true
+	}
+	for _, name := range functionNames(old) {
+		if !has["function "+name] {
+			lost = append(lost, "function "+name)
+		}
+	}
+	for i := range old.Ingresses {
+		if id := "ingress " + old.Ingresses[i].ID; !has[id] {
+			lost = append(lost, id)
+		}
+	}
+	for i := range old.Schedules {
+		if id := "schedule " + old.Schedules[i].ID; !has[id] {
+			lost = append(lost, id)
+		}
+	}
+	return lost
+}
