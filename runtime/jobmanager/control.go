@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -208,6 +209,7 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 	}
 	views := []DeadLetterView{}
 	for i := range letters {
+		letters[i].KeyBytes = statequery.BinaryKey(letters[i].Key)
 		views = append(views, letters[i].DeadLetterView)
 	}
 	return views, err

@@ -99,7 +99,7 @@ func (h *jobHandle) committedState(ctx context.Context, function functions.TypeN
 		return StateView{}, err
 	}
 	defer c.release()
-	view := StateView{Function: function.String(), Key: key, Checkpoint: c.Manifest.Number, Age: statequery.AgeMillis(c.Manifest.Time)}
+	view := StateView{Function: function.String(), Key: key, KeyBytes: statequery.BinaryKey(key), Checkpoint: c.Manifest.Number, Age: statequery.AgeMillis(c.Manifest.Time)}
 	view.States, err = c.Get(ctx, function, specs, key)
 	return view, err
 }

@@ -102,7 +102,7 @@ func (h *jobHandle) currentState(ctx context.Context, q wire.Query) (StateView, 
 
 // answered is what a task has answered, when this was the latest manifest.
 func answered(q *wire.Query, a *wire.Answer, latest *checkpoint.Manifest) StateView {
-	view := StateView{Function: q.Function.String(), Key: string(q.Key), Checkpoint: a.Number, Age: statequery.AgeMillis(latest.Time), States: []StateValue{}}
+	view := StateView{Function: q.Function.String(), Key: string(q.Key), KeyBytes: statequery.BinaryKey(string(q.Key)), Checkpoint: a.Number, Age: statequery.AgeMillis(latest.Time), States: []StateValue{}}
 	for _, v := range a.State {
 		view.States = append(view.States, statequery.Value(functions.StateSpec{Name: v.Name, Type: v.Type}, v.Present, v.Bytes))
 	}

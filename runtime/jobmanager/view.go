@@ -128,6 +128,7 @@ type CheckpointView struct {
 type StateView struct {
 	Function   string       `json:"function"`
 	Key        string       `json:"key"`
+	KeyBytes   []byte       `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 	Checkpoint uint64       `json:"checkpoint"`
 	Age        float64      `json:"ageMillis" doc:"milliseconds since that checkpoint was committed"`
 	States     []StateValue `json:"states"`
@@ -172,6 +173,7 @@ type DeadLetterView struct {
 	Time     time.Time `json:"time"`
 	Function string    `json:"function,omitempty" doc:"absent when the record never became a message"`
 	Key      string    `json:"key"`
+	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 	Source   string    `json:"source,omitempty" doc:"topic[partition]@offset of the record it came from"`
 	Attempts int       `json:"attempts"`
 	Cause    string    `json:"cause"`

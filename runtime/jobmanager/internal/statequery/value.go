@@ -13,13 +13,6 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-func keyView(key string) KeyView {
-	if utf8.ValidString(key) {
-		return KeyView{Key: key}
-	}
-	return KeyView{Key: key, Bytes: []byte(key)}
-}
-
 // AgeMillis returns the time since a commit, in milliseconds.
 func AgeMillis(committed time.Time) float64 {
 	return float64(time.Since(committed).Microseconds()) / 1000
@@ -91,4 +84,14 @@ func Encode(kind string, form ValueForm, value []byte) ([]byte, error) {
 		return nil, fmt.Errorf("want base64: %w", err)
 	}
 	return stored, nil
+}
+
+func keyView(key string) KeyView { return KeyView{Key: key, Bytes: BinaryKey(key)} }
+
+// BinaryKey returns the bytes of a key that a JSON string cannot hold, and nil for valid UTF-8.
+func BinaryKey(key string) []byte {
+	if utf8.ValidString(key) {
+		return nil
+	}
+	return []byte(key)
 }
