@@ -33,7 +33,9 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	if err := options.outdated(current); err != nil {
 		return DeployedView{}, err
 	}
-	job = sized(job, current)
+	if job, err = withKafkaPrefix(sized(job, current), current, m.env.config.KafkaPrefix); err != nil {
+		return DeployedView{}, err
+	}
 	plan, err := m.deployer.plan(ctx, job, current, &options)
 	if err != nil || options.DryRun || plan.view.Unchanged {
 		if plan == nil {

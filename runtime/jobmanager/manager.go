@@ -38,6 +38,8 @@ type Config struct {
 	// Letters reads a job's dead letters, the latest last.
 	Letters func(ctx context.Context, job *functions.Job, which Selection) ([]Letter, error)
 	Log     *slog.Logger
+	// KafkaPrefix is the default prefix of the topics, groups and transactional IDs of new jobs.
+	KafkaPrefix string
 	// Resources is the endpoint of the ResourceManager where it is in a process of its own; by default it is in this one.
 	Resources string
 	// Inline is how many bytes of an epoch its manifest may hold itself: 0 is checkpoint.InlineBytes, a negative number none.

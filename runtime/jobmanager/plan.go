@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,6 +44,23 @@ func sized(job *functions.Job, current *registry.Record) *functions.Job {
 		sized.Parallelism = current.Version(current.Current).Job.Parallelism
 	}
 	return &sized
+}
+
+// withKafkaPrefix returns a copy of job with its Kafka prefix applied. An existing job keeps its
+// prefix: under another one, recovery would miss its markers and publish output twice.
+func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix string) (*functions.Job, error) {
+	prefix := cmp.Or(job.KafkaPrefix, serverPrefix)
+	if current != nil {
+		prefix = current.Version(current.Current).Job.KafkaPrefix
+	}
+	if job.KafkaPrefix != "" && job.KafkaPrefix != prefix {
+		return nil, refusal(http.StatusConflict, "job-incompatible", "incompatible job change", fmt.Sprintf(
+			"kafkaPrefix is fixed when a job is created: job %s has %q, not %q; nothing was changed\n"+
+				"to change it, stop the job with a savepoint and deploy a new job from that savepoint", job.Name, prefix, job.KafkaPrefix))
+	}
+	prefixed := *job
+	prefixed.ApplyKafkaPrefix(prefix)
+	return &prefixed, nil
 }
 
 // plan checks a job against everything that could refuse it, and changes nothing.
