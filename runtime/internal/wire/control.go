@@ -223,6 +223,8 @@ type (
 		// Unresolved names an ingress whose start or end offsets are missing from File, and could
 		// differ if a recovery resolved them again.
 		Unresolved string `json:"unresolved,omitempty"`
+		// DeletedTopics is as in Stats.
+		DeletedTopics []string `json:"deletedTopics,omitempty"`
 		// Inline holds File and Delta when they are small: the manifest is to hold them.
 		Inline map[string][]byte `json:"-"`
 		// Segments are files beside File that it refers to.
@@ -327,6 +329,8 @@ type Stats struct {
 	Tenant      Usage   `json:"tenant"`
 	// Delays lists what currently slows the ingresses and egresses, such as a broker quota.
 	Delays []string `json:"delays,omitempty"`
+	// DeletedTopics lists the topics of a pattern that were deleted while this attempt read them.
+	DeletedTopics []string `json:"deletedTopics,omitempty"`
 	// UnsentFor is how long at-least-once output has been waiting for an acknowledgement.
 	UnsentFor time.Duration `json:"unsentFor,omitempty"`
 }
@@ -354,6 +358,7 @@ func (s *Stats) Add(t *Stats) {
 	s.P99Millis = max(s.P99Millis, t.P99Millis)
 	s.Lanes = append(s.Lanes, t.Lanes...)
 	s.Delays = append(s.Delays, t.Delays...)
+	s.DeletedTopics = append(s.DeletedTopics, t.DeletedTopics...)
 	s.UnsentFor = max(s.UnsentFor, t.UnsentFor)
 }
 
