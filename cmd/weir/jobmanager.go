@@ -1,8 +1,6 @@
 package main
 
-import (
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 // jobManagerCommand runs the JobManager of a cluster, with the ResourceManager inside.
 func (s *shell) jobManagerCommand() *cobra.Command {

@@ -54,10 +54,10 @@ func wireJobManager(ctx context.Context, w wiring) (*node, error) {
 	if l.fleet, err = openFleet(&w, m.address); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
-	if err := m.modules.ShareAll(ctx); err != nil { // those of a server that is of a cluster now
+	if err := m.cache.Store().ShareAll(ctx); err != nil { // those of a server that is of a cluster now
 		return nil, errors.Join(err, m.close())
 	}
-	return &node{Run: l.run, leads: l, Modules: m.modules, RPC: m.address, Close: m.close}, nil
+	return &node{Run: l.run, leads: l, Modules: m.cache.Store(), RPC: m.address, Close: m.close}, nil
 }
 
 // openElector makes what chooses the leader, and nothing for the only JobManager there is; process is how others see this one.

@@ -3,23 +3,17 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/functions/wasm"
-	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/runtime/jobmanager"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // damage flips a bit in the middle of every file below a folder of a data directory.
@@ -84,19 +78,6 @@ func inState(t *testing.T, dir, job, to string, state jobmanager.JobState) strin
 	return out
 }
 
-func TestARefusedModuleSaysSoOnceAndWhereToReadOn(t *testing.T) {
-	c, _ := cacheOf(t, "")
-	_, err := c.prepare(t.Context(), readFile(t, filepath.Join("..", "..", "functions", "wasm", "testdata", "refused", "start-trap.wasm")))
-	var p *router.Problem
-	if !errors.As(err, &p) {
-		t.Fatal(err)
-	}
-	const want = "init-failed: initialisation: guest trapped: unreachable; mend what runs before the first message"
-	if !strings.HasPrefix(p.Detail, want) || p.Type != "module-refused" || p.Docs != "docs/errors.md#module-refused" {
-		t.Errorf("%+v, want %s", p, want)
-	}
-}
-
 // deployedTo deploys the control function to a server whose data is below dir, and ends that.
 func deployedTo(t *testing.T, dir string) {
 	t.Helper()
@@ -159,59 +140,55 @@ func TestCompiledCodeOfAModuleThatIsGoneLeavesAtTheStart(t *testing.T) {
 	}
 }
 
-func TestACallThatBreaksALimitNamesItsSetting(t *testing.T) {
-	for kind, want := range map[error]string{wasm.ErrFuel: "limits.time in module.yaml", wasm.ErrMemory: "limits.memory in module.yaml"} {
-		if got := raise(&wasm.Failure{Kind: kind}); !strings.Contains(got, want) {
-			t.Errorf("%v: %q, want %q in it", kind, got, want)
-		}
-	}
-	if got := raise(&wasm.Failure{Kind: wasm.ErrTrap}); got != "" {
-		t.Errorf("a trap: %q", got)
-	}
+// decided is a log that tells when a module is compiled, or is not going to be: under the race detector the compiler may
+// run out of its time.
+type decided struct {
+	slog.Handler
+	modules chan struct{}
 }
 
-func TestATaskManagerGivesUpCopiesOfModulesThatItHasNotUsedForADay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir, storage := t.TempDir(), &checkpoint.MemoryStorage{}
-		modules, err := deploy.OpenModules(dir, func(context.Context, []byte) (*functions.Description, error) { return &functions.Description{}, nil })
-		if err != nil {
-			t.Fatal(err)
-		}
-		cache, names := newModuleCache(nil, false, slog.New(slog.DiscardHandler)), map[string]string{}
-		for _, name := range []string{"alone", "idle", "used"} {
-			stored, err := modules.Put(t.Context(), strings.NewReader("\x00asm"+name))
-			if err == nil {
-				_, err = modules.Describe(t.Context(), stored.Digest) // which dates its file by this clock
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			modules.Share(storage) // not the first
-			names[stored.Digest] = name
-			cache.loaded = append(cache.loaded, &loadedModule{key: moduleKey{digest: stored.Digest}})
-		}
-		var left []string
-		err = modules.AlsoSweep(func(stored map[string]bool, _ time.Time) {
-			left = nil
-			for digest := range stored {
-				left = append(left, names[digest])
-			}
-			slices.Sort(left)
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, day := range []struct {
-			users int
-			takes time.Duration
-			want  string
-		}{{1, evictAfter - evictEvery, "alone idle used"}, {1, evictAfter, "alone used"}, {0, evictAfter - evictEvery, "alone used"}, {0, evictAfter, "alone"}} {
-			cache.loaded[2].users = day.users
-			ctx, cancel := context.WithTimeout(t.Context(), day.takes+time.Second)
-			if err := (evictor{cache, modules}).Run(ctx); err != nil || strings.Join(left, " ") != day.want {
-				t.Errorf("left are %v, want %s; error %v", left, day.want, err)
-			}
-			cancel()
-		}
+func (d *decided) Handle(_ context.Context, r slog.Record) error {
+	if strings.HasPrefix(r.Message, "module runs compiled") || strings.HasPrefix(r.Message, "module cannot be compiled") {
+		d.modules <- struct{}{}
+	}
+	return nil
+}
+
+func (d *decided) Enabled(context.Context, slog.Level) bool { return true }
+
+func TestDevKeepsStateFromInterpretedToCompiledCodeAndOverAReload(t *testing.T) {
+	dir, b := t.TempDir(), guesttest.Build(t, "../../functions/wasm/testdata/counter")
+	write(t, dir, "module.yaml", strings.NewReplacer("example/counter", "test/counter", "cp source.txt", "cp source").Replace(devDocument))
+	write(t, dir, "source", string(b))
+	log := &decided{Handler: slog.DiscardHandler, modules: make(chan struct{}, 8)}
+	s := shellIn(dir, func(ctx context.Context, w wiring) (*node, error) {
+		w.Log, w.PrepareLimit = slog.New(log), patience
+		return wire(ctx, w)
 	})
+	dev := begin(t, s, "stdout", "dev", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--timeout", patience.String())
+	api := dev.until(t, `^  api +(http://127\.0\.0\.1:\d+) `)[1]
+	counts := func(want string) {
+		t.Helper()
+		response, err := http.Post(api+"/in/test/counter/ann", "application/json", strings.NewReader("1"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if body, err := io.ReadAll(response.Body); err != nil || string(body) != want {
+			t.Errorf("it answered %s %q, %v; want %s", response.Status, body, err, want)
+		}
+	}
+	dev.until(t, `^  deployed`)
+	inState(t, dir, "counter", "--server="+api, jobmanager.Running) // deploying may give up its wait on a busy machine
+	counts("1")
+	<-log.modules
+	counts("2")
+	write(t, dir, "source", string(append(b, 0, 2, 1, 'x'))) // a custom section: the same code in another module
+	dev.until(t, `^  reloaded  test/counter in .*, state kept$`)
+	counts("3")
+	<-log.modules
+	counts("4")
+	if code := dev.end(); code != exitDone {
+		t.Errorf("exit %d: %s", code, dev.stderr)
+	}
 }

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 
-	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/modulecache"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -17,9 +15,7 @@ import (
 // member is what the processes of a cluster have in common.
 type member struct {
 	storage checkpoint.Storage
-	engine  *wasm.Engine
-	cache   *moduleCache
-	modules *deploy.Modules
+	cache   *modulecache.Cache
 	rpc     net.Listener
 	host    *roles.Host // the part of the network that is in this process
 	address string      // where the others reach it
@@ -38,18 +34,9 @@ func openMember(ctx context.Context, w *wiring) (_ *member, err error) {
 	if m.storage, m.closeStorage, err = openStorage(ctx, w); err != nil {
 		return nil, err
 	}
-	if m.engine, err = wasm.New(wasm.Config{CacheDir: filepath.Join(w.Config.Data, cacheFolder), Log: w.Log}); err != nil {
+	if m.cache, err = openModules(w, m.storage); err != nil {
 		return nil, err
 	}
-	m.cache = newModuleCache(m.engine, false, w.Log)
-	if m.modules, err = deploy.OpenModules(filepath.Join(w.Config.Data, moduleFolder), m.cache.prepare); err != nil {
-		return nil, err
-	}
-	m.modules.Share(m.storage)
-	if err := m.modules.AlsoSweep(m.engine.Sweep); err != nil {
-		return nil, err
-	}
-	m.cache.read = m.modules.Get
 	if m.rpc, err = net.Listen("tcp", w.Config.member.rpc); err != nil {
 		return nil, portFailure(err, w.Config.member.rpc, "--"+keyRPC)
 	}
@@ -82,10 +69,7 @@ func (m *member) close() error {
 		_ = m.rpc.Close() // the host that ran has closed it already
 	}
 	if m.cache != nil {
-		errs = append(errs, m.cache.close())
-	}
-	if m.engine != nil {
-		errs = append(errs, m.engine.Close())
+		errs = append(errs, m.cache.Close())
 	}
 	if m.storage != nil {
 		errs = append(errs, m.closeStorage())
@@ -102,10 +86,6 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	if err := m.join(&w, w.Config.member.name); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
-	load := m.cache.load
-	if w.Config.PProf != "" {
-		load = profiled(load)
-	}
 	space, err := openSpace(&w)
 	if err != nil {
 		return nil, errors.Join(err, m.close())
@@ -113,14 +93,14 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	a := &adapters{wiring: w, space: space}
 	tasks := taskmanager.New(m.host.Join(w.Config.member.name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: load,
+		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: m.cache.Load,
 		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Offers: w.Config.member.offered(1),
 		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{
 		Run: func(ctx context.Context) error {
-			return runRoles(ctx, tasks, m.host, space, evictor{m.cache, m.modules})
+			return runRoles(ctx, tasks, m.host, space, modulecache.Evictor{Cache: m.cache})
 		},
 		Ready: func(context.Context) error {
 			if _, connected := tasks.Leader(); !connected {
@@ -128,6 +108,6 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 			}
 			return nil
 		},
-		Dispatch: tasks.Dispatch, Modules: m.modules, RPC: m.address, Close: m.close,
+		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), RPC: m.address, Close: m.close,
 	}, nil
 }

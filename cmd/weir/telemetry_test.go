@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"regexp"
-	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -21,9 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/runtimetest"
-	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
 // collector is a receiver of OTLP over HTTP.
@@ -251,39 +248,6 @@ func TestACollectorThatIsAwayEndsNothing(t *testing.T) {
 	if code := server.end(); code != exitDone {
 		t.Errorf("exit %d", code)
 	}
-}
-
-func TestProfilesTellJobsAndFunctionsApart(t *testing.T) {
-	module := &labelled{}
-	load := profiled(func(context.Context, *functions.Module) (taskmanager.Module, error) { return module, nil })
-	name := functions.TypeName{Namespace: "example", Name: "greeter"}
-	ctx := pprof.WithLabels(t.Context(), pprof.Labels("job", "job"))
-	made, err := load(ctx, &functions.Module{Description: &functions.Description{Functions: []functions.FunctionSpec{{Type: name}}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	invoker, err := made.NewInvoker(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := invoker.Call(nil, 0, 0); err != nil {
-		t.Fatal(err)
-	}
-	if want := `# labels: {"function":"example/greeter", "job":"job"}`; !strings.Contains(module.profile, want) {
-		t.Errorf("%s is not in the profile of a call:\n%s", want, module.profile)
-	}
-}
-
-// labelled is a module that takes a profile of its own call.
-type labelled struct{ profile string }
-
-func (l *labelled) NewInvoker(func(int, []byte)) (taskmanager.Invoker, error) { return l, nil }
-func (l *labelled) Close()                                                    {}
-func (l *labelled) Call([]byte, int64, uint64) ([]byte, error) {
-	var b strings.Builder
-	err := pprof.Lookup("goroutine").WriteTo(&b, 1)
-	l.profile = b.String()
-	return nil, err
 }
 
 func TestProfilesAreServedOnThisMachineOnly(t *testing.T) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/cronio"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -26,6 +24,7 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/disk"
 	"github.com/weir-run/weir/statestore/memory"
 	"github.com/weir-run/weir/statestore/redis"
@@ -64,31 +63,15 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	engine, err := wasm.New(wasm.Config{
-		CacheDir: filepath.Join(w.Config.Data, cacheFolder), Log: w.Log, Drafts: w.Tiered, CompileTimeout: w.PrepareLimit,
-	})
+	cache, err := openModules(&w, nil)
 	if err != nil {
 		return nil, errors.Join(err, closeStorage())
-	}
-	cache := newModuleCache(engine, w.Tiered, w.Log)
-	cache.limit = cmp.Or(w.PrepareLimit, prepareLimit)
-	modules, err := deploy.OpenModules(filepath.Join(w.Config.Data, moduleFolder), cache.prepare)
-	if err != nil {
-		return nil, errors.Join(err, engine.Close(), closeStorage())
-	}
-	if err := modules.AlsoSweep(engine.Sweep); err != nil {
-		return nil, errors.Join(err, engine.Close(), closeStorage())
-	}
-	cache.read = modules.Get
-	load := cache.load
-	if w.Config.PProf != "" {
-		load = profiled(load)
 	}
 	network := roles.Local()
 	a := &adapters{wiring: w, space: space}
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: cache.Load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
 		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
@@ -101,13 +84,21 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space) })
 			if w.Tiered {
-				group.Go(func() error { return cache.run(ctx) })
+				group.Go(func() error { return cache.Run(ctx) })
 			}
 			return group.Wait()
 		},
-		Controller: jobs, Dispatch: jobs.Dispatch(tasks.Dispatch), Modules: modules,
-		Close: func() error { return errors.Join(cache.close(), engine.Close(), closeStorage()) },
+		Controller: jobs, Dispatch: jobs.Dispatch(tasks.Dispatch), Modules: cache.Store(),
+		Close: func() error { return errors.Join(cache.Close(), closeStorage()) },
 	}, nil
+}
+
+// openModules opens the module cache in the data directory. shared is nil outside of a cluster.
+func openModules(w *wiring, shared checkpoint.Storage) (*modulecache.Cache, error) {
+	return modulecache.Open(modulecache.Config{
+		ModuleDir: filepath.Join(w.Config.Data, moduleFolder), CodeDir: filepath.Join(w.Config.Data, cacheFolder), Shared: shared,
+		Tiered: w.Tiered, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Log: w.Log,
+	})
 }
 
 // role is one that runs until its context is done.

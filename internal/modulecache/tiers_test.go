@@ -1,17 +1,14 @@
-package main
+package modulecache
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,17 +20,10 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
-	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
-// TestMain runs the tests, or, in a process that they or a JobManager of theirs have started, a role of a cluster.
-func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && slices.Contains([]string{roleTaskManager, roleJobManager, roleResourceManager}, os.Args[1]) {
-		main()
-	}
-	guesttest.Main(m)
-}
+func TestMain(m *testing.M) { guesttest.Main(m) }
 
 // guestModule builds a guest of functions/wasm.
 func guestModule(t *testing.T, name string) []byte {
@@ -60,7 +50,7 @@ const patience = 10 * time.Minute
 
 // cacheOf is a tiered cache of modules, whose run the test calls or not. When compiler is not empty it is a script that
 // stands for the compiler; drafts are made as ever.
-func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *moduleCache, warnings *bytes.Buffer) {
+func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *Cache, warnings *bytes.Buffer) {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -75,7 +65,7 @@ func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *moduleCache, 
 		t.Fatal(err)
 	}
 	warnings = &bytes.Buffer{}
-	c = newModuleCache(engine, true, slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	c = newCache(engine, true, slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	c.limit = patience
 	c.read = func(digest string) ([]byte, error) {
 		for _, b := range modules {
@@ -86,7 +76,7 @@ func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *moduleCache, 
 		return nil, fmt.Errorf("no module %s", digest)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(c.close(), engine.Close()); err != nil {
+		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -94,7 +84,7 @@ func cacheOf(t *testing.T, compiler string, modules ...[]byte) (c *moduleCache, 
 }
 
 // loadedIn loads a module as an attempt does.
-func loadedIn(t *testing.T, c *moduleCache, b []byte) *usedModule {
+func loadedIn(t *testing.T, c *Cache, b []byte) *usedModule {
 	t.Helper()
 	m, err := c.load(t.Context(), &functions.Module{Digest: wasm.Digest(b), Memory: 64 << 20, Time: time.Second})
 	if err != nil {
@@ -300,7 +290,7 @@ func TestACompilerEndsWhenNobodyUsesItsModule(t *testing.T) {
 	c, warnings := cacheOf(t, script, old, saved)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- c.run(ctx) }()
+	go func() { ended <- c.Run(ctx) }()
 	before := loadedIn(t, c, old)
 	first := compilerIn(t, began)
 	after := loadedIn(t, c, saved) // as an upgrade does: both are used for a moment
@@ -320,58 +310,5 @@ func TestACompilerEndsWhenNobodyUsesItsModule(t *testing.T) {
 	after.Close()
 	if len(c.loaded) > 0 || warnings.Len() > 0 {
 		t.Errorf("%d modules are loaded; warnings: %s", len(c.loaded), warnings)
-	}
-}
-
-// decided is a log that tells when a module is compiled, or is not going to be: under the race detector the compiler may
-// run out of its time.
-type decided struct {
-	slog.Handler
-	modules chan struct{}
-}
-
-func (d *decided) Handle(_ context.Context, r slog.Record) error {
-	if strings.HasPrefix(r.Message, "module runs compiled") || strings.HasPrefix(r.Message, "module cannot be compiled") {
-		d.modules <- struct{}{}
-	}
-	return nil
-}
-
-func (d *decided) Enabled(context.Context, slog.Level) bool { return true }
-
-func TestDevKeepsStateFromInterpretedToCompiledCodeAndOverAReload(t *testing.T) {
-	dir, b := t.TempDir(), guestModule(t, "counter")
-	write(t, dir, "module.yaml", strings.NewReplacer("example/counter", "test/counter", "cp source.txt", "cp source").Replace(devDocument))
-	write(t, dir, "source", string(b))
-	log := &decided{Handler: slog.DiscardHandler, modules: make(chan struct{}, 8)}
-	s := shellIn(dir, func(ctx context.Context, w wiring) (*node, error) {
-		w.Log, w.PrepareLimit = slog.New(log), patience
-		return wire(ctx, w)
-	})
-	dev := begin(t, s, "stdout", "dev", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--timeout", patience.String())
-	api := dev.until(t, `^  api +(http://127\.0\.0\.1:\d+) `)[1]
-	counts := func(want string) {
-		t.Helper()
-		response, err := http.Post(api+"/in/test/counter/ann", "application/json", strings.NewReader("1"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		if body, err := io.ReadAll(response.Body); err != nil || string(body) != want {
-			t.Errorf("it answered %s %q, %v; want %s", response.Status, body, err, want)
-		}
-	}
-	dev.until(t, `^  deployed`)
-	inState(t, dir, "counter", "--server="+api, jobmanager.Running) // deploying may give up its wait on a busy machine
-	counts("1")
-	<-log.modules
-	counts("2")
-	write(t, dir, "source", string(append(b, 0, 2, 1, 'x'))) // a custom section: the same code in another module
-	dev.until(t, `^  reloaded  test/counter in .*, state kept$`)
-	counts("3")
-	<-log.modules
-	counts("4")
-	if code := dev.end(); code != exitDone {
-		t.Errorf("exit %d: %s", code, dev.stderr)
 	}
 }

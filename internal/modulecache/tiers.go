@@ -1,4 +1,4 @@
-package main
+package modulecache
 
 import (
 	"context"
@@ -27,7 +27,7 @@ type interpretedCode struct {
 }
 
 // draft takes a module through the deploy pipeline, and keeps the result for who loads it.
-func (c *moduleCache) draft(ctx context.Context, module []byte) (*wasm.Draft, error) {
+func (c *Cache) draft(ctx context.Context, module []byte) (*wasm.Draft, error) {
 	d, err := c.engine.Draft(ctx, module)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (c *moduleCache) draft(ctx context.Context, module []byte) (*wasm.Draft, er
 }
 
 // takeDraft hands out the draft of a module, or nil.
-func (c *moduleCache) takeDraft(digest string) (found *wasm.Draft) {
+func (c *Cache) takeDraft(digest string) (found *wasm.Draft) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var others []*wasm.Draft
@@ -57,7 +57,7 @@ func (c *moduleCache) takeDraft(digest string) (found *wasm.Draft) {
 }
 
 // interpret loads a module that is not compiled. The error is wasm.ErrInterpreter when only compiled code can begin.
-func (c *moduleCache) interpret(ctx context.Context, key moduleKey) (*interpretedCode, error) {
+func (c *Cache) interpret(ctx context.Context, key moduleKey) (*interpretedCode, error) {
 	d := c.takeDraft(key.digest)
 	if d == nil {
 		module, err := c.read(key.digest)
@@ -75,13 +75,13 @@ func (c *moduleCache) interpret(ctx context.Context, key moduleKey) (*interprete
 	return &interpretedCode{module: module}, nil
 }
 
-// run compiles what runs interpreted, one module at a time, the last one first, until ctx is done. A compiler that works for
+// Run compiles what runs interpreted, one module at a time, the last one first, until ctx is done. A compiler that works for
 // a module that nobody uses any more is ended.
-func (c *moduleCache) run(ctx context.Context) error {
+func (c *Cache) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if l, turn := c.next(ctx); l != nil {
 			_ = c.compile(turn, l) // told there
-			c.turnOver(l)
+			c.endCompilation(l)
 			continue
 		}
 		if c.sweep() {
@@ -96,7 +96,7 @@ func (c *moduleCache) run(ctx context.Context) error {
 }
 
 // sweep says whether interpreted code was closed since it was last asked: it leaves some 100 MB of garbage.
-func (c *moduleCache) sweep() bool {
+func (c *Cache) sweep() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	closed := c.swept
@@ -105,7 +105,7 @@ func (c *moduleCache) sweep() bool {
 }
 
 // next is the module to compile, with the context of its compiler.
-func (c *moduleCache) next(ctx context.Context) (*loadedModule, context.Context) {
+func (c *Cache) next(ctx context.Context) (*loadedModule, context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for at := len(c.loaded) - 1; at >= 0; at-- {
@@ -118,8 +118,8 @@ func (c *moduleCache) next(ctx context.Context) (*loadedModule, context.Context)
 	return nil, nil
 }
 
-// turnOver ends what next began.
-func (c *moduleCache) turnOver(l *loadedModule) {
+// endCompilation ends what next began.
+func (c *Cache) endCompilation(l *loadedModule) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.interpreted.stop()
@@ -127,7 +127,7 @@ func (c *moduleCache) turnOver(l *loadedModule) {
 }
 
 // compile makes compiled code of a module that is interpreted. One that the compiler refuses goes on as it is.
-func (c *moduleCache) compile(ctx context.Context, l *loadedModule) error {
+func (c *Cache) compile(ctx context.Context, l *loadedModule) error {
 	if done, err := c.compiled(l); done {
 		return err
 	}
@@ -148,30 +148,30 @@ func (c *moduleCache) compile(ctx context.Context, l *loadedModule) error {
 	l.compiled.Store(module)
 	code.module.Supersede()
 	c.log.Info("module runs compiled", "module", l.key.digest)
-	return c.settle(l)
+	return c.closeInterpreted(l)
 }
 
 // compiled says whether compiling was done, and how it ended.
-func (c *moduleCache) compiled(l *loadedModule) (bool, error) {
+func (c *Cache) compiled(l *loadedModule) (bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return l.compiled.Load() != nil || l.interpreted.refused != nil, l.interpreted.refused
 }
 
-// settle closes interpreted code that nothing runs on any more. It is called with the lock held.
-func (c *moduleCache) settle(l *loadedModule) error {
+// closeInterpreted closes interpreted code that nothing runs on any more. It is called with the lock held.
+func (c *Cache) closeInterpreted(l *loadedModule) error {
 	code := l.interpreted
 	if code.module == nil || code.instances > 0 || l.compiled.Load() == nil && !l.closed {
 		return nil
 	}
 	err := code.module.Close()
 	code.module, c.swept = nil, true
-	c.rouse()
+	c.notify()
 	return err
 }
 
-// rouse has run look at what there is to do.
-func (c *moduleCache) rouse() {
+// notify has run look at what there is to do.
+func (c *Cache) notify() {
 	select {
 	case c.wake <- struct{}{}:
 	default: // it has been told, and has not looked yet
@@ -181,7 +181,7 @@ func (c *moduleCache) rouse() {
 // tieredInvoker is an instance of interpreted code that is replaced when there is compiled code.
 type tieredInvoker struct {
 	invoker
-	cache       *moduleCache
+	cache       *Cache
 	loaded      *loadedModule
 	memory      *wasm.Allowance
 	log         func(level int, text []byte)
@@ -189,7 +189,7 @@ type tieredInvoker struct {
 }
 
 // tieredInvoker makes an instance of what there is.
-func (c *moduleCache) tieredInvoker(l *loadedModule, memory *wasm.Allowance, log func(level int, text []byte)) (taskmanager.Invoker, error) {
+func (c *Cache) tieredInvoker(l *loadedModule, memory *wasm.Allowance, log func(level int, text []byte)) (taskmanager.Invoker, error) {
 	i := &tieredInvoker{cache: c, loaded: l, memory: memory, log: log}
 	c.mu.Lock()
 	code := l.interpreted.module
@@ -247,7 +247,7 @@ func (i *tieredInvoker) release() error {
 	i.cache.mu.Lock()
 	defer i.cache.mu.Unlock()
 	i.loaded.interpreted.instances--
-	return i.cache.settle(i.loaded)
+	return i.cache.closeInterpreted(i.loaded)
 }
 
 func (i *tieredInvoker) Close() {

@@ -1,0 +1,68 @@
+package modulecache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/taskmanager"
+)
+
+// usedModule is a module in the hands of one attempt.
+type usedModule struct {
+	cache  *Cache
+	loaded *loadedModule
+	memory *wasm.Allowance
+}
+
+func (u *usedModule) NewInvoker(log func(level int, text []byte)) (taskmanager.Invoker, error) {
+	if u.loaded.interpreted != nil {
+		return u.cache.tieredInvoker(u.loaded, u.memory, log)
+	}
+	instance, err := u.loaded.compiled.Load().NewInstance(context.Background(), u.memory, log)
+	if err != nil {
+		return nil, err
+	}
+	return &invoker{instance: instance}, nil
+}
+
+func (u *usedModule) Close() { u.cache.release(u.loaded) }
+
+// invoker is an instance as tasks call it.
+type invoker struct {
+	instance *wasm.Instance
+	maps     *taskmanager.Maps
+}
+
+// ServeMaps sets who keeps the maps of functions.
+func (i *invoker) ServeMaps(m *taskmanager.Maps) { i.maps = m }
+
+func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
+	i.instance.SetTime(now, seed)
+	if i.maps != nil {
+		i.instance.ServeMaps(i.maps)
+	}
+	out, err := i.instance.Call(in)
+	if failure, ok := errors.AsType[*wasm.Failure](err); ok {
+		err = fmt.Errorf("%w%s%s", err, limitHint(err), stacktrace.Suffix(failure.Stderr+failure.Stack)) // for the dead letter
+	}
+	return out, err
+}
+
+// limitHint names the setting of module.yaml that a call has run into.
+func limitHint(err error) string {
+	switch {
+	case errors.Is(err, wasm.ErrFuel):
+		return ": do less in one call, or raise limits.time in module.yaml (docs/sandbox.md#how-fuel-is-counted)"
+	case errors.Is(err, wasm.ErrMemory):
+		return ": hold less, or raise limits.memory in module.yaml (docs/sandbox.md#what-a-running-guest-may-use)"
+	}
+	return ""
+}
+
+// Fuel is what the last call spent.
+func (i *invoker) Fuel() int64 { return i.instance.Fuel() }
+
+func (i *invoker) Close() { i.instance.Close() }
