@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -13,6 +14,11 @@ import (
 // Run resolves the start position "latest" in a step of its own, as a request to a broker would.
 func (i *ingress) Run(ctx context.Context) error {
 	if len(i.unresolved) > 0 {
+		select {
+		case <-time.After(i.process.world.plan.resolveTime):
+		case <-ctx.Done():
+			return nil
+		}
 		i.process.world.scheduler.add(&pending{
 			lane: i.lane, kind: client, process: i.process,
 			happen: func(verdict) { i.resolve() },

@@ -63,8 +63,9 @@ type plan struct {
 	lacking int64 // bytes of changes that state which is read ahead may lack at the barrier; below 0 none is read
 
 	// Of the tenth generation.
-	latest    bool // the ingress starts at the end of its partitions
-	redeploys int  // rollbacks, and deployments that change the ingress IDs
+	latest      bool          // the ingress starts at the end of its partitions
+	resolveTime time.Duration // how long the ingress takes to find that end
+	redeploys   int           // rollbacks, and deployments that change the ingress IDs
 
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
@@ -207,7 +208,7 @@ func (p *plan) ninth(r *rand.Rand) { p.lacking = r.Int64N(2) }
 // tenth adds start positions, redeploys and rollbacks.
 func (p *plan) tenth(r *rand.Rand) {
 	if p.latest = r.IntN(6) == 0; p.latest {
-		p.kills, p.weights[client] = p.kills+2, 1
+		p.kills, p.resolveTime = p.kills+1, time.Duration(r.IntN(4000))*time.Millisecond
 	}
 	if r.IntN(5) == 0 {
 		p.redeploys = 2 + r.IntN(5)
