@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// batchBytes is where a batch is cut, where the topic takes more: Kafka's default, so that consumers need not fetch
-	// larger pieces than they do anyway.
-	batchBytes = 1 << 20
+	// batchBytes is the size at which a batch is cut even if its topic allows more. It fits Kafka's
+	// default limits, and the 1,046,528 bytes that Azure Event Hubs allows in a request.
+	batchBytes = 1_000_000
 	// recordOverhead bounds what a record's own lengths add: seven varints of five bytes, attributes, a timestamp delta.
 	recordOverhead = 7*5 + 1 + 10
 	// headerOverhead bounds the two lengths of a header.

@@ -151,6 +151,8 @@ const (
 // watch tells once when a broker cannot be reached or used, and once when it can be again. A refusal of the credentials
 // is kept for the owner, because no retry heals it, and so is the first misfit, for those who do not wait.
 type watch struct {
+	throttles throttles
+
 	log     *slog.Logger
 	refused chan error            // capacity 1: the first refusal
 	misfits chan *ConnectionError // capacity 1: the first misfit

@@ -145,7 +145,8 @@ func FuzzBatches(f *testing.F) {
 			binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
 			binary.BigEndian.PutUint32(b[17:], crc32c(b[21:]))
 		}
-		_, _ = walk(b, []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 7}}, 0, 1<<40, func(v *batchView) error {
+		hidden := newAborts([]kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 7}})
+		_, _ = walk(b, 0, 1<<40, hidden.hides, func(v *batchView) error {
 			return v.eachRecord(d, func(_ int64, key, value []byte) { _ = len(key) + len(value) })
 		})
 	})

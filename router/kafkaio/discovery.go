@@ -70,7 +70,7 @@ func (r rules) match(topic string) int {
 		switch {
 		case one.pattern == nil && one.topic == topic:
 			return n
-		case one.pattern != nil && found < 0 && one.pattern.MatchString(topic) && !slices.Contains(one.except, topic):
+		case one.pattern != nil && found < 0 && one.pattern.MatchString(topic) && !slices.Contains(one.except, topic) && !ownTopic.MatchString(topic):
 			found = n
 		}
 	}
@@ -290,15 +290,6 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Dura
 		}
 	}
 	return wait, nil
-}
-
-// createTopic creates a topic with the broker's own replication factor; one that exists is no error.
-func createTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int, configs map[string]*string) error {
-	_, err := adm.CreateTopic(ctx, int32(partitions), -1, configs, topic)
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", topic, err)
-	}
-	return nil
 }
 
 // begin fetches from the partitions found, after Positions tells where from. whole says that no other waits to begin.

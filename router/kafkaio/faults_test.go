@@ -232,6 +232,7 @@ func TestRefusalForGoodIsNamedAndTakenBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer e.Close()
+			e.RefuseAtOnce()
 			within(t, "publish", func(ctx context.Context) error {
 				l, err := e.Lane(good)
 				if err != nil {
@@ -262,6 +263,7 @@ func TestARefusedMarkerIsNoRecordToBeDiverted(t *testing.T) {
 			c, k := fake(t)
 			k.Create(t, "out", 1)
 			e, l := laneTo(t, k, "out")
+			e.RefuseAtOnce()
 			within(t, "publish", func(ctx context.Context) error {
 				if err := l.Recover(ctx, false, 0, nil, nil); err != nil {
 					return err

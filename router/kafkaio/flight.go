@@ -147,7 +147,7 @@ func (s *sender) plan(now time.Time) plan {
 		case s.busy[leader]:
 		case now.Before(s.lingers[leader]):
 			later(s.lingers[leader])
-		case p.load(part, leader, s.who):
+		case p.load(part, leader, s.who, s.e.requests.limit()):
 			part.queued, part.flying = false, true
 			continue
 		}
@@ -172,7 +172,7 @@ func (s *sender) plan(now time.Time) plan {
 }
 
 // load puts the next batch of a partition into the flight to its leader. It returns false when that one is full.
-func (p *plan) load(part *sendPart, leader int32, who producer) bool {
+func (p *plan) load(part *sendPart, leader int32, who producer, limit int) bool {
 	var f *flight
 	for _, one := range p.flights {
 		if one.leader == leader {
@@ -183,7 +183,7 @@ func (p *plan) load(part *sendPart, leader int32, who producer) bool {
 	if f == nil {
 		f = &flight{leader: leader}
 		p.flights = append(p.flights, f)
-	} else if f.bytes+len(b.plain) > requestBytes {
+	} else if f.bytes+len(b.plain) > limit {
 		return false
 	}
 	if part.who == nobody {
@@ -207,7 +207,7 @@ func (s *sender) fly(ctx context.Context, f *flight) {
 		c.b.seal(c.who, c.sequence)
 		addBatch(req, c.in, c.part.id, c.b.sent)
 	}
-	resp, err := request[*kmsg.ProduceResponse](ctx, s.e.cl.Broker(int(f.leader)), req)
+	resp, err := request[*kmsg.ProduceResponse](ctx, s.e.watch.broker(s.e.cl, f.leader), req)
 	s.settle(f, req, resp, err)
 }
 
@@ -281,7 +281,9 @@ func (s *sender) look(ctx context.Context) {
 	}
 	if name := s.lost(err == nil); name == "" {
 		s.looks = 0
+		s.e.delays.clear(s)
 	} else if s.stale = true; s.looks == stuckTries {
+		s.e.delays.set(s, fmt.Errorf("topic %s is missing or has a partition without a leader", name))
 		s.e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", name, "err", errors.Join(err, s.e.unsure(name)))
 	}
 	s.lookAfter = time.Now().Add(backoff(s.looks))

@@ -23,18 +23,12 @@ import (
 )
 
 const (
-	// journalReplicas is how many copies of a journal there are, and of markers, where the cluster has so many brokers.
-	journalReplicas = 3
-	// journalInSync of them have a record before it counts, so that no single broker loses one.
-	journalInSync = 2
 	// journalLag is how long a record stays at least after a later one of its key was written: longer than anybody reads in one go.
 	journalLag = 5 * time.Minute
 	// journalRetention is how long a key's last record stays that has no value. Kafka's default.
 	journalRetention = 24 * time.Hour
 	// journalBatchBytes fits into what Kafka takes in one batch by default, 1,048,588 bytes.
 	journalBatchBytes = 1 << 20
-	// journalSegmentBytes keeps what compaction does not reach small: the segment that is written to.
-	journalSegmentBytes = "67108864"
 )
 
 // Settings of a journal's topic that JournalConfig.Weak may name.
@@ -54,7 +48,7 @@ var demands = []demand{
 	{setting: "cleanup.policy", text: "compact"},
 	{setting: SettingUnclean, text: "false"},
 	{setting: "message.timestamp.type", text: "LogAppendTime"}, // else min.compaction.lag.ms goes by the clocks of writers
-	{setting: SettingInSync, least: journalInSync},
+	{setting: SettingInSync, least: durableInSync},
 	{setting: "min.compaction.lag.ms", least: int(journalLag.Milliseconds())},
 	{setting: "delete.retention.ms", least: int(journalRetention.Milliseconds())},
 	{setting: "max.message.bytes", least: journalBatchBytes},
@@ -95,6 +89,7 @@ type Journal struct {
 	cfg     JournalConfig
 	cl      *kgo.Client
 	adm     *kadm.Client
+	watch   *watch
 	now     atomic.Pointer[topic] // as last seen
 	parts   []*journalPart
 	sending sync.WaitGroup // of parts
@@ -103,8 +98,8 @@ type Journal struct {
 // OpenJournal makes the topic unless it exists, and refuses one that may lose records with a JournalError. A broker that is
 // away is waited for.
 func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
-	j := &Journal{cfg: cfg}
-	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-journal", newWatch(cfg.Log), nil)
+	j := &Journal{cfg: cfg, watch: newWatch(cfg.Log)}
+	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-journal", j.watch, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open topic %s: %w", cfg.Topic, err)
 	}
@@ -157,64 +152,43 @@ func (j *Journal) prepare(ctx context.Context) error {
 	return nil
 }
 
-// create makes the topic.
+// create creates the topic. Settings that a policy may forbid are optional, and check verifies the
+// broker's defaults for them.
 func (j *Journal) create(ctx context.Context) error {
-	configs := map[string]string{"segment.bytes": journalSegmentBytes, "retention.bytes": "-1"} // brokers apply that to compacted topics, too, when they are not Apache's
+	spec := topicSpec{
+		Name: j.cfg.Topic, Partitions: j.cfg.Partitions, InSync: func(replicas int) int { return min(durableInSync, replicas) },
+		Required:  map[string]string{"retention.bytes": "-1"}, // some brokers apply it to compacted topics
+		Preferred: map[string]string{"segment.bytes": segmentBytes, SettingUnclean: "false"},
+	}
 	for _, d := range demands {
-		configs[d.setting] = d.value()
-	}
-	least := journalInSync
-	if slices.Contains(j.cfg.Weak, SettingInSync) {
-		least = 1
-	}
-	inSync := func(replicas int) int { return min(journalInSync, replicas) }
-	err := createDurable(ctx, j.adm, j.cfg.Topic, j.cfg.Partitions, least, inSync, settings(configs))
-	if errors.Is(err, kerr.InvalidReplicationFactor) && least > 1 {
-		return &JournalError{j.cfg.Topic, SettingInSync, "1 at most, with one broker", fmt.Sprint(journalInSync, " or more")}
-	}
-	if err != nil {
-		return fmt.Errorf("create it: %w", err)
-	}
-	return nil
-}
-
-// createDurable creates a topic with as many copies as there can be, at least so many, of which inSync says how many must have a record.
-// One that exists is no error.
-func createDurable(ctx context.Context, adm *kadm.Client, topic string, partitions, least int, inSync func(int) int, configs map[string]*string) error {
-	for replicas := journalReplicas; ; replicas-- {
-		want := strconv.Itoa(inSync(replicas))
-		configs[SettingInSync] = &want
-		_, err := adm.CreateTopic(ctx, int32(partitions), int16(replicas), configs, topic)
-		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
-			return nil
-		}
-		if !errors.Is(err, kerr.InvalidReplicationFactor) || replicas == least {
-			return err
+		if d.setting != SettingInSync && d.setting != SettingUnclean {
+			spec.Required[d.setting] = d.value()
 		}
 	}
+	if !slices.Contains(j.cfg.Weak, SettingInSync) {
+		spec.MinReplicas = durableInSync
+	}
+	err := createDurable(ctx, j.adm, spec)
+	if errors.Is(err, kerr.InvalidReplicationFactor) && spec.MinReplicas > 1 {
+		return &JournalError{j.cfg.Topic, SettingInSync, "1 at most, with one broker", fmt.Sprint(durableInSync, " or more")}
+	}
+	return err
 }
 
 // check refuses a topic that does not meet the demands.
 func (j *Journal) check(ctx context.Context) error {
-	described, err := j.adm.DescribeTopicConfigs(ctx, j.cfg.Topic)
-	if err != nil {
-		return fmt.Errorf("look at its settings: %w", err)
+	configs, err := describeConfigs(ctx, j.cl, j.cfg.Topic)
+	if err = cmp.Or(err, configs[j.cfg.Topic].Err); err != nil {
+		return fmt.Errorf("describe its settings: %w", err)
 	}
-	one, err := described.On(j.cfg.Topic, nil)
-	if err = errors.Join(err, one.Err); err != nil {
-		return fmt.Errorf("look at its settings: %w", err)
-	}
-	settings := map[string]string{}
-	for _, c := range one.Configs {
-		settings[c.Key] = c.MaybeValue()
-	}
+	settings := configs[j.cfg.Topic].Values
 	for _, d := range demands {
 		if value := settings[d.setting]; !d.met(value) && !slices.Contains(j.cfg.Weak, d.setting) {
 			want := d.value()
 			if d.text == "" {
 				want += " or more"
 			}
-			return &JournalError{j.cfg.Topic, d.setting, cmp.Or(value, "not set"), want}
+			return &JournalError{j.cfg.Topic, d.setting, cmp.Or(value, "not reported by the broker"), want}
 		}
 	}
 	return nil
@@ -255,10 +229,10 @@ func (j *Journal) look(ctx context.Context) error {
 }
 
 // leader is the broker of a partition, or an error that heals.
-func (j *Journal) leader(partition int32) (*kgo.Broker, *topic, error) {
+func (j *Journal) leader(partition int32) (requester, *topic, error) {
 	t := j.now.Load()
 	if id := t.leaders[partition]; id >= 0 {
-		return j.cl.Broker(int(id)), t, nil
+		return j.watch.broker(j.cl, id), t, nil
 	}
 	return nil, nil, kerr.LeaderNotAvailable
 }
@@ -337,8 +311,8 @@ func (j *Journal) Read(ctx context.Context, partition int, from int64, bytes int
 		req := kmsg.NewPtrFetchRequest()
 		req.MaxBytes = part.PartitionMaxBytes
 		got, err = fetchOne(ctx, leader, req, t, part)
-		if err == nil && len(got.RecordBatches) == 0 && got.HighWatermark <= from {
-			err = kerr.OffsetNotAvailable // a leader that has just begun learns of its end
+		if err == nil && len(got.RecordBatches) == 0 {
+			err = errEmptyFetch
 		}
 		return err
 	})
@@ -348,16 +322,13 @@ func (j *Journal) Read(ctx context.Context, partition int, from int64, bytes int
 	if err != nil {
 		return from, fmt.Errorf("read %s[%d] at %d: %w", j.cfg.Topic, partition, from, err)
 	}
-	if len(got.RecordBatches) == 0 { // compaction may have left nothing up to the end
-		next = got.HighWatermark
-	}
 	return next, nil
 }
 
 // visitRecords visits the records in the bytes of a fetch, and returns the offset after the last one.
 func visitRecords(b []byte, from int64, visit func(offset int64, key, value []byte)) (int64, error) {
 	d := kgo.DefaultDecompressor()
-	return walk(b, nil, from, math.MaxInt64, func(v *batchView) error {
+	return walk(b, from, math.MaxInt64, (*batchView).control, func(v *batchView) error {
 		return v.eachRecord(d, func(offset int64, key, value []byte) {
 			if offset >= from {
 				visit(offset, key, value)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
@@ -128,7 +127,7 @@ func (p *journalPart) take(cancel context.CancelFunc) (*batch, []*entry) {
 	b.reset()
 	size := 0
 	for _, e := range p.queue {
-		if size += e.size; size > journalBatchBytes {
+		if size += e.size; size > batchBytes && under.waiting > 0 {
 			break
 		}
 		for n := range e.records {
@@ -206,7 +205,7 @@ func (p *journalPart) try(ctx context.Context, b *batch) (int64, error) {
 }
 
 // produceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
-func produceOne(ctx context.Context, leader *kgo.Broker, t *topic, partition int32, b *batch) (int64, error) {
+func produceOne(ctx context.Context, leader requester, t *topic, partition int32, b *batch) (int64, error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
 	addBatch(req, t, partition, b.sent)

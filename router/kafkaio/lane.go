@@ -57,18 +57,17 @@ type Lane struct {
 	e        *Egress
 	id       string
 	cl       *kgo.Client
-	implicit bool                             // the broker adds partitions to a transaction by itself (transaction version 2)
-	endings  endings                          // that were sent
-	hands    []*hand                          // one with the embedded broker, whose torn outboxes are told by their producer
-	*hand                                     // of hands: whose turn it is
-	wary     int                              // commits that are watched from here on
-	targets  map[string]*target               // all that this producer has written to, by topic
-	pool     sync.Pool                        // of *batch
-	staged   []*outPart                       // those of the outbox in work, in the order of first use
-	head     uint64                           // the outbox that the open transaction holds whole; 0: none
-	marks    int                              // partitions of the marker topic that lanes used when this one was recovered
+	implicit bool               // the broker adds partitions to a transaction by itself (transaction version 2)
+	endings  endings            // that were sent
+	hands    []*hand            // one with the embedded broker, whose torn outboxes are told by their producer
+	*hand                       // of hands: whose turn it is
+	wary     int                // commits that are watched from here on
+	targets  map[string]*target // all that this producer has written to, by topic
+	pool     sync.Pool          // of *batch
+	staged   []*outPart         // those of the outbox in work, in the order of first use
+	head     uint64             // the outbox that the open transaction holds whole; 0: none
+	markers  *markerLog
 	patience time.Duration                    // while recovering: what its outboxes may take to be written
-	limit    int                              // of a batch, in bytes; 0 is the topic's
 	base     []byte                           // embedded, while recovering: the manifest's cookie
 	owed     []router.Pending                 // while recovering: the manifest's outboxes
 	done     uint64                           // the last outbox known to be published
@@ -85,30 +84,39 @@ func (e *Egress) Lane(id string) (router.Lane, error) {
 	if id == "" {
 		return nil, errors.New("open lane: it has no id")
 	}
+	if e.cfg.DeadLettersOnly {
+		return &fallbackLane{Lane: newLane(e, id)}, nil
+	}
 	return newLane(e, id), nil
 }
 
 // Adopt implements router.Egress. A producer keeps the time-out that it was initialised with.
 func (e *Egress) Adopt(lane router.Lane) bool {
+	if f, ok := lane.(*fallbackLane); ok && f.plain == nil {
+		lane = f.Lane
+	}
 	l, ours := lane.(*Lane)
-	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout {
+	if !ours || l.e.cfg.TxnTimeout != e.cfg.TxnTimeout || l.e.cfg.Prefix != e.cfg.Prefix {
 		return false
 	}
 	if e.cfg.Embedded { // what is torn is told by where the log of each topic ended, which recovery has looked up for its topics alone
+		if e.cfg.AnyTopic {
+			return false
+		}
 		for name := range e.declared {
 			if _, known := l.ends[partitionKey{name, 0}]; !known {
 				return false
 			}
 		}
 	}
-	e.want(markerTopic)
+	e.want(e.markerTopic())
 	l.library.close() // it has the codec and the limits of the other egress
-	l.e = e
+	l.e, l.markers.e = e, e
 	return true
 }
 
 func newLane(e *Egress, id string) *Lane {
-	l := &Lane{e: e, id: id, marks: markerPartitions, targets: map[string]*target{}}
+	l := &Lane{e: e, id: id, markers: &markerLog{e: e, lane: id, partitions: markerPartitions}, targets: map[string]*target{}}
 	// The first has the lane's name, as a lane of one hand has.
 	for n, name := range []string{id, id + ".other"} {
 		if n == 0 || !e.cfg.Embedded {
@@ -124,6 +132,10 @@ func (l *Lane) change() { l.hand = l.hands[(l.hand.number+1)%len(l.hands)] }
 
 // Recover implements router.Lane.
 func (l *Lane) Recover(ctx context.Context, known bool, last uint64, cookie []byte, pending []router.Pending) error {
+	defer l.e.delays.clear(l)
+	if string(cookie) == noMarkerCookie {
+		known, cookie = false, nil
+	}
 	if err := l.recover(ctx, known, last, cookie, pending); err != nil {
 		return fmt.Errorf("recover lane %s: %w", l.id, sizeError(authError(err)))
 	}
@@ -134,14 +146,14 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	if err := l.connect(ctx, known); err != nil {
 		return err
 	}
-	if len(cookie) == 1 && !l.e.cfg.Embedded { // a broker that is cut off may know of fewer
-		l.marks = max(l.marks, int(cookie[0]))
-	}
+	grown := l.markers.open(l.cl, cookie)
+	unused := !known && !l.e.cfg.Embedded
 	l.patience = patienceFor(pending)
 	for range l.hands {
 		if err := l.initialise(ctx, nobody); err != nil {
 			return err
 		}
+		unused = unused && l.who.epoch == 0 // the broker did not know the transactional ID
 		l.change()
 	}
 	if err := l.sweep(ctx, pending); err != nil {
@@ -150,9 +162,9 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	if err := l.handOver(ctx); err != nil {
 		return err
 	}
-	marker, found, err := l.marker(ctx)
-	if err == nil && known && !l.e.cfg.Embedded && (!found || len(cookie) == 1 && int(cookie[0]) != l.marks) {
-		marker, found, err = l.formerMarker(ctx, marker, found)
+	marker, found, err := l.markers.last(ctx, unused)
+	if err == nil && known && !l.e.cfg.Embedded && (!found || grown) {
+		marker, found, err = l.markers.former(ctx, marker, found)
 	}
 	switch {
 	case err != nil:
@@ -208,6 +220,9 @@ func patienceFor(pending []router.Pending) time.Duration {
 
 // Cookie implements router.Lane. It may be called while Publish runs.
 func (l *Lane) Cookie() []byte {
+	if !l.e.cfg.Embedded {
+		return l.markers.cookie()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cookie
@@ -236,7 +251,9 @@ func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
 	if l.e.cfg.Embedded || l.e.cfg.Library {
 		return
 	}
+	defer l.e.delays.clear(l)
 	l.head = 0
+	l.markers.begin()
 	if err := l.write(ctx, number, outbox); err != nil {
 		l.e.cfg.Log.Debug("outbox is not prepared", "lane", l.id, "number", number, "err", err)
 		return
@@ -246,6 +263,7 @@ func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
 
 // Discard implements router.Lane.
 func (l *Lane) Discard(ctx context.Context) {
+	defer l.e.delays.clear(l)
 	l.head = 0
 	if l.open {
 		// An error leaves it open, and Publish meets it.
@@ -268,9 +286,6 @@ func (l *Lane) Close() error {
 func (l *Lane) connect(ctx context.Context, known bool) error {
 	if err := l.e.ensureMarkers(ctx, known); err != nil {
 		return err
-	}
-	if t := l.e.known(markerTopic); t != nil {
-		l.marks = min(markerPartitions, len(t.leaders))
 	}
 	var err error
 	if l.implicit, err = l.e.implicit(ctx); err != nil {
@@ -316,46 +331,58 @@ func (e *Egress) implicit(ctx context.Context) (bool, error) {
 	}
 }
 
-// publish writes one outbox and its marker, however often it takes to know that both are there.
+// publish commits one outbox and its marker. After a failure it reads the marker, and writes the
+// outbox again only if it is not committed.
 func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) error {
+	defer l.e.delays.clear(l)
 	transact := l.transact
 	if l.e.cfg.Library {
 		transact, l.library.caution = l.transactByLibrary, caution{}
 	}
-	for try := 1; ; try++ {
+	l.markers.begin()
+	var refusal refusalClock
+	for try, published := 1, false; !published; try++ {
 		err := transact(ctx, number, outbox)
 		if err == nil {
-			l.settle(number)
-			return nil
+			break
 		}
-		err = fmt.Errorf("publish outbox %d of lane %s: %w", number, l.id, err)
+		err = l.publishError(number, err)
+		l.e.delays.set(l, err)
 		var split *splitError
-		switch {
+		var wait time.Duration
+		switch isRefused := errors.Is(err, router.ErrRefused); {
 		case fenced(err) && time.Since(l.began) > l.timeout():
-			return fmt.Errorf("%w; unless somebody else has the job, it was not written within the %v that a transaction may take: see transactionTimeout in the egress's deliverySemantic", err, l.timeout())
-		case ctx.Err() != nil, isAuth(err) && !errors.Is(err, router.ErrRefused), fenced(err), try == transactTries+len(l.library.dated): // each such topic has cost a try
+			return fmt.Errorf("%w; another process has taken over the job, or the transaction exceeded its timeout of %v: "+
+				"raise transactionTimeout in the egress's deliverySemantic", err, l.timeout())
+		case ctx.Err() != nil, fenced(err), isAuth(err) && !isRefused, errors.Is(err, router.ErrOutbox), errors.Is(err, kgo.ErrClientClosed):
 			return err
-		case errors.Is(err, router.ErrRefused):
-			if record := (*router.Refused)(nil); errors.As(err, &record) {
-				record.Number = number
-			}
-			// The transaction's first records are taken back, so that they do not hold back readers.
+		case errors.As(err, &split): // the limit halves each time, so this ends
+			l.targets[split.topic].split, try = split.limit, 0
+		case isRefused && l.e.denied(l.e.markerTopic()) == nil && refusal.tolerates(err, l.e.refusalGrace):
+			wait, try, l.library.caution = max(maxBackoff, time.Since(refusal.first)/4), 0, caution{}
+		case isRefused: // abort, so that the transaction does not block consumers
 			return errors.Join(err, l.giveUp(ctx))
-		case errors.As(err, &split):
-			l.limit = split.limit
-		case errors.Is(err, router.ErrOutbox), errors.Is(err, kgo.ErrClientClosed):
+		case try >= transactTries+len(l.library.dated): // each such topic has cost a try
 			return err
 		}
-		l.e.cfg.Log.Warn("outbox is published again after its marker is read", "lane", l.id, "number", number, "err", err)
-		published, err := l.again(ctx, number, outbox)
+		l.e.cfg.Log.Warn("cannot publish outbox; reading its marker and retrying", "lane", l.id, "number", number, "err", err)
+		if published, err = l.again(ctx, number, outbox); err == nil && wait > 0 {
+			err = sleep(ctx, wait)
+		}
 		if err != nil {
 			return fmt.Errorf("publish outbox %d of lane %s again: %w", number, l.id, err)
 		}
-		if published {
-			l.settle(number)
-			return nil
-		}
 	}
+	l.settle(number)
+	return nil
+}
+
+// publishError adds the outbox and the lane to err.
+func (l *Lane) publishError(number uint64, err error) error {
+	if record := (*router.Refused)(nil); errors.As(err, &record) {
+		record.Number = number
+	}
+	return fmt.Errorf("publish outbox %d of lane %s: %w", number, l.id, err)
 }
 
 // again initialises both producers anew, which ends what they left open and waits until commits are told, and says whether the
@@ -377,7 +404,7 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 	if err := l.handOver(ctx); err != nil {
 		return false, err
 	}
-	marker, found, err := l.marker(ctx)
+	marker, found, err := l.markers.last(ctx, false)
 	switch {
 	case err != nil:
 		return false, err
@@ -402,6 +429,7 @@ func (l *Lane) renew(ctx context.Context) error {
 // settle notes that an outbox is published.
 func (l *Lane) settle(number uint64) {
 	l.done = number
+	l.markers.committed(number)
 	if l.owed == nil { // else nobody asks for the cookie before the end of recovery
 		l.bake()
 	}

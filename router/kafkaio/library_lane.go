@@ -81,10 +81,13 @@ func identity(ctx context.Context, cl *kgo.Client) (producer, error) {
 
 // transactByLibrary is transact with the client library's producer, which has the first hand all the time.
 func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]byte) error {
+	if err := l.skipLastEpochs(ctx); err != nil {
+		return err
+	}
 	if l.library.cl == nil {
 		l.began = time.Now()
-		if _, err := l.e.topic(ctx, []byte(markerTopic)); err != nil { // an egress that has adopted the lane may know no topic yet
-			return fmt.Errorf("topic %s: %w", markerTopic, err)
+		if _, err := l.e.topic(ctx, []byte(l.e.markerTopic())); err != nil { // an egress that has adopted the lane may know no topic yet
+			return fmt.Errorf("topic %s: %w", l.e.markerTopic(), err)
 		}
 		if published, err := l.again(ctx, number, outbox); published || err != nil {
 			return err
@@ -95,8 +98,8 @@ func (l *Lane) transactByLibrary(ctx context.Context, number uint64, outbox [][]
 		return err
 	}
 	records := slices.DeleteFunc(slices.Clone(all), func(k *kgo.Record) bool { return l.there[number][partitionKey{k.Topic, k.Partition}] })
-	marker := l.markerRecord(number)
-	records = append(records, libraryRecord(&marker, l.markerPartition(l.marks).id))
+	marker := l.markers.record(number)
+	records = append(records, libraryRecord(&marker, l.markers.partition().id))
 
 	l.open, l.began = true, time.Now()
 	culprit, err := l.commitByLibrary(ctx, records)

@@ -100,27 +100,33 @@ func (s *librarySender) round(ctx context.Context, sends []librarySend) []librar
 				return sends[n:]
 			}
 		}
+		if record := (*router.Refused)(nil); errors.As(err, &record) {
+			err = fmt.Errorf("%w: send record %d to %s: %w", router.ErrRefused, record.Record, record.Topic, record.Err)
+		}
 		one.done(err)
 	}
 	return nil
 }
 
 // insist writes one Send until it is acknowledged, or there is no hope.
-func (s *librarySender) insist(ctx context.Context, encoded []byte) error {
+func (s *librarySender) insist(ctx context.Context, encoded ...[]byte) error {
+	defer s.e.delays.clear(s)
+	var refusal refusalClock
 	s.writer.caution = caution{}
 	for n := 1; ; n++ {
-		err := s.try(ctx, encoded)
-		var record *router.Refused
+		err := s.try(ctx, encoded...)
 		switch {
 		case err == nil:
 			return nil
-		case errors.As(err, &record):
-			return fmt.Errorf("%w: send record %d to %s: %w", router.ErrRefused, record.Record, record.Topic, record.Err)
+		case refusal.tolerates(err, s.e.refusalGrace):
+		case errors.Is(err, router.ErrRefused):
+			return err
 		case isAuth(err), errors.Is(err, router.ErrOutbox), !heals(err) && n >= transactTries:
 			return fmt.Errorf("send: %w", authError(err))
 		case n == stuckTries:
 			s.e.cfg.Log.Warn("records are not taken, sent again", "err", err)
 		}
+		s.e.delays.set(s, err)
 		if err := pause(ctx, n); err != nil {
 			return err
 		}

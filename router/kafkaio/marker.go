@@ -5,154 +5,248 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"math"
-	"slices"
-	"strconv"
+	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
 )
 
-const (
-	// markerTopic holds the last published number of every lane of every job of a cluster.
-	markerTopic = "weir-markers"
-	// markerPartitions spreads lanes, so that one with an open transaction holds back few others' recovery. Lanes use
-	// this many at most also when the topic is given more later, or they would lose their marker.
-	markerPartitions = 16
-	// markerSegmentBytes keeps what compaction has not reached yet small.
-	markerSegmentBytes = "16777216"
-	// embeddedMarkerBytes bounds the embedded broker's markers, by partition: some 800,000 epochs.
-	embeddedMarkerBytes = "268435456"
-	// markerTail is where the search for a marker begins, in offsets from the end: a busy lane's is near.
-	markerTail = 1024
-	// openWarning is how many looks at an open transaction of somebody else pass before it is said.
-	openWarning = 12
-)
+// markerTail is how many offsets before the end the search for a marker starts. The marker of a
+// busy lane is near the end.
+const markerTail = 1024
 
-// ensureMarkers learns of the marker topic and creates it when it is absent. One that was there before may only seem to be.
-func (e *Egress) ensureMarkers(ctx context.Context, before bool) error {
-	e.want(markerTopic)
-	for n, looks := 1, 0; ; n++ {
-		err := e.look(ctx)
-		if known := e.known(markerTopic); err == nil && known != nil && known.missing == 0 {
-			return nil
-		}
-		if err == nil && e.unsure(markerTopic) == nil {
-			if err = e.createMarkers(ctx); before && isAuth(err) && looks < unknownTries { // a broker that has just started does not name it yet
-				looks, err = looks+1, nil
-			}
-		}
-		if err == nil {
-			err = kerr.UnknownTopicOrPartition // its metadata spreads within milliseconds
-		}
-		if err := retry(ctx, n, err); err != nil {
-			return fmt.Errorf("prepare topic %s: %w", markerTopic, err)
-		}
+// noMarker is the result of a search that finds nothing. It is below every marker.
+const noMarker = -1
+
+// errUndecided reports a marker in an open transaction, which a later holder of the lane wrote.
+var errUndecided = errors.New("another holder of the lane has an open transaction")
+
+// markerLog locates and reads the markers of one lane. Only cookie may be called from outside the
+// lane's goroutine. Before a read, the lane must initialise its producers, which ends its own
+// transactions.
+type markerLog struct {
+	e          *Egress
+	cl         *kgo.Client
+	lane       string
+	partitions int      // over which lanes were spread when this one was recovered
+	topicID    [16]byte // at that time
+	searched   int64    // end of the lane's partition at the last read
+
+	mu      sync.Mutex // guards the fields below
+	hint    markerHint
+	writing bool // a marker that hint does not cover may be in the log
+}
+
+// open prepares a recovery from a manifest's cookie. It reports whether the topic has been given
+// more partitions since that manifest.
+func (m *markerLog) open(cl *kgo.Client, cookie []byte) (grown bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cl, m.hint, m.writing, m.searched = cl, markerHint{}, true, 0
+	if t := m.e.known(m.e.markerTopic()); t != nil {
+		m.partitions, m.topicID = min(markerPartitions, len(t.leaders)), t.id
+	}
+	if m.e.cfg.Embedded { // it can lose a commit, and has another cookie
+		m.topicID = [16]byte{}
+		return false
+	}
+	hint := parseMarkerHint(cookie)
+	m.partitions = max(m.partitions, int(hint.Partitions)) // an isolated broker may know of fewer
+	grown = hint.Partitions > 0 && int(hint.Partitions) < m.partitions
+	if !grown && hint.TopicID == m.topicID {
+		m.hint = hint
+	}
+	return grown
+}
+
+// partition returns the partition to which the lane writes its markers.
+func (m *markerLog) partition() partitionKey { return m.partitionAmong(m.partitions) }
+
+func (m *markerLog) partitionAmong(partitions int) partitionKey {
+	return partitionKey{m.e.markerTopic(), lanePartition(m.lane, 0, partitions)}
+}
+
+func (m *markerLog) record(number uint64) router.EgressRecord {
+	return router.EgressRecord{
+		Topic: []byte(m.e.markerTopic()), Key: []byte(m.lane), Value: binary.BigEndian.AppendUint64(nil, number), Time: time.Now().UnixMilli(),
 	}
 }
 
-// createMarkers creates the marker topic. The embedded broker's compaction takes an open transaction's record for the last
-// one and would drop the committed marker below it, so there old markers go by size instead.
-func (e *Egress) createMarkers(ctx context.Context) error {
-	if e.cfg.Embedded {
-		return createTopic(ctx, e.adm, markerTopic, markerPartitions, settings(map[string]string{
-			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": embeddedMarkerBytes, "segment.bytes": markerSegmentBytes,
-		}))
+// last returns the lane's last committed marker. If the lane is known to be unused, it reads only
+// the tail of the partition, which still verifies the Read permission.
+func (m *markerLog) last(ctx context.Context, unused bool) (number uint64, found bool, err error) {
+	key := m.partition()
+	end, err := m.fence(ctx, key)
+	if err != nil {
+		return 0, false, err
 	}
-	return createDurable(ctx, e.adm, markerTopic, markerPartitions, 1, markersInSync, settings(map[string]string{
-		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1", "segment.bytes": markerSegmentBytes, SettingUnclean: "false",
-	}))
+	start, err := m.e.bound(ctx, key, m.e.adm.ListStartOffsets)
+	if err != nil {
+		return 0, false, err
+	}
+	m.mu.Lock()
+	if m.hint.From < start || m.hint.From >= end { // the log has lost records
+		m.hint = markerHint{Partitions: m.hint.Partitions}
+	}
+	hint := m.hint
+	m.mu.Unlock()
+	if m.searched > 0 { // no manifest vouches for the hint: another process may have had the lane since
+		hint.From = max(start, min(hint.From, m.searched))
+	}
+	hinted := hint.TopicID != [16]byte{}
+	if hinted {
+		start = hint.From
+	} else if unused {
+		start = max(start, end-markerTail)
+	}
+	marker, err := m.search(ctx, key, start, end)
+	if err != nil {
+		return 0, false, err
+	}
+	m.searched = end
+	if marker == noMarker && hinted {
+		return hint.Number, true, nil
+	}
+	return uint64(max(marker, 0)), marker != noMarker, nil
 }
 
-// markersInSync is how many copies have a marker before it counts: one may always be away, or a broker that restarts would stop all
-// exactly-once output of a cluster of two.
-func markersInSync(replicas int) int { return min(journalInSync, max(1, replicas-1)) }
-
-// settings are those of a topic as the client library takes them.
-func settings(of map[string]string) map[string]*string {
-	values := make(map[string]*string, len(of))
-	for k, v := range of {
-		values[k] = &v
-	}
-	return values
-}
-
-// examineMarkers says by what a marker topic may lose what vouches for output, or hold it back, each thing once: somebody else made it, or
-// an earlier release, or there were fewer brokers then. It is called by who looks.
-func (e *Egress) examineMarkers(configs []kadm.Config, replicas int) {
-	if e.cfg.Embedded {
-		return
-	}
-	weak := func(setting, value, want string) {
-		if !slices.Contains(e.noted, setting) {
-			e.noted = append(e.noted, setting)
-			e.cfg.Log.Warn("markers may be lost, or output wait for a broker that is away: change this of their topic",
-				"topic", markerTopic, "setting", setting, "value", value, "want", want)
-		}
-	}
-	for _, c := range configs {
-		if c.Key == "cleanup.policy" && c.MaybeValue() != "" && c.MaybeValue() != "compact" { // a lane that has no output for long has an old marker
-			weak(c.Key, c.MaybeValue(), "compact")
-		}
-	}
-	if possible := min(journalReplicas, len(e.cl.DiscoveredBrokers())); replicas < possible {
-		weak("replicas", strconv.Itoa(replicas), strconv.Itoa(possible))
-		return // the settings come after it: nothing can be written when more replicas have to be in sync than there are
-	}
-	if replicas < 2 { // no setting helps a lone broker
-		return
-	}
-	for _, d := range demands {
-		if d.setting == SettingInSync {
-			d.least = markersInSync(replicas)
-		} else if d.setting != SettingUnclean {
+// former extends the result of last to the partitions that the lane used while the topic was
+// smaller. Any of them may hold the latest marker.
+func (m *markerLog) former(ctx context.Context, number uint64, found bool) (uint64, bool, error) {
+	searched := map[partitionKey]bool{m.partition(): true}
+	for partitions := m.partitions - 1; partitions > 0; partitions-- {
+		key := m.partitionAmong(partitions)
+		if searched[key] {
 			continue
 		}
-		for _, c := range configs {
-			if value := c.MaybeValue(); c.Key == d.setting && value != "" && !d.met(value) {
-				weak(d.setting, value, d.value())
+		searched[key] = true
+		end, err := m.fence(ctx, key)
+		if err != nil {
+			return 0, false, err
+		}
+		marker, err := m.search(ctx, key, 0, end)
+		if err != nil {
+			return 0, false, err
+		}
+		if marker != noMarker {
+			number, found = max(number, uint64(marker)), true
+		}
+	}
+	return number, found, nil
+}
+
+// search returns the lane's last committed marker in the offsets [start, end), or noMarker. It does
+// not wait for the open transactions of other lanes.
+func (m *markerLog) search(ctx context.Context, key partitionKey, start, end int64) (int64, error) {
+	defer m.e.delays.clear(m)
+	for n := 1; ; n++ {
+		stable, err := m.e.bound(ctx, key, m.e.adm.ListCommittedOffsets)
+		if err != nil {
+			return 0, err
+		}
+		marker, err := m.searchUnstable(ctx, key, max(start, stable), end)
+		if err == nil && marker == noMarker {
+			marker, err = m.searchStable(ctx, key, start, min(stable, end))
+		}
+		switch {
+		case errors.Is(err, kerr.OffsetOutOfRange): // compaction has moved the start
+			first, err := m.e.bound(ctx, key, m.e.adm.ListStartOffsets)
+			if err != nil {
+				return 0, err
 			}
+			start = max(start, first)
+		case errors.Is(err, errUndecided):
+			m.e.delays.set(m, err)
+		default:
+			return marker, err
+		}
+		if err := pause(ctx, n); err != nil {
+			return 0, err
 		}
 	}
 }
 
-// markerPartition is where the lane's marker lives when lanes use so many.
-func (l *Lane) markerPartition(of int) partitionKey {
-	h := fnv.New32a()
-	h.Write([]byte(l.id)) // a hash never fails
-	return partitionKey{markerTopic, int32(h.Sum32() % uint32(of))}
+// searchStable searches backwards, in growing windows, below the last stable offset.
+func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, end int64) (marker int64, err error) {
+	marker = noMarker
+	for window := int64(markerTail); end > start && marker == noMarker && err == nil; window *= 16 {
+		from := max(start, end-window)
+		err = scan(ctx, m.e, m.cl, key, readCommitted, from, end, func(v *batchView) error {
+			return m.eachMarker(v, func(number int64) { marker = number })
+		})
+		end = from
+	}
+	return marker, err
 }
 
-func (l *Lane) markerRecord(number uint64) router.EgressRecord {
-	return router.EgressRecord{
-		Topic: []byte(markerTopic), Key: []byte(l.id), Value: binary.BigEndian.AppendUint64(nil, number), Time: time.Now().UnixMilli(),
+// searchUnstable searches above the last stable offset, where brokers do not list aborted
+// transactions. The next control batch of a marker's producer decides whether it is committed.
+func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start, end int64) (marker int64, err error) {
+	marker = noMarker
+	open := map[int64]int64{} // markers by producer ID
+	err = scan(ctx, m.e, m.cl, key, readRaw, start, end, func(v *batchView) error {
+		if !v.control() {
+			return m.eachMarker(v, func(number int64) {
+				if v.transactional() {
+					open[v.producer.id] = number
+				} else {
+					marker = number
+				}
+			})
+		}
+		return v.eachRecord(decompressor, func(_ int64, key, _ []byte) {
+			var control kmsg.ControlRecordKey
+			if number, ours := open[v.producer.id]; ours && control.ReadFrom(key) == nil {
+				if control.Type == kmsg.ControlRecordKeyTypeCommit {
+					marker = number
+				}
+				delete(open, v.producer.id)
+			}
+		})
+	})
+	if err == nil && len(open) > 0 {
+		err = errUndecided
 	}
+	return marker, err
 }
 
-// fence returns where a partition ends, behind everything that was acknowledged before. It writes a record there, with a key that no
-// lane has: a broker that was deposed and does not know it would name an earlier end, but gets nothing acknowledged.
-func (l *Lane) fence(ctx context.Context, key partitionKey) (int64, error) {
-	if l.e.cfg.Embedded { // there is no other broker
-		return l.bound(ctx, key, l.e.adm.ListEndOffsets)
+var decompressor = kgo.DefaultDecompressor()
+
+// eachMarker visits the lane's markers in a batch.
+func (m *markerLog) eachMarker(v *batchView, visit func(number int64)) error {
+	return v.eachRecord(decompressor, func(_ int64, key, value []byte) {
+		if string(key) == m.lane && len(value) == 8 {
+			visit(int64(min(binary.BigEndian.Uint64(value), math.MaxInt64)))
+		}
+	})
+}
+
+// fence returns an offset after every record that a partition has acknowledged. It writes a record
+// with an empty key to learn it: a deposed leader can report an outdated end offset, but cannot get
+// a write acknowledged.
+func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) {
+	if m.e.cfg.Embedded { // there is no other broker
+		return m.e.bound(ctx, key, m.e.adm.ListEndOffsets)
 	}
+	defer m.e.delays.clear(m)
 	b := &batch{}
 	b.reset()
 	b.add(&router.EgressRecord{Key: []byte{}, Time: time.Now().UnixMilli()}, 0, math.MaxInt)
 	b.close(nil, 0)
 	for n, unknown := 1, 0; ; n++ {
 		at, err := int64(0), error(kerr.LeaderNotAvailable)
-		if t := l.e.known(key.topic); !t.has(key.id) {
+		if t := m.e.known(key.topic); !t.has(key.id) {
 			if err = kerr.UnknownTopicOrPartition; unknown >= unknownTries {
-				err = l.e.unknown(key.topic)
+				err = m.e.unknown(key.topic)
 			}
 		} else if t.leaders[key.id] >= 0 {
 			b.seal(nobody, -1)
-			at, err = produceOne(ctx, l.cl.Broker(int(t.leaders[key.id])), t, key.id, b)
+			at, err = produceOne(ctx, m.e.watch.broker(m.cl, t.leaders[key.id]), t, key.id, b)
 		}
 		if err == nil {
 			return at + 1, nil
@@ -160,119 +254,17 @@ func (l *Lane) fence(ctx context.Context, key partitionKey) (int64, error) {
 		if ctx.Err() != nil || isAuth(err) || !heals(err) && n >= transactTries || unknown >= unknownTries {
 			return 0, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, err)
 		}
+		m.e.delays.set(m, fmt.Errorf("cannot write to %s[%d]: %w", key.topic, key.id, err))
 		if n == stuckTries {
-			l.e.cfg.Log.Warn("recovery waits, since no marker can be written", "lane", l.id, "partition", key.id, "err", err)
+			m.e.cfg.Log.Warn("recovery is waiting because no marker can be written", "lane", m.lane, "partition", key.id, "err", err)
 		}
 		if err := pause(ctx, n); err != nil {
 			return 0, err
 		}
-		if err := l.e.look(ctx); err == nil && l.e.lacks(key) {
+		if err := m.e.look(ctx); err == nil && m.e.lacks(key) {
 			unknown++
 		} else if err != nil && !heals(err) {
 			return 0, err
-		}
-	}
-}
-
-// marker is the last committed marker of the lane.
-func (l *Lane) marker(ctx context.Context) (number uint64, found bool, err error) {
-	return l.markerIn(ctx, l.markerPartition(l.marks))
-}
-
-// formerMarker looks also where markers of the lane were while the topic had fewer partitions: somebody else has made it, and given it more since. Any of
-// them may be the last one, and what is in the partition that it has now may be from long ago.
-func (l *Lane) formerMarker(ctx context.Context, number uint64, found bool) (uint64, bool, error) {
-	looked := map[partitionKey]bool{l.markerPartition(l.marks): true}
-	for of := l.marks - 1; of > 0; of-- {
-		key := l.markerPartition(of)
-		if looked[key] {
-			continue
-		}
-		looked[key] = true
-		one, there, err := l.markerIn(ctx, key)
-		if err != nil {
-			return 0, false, err
-		}
-		if there {
-			number, found = max(number, one), true
-		}
-	}
-	return number, found, nil
-}
-
-// markerIn is the last committed marker of the lane in a partition. The lane's own transactions are decided: initialise came before. Those
-// of other lanes there are waited for, up to where it ended then.
-func (l *Lane) markerIn(ctx context.Context, key partitionKey) (number uint64, found bool, err error) {
-	end, err := l.fence(ctx, key)
-	if err != nil {
-		return 0, false, err
-	}
-	for n := 1; ; n++ {
-		stable, err := l.bound(ctx, key, l.e.adm.ListCommittedOffsets)
-		if err != nil {
-			return 0, false, err
-		}
-		if stable >= end {
-			break
-		}
-		if n == openWarning {
-			l.e.cfg.Log.Warn("another lane's open transaction holds back recovery, until it ends or times out", "lane", l.id, "partition", key.id)
-		}
-		if err := pause(ctx, n); err != nil {
-			return 0, false, err
-		}
-	}
-	start, err := l.bound(ctx, key, l.e.adm.ListStartOffsets)
-	if err != nil {
-		return 0, false, err
-	}
-	d := kgo.DefaultDecompressor()
-	for tail := int64(markerTail); end > start && !found; tail *= 16 {
-		from := max(start, end-tail)
-		err := scan(ctx, l.e, l.cl, key, from, end, func(v *batchView) error {
-			return v.eachRecord(d, func(offset int64, k, value []byte) {
-				if offset >= from && string(k) == l.id && len(value) == 8 {
-					number, found = binary.BigEndian.Uint64(value), true
-				}
-			})
-		})
-		if errors.Is(err, kerr.OffsetOutOfRange) { // compaction moved the start
-			if start, err = l.bound(ctx, key, l.e.adm.ListStartOffsets); err == nil {
-				tail /= 16
-				continue
-			}
-		}
-		if err != nil {
-			return 0, false, err
-		}
-		end = from
-	}
-	return number, found, nil
-}
-
-// bound is one end of a partition's log, as list tells it.
-func (l *Lane) bound(ctx context.Context, key partitionKey, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (int64, error) {
-	for n, unknown := 1, 0; ; n++ {
-		limited, cancel := context.WithTimeout(ctx, requestTimeout)
-		offsets, err := list(limited, key.topic)
-		cancel()
-		o, ok := offsets.Lookup(key.topic, key.id)
-		switch {
-		case ok && o.Err == nil: // err is of other partitions, of which one may have no leader
-			return o.Offset, nil
-		case ok:
-			err = o.Err
-		case err == nil:
-			err = kerr.UnknownTopicOrPartition
-		}
-		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			unknown++
-		}
-		if unknown < unknownTries {
-			err = retry(ctx, n, err)
-		}
-		if err != nil {
-			return 0, fmt.Errorf("ask for offsets of %s[%d]: %w", key.topic, key.id, err)
 		}
 	}
 }

@@ -1,9 +1,12 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,22 +16,30 @@ import (
 const (
 	readUncommitted int8 = 0
 	readCommitted   int8 = 1
+	// readRaw is readUncommitted that also visits control batches.
+	readRaw int8 = -1
 )
 
-// scan reads the committed batches of a partition that begin in [from, end), in order, control batches left out. Offsets
-// that compaction has emptied are passed over, which is why this is no consumer: that one never says so. end is at most
-// the last stable offset.
-func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, from, end int64, visit func(*batchView) error) error {
+// errEmptyFetch reports a fetch below the end of a log that returned no batch. That proves nothing
+// about the log: brokers also respond this way when they throttle or time out.
+var errEmptyFetch = errors.New("the broker returned no records before the end of the log")
+
+// scan visits the batches of a partition that overlap [from, end), in order. It advances only past
+// batches that it has seen, so the log must have a readable batch that ends at or after end.
+func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, isolation int8, from, end int64, visit func(*batchView) error) error {
+	defer e.delays.clear(cl)
 	failures := 0
 	for at := from; at < end; {
-		next, err := scanOnce(ctx, cl, e.known(key.topic), key.id, readCommitted, at, end, visit)
-		if err == nil {
+		next, err := scanOnce(ctx, cl, e.known(key.topic), key.id, isolation, at, end, visit)
+		if err == nil && next > at {
 			at, failures = next, 0
 			continue
 		}
 		failures++
+		err = fmt.Errorf("read %s[%d] at offset %d: %w", key.topic, key.id, at, cmp.Or(err, errEmptyFetch))
+		e.delays.set(cl, err)
 		if err := retry(ctx, failures, err); err != nil {
-			return fmt.Errorf("read %s[%d] at %d: %w", key.topic, key.id, at, err)
+			return err
 		}
 		if err := e.look(ctx); err != nil && !heals(err) {
 			return err
@@ -37,7 +48,7 @@ func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, from
 	return nil
 }
 
-// scanOnce is one fetch of scan, from a topic as last seen. It returns where the next begins.
+// scanOnce visits the batches of one fetch and returns the offset after them, or at if it is empty.
 func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, at, end int64, visit func(*batchView) error) (int64, error) {
 	if !t.has(partition) {
 		return 0, kerr.UnknownTopicOrPartition
@@ -45,24 +56,17 @@ func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, is
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = partition, at, fetchPartitionBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.IsolationLevel = 1, fetchBytes, 500, isolation
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.IsolationLevel = 1, fetchBytes, 500, max(isolation, readUncommitted)
 	p, err := fetchOne(ctx, cl.Broker(int(t.leaders[partition])), req, t, part)
 	if err != nil {
 		return 0, err
 	}
-	readable := p.LastStableOffset
-	if isolation == readUncommitted {
-		readable = p.HighWatermark
-	}
-	next, err := walk(p.RecordBatches, p.AbortedTransactions, at, end, visit)
-	if err == nil && next == at && readable >= end {
-		return end, nil // nothing is left up to the end
-	}
-	return next, err
+	hidden := newAborts(p.AbortedTransactions)
+	return walk(p.RecordBatches, at, end, func(v *batchView) bool { return isolation != readRaw && hidden.hides(v) }, visit)
 }
 
 // fetchOne fetches from one partition, and from no others, without a session.
-func fetchOne(ctx context.Context, leader *kgo.Broker, req *kmsg.FetchRequest, t *topic, part kmsg.FetchRequestTopicPartition) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchOne(ctx context.Context, leader requester, req *kmsg.FetchRequest, t *topic, part kmsg.FetchRequestTopicPartition) (*kmsg.FetchResponseTopicPartition, error) {
 	of := kmsg.NewFetchRequestTopic()
 	of.Topic, of.TopicID, of.Partitions = t.name, t.id, []kmsg.FetchRequestTopicPartition{part}
 	req.ReplicaID, req.SessionEpoch, req.Topics = -1, -1, []kmsg.FetchRequestTopic{of}
@@ -80,9 +84,8 @@ func fetchOne(ctx context.Context, leader *kgo.Broker, req *kmsg.FetchRequest, t
 	return p, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// walk visits the committed batches in the bytes of a fetch, and returns the offset after the last one.
-func walk(b []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction, at, end int64, visit func(*batchView) error) (int64, error) {
-	hidden := newAborts(aborted)
+// walk visits the batches of a fetch that skip does not reject, and returns the offset after the last one.
+func walk(b []byte, at, end int64, skip func(*batchView) bool, visit func(*batchView) error) (int64, error) {
 	var v batchView
 	for at < end {
 		n, err := parseBatch(b, &v)
@@ -93,7 +96,7 @@ func walk(b []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction
 			break
 		}
 		b = b[n:]
-		if !hidden.hides(&v) && v.base < end && v.next > at {
+		if !skip(&v) && v.base < end && v.next > at {
 			if err := visit(&v); err != nil {
 				return at, err
 			}
@@ -101,4 +104,31 @@ func walk(b []byte, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction
 		at = max(at, v.next)
 	}
 	return at, nil
+}
+
+// bound returns the offset that list reports for a partition.
+func (e *Egress) bound(ctx context.Context, key partitionKey, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (int64, error) {
+	for n, unknown := 1, 0; ; n++ {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		offsets, err := list(limited, key.topic)
+		cancel()
+		o, ok := offsets.Lookup(key.topic, key.id)
+		switch {
+		case ok && o.Err == nil: // err is of other partitions, of which one may have no leader
+			return o.Offset, nil
+		case ok:
+			err = o.Err
+		case err == nil:
+			err = kerr.UnknownTopicOrPartition
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			unknown++
+		}
+		if unknown < unknownTries {
+			err = retry(ctx, n, err)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("ask for offsets of %s[%d]: %w", key.topic, key.id, err)
+		}
+	}
 }

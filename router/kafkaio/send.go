@@ -74,6 +74,7 @@ type sendPart struct {
 	failures int       // in a row
 	unknown  int       // of those, in a row, by a broker that does not know the partition
 	after    time.Time // the next try
+	refusal  refusalClock
 }
 
 // outgoing is one Send.

@@ -288,6 +288,7 @@ func TestSendNamesTheRecordThatIsRefused(t *testing.T) {
 	k.Create(t, "good", 1)
 	k.Create(t, "bad", 1)
 	e := sending(t, k, kafkaio.EgressTopic{Name: "good"}, kafkaio.EgressTopic{Name: "bad"})
+	e.RefuseAtOnce()
 	for _, refusal := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.InvalidRecord, kerr.PolicyViolation} {
 		h := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "bad", Err: refusal, Count: -1})
 		done := make(chan error, 2)

@@ -42,7 +42,7 @@ func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceR
 			}
 		}
 	} else {
-		err = fmt.Errorf("produce: %w", err)
+		err = s.e.requests.noResponse(f.bytes, err)
 	}
 	for n := range f.cargo {
 		c := &f.cargo[n]
@@ -93,6 +93,8 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 		s.give(c.b)
 	case missing && p.unknown >= unknownTries:
 		s.reject(c, rp, fmt.Errorf("%w: %w", router.ErrUnknownTopic, err))
+	case p.refusal.tolerates(err, s.e.refusalGrace):
+		s.delay(p, err)
 	case refused(err):
 		s.reject(c, rp, err)
 	case isAuth(err):
@@ -113,7 +115,7 @@ func (s *sender) passed(c *cargo) {
 	if p.failures >= stuckTries {
 		s.e.cfg.Log.Info("partition takes records again", "topic", p.topic.name, "partition", p.id)
 	}
-	p.failures, p.unknown = 0, 0
+	s.resetFailures(p)
 	p.sequence = (p.sequence + c.b.count) & math.MaxInt32 // as brokers wrap it
 	c.b.eachShare(func(out *outgoing, from, to int32) {
 		if out.open -= int(to - from); out.open == 0 {
@@ -122,6 +124,13 @@ func (s *sender) passed(c *cargo) {
 	})
 	p.pop()
 	s.give(c.b)
+}
+
+func (s *sender) resetFailures(p *sendPart) {
+	if p.failures >= delayTries {
+		s.e.delays.clear(p)
+	}
+	p.failures, p.unknown, p.refusal = 0, 0, refusalClock{}
 }
 
 // pop takes the first batch out of the queue, whose array stays.
@@ -137,6 +146,9 @@ func (s *sender) delay(p *sendPart, err error) {
 	p.failures++
 	p.after = time.Now().Add(backoff(p.failures))
 	p.stale, s.stale = true, true
+	if p.failures >= delayTries {
+		s.e.delays.set(p, fmt.Errorf("cannot write to %s[%d]: %w", p.topic.name, p.id, err))
+	}
 	if p.failures == stuckTries {
 		s.e.cfg.Log.Warn("records wait for a partition", "topic", p.topic.name, "partition", p.id, "err", err)
 	}
@@ -169,7 +181,7 @@ func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err er
 // its sequence, or the broker takes that for the same batch.
 func (s *sender) forsake(p *sendPart) {
 	tried := p.failures > 0
-	if p.failures, p.unknown = 0, 0; tried {
+	if s.resetFailures(p); tried {
 		s.renounce(p)
 	}
 }

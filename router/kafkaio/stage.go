@@ -14,6 +14,7 @@ import (
 type target struct {
 	t     *topic
 	limit int        // of a batch, in bytes
+	split int        // lower limit after the broker rejected a batch; 0 is none
 	parts []*outPart // by partition
 }
 
@@ -52,8 +53,8 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 			index++
 		}
 	}
-	marker, key := l.markerRecord(number), l.markerPartition(l.marks)
-	l.put(l.outputs(markerTopic, int(key.id)+1).parts[key.id], &marker, index, batchBytes)
+	marker, key := l.markers.record(number), l.markers.partition()
+	l.put(l.outputs(key.topic, int(key.id)+1).parts[key.id], &marker, index, batchBytes)
 	for _, p := range l.staged {
 		codec := ""
 		if t := l.e.known(p.topic); t != nil {
@@ -120,8 +121,8 @@ func (l *Lane) partition(t *topic, r *router.EgressRecord, number uint64) int32 
 func (l *Lane) target(t *topic) *target {
 	to := l.outputs(t.name, len(t.leaders))
 	to.t, to.limit = t, min(t.maxBytes, batchBytes)
-	if l.limit > 0 {
-		to.limit = min(to.limit, l.limit)
+	if to.split > 0 {
+		to.limit = min(to.limit, to.split)
 	}
 	return to
 }

@@ -46,9 +46,7 @@ func (l *Lane) bake() {
 // remember notes where the logs end that the lane may write to. Nothing of the lane is under way.
 func (l *Lane) remember(ctx context.Context) error {
 	if !l.e.cfg.Embedded {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.cookie = []byte{byte(l.marks)}
+		l.markers.committed(l.done)
 		return nil
 	}
 	l.ends = map[partitionKey]int64{}
@@ -56,7 +54,7 @@ func (l *Lane) remember(ctx context.Context) error {
 		for name, t := range m.byName {
 			for p := range t.leaders {
 				key := partitionKey{name, int32(p)}
-				end, err := l.bound(ctx, key, l.e.adm.ListEndOffsets)
+				end, err := l.e.bound(ctx, key, l.e.adm.ListEndOffsets)
 				if err != nil {
 					return err
 				}
@@ -81,6 +79,9 @@ func (l *Lane) passed(key partitionKey, base int64, count int32) {
 func (l *Lane) sweep(ctx context.Context, pending []router.Pending) error {
 	if !l.e.cfg.Embedded {
 		return nil
+	}
+	if err := l.e.lookAtAll(ctx); err != nil {
+		return err
 	}
 	for _, p := range pending {
 		if _, err := l.count(ctx, p); err != nil { // learns of their topics
@@ -187,11 +188,11 @@ func (l *Lane) count(ctx context.Context, p router.Pending) (map[partitionKey]in
 // committed counts the records that the lane has committed to a partition since the cookie was baked. When its epochs
 // were used up since then, it goes on under a second producer id, which it holds now.
 func (l *Lane) committed(ctx context.Context, key partitionKey, c *cookie) (int64, error) {
-	end, err := l.bound(ctx, key, l.e.adm.ListCommittedOffsets)
+	end, err := l.e.bound(ctx, key, l.e.adm.ListCommittedOffsets)
 	if err != nil {
 		return 0, err
 	}
-	start, err := l.bound(ctx, key, l.e.adm.ListStartOffsets)
+	start, err := l.e.bound(ctx, key, l.e.adm.ListStartOffsets)
 	if err != nil {
 		return 0, err
 	}
@@ -200,11 +201,29 @@ func (l *Lane) committed(ctx context.Context, key partitionKey, c *cookie) (int6
 		from = ends[key.id]
 	}
 	n := int64(0)
-	err = scan(ctx, l.e, l.cl, key, max(from, start), end, func(v *batchView) error {
+	err = scan(ctx, l.e, l.cl, key, readCommitted, max(from, start), end, func(v *batchView) error {
 		if v.producer.id == c.Producer || v.producer.id == l.who.id {
 			n += int64(v.count)
 		}
 		return nil
 	})
 	return n, err
+}
+
+// lookAtAll adds every topic that AnyTopic permits to the cached metadata, because an earlier
+// holder of a lane may have written to any of them.
+func (e *Egress) lookAtAll(ctx context.Context) error {
+	if !e.cfg.AnyTopic {
+		return nil
+	}
+	all, err := metadata(ctx, e.cl, nil)
+	if err != nil {
+		return err
+	}
+	for name := range all {
+		if !e.reserved(name) {
+			e.want(name)
+		}
+	}
+	return e.look(ctx)
 }

@@ -29,6 +29,8 @@ const (
 	// Measured at epochs of 10 ms on a busy machine, alternating: p90 of a publication 6.6 ms instead of 45 ms. Where commits
 	// keep ahead of epochs nothing is asked.
 	waryEpochs = 100
+	// spareEpochs is how many of the last epochs of a producer ID stay unused.
+	spareEpochs = 8
 )
 
 // splitError says that a batch is too large for its topic, though its records may not be.
@@ -39,39 +41,8 @@ type splitError struct {
 
 func (e *splitError) Error() string { return "batch is too large for topic " + e.topic }
 
-// request sends one request, with the client library's retries, within requestTimeout.
-func request[R kmsg.Response](ctx context.Context, to interface {
-	Request(context.Context, kmsg.Request) (kmsg.Response, error)
-}, req kmsg.Request) (R, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	resp, err := to.Request(ctx, req)
-	if err != nil {
-		var none R
-		return none, err
-	}
-	return resp.(R), nil
-}
-
-// retry waits before try n+1 when err heals by itself: an outage is waited for until ctx ends. Otherwise it returns err.
-func retry(ctx context.Context, n int, err error) error {
-	if ctx.Err() != nil || !heals(err) {
-		return err
-	}
-	return pause(ctx, n)
-}
-
-// heals says whether the same request may succeed later: the cluster says so, or no answer came at all.
-func heals(err error) bool {
-	if isAuth(err) || errors.Is(err, kgo.ErrClientClosed) {
-		return false
-	}
-	var said *kerr.Error
-	if errors.As(err, &said) {
-		return said.Retriable || said == kerr.ConcurrentTransactions || said == kerr.InvalidTimestamp // see batch.answer
-	}
-	return true
-}
+// Unwrap marks the error as not retriable.
+func (e *splitError) Unwrap() error { return kerr.MessageTooLarge }
 
 // initialise takes the hand's transactional id, with an epoch above every earlier one: who held it is fenced, and what
 // was left open is ended before this returns. As somebody, it succeeds only for the present holder.
@@ -94,8 +65,8 @@ func (l *Lane) initialise(ctx context.Context, as producer) error {
 			l.patience /= 2 // the broker has another maximum
 			continue
 		}
-		if err := retry(ctx, n, err); err != nil {
-			return fmt.Errorf("initialise the producer: %w", err)
+		if err := l.retry(ctx, n, fmt.Errorf("initialise transactional ID %s: %w", l.hand.id, err)); err != nil {
+			return err
 		}
 	}
 }
@@ -113,6 +84,18 @@ func (l *Lane) giveUp(ctx context.Context) error {
 	return l.initialise(ctx, l.who)
 }
 
+// skipLastEpochs makes the broker assign a new producer ID while no transaction is open. With
+// transaction version 2, some brokers cannot abort a transaction in the last epoch of an ID
+// (KAFKA-19367, KAFKA-20090), and a busy lane reaches that epoch every few minutes.
+func (l *Lane) skipLastEpochs(ctx context.Context) error {
+	for l.implicit && !l.e.cfg.Embedded && l.who.epoch >= math.MaxInt16-spareEpochs {
+		if err := l.initialise(ctx, l.who); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // become takes an identity, of which no transaction is open; sequences start again.
 func (l *Lane) become(who producer) {
 	l.who, l.open, l.echo, l.head = who, false, false, 0
@@ -126,7 +109,7 @@ func (l *Lane) become(who producer) {
 // transact writes an outbox and its marker in one transaction, if Prepare has not done so, and ends it. It returns nil only
 // when the broker has said that all of it is committed; after any error, what happened is known only by the marker.
 func (l *Lane) transact(ctx context.Context, number uint64, outbox [][]byte) error {
-	if l.head == 0 || l.head != number || time.Since(l.began) > l.e.cfg.TxnTimeout/2 { // else the broker may end it first
+	if l.head == 0 || l.head != number || time.Since(l.began) > l.timeout() { // the broker may have aborted it
 		if err := l.write(ctx, number, outbox); err != nil {
 			return err
 		}
@@ -145,6 +128,9 @@ func (l *Lane) write(ctx context.Context, number uint64, outbox [][]byte) error 
 		if err := l.giveUp(ctx); err != nil {
 			return err
 		}
+	}
+	if err := l.skipLastEpochs(ctx); err != nil {
+		return err
 	}
 	if err := l.stage(ctx, number, outbox); err != nil {
 		return err
@@ -247,8 +233,8 @@ func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 		if unknown >= unknownTries || errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return fmt.Errorf("%w: %w", router.ErrRefused, err)
 		}
-		if err := retry(ctx, n, err); err != nil {
-			return fmt.Errorf("add partitions to the transaction: %w", err)
+		if err := l.retry(ctx, n, fmt.Errorf("add partitions to the transaction: %w", err)); err != nil {
+			return err
 		}
 	}
 }
@@ -285,8 +271,8 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 			}
 			return nil
 		}
-		if err := retry(ctx, n, err); err != nil {
-			return fmt.Errorf("end the transaction: %w", err)
+		if err := l.retry(ctx, n, fmt.Errorf("end the transaction: %w", err)); err != nil {
+			return err
 		}
 	}
 }
@@ -294,6 +280,7 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 // send produces all staged batches: one batch per partition at a time, all partitions of all leaders together.
 func (l *Lane) send(ctx context.Context) error {
 	failures, unknown, looked := 0, 0, false
+	var throttled refusalClock
 	for {
 		requests := l.requests()
 		if requests == nil {
@@ -303,7 +290,7 @@ func (l *Lane) send(ctx context.Context) error {
 		var group errgroup.Group
 		for n, r := range requests {
 			group.Go(func() error {
-				answers[n].resp, answers[n].err = request[*kmsg.ProduceResponse](ctx, l.cl.Broker(int(r.leader)), r.req)
+				answers[n].resp, answers[n].err = request[*kmsg.ProduceResponse](ctx, l.e.watch.broker(l.cl, r.leader), r.req)
 				return nil
 			})
 		}
@@ -314,7 +301,8 @@ func (l *Lane) send(ctx context.Context) error {
 			if err == nil {
 				continue
 			}
-			if !heals(err) {
+			// Retrying a throttled batch is cheaper than rewriting the transaction.
+			if !heals(err) && !(errors.Is(err, kerr.PolicyViolation) && throttled.tolerates(err, min(l.e.refusalGrace, l.timeout()/4))) {
 				return err
 			}
 			soft = err
@@ -328,6 +316,9 @@ func (l *Lane) send(ctx context.Context) error {
 		}
 		if soft == nil {
 			soft = l.missing(looked)
+		}
+		if failures >= delayTries {
+			l.e.delays.set(l, soft)
 		}
 		if failures++; failures == stuckTries {
 			l.e.cfg.Log.Warn("exactly-once output waits for a partition", "lane", l.id, "err", soft)
@@ -396,7 +387,7 @@ func (l *Lane) requests() []*produceRequest {
 		b := p.batches[p.sent]
 		var to *produceRequest
 		for _, r := range all {
-			if r.leader == leader && r.bytes+len(b.sent) <= requestBytes {
+			if r.leader == leader && r.bytes+len(b.sent) <= l.e.requests.limit() {
 				to = r
 			}
 		}
@@ -428,7 +419,7 @@ func (l *Lane) acknowledge(r *produceRequest, a answer) error {
 		for _, p := range r.parts {
 			p.batches[p.sent].unanswered()
 		}
-		return fmt.Errorf("produce: %w", a.err)
+		return l.e.requests.noResponse(r.bytes, a.err)
 	}
 	var soft, hard error
 	for _, rt := range a.resp.Topics {
@@ -477,7 +468,7 @@ func (r *produceRequest) find(rt kmsg.ProduceResponseTopic, partition int32) *ou
 // cannot be diverted.
 func (l *Lane) sort(p *outPart, rp kmsg.ProduceResponseTopicPartition, err error) error {
 	b := p.batches[p.sent]
-	if !refused(err) || p.topic == markerTopic {
+	if !refused(err) || p.topic == l.e.markerTopic() {
 		return fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, err)
 	}
 	if tooLarge(err) && b.count > 1 {

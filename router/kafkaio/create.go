@@ -1,0 +1,116 @@
+package kafkaio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// durableReplicas is the replication factor of new topics if the cluster has that many brokers.
+	durableReplicas = 3
+	// durableInSync is the min.insync.replicas at which no single broker can lose a record.
+	durableInSync = 2
+	// segmentBytes bounds the active segment, which compaction never reaches. Confluent Cloud
+	// rejects values below 50 MiB.
+	segmentBytes = "67108864"
+)
+
+// topicSpec describes a topic to create.
+type topicSpec struct {
+	Name       string
+	Partitions int
+	// MinReplicas is the lowest acceptable replication factor. Zero accepts any.
+	MinReplicas int
+	// InSync returns min.insync.replicas for a replication factor.
+	InSync func(replicas int) int
+	// Required settings are always sent. Preferred settings are dropped if the cluster rejects them.
+	Required, Preferred map[string]string
+}
+
+// availableInSync returns the highest min.insync.replicas that allows writes with one broker down.
+func availableInSync(replicas int) int { return min(durableInSync, max(1, replicas-1)) }
+
+// createTopic is createDurable for a topic that needs no special settings.
+func createTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int, configs map[string]string) error {
+	return createDurable(ctx, adm, topicSpec{Name: topic, Partitions: partitions, InSync: availableInSync, Required: configs})
+}
+
+// createDurable creates a topic with up to 3 replicas, unless it exists. If the cluster's policy
+// rejects the request, it leaves first the preferred settings, then min.insync.replicas, and then
+// the replication factor to the broker.
+func createDurable(ctx context.Context, adm *kadm.Client, spec topicSpec) error {
+	const brokerDefault = -1
+	for replicas := durableReplicas; ; {
+		resp, err := adm.CreateTopic(ctx, int32(spec.Partitions), int16(replicas), spec.configs(replicas), spec.Name)
+		rejected := errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig)
+		switch {
+		case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
+			return nil
+		case errors.Is(err, kerr.InvalidReplicationFactor) && replicas > max(1, spec.MinReplicas):
+			replicas--
+		case rejected && spec.Preferred != nil:
+			spec.Preferred = nil
+		case rejected && spec.InSync != nil:
+			spec.InSync = nil
+		case rejected && replicas != brokerDefault && spec.MinReplicas <= 1:
+			replicas = brokerDefault
+		case resp.ErrMessage != "":
+			return fmt.Errorf("create topic %s: %w (broker: %q)", spec.Name, err, resp.ErrMessage)
+		default:
+			return fmt.Errorf("create topic %s: %w", spec.Name, err)
+		}
+	}
+}
+
+func (s *topicSpec) configs(replicas int) map[string]*string {
+	configs := map[string]*string{}
+	for _, settings := range []map[string]string{s.Preferred, s.Required} {
+		for name, value := range settings {
+			configs[name] = &value
+		}
+	}
+	if s.InSync != nil {
+		configs[SettingInSync] = kadm.StringPtr(strconv.Itoa(s.InSync(replicas)))
+	}
+	return configs
+}
+
+// topicConfig holds the settings that a broker reports for a topic, or why it reports none.
+type topicConfig struct {
+	Values map[string]string
+	Err    error
+}
+
+// describeConfigs returns the settings of topics. Unlike kadm, it reports a missing permission per
+// topic.
+func describeConfigs(ctx context.Context, cl *kgo.Client, names ...string) (map[string]topicConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+	}
+	resp, err := request[*kmsg.DescribeConfigsResponse](ctx, cl, req)
+	if err != nil {
+		return nil, err
+	}
+	configs := map[string]topicConfig{}
+	for _, name := range names {
+		configs[name] = topicConfig{Err: kerr.UnknownTopicOrPartition}
+	}
+	for _, r := range resp.Resources {
+		values := map[string]string{}
+		for _, c := range r.Configs {
+			if c.Value != nil {
+				values[c.Name] = *c.Value
+			}
+		}
+		configs[r.ResourceName] = topicConfig{values, kerr.ErrorForCode(r.ErrorCode)}
+	}
+	return configs, nil
+}
