@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio"
 )
 
 // sharedPort is the first port of the broker with ACLs.
