@@ -90,7 +90,7 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 		}
 		switch {
 		case err != nil:
-			return fmt.Sprintf("broker %s does not answer: a new job waits for it, and one that runs goes on as it is", c.Address), nil
+			return fmt.Sprintf("broker %s is unavailable: a new job waits for it, and a running job keeps its current version", c.Address), nil
 		case !there && must:
 			return "", missingTopic(c.Address, topic, near)
 		}
@@ -164,9 +164,9 @@ func (a *adapters) reach(ctx context.Context, c functions.Cluster) error {
 
 // unfit is the problem of a broker that is there but refuses the settings it is reached with, or nil.
 func (a *adapters) unfit(address string, err error) error {
-	place := "look at tls and sasl of the ingress or egress in module.yaml"
+	place := "check tls and sasl of the ingress or egress in module.yaml"
 	if address == a.Broker.Address {
-		place = "look at the settings kafka-... that the server was started with, and at tls and sasl in module.yaml"
+		place = "check the server's --kafka-* settings, and tls and sasl in module.yaml"
 	}
 	var connection *kafkaio.ConnectionError
 	switch {
@@ -174,7 +174,7 @@ func (a *adapters) unfit(address string, err error) error {
 		return &router.Problem{Type: "kafka-connection", Title: "the broker cannot be used with these settings", Status: http.StatusUnprocessableEntity,
 			Detail: connection.Error() + "\n" + place, Docs: "docs/errors.md#kafka-connection"}
 	case errors.Is(err, router.ErrAuth):
-		return &router.Problem{Type: "kafka-credentials", Title: "the broker refuses the credentials", Status: http.StatusUnprocessableEntity,
+		return &router.Problem{Type: "kafka-credentials", Title: "the broker rejected the credentials", Status: http.StatusUnprocessableEntity,
 			Detail: fmt.Sprintf("%s: %v\n%s", address, err, place), Docs: "docs/errors.md#kafka-credentials"}
 	}
 	return nil
@@ -183,8 +183,8 @@ func (a *adapters) unfit(address string, err error) error {
 func missingTopic(address, topic string, near []string) error {
 	detail := fmt.Sprintf("topic %q does not exist on %s", topic, address)
 	if len(near) > 0 {
-		detail += fmt.Sprintf("; the broker has %q", near[0])
+		detail += fmt.Sprintf("; a similar topic is %q", near[0])
 	}
 	return &router.Problem{Type: "unknown-topic", Title: "a topic does not exist", Status: http.StatusUnprocessableEntity,
-		Detail: detail + "; create the topic, or set create: 1 beside it in module.yaml", Docs: "docs/errors.md#unknown-topic"}
+		Detail: detail + "; create the topic, or add create: 1 to its entry in module.yaml", Docs: "docs/errors.md#unknown-topic"}
 }

@@ -33,8 +33,9 @@ func (s *shell) build() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "build [FOLDER]",
-		Short: "Compile the function in a folder to a WASM module",
-		Long:  "Compiles the Go package in FOLDER (the current one by default) with the installed Go compiler.",
+		Short: "Compile functions to a WASM module",
+		Long: `Builds the modules listed in the module.yaml of FOLDER (default: the current folder). Without a
+module.yaml, compiles the Go package in FOLDER to FOLDER.wasm.`,
 		Example: `  weir build
   weir build ./counter --file /tmp/counter.wasm`,
 		Args: arguments(0, 1),
@@ -59,7 +60,7 @@ func (s *shell) build() *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&file, "file", "", "where to write the module; FOLDER/FOLDER.wasm by default")
+	cmd.Flags().StringVar(&file, "file", "", "compile the Go package to this file, ignoring module.yaml")
 	return cmd
 }
 
@@ -87,7 +88,7 @@ func (s *shell) compile(ctx context.Context, folder, file, command string) (buil
 		compiler = exec.CommandContext(ctx, "sh", "-c", command)
 	} else {
 		if _, err := os.Stat(filepath.Join(folder, "main.go")); errors.Is(err, fs.ErrNotExist) {
-			return built{}, failed("there is no main.go in "+folder, "name the folder of a function: weir build FOLDER")
+			return built{}, failed("there is no main.go in "+folder, "pass the folder of a function: weir build FOLDER")
 		}
 		compiler = exec.CommandContext(ctx, "go", "build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file, ".")
 		environment = append(environment[:len(environment):len(environment)], "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
@@ -97,13 +98,13 @@ func (s *shell) compile(ctx context.Context, folder, file, command string) (buil
 	if err != nil {
 		if err := writable(filepath.Dir(file)); err != nil && command == "" {
 			return built{}, failed(fmt.Sprintf("cannot write %s: %v", file, err),
-				"make the folder one that this user may write to, or name another file: weir build --file FILE")
+				"make the folder writable, or choose another file with weir build --file FILE")
 		}
 		return built{}, compileFailure(ctx, folder, err, output)
 	}
 	stat, err := os.Stat(file)
 	if err != nil {
-		return built{}, failed("the build made no "+file, "its command must write the file that module.yaml names")
+		return built{}, failed("the build did not create "+file, "the build command must write the file that module.yaml lists")
 	}
 	return built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond)}, nil
 }
@@ -143,7 +144,7 @@ const maxCompilerLines = 30
 
 func compileFailure(ctx context.Context, folder string, err error, output string) error {
 	if errors.Is(err, exec.ErrNotFound) {
-		return failed("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a module that is built")
+		return failed("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()

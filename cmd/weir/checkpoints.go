@@ -12,8 +12,8 @@ import (
 )
 
 func (s *shell) checkpoints() *cobra.Command {
-	return s.group("checkpoints", "Look at the checkpoints of a job",
-		"A checkpoint is what a job goes on from. Those that are kept for a while can be looked into, verified and compared.",
+	return s.group("checkpoints", "Inspect the checkpoints of a job",
+		"A job recovers from its latest checkpoint. You can inspect, verify and compare retained checkpoints.",
 		"  weir checkpoints list ad-billing",
 		s.checkpointsList(), s.checkpointsDescribe(), s.checkpointsVerify(), s.checkpointsDiff())
 }
@@ -21,7 +21,7 @@ func (s *shell) checkpoints() *cobra.Command {
 func (s *shell) checkpointsList() *cobra.Command {
 	return &cobra.Command{
 		Use:               "list JOB",
-		Short:             "List the checkpoints that are kept",
+		Short:             "List retained checkpoints",
 		Example:           "  weir checkpoints list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
@@ -51,7 +51,7 @@ func checkpointKind(c *jobmanager.CheckpointView) string {
 // checkpointNumber reads an argument.
 func checkpointNumber(arg string) (string, error) {
 	if n, err := strconv.ParseUint(arg, 10, 64); err != nil || n == 0 {
-		return "", misused("%q is not the number of a checkpoint", arg)
+		return "", misused("%q is not a checkpoint number", arg)
 	}
 	return arg, nil
 }
@@ -59,7 +59,7 @@ func checkpointNumber(arg string) (string, error) {
 func (s *shell) checkpointsDescribe() *cobra.Command {
 	return &cobra.Command{
 		Use:               "describe JOB CHECKPOINT",
-		Short:             "Show what a checkpoint holds: files, positions in Kafka, output that waits",
+		Short:             "Show a checkpoint's files, Kafka offsets and unpublished output",
 		Example:           "  weir checkpoints describe ad-billing 41",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
@@ -105,7 +105,7 @@ func checkpointRows(t *table, d *jobmanager.CheckpointDetail) {
 func (s *shell) checkpointsVerify() *cobra.Command {
 	return &cobra.Command{
 		Use:               "verify JOB [CHECKPOINT]",
-		Short:             "Read all of a checkpoint, the newest by default, and compare it with its checksums",
+		Short:             "Verify the checksums of a checkpoint (default: the latest)",
 		Example:           "  weir checkpoints verify ad-billing",
 		Args:              arguments(1, 2),
 		ValidArgsFunction: s.completeJobs,
@@ -139,7 +139,7 @@ func (s *shell) checkpointsVerify() *cobra.Command {
 func (s *shell) checkpointsDiff() *cobra.Command {
 	return &cobra.Command{
 		Use:               "diff JOB FROM TO",
-		Short:             "Compare the state of two checkpoints",
+		Short:             "Count the state values that differ between two checkpoints",
 		Example:           "  weir checkpoints diff ad-billing 40 41",
 		Args:              arguments(3, 3),
 		ValidArgsFunction: s.completeJobs,

@@ -80,7 +80,7 @@ func (c *client) call(ctx context.Context, method, path, kind string, content io
 		return nil
 	}
 	if err := decode(io.LimitReader(response.Body, maxAnswerBytes), into); err != nil {
-		return fmt.Errorf("read answer of %s %s: %w", method, path, err)
+		return fmt.Errorf("read response to %s %s: %w", method, path, err)
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *client) call(ctx context.Context, method, path, kind string, content io
 // brokenOff says of an answer that was printed as it came that the server did not end it.
 func brokenOff(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return &failure{code: exitUnreachable, what: "the answer broke off: what was printed is not all", todo: []string{"try again; the log of the server may say more"}}
+		return &failure{code: exitUnreachable, what: "the response ended early, so the output is incomplete", todo: []string{"try again, and check the server log"}}
 	}
 	return err
 }
@@ -130,9 +130,9 @@ func (c *client) unreachable(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 	var dial *net.OpError
-	todo := []string{"start one with weir dev or weir server, or name another with --server"}
+	todo := []string{"start one with weir dev or weir server, or set its address with --server"}
 	if !errors.As(err, &dial) || dial.Op != "dial" {
-		todo = []string{"the connection broke: the call may or may not have taken effect"}
+		todo = []string{"the connection was lost; the request may or may not have taken effect"}
 	}
 	var cause *url.Error
 	if errors.As(err, &cause) {
@@ -145,14 +145,14 @@ func (c *client) unreachable(ctx context.Context, err error) error {
 func problemOf(response *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
 	if err != nil {
-		return fmt.Errorf("read answer: %w", err)
+		return fmt.Errorf("read response: %w", err)
 	}
 	answer := struct {
 		router.Problem
 		Errors []struct{ Message, Location string }
 	}{}
 	if json.Unmarshal(text, &answer) != nil || answer.Title == "" {
-		return failed(fmt.Sprintf("the server answered %s", response.Status), "is it a weir server?")
+		return failed(fmt.Sprintf("unexpected response: %s", response.Status), "check that --server is the address of a Weir control API")
 	}
 	for _, e := range answer.Errors {
 		answer.Detail += fmt.Sprintf("\n%s: %s", e.Location, e.Message)

@@ -31,9 +31,9 @@ func (s *shell) consume() *cobra.Command {
 	what := kafkaio.Consumption{}
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Print the records of a Kafka topic as they are committed",
-		Long: `Prints the records of a topic from its start, and goes on with those that come: until it is interrupted, until -n
-records were printed, or until --timeout is over if that is set. Records of open and aborted transactions are left out.`,
+		Short: "Print the records of a Kafka topic",
+		Long: `Prints committed records and waits for new ones, until it is interrupted or reaches the limit set by
+--number, --to-end or an explicit --timeout.`,
 		Example: `  weir consume counts -n 3
   weir consume counts --from end -o json`,
 		Args:              arguments(1, 1),
@@ -65,11 +65,11 @@ records were printed, or until --timeout is over if that is set. Records of open
 			return unknownTopic(err, what.Topic)
 		},
 	}
-	cmd.Flags().IntVarP(&what.Count, "number", "n", 0, "end after so many records")
-	cmd.Flags().StringVar(&from, "from", "start", "start, end, or an offset")
+	cmd.Flags().IntVarP(&what.Count, "number", "n", 0, "exit after this many records")
+	cmd.Flags().StringVar(&from, "from", "start", "where to start: start, end or an offset")
 	cmd.Flags().Int32Var(&what.Partition, "partition", -1, "read this partition only")
-	cmd.Flags().BoolVar(&toEnd, "to-end", false, "end where the topic ends now")
-	cmd.Flags().BoolVar(&what.Uncommitted, "uncommitted", false, "also records of open and aborted transactions")
+	cmd.Flags().BoolVar(&toEnd, "to-end", false, "exit at the current end of the topic")
+	cmd.Flags().BoolVar(&what.Uncommitted, "uncommitted", false, "include records of open and aborted transactions")
 	return s.brokerFlags(cmd)
 }
 

@@ -10,7 +10,7 @@ import (
 func (s *shell) delete() *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete JOB",
-		Short:             "Delete a job that does not run, with its versions, state and checkpoints",
+		Short:             "Delete a stopped job with its versions, state and checkpoints",
 		Example:           "  weir stop ad-billing && weir delete ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,

@@ -43,10 +43,13 @@ func (s *shell) deploy() *cobra.Command {
 	var options jobmanager.DeployOptions
 	cmd := &cobra.Command{
 		Use:   "deploy [PATH]",
-		Short: "Build, check and deploy a job, or its next version",
-		Long: `Deploys what PATH holds: a folder with a module.yaml or a main.go (the current one by default), a module.yaml, or a
-lone .wasm file. Source is built, modules are uploaded once, and everything is checked before anything changes. A job that
-runs switches to the new version at a checkpoint; its state is kept.`,
+		Short: "Build and deploy a job, or upgrade it",
+		Long: `PATH is a module.yaml, a .wasm file, or a folder with a module.yaml, module.yml or main.go (default:
+the current folder). A .wasm file is not rebuilt, and uses the module.yaml next to it if that lists
+the file.
+
+The job is validated before anything changes. A running job switches to the new version at a
+checkpoint and keeps its state.`,
 		Example: `  weir deploy
   weir deploy counter.wasm --dry-run
   weir deploy --savepoint before-the-sale`,
@@ -55,7 +58,7 @@ runs switches to the new version at a checkpoint; its state is kept.`,
 			path := s.dir
 			switch {
 			case len(args) == 1 && file != "":
-				return misused("PATH and --file both say what to deploy")
+				return misused("pass either PATH or --file, not both")
 			case len(args) == 1:
 				path = s.path(args[0])
 			case file != "":
@@ -96,10 +99,10 @@ runs switches to the new version at a checkpoint; its state is kept.`,
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the module.yaml to deploy, instead of PATH")
 	cmd.Flags().BoolVar(&noConfig, "no-config", false, "deploy a .wasm file without the module.yaml next to it")
-	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check everything and change nothing")
-	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint that a new job starts from")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "validate the job without deploying it")
+	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint to start a new job from")
 	cmd.Flags().BoolVar(&options.AllowNonRestoredState, "allow-non-restored-state", false,
-		"start although the job lacks functions or ingresses that the savepoint has")
+		"start even if the savepoint has functions or ingresses that the job lacks")
 	return cmd
 }
 
@@ -226,7 +229,7 @@ func deployedRows(t *table, d *deployed) {
 	case d.DryRun:
 		t.row("dry run", fmt.Sprintf("%s would become version %d; nothing was changed", d.Job, d.Version))
 	case d.Unchanged:
-		t.row("unchanged", fmt.Sprintf("%s version %d runs already", d.Job, d.Version))
+		t.row("unchanged", fmt.Sprintf("%s version %d is already deployed", d.Job, d.Version))
 	case d.Waiting != "":
 		t.row("deployed", runningText(&d.DeployedView))
 		t.row("waiting", d.Waiting)
@@ -258,7 +261,7 @@ func (d *deployed) changes() (rows [][2]string) {
 		for ; len(rest) > 0 && rest[0].Function == function; rest = rest[1:] {
 			names = append(names, rest[0].State)
 		}
-		rows = append(rows, [2]string{"dropped", fmt.Sprintf("state of %s: %s; out of reach until a version declares it again", function, strings.Join(names, ", "))})
+		rows = append(rows, [2]string{"dropped", fmt.Sprintf("state of %s: %s; inaccessible until a version declares it again", function, strings.Join(names, ", "))})
 	}
 	return rows
 }
@@ -267,7 +270,7 @@ func (d *deployed) changes() (rows [][2]string) {
 func (d *deployed) tasksText() string {
 	asked := ""
 	if d.job != nil && d.job.Parallelism > 0 {
-		asked = ", as " + documentName + " says"
+		asked = ", set in " + documentName
 	}
 	return fmt.Sprintf("%d%s (was %d)", d.Tasks, asked, d.TasksBefore)
 }

@@ -23,13 +23,13 @@ const brokerFolder = "kafka"
 // dev runs everything in one process, and deploys the function in a folder whenever its source changes.
 func (s *shell) dev() *cobra.Command {
 	var file string
-	flags := configFlags(".weir", "127.0.0.1:9092", "where the embedded broker listens")
+	flags := configFlags(".weir", "127.0.0.1:9092", "listen address of the embedded broker")
 	cmd := &cobra.Command{
 		Use:   "dev [FOLDER]",
-		Short: "Run everything in one process, and reload the function in FOLDER when it is saved",
-		Long: `Runs the server together with a broker that any Kafka client can use, builds and deploys the function in FOLDER (the
-current one by default), and does so again whenever its source changes: state is kept. What it keeps is in .weir: it goes
-on from there when it is started again. It is not for production.`,
+		Short: "Run a local server and broker, and redeploy on every save",
+		Long: `Runs the server and an embedded Kafka broker in one process. Builds and deploys FOLDER (default: the
+current folder), and redeploys it whenever a file changes. State is stored in .weir and survives
+reloads and restarts. Not for production.`,
 		Example: `  weir new counter && cd counter && weir dev
   weir dev ./counter --listen 127.0.0.1:9999`,
 		Args: arguments(0, 1),
@@ -64,7 +64,7 @@ func (s *shell) runDev(ctx context.Context, folder string, set *settings) (err e
 	}
 	log := set.logger(s.err)
 	for _, name := range set.ignored {
-		log.Warn("environment variable is not known", "name", name)
+		log.Warn("ignoring unknown environment variable", "name", name)
 	}
 	held, err := lock(set.Data)
 	if err != nil {
@@ -228,7 +228,7 @@ func (d *developer) tellRestored(ctx context.Context) error {
 
 // restoredText says what a checkpoint held. How many records come after it is not known until they are read again.
 func restoredText(job string, r *jobmanager.RestoredView) string {
-	return fmt.Sprintf("job %s from checkpoint %s in %s: %s and %s under way; records after it are read again",
+	return fmt.Sprintf("job %s from checkpoint %s in %s: %s, %s in flight; later records are read again",
 		job, count(r.Checkpoint), millis(r.Millis), plural(r.Keys, "value"), plural(r.Messages, "message"))
 }
 
@@ -280,7 +280,7 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 		d.line(change[0], change[1])
 	}
 	if before != "" {
-		d.line("beside", fmt.Sprintf("job %s, which has kept its state and runs on: weir stop %[1]s && weir delete %[1]s removes both", before))
+		d.line("note", fmt.Sprintf("job %s is still running; to remove it and its state: weir stop %[1]s && weir delete %[1]s", before))
 	}
 	d.tellRest(&done)
 	return nil
@@ -306,9 +306,9 @@ func (d *developer) renamed(p *plan, err error) error {
 		!strings.Contains(problem.Detail, "job "+d.job+" ") {
 		return err
 	}
-	return failed(fmt.Sprintf("the job of this folder was deployed as %s, and %s is another job with the same functions", d.job, p.job.Name),
-		"name it "+d.job+" again to keep its state",
-		"or give that up: weir stop "+d.job+" && weir delete "+d.job+", then save again")
+	return failed(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.job.Name),
+		"change the name back to "+d.job+" to keep its state",
+		"or discard the state with weir stop "+d.job+" && weir delete "+d.job+", then save again")
 }
 
 func (d *developer) tellReload(done *deployed, took time.Duration) {

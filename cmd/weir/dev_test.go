@@ -190,9 +190,9 @@ func TestDevStartsNothingWhereNothingIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for folder, want := range map[string]string{
-		"nowhere":   "error: there is no nowhere\n",
-		"notes.txt": "error: notes.txt is no folder\n",
-		"empty":     "holds neither module.yaml nor main.go\n",
+		"nowhere":   "error: nowhere does not exist\n",
+		"notes.txt": "error: notes.txt is not a folder\n",
+		"empty":     "contains neither module.yaml nor main.go\n",
 	} {
 		var stderr bytes.Buffer
 		s := shellIn(dir, nil)
@@ -208,7 +208,7 @@ func TestDevStartsNothingWhereNothingIs(t *testing.T) {
 
 func TestDevTellsWhatACheckpointHeldAndGuessesNothing(t *testing.T) {
 	got := restoredText("rp", &jobmanager.RestoredView{Checkpoint: 3, Millis: 108, Keys: 2})
-	if want := "job rp from checkpoint 3 in 108 ms: 2 values and 0 messages under way; records after it are read again"; got != want {
+	if want := "job rp from checkpoint 3 in 108 ms: 2 values, 0 messages in flight; later records are read again"; got != want {
 		t.Errorf("got %q", got)
 	}
 }
@@ -238,12 +238,12 @@ func TestADeploymentSaysWhatItChangesBesideTheCode(t *testing.T) {
 	}{
 		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 4}, job: &functions.Job{Parallelism: 4}}, ""},
 		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 1, TasksBefore: 4}, job: &functions.Job{Parallelism: 1}},
-			"tasks    1, as module.yaml says (was 4)\n"},
+			"tasks    1, set in module.yaml (was 4)\n"},
 		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Tasks: 4, TasksBefore: 1}}, "tasks    4 (was 1)\n"}, // weir scale
 		{deployed{DeployedView: jobmanager.DeployedView{Job: "ads", Version: 1, Dropped: []functions.StateKey{
 			{Function: budget, State: "left"}, {Function: budget, State: "spent"}, {Function: click, State: "seen"},
-		}}}, "dropped  state of ads/budget: left, spent; out of reach until a version declares it again\n" +
-			"dropped  state of ads/click: seen; out of reach until a version declares it again\n"},
+		}}}, "dropped  state of ads/budget: left, spent; inaccessible until a version declares it again\n" +
+			"dropped  state of ads/click: seen; inaccessible until a version declares it again\n"},
 	} {
 		var out bytes.Buffer
 		s := &shell{out: &out, output: "table"}
@@ -266,7 +266,7 @@ func TestDevSaysThatStateIsKeptOnlyWhereItIs(t *testing.T) {
 		want    string
 	}{
 		{nil, "  reloaded  example/total in 5 ms, state kept\n"},
-		{[]functions.StateKey{count}, "  reloaded  example/total in 5 ms\n  dropped   state of example/counter: count; out of reach until a version declares it again\n"},
+		{[]functions.StateKey{count}, "  reloaded  example/total in 5 ms\n  dropped   state of example/counter: count; inaccessible until a version declares it again\n"},
 	} {
 		var out bytes.Buffer
 		d := &developer{shell: &shell{out: &out}}
@@ -285,7 +285,7 @@ func TestDevSaysThatARenamedJobIsAnotherOne(t *testing.T) {
 	dev.until(t, `^  deployed  job counter: `)
 	write(t, dir, "module.yaml", strings.Replace(devDocument, "name: counter", "name: tally", 1))
 	dev.until(t, `^  deployed  job tally: `)
-	dev.until(t, `^  beside +job counter, which has kept its state and runs on: weir stop counter && weir delete counter removes both$`)
+	dev.until(t, `^  note +job counter is still running; to remove it and its state: weir stop counter && weir delete counter$`)
 	write(t, dir, "source.txt", "\x00asm counter 2")
 	dev.until(t, `^  reloaded  example/counter in .*, state kept$`)
 	if code := dev.end(); code != exitDone {
@@ -296,7 +296,7 @@ func TestDevSaysThatARenamedJobIsAnotherOne(t *testing.T) {
 func TestARenamedJobIsToldFromAnotherOne(t *testing.T) {
 	taken := &router.Problem{Status: http.StatusConflict, Type: "function-taken", Detail: "function example/counter belongs to job old of namespace default"}
 	p := &plan{job: &functions.Job{Name: "new"}}
-	if got := (&developer{job: "old"}).renamed(p, taken).Error(); !strings.Contains(got, "was deployed as old") {
+	if got := (&developer{job: "old"}).renamed(p, taken).Error(); !strings.Contains(got, "was deployed as job old") {
 		t.Errorf("got %q", got)
 	}
 	for _, job := range []string{"", "new", "other"} {

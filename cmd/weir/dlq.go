@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -13,8 +14,8 @@ import (
 )
 
 func (s *shell) dlq() *cobra.Command {
-	return s.group("dlq", "Look at messages that failed for good, and send them again",
-		"A message that failed as often as its retry policy allows goes to the job's dead-letter topic.",
+	return s.group("dlq", "List and redrive dead letters",
+		"A message that exhausts its retries goes to the job's dead-letter topic.",
 		"  weir dlq list ad-billing", s.dlqList(), s.dlqRedrive())
 }
 
@@ -50,13 +51,13 @@ func (s *shell) dlqList() *cobra.Command {
 					if function == "" {
 						function = "(none)" // it is not redriven
 					}
-					t.row(clock(l.Time), l.ID, function, recordtext.FormatKey(l.Key), l.Source,
+					t.row(clock(l.Time), l.ID, function, recordtext.FormatKey(cmp.Or(string(l.KeyBytes), l.Key)), l.Source,
 						l.Attempts, redriven(l), l.Cause, l.Where)
 				}
 			})
 		}),
 	}
-	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "the latest so many, at most 1000")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of recent dead letters to list, at most 1000")
 	return cmd
 }
 
@@ -68,7 +69,7 @@ func redriven(l *jobmanager.DeadLetterView) string {
 	case r == nil || r.Times == 0:
 		return "-"
 	case r.Through:
-		return fmt.Sprintf("%d, came through", r.Times)
+		return fmt.Sprintf("%d, succeeded", r.Times)
 	default:
 		return fmt.Sprintf("%d, failed again", r.Times)
 	}
@@ -78,14 +79,14 @@ func (s *shell) dlqRedrive() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "redrive JOB [ID...]",
-		Short: "Send dead letters again to where they failed",
+		Short: "Send dead letters to their functions again",
 		Example: `  weir dlq redrive ad-billing 'billing-dead[0]@17'
   weir dlq redrive ad-billing --all`,
 		Args:              arguments(1, -1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 1) {
-				return misused("name the dead letters to redrive, or say --all")
+				return misused("pass either the IDs of dead letters or --all")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -100,9 +101,9 @@ func (s *shell) dlqRedrive() *cobra.Command {
 				return err
 			}
 			err = s.show(done, func(t *table) {
-				t.row("redriven", fmt.Sprintf("%s, %d had been before", plural(done.Redriven, "message"), done.Skipped))
+				t.row("redriven", fmt.Sprintf("%s, %d already redriven", plural(done.Redriven, "message"), done.Skipped))
 				if done.Unfit > 0 {
-					t.row("left", plural(done.Unfit, "letter")+" without a function: look at the record with weir consume, and produce what is right")
+					t.row("skipped", plural(done.Unfit, "dead letter")+" without a function; inspect the record with weir consume and produce a corrected one")
 				}
 			})
 			if err == nil && done.Failed > 0 {

@@ -25,11 +25,11 @@ const (
 
 // addEtcdFlags declares the flags of etcdAccess.
 func addEtcdFlags(flags *pflag.FlagSet) {
-	flags.String(keyEtcdCA, "", "PEM file of the authorities that etcd's certificates come from; those of the system by default")
+	flags.String(keyEtcdCA, "", "PEM file of trusted CAs for etcd (default: the system's)")
 	flags.String(keyEtcdCert, "", "PEM file of the client certificate for etcd")
-	flags.String(keyEtcdKey, "", "PEM file of that certificate's key, not encrypted")
-	flags.String(keyEtcdUsername, "", "user of etcd, best as ${env:NAME} or ${file:PATH}; sent over TLS only")
-	flags.String(keyEtcdPassword, "", "password of that user as ${env:NAME} or ${file:PATH}")
+	flags.String(keyEtcdKey, "", "PEM file of the certificate's unencrypted private key")
+	flags.String(keyEtcdUsername, "", "etcd user name; enables TLS")
+	flags.String(keyEtcdPassword, "", "password, as ${env:NAME} or ${file:PATH}")
 }
 
 func etcdAccessOf(value func(key string) string) etcdAccess {
@@ -40,7 +40,7 @@ func etcdAccessOf(value func(key string) string) etcdAccess {
 func (a *etcdAccess) check(chosen bool) error {
 	switch {
 	case *a != etcdAccess{} && !chosen:
-		return failed("configuration: there are settings of etcd, but "+keyHA+" names none", "set "+keyHA+" to "+haEtcd+"host:port, or remove etcd-...")
+		return failed("configuration: etcd-* is set, but "+keyHA+" does not use etcd", "set "+keyHA+" to "+haEtcd+"host:port, or remove the etcd-* settings")
 	case (a.cert == "") != (a.key == ""):
 		return failed("configuration: one of "+keyEtcdCert+" and "+keyEtcdKey+" is missing", "set both, or neither")
 	case (a.username == "") != (a.password == ""):

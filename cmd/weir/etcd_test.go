@@ -24,7 +24,7 @@ func TestSettingsOfEtcdThatCannotWorkAreRefused(t *testing.T) {
 	}{
 		"no member":             {[]string{"--high-availability=etcd://"}, `high-availability is "etcd://"`},
 		"a member without port": {[]string{"--high-availability=etcd://a:2379,b"}, `high-availability is "etcd://a:2379,b"`},
-		"nothing to reach":      {[]string{"--high-availability=kafka", "--etcd-ca=ca.pem"}, "there are settings of etcd, but high-availability names none"},
+		"nothing to reach":      {[]string{"--high-availability=kafka", "--etcd-ca=ca.pem"}, "etcd-* is set, but high-availability does not use etcd"},
 		"half a certificate":    {[]string{etcd, "--etcd-cert=c.pem"}, "one of etcd-cert and etcd-key is missing"},
 		"half an identity":      {[]string{etcd, "--etcd-username=weir"}, "one of etcd-username and etcd-password is missing"},
 		"a password in clear":   {[]string{etcd, "--etcd-username=weir", "--etcd-password=hunter2"}, "etcd-password stands in clear"},

@@ -17,9 +17,9 @@ func (s *shell) events() *cobra.Command {
 	var after uint64
 	cmd := &cobra.Command{
 		Use:   "events JOB",
-		Short: "Print what has happened to a job",
-		Long: `Each change of a job's state, each attempt with its end, deployments, savepoints and takeovers, with their causes and with what
-has become of tasks. They outlive the server: docs/events.md#kinds lists them.`,
+		Short: "Print the event history of a job",
+		Long: `Prints state changes, attempts, deployments, savepoints and leader changes, with their causes.
+Events survive server restarts. See docs/monitoring.md#event-kinds.`,
 		Example: `  weir events ad-billing
   weir events ad-billing --after 40 --follow -o json`,
 		Args:              arguments(1, 1),
@@ -44,8 +44,8 @@ has become of tasks. They outlive the server: docs/events.md#kinds lists them.`,
 			})(cmd, args)
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with events as they happen")
-	cmd.Flags().Uint64Var(&after, "after", 0, "only events behind the one with this number")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events")
+	cmd.Flags().Uint64Var(&after, "after", 0, "print only events after this event number")
 	return cmd
 }
 

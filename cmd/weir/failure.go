@@ -75,7 +75,7 @@ func failures(err error) []*failure {
 	case errors.As(err, &connection):
 		return []*failure{{code: exitFailed, what: connection.Error(), todo: []string{remedy(connection.Misfit)}}}
 	case errors.Is(err, context.DeadlineExceeded):
-		return []*failure{{code: exitTimeout, what: "timed out", todo: []string{"--timeout sets how long a command may take"}}}
+		return []*failure{{code: exitTimeout, what: "timed out", todo: []string{"use --timeout to wait longer"}}}
 	case errors.Is(err, context.Canceled):
 		return []*failure{{code: exitFailed, what: "interrupted"}}
 	}

@@ -68,13 +68,13 @@ const (
 // fleetFlags declares the flags of fleetSettings.
 func fleetFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
-	flags.String(keyDriver, "", "what starts and stops TaskManagers as demand is: process, on this host, or exec, by commands; by default nothing does")
-	flags.String(keyTaskManagers, "", "how many the driver starts, as LEAST..MOST; by default "+defaultTaskManagers)
-	flags.Duration(keyIdle, time.Minute, "how long one of them is without tasks before it is stopped")
-	flags.Int(keySpareSlots, 0, "so many slots are kept free for jobs to come, as far as the driver may start TaskManagers")
-	flags.String(keyStartCommand, "", "of the driver exec: command that starts the TaskManager {name} with {slots} slots, run without a shell")
-	flags.String(keyStopCommand, "", "of the driver exec: command that stops the TaskManager {name}")
-	flags.String(keyJobManager, "", "of the driver process: addresses of all JobManagers, comma separated, where there are several")
+	flags.String(keyDriver, "", "autoscale TaskManagers: process (on this host) or exec (with commands)")
+	flags.String(keyTaskManagers, "", "number of TaskManagers that the driver runs, as MIN..MAX (default: "+defaultTaskManagers+")")
+	flags.Duration(keyIdle, time.Minute, "idle time after which the driver stops a TaskManager")
+	flags.Int(keySpareSlots, 0, "number of free slots that the driver keeps ready")
+	flags.String(keyStartCommand, "", "exec driver: command that starts TaskManager {name} with {slots} slots; runs without a shell")
+	flags.String(keyStopCommand, "", "exec driver: command that stops TaskManager {name}")
+	flags.String(keyJobManager, "", "process driver: comma-separated RPC addresses of all JobManagers")
 	return flags
 }
 
@@ -85,26 +85,26 @@ func fleetOf(value func(key string) string, elsewhere bool) (fleetSettings, erro
 	}
 	var err error
 	if f.idle, err = time.ParseDuration(value(keyIdle)); err != nil || f.idle <= 0 {
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want a time, such as 30s or 5m", keyIdle, value(keyIdle)))
+		return f, failed(fmt.Sprintf("configuration: %s is %q; want a duration, such as 30s or 5m", keyIdle, value(keyIdle)))
 	}
 	if f.spare, err = strconv.Atoi(value(keySpareSlots)); err != nil || f.spare < 0 {
 		return f, failed(fmt.Sprintf("configuration: %s is %q; want 0 or more", keySpareSlots, value(keySpareSlots)))
 	}
 	switch {
 	case f.driver == "" && (f.count+f.start+f.stop != "" || f.spare > 0):
-		return f, failed("configuration: "+keyDriver+" is missing, and there are settings of one", "write "+driverProcess+" or "+driverExec)
+		return f, failed("configuration: "+keyDriver+" is missing, but autoscaling settings are present", "set it to "+driverProcess+" or "+driverExec)
 	case f.driver == "":
 		return f, nil
 	case f.driver != driverProcess && f.driver != driverExec:
 		return f, failed(fmt.Sprintf("configuration: %s is %q; want %s or %s", keyDriver, f.driver, driverProcess, driverExec))
 	case f.driver == driverProcess && f.start+f.stop != "":
-		return f, failed("configuration: "+keyStartCommand+" and "+keyStopCommand+" are of the driver "+driverExec, "remove them, or use that one")
+		return f, failed("configuration: "+keyStartCommand+" and "+keyStopCommand+" require the exec driver", "remove them, or set --driver exec")
 	case f.driver == driverProcess && f.jobManagers == "" && elsewhere:
-		return f, failed("configuration: "+keyJobManager+" is missing: TaskManagers that this process starts look for all of them", "name the --"+keyRPC+" of all, comma separated")
+		return f, failed("configuration: "+keyJobManager+" is missing; new TaskManagers need it to find the leader", "list the --"+keyRPC+" addresses of all JobManagers, separated by commas")
 	}
 	if f.driver == driverExec {
 		if _, err := command.New(command.Config{Start: f.start, Stop: f.stop}); err != nil {
-			return f, failed("configuration: "+err.Error(), "write --"+keyStartCommand+" and --"+keyStopCommand+", such as 'systemctl start weir@{name}'")
+			return f, failed("configuration: "+err.Error(), "set --"+keyStartCommand+" and --"+keyStopCommand+", for example 'systemctl start weir@{name}'")
 		}
 	}
 	if f.count == "" {
@@ -115,10 +115,10 @@ func fleetOf(value func(key string) string, elsewhere bool) (fleetSettings, erro
 	f.min, errLeast = strconv.Atoi(least)
 	f.max, errMost = strconv.Atoi(most)
 	if !ok || errLeast != nil || errMost != nil || f.min < 0 || f.max < max(f.min, 1) || f.max > maxTaskManagers {
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want LEAST..MOST, such as 0..8, and at most %d", keyTaskManagers, f.count, maxTaskManagers))
+		return f, failed(fmt.Sprintf("configuration: %s is %q; want MIN..MAX, such as 0..8, with MAX at most %d", keyTaskManagers, f.count, maxTaskManagers))
 	}
 	if slots, err := strconv.Atoi(value("slots")); err == nil && f.spare > f.max*slots {
-		return f, failed(fmt.Sprintf("configuration: %s is %d, and %d TaskManagers of %d slots are started at most", keySpareSlots, f.spare, f.max, slots),
+		return f, failed(fmt.Sprintf("configuration: %s is %d, but the limit is %d TaskManagers with %d slots each", keySpareSlots, f.spare, f.max, slots),
 			"lower it, or raise --"+keyTaskManagers+" or --slots")
 	}
 	return f, nil
@@ -155,7 +155,7 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 		}
 		self, err := os.Executable()
 		if err != nil {
-			return fleet, fmt.Errorf("find the program of TaskManagers: %w", err)
+			return fleet, fmt.Errorf("find the weir executable: %w", err)
 		}
 		fleet.Name += "-" + host                         // JobManagers of other hosts have processes of their own
 		fleet.Resources = w.Config.member.offered(f.max) // each by itself would offer all of the host

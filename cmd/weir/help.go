@@ -16,11 +16,8 @@ import (
 func (s *shell) help() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND... | PAGE [HEADING]]",
-		Short: "Show a command, or a page of the documentation",
-		Long: `Shows a command, or a page of the documentation as it was when this binary was built: the whole page, or one heading
-of it. What an error names can be given as it stands, such as docs/errors.md#job-at-rest.
-
-Pages: ` + strings.Join(pages(), ", "),
+		Short: "Show help for a command, or a page of the manual",
+		Long:  "Shows help for a command, or a page or section of the built-in manual. It also accepts the links\nin error messages.\n\nPages: " + strings.Join(pages(), ", "),
 		Example: `  weir help errors job-at-rest
   weir help docs/operations.md#backups
   weir help deploy`,
@@ -60,21 +57,22 @@ func section(args []string) (string, error) {
 		heading = strings.Join(args[1:], " ")
 	}
 	name = strings.TrimSuffix(strings.TrimPrefix(name, "docs/"), ".md")
+	name, heading = currentTopic(name, anchor(heading))
 	page, err := fs.ReadFile(docs.Pages, name+".md")
 	if err != nil {
 		return "", &failure{
-			code: exitUsage, what: fmt.Sprintf("there is no command and no page %q", args[0]),
-			todo: []string{"weir --help lists the commands, weir help --help the pages"},
+			code: exitUsage, what: fmt.Sprintf("unknown command or page %q", args[0]),
+			todo: []string{"weir --help lists the commands, and weir help index lists the pages"},
 		}
 	}
 	if heading == "" {
 		return string(page), nil
 	}
-	found := below(string(page), anchor(heading))
+	found := below(string(page), heading)
 	if found == "" {
 		return "", &failure{
 			code: exitUsage, what: fmt.Sprintf("page %s has no heading %q", name, heading),
-			todo: []string{"weir help " + name + " prints all of it"},
+			todo: []string{"weir help " + name + ".md prints the whole page"},
 		}
 	}
 	return found, nil

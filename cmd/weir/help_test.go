@@ -17,7 +17,7 @@ var pageLink = regexp.MustCompile(`docs/[a-z-]+\.md#[a-z0-9-]+`)
 func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 	named := map[string]bool{}
 	root := filepath.Join("..", "..")
-	for _, dir := range []string{"cmd", "deploy", "functions", "router", "runtime"} {
+	for _, dir := range []string{"cmd", "deploy", "functions", "internal/modulecache", "router", "runtime"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -49,6 +49,15 @@ func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 		first, _, _ := strings.Cut(out, "\n")
 		if code != exitDone || anchor(strings.TrimLeft(first, "#")) != heading || strings.Count(out, "\n") < 2 {
 			t.Errorf("weir help %s: exit %d, %q, %s", link, code, out, stderr)
+		}
+	}
+}
+
+func TestMovedHelpTopicsStillResolve(t *testing.T) {
+	for old, current := range movedTopics {
+		got, err := section([]string{old})
+		if want, _ := section([]string{current}); err != nil || got != want {
+			t.Errorf("weir help %s does not print %s: %v", old, current, err)
 		}
 	}
 }

@@ -75,6 +75,8 @@ func TestBinaryKeysCanBePassedBack(t *testing.T) {
 	s := newStage(t)
 	s.controller.States["example/counter/"+key] = []jobmanager.StateValue{{Name: "n", Type: "int64", Present: true, Value: 201}}
 	s.expect(t, "weir deploy", "running")
+	s.controller.DeadLetter[0].Key, s.controller.DeadLetter[0].KeyBytes = key, []byte(key)
+	s.expect(t, "weir dlq list ads", printed)
 	for _, arg := range []string{printed, "AAAAyQ== --key-encoding base64", "000000c9 --key-encoding hex"} {
 		s.expect(t, "weir invoke example/counter "+arg, "/in/example/counter/%00%00%00%C9")
 		s.expect(t, "weir state get example/counter "+arg, "n  int64  201")

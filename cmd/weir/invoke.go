@@ -40,9 +40,10 @@ func (s *shell) invoke() *cobra.Command {
 	var in invocation
 	cmd := &cobra.Command{
 		Use:   "invoke NAMESPACE/FUNCTION KEY [BODY]",
-		Short: "Call a function and print its reply, after commit",
-		Long: `Calls a function over HTTP. The reply comes after the commit of the call's effects. A BODY of - is read from standard input.
-While the job starts or recovers the call waits, for at most --timeout.`,
+		Short: "Call a function and print its reply",
+		Long: `Calls a function over HTTP, and prints the reply after the call's effects are committed. A BODY of -
+is read from standard input. If the job is starting or recovering, the command retries until
+--timeout.`,
 		Example: `  weir invoke example/counter ann 3
   echo '{"add":2}' | weir invoke example/counter ann -`,
 		Args:              arguments(2, 3),
@@ -75,10 +76,10 @@ While the job starts or recovers the call waits, for at most --timeout.`,
 			return s.showReply(got, in.verbose)
 		},
 	}
-	cmd.Flags().StringVar(&in.tenant, "tenant", "", "namespace of the job, when it is not default")
-	cmd.Flags().StringVar(&in.idempotency, "idempotency-key", "", "the same key runs the call once, however often it is sent")
-	cmd.Flags().BoolVar(&in.async, "async", false, "do not wait for the reply, only until the call cannot be lost")
-	cmd.Flags().BoolVarP(&in.verbose, "verbose", "v", false, "tell the epoch that committed the call, and the fuel that it spent")
+	cmd.Flags().StringVar(&in.tenant, "tenant", "", "namespace of the job, if it is not the default one")
+	cmd.Flags().StringVar(&in.idempotency, "idempotency-key", "", "run calls with the same idempotency key only once")
+	cmd.Flags().BoolVar(&in.async, "async", false, "return when the call is durable, without waiting for the reply")
+	cmd.Flags().BoolVarP(&in.verbose, "verbose", "v", false, "also print the commit epoch and the fuel used")
 	acceptKeys(cmd)
 	return cmd
 }
@@ -95,7 +96,7 @@ func (s *shell) showReply(got reply, verbose bool) error {
 		got.Body += "\n"
 	}
 	if _, err := io.WriteString(s.out, got.Body); err != nil {
-		return fmt.Errorf("write answer: %w", err)
+		return fmt.Errorf("write output: %w", err)
 	}
 	return nil
 }

@@ -18,8 +18,8 @@ func (s *shell) jobs() *cobra.Command {
 	return &cobra.Command{
 		Use:   "jobs [JOB]",
 		Short: "List jobs, or describe one",
-		Long: "Lists jobs, or describes one. DLQ is how many dead letters the running attempt has written: weir dlq list JOB shows them, and those\n" +
-			"of attempts before.",
+		Long: `Lists jobs, or describes one. A job that makes no progress is marked as stalled, with the cause. DLQ
+counts the dead letters of the current attempt; weir dlq list also shows earlier ones.`,
 		Example: `  weir jobs
   weir jobs ad-billing -o json`,
 		Args:              arguments(0, 1),
@@ -89,7 +89,7 @@ func jobRows(t *table, d *jobDescription) {
 		t.row("state", fmt.Sprintf("%s since %s: %s", d.State, clock(d.Since), d.Cause))
 	}
 	if d.Waiting != "" {
-		t.row("waits for", d.Waiting)
+		t.row("waiting for", d.Waiting)
 	}
 	if d.Stalled != "" && d.Stalled != d.Waiting {
 		t.row("stalled", d.Stalled)
@@ -98,7 +98,7 @@ func jobRows(t *table, d *jobDescription) {
 		t.row("delayed by", delay)
 	}
 	if len(d.Held) > 0 {
-		t.row("held back by", fmt.Sprintf("the quota of namespace %s: %s", d.Namespace, strings.Join(d.Held, ", ")))
+		t.row("throttled by", fmt.Sprintf("the quota of namespace %s: %s", d.Namespace, strings.Join(d.Held, ", ")))
 	}
 	if d.Error != "" {
 		t.row("last error", d.Error)
@@ -111,7 +111,7 @@ func jobRows(t *table, d *jobDescription) {
 	}
 	t.row("tasks", fmt.Sprintf("%d of %d", d.Tasks, d.Parallelism))
 	taskRows(t, d.TaskStates)
-	t.row("values", fmt.Sprintf("%s, %s: one per key and state, and one per Idempotency-Key of the last day", count(d.Keys), size(d.StateBytes)))
+	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), count(d.Lag), count(d.DeadLetters)))
 	for _, next := range d.Schedules {
@@ -170,7 +170,7 @@ func (s *shell) change(verb, short, long, done string) *cobra.Command {
 // changeBy is change with a query behind the verb.
 func (s *shell) changeBy(verb, short, long, done string, query func() string) *cobra.Command {
 	return &cobra.Command{
-		Use: verb + " JOB", Short: short, Long: long,
+		Use: verb + " JOB", Short: short, Long: strings.TrimSpace(short + ".\n\n" + long),
 		Example:           "  weir " + verb + " ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
@@ -226,11 +226,11 @@ func arrived(verb string, job *jobmanager.JobView) error {
 		if wanted == jobmanager.Running && job.State == jobmanager.Finished { // its ingresses had an end
 			return nil
 		}
-		what := fmt.Sprintf("%s is %s, and not %s", job.Name, job.State, wanted)
+		what := fmt.Sprintf("%s is %s, not %s", job.Name, job.State, wanted)
 		if job.Error != "" {
 			what += ": " + job.Error
 		}
-		return failed(what, "weir jobs "+job.Name+" shows what has happened", "see "+see(restDocs))
+		return failed(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
 	}
 	if wanted == jobmanager.Running && job.Waiting != "" {
 		return nil // it goes on by itself, and is told
@@ -240,16 +240,16 @@ func arrived(verb string, job *jobmanager.JobView) error {
 
 // pending is a change that was asked for and not seen done. A server that has taken it goes on with it: the wish is stored.
 func pending(verb string, job *jobmanager.JobView) error {
-	what := fmt.Sprintf("%s has not come to %s yet; it is still pending, and may take effect later", job.Name, verb)
+	what := fmt.Sprintf("job %s: %s is still pending and may take effect later", job.Name, verb)
 	if job.State == "" || passing(job.State) { // it was waited for
 		what = "timed out: " + what
 	}
 	if job.Error != "" {
-		what += "; its last attempt has failed: " + job.Error
+		what += "; the last attempt failed: " + job.Error
 	}
 	return &failure{
 		code: exitTimeout, what: what,
-		todo: []string{"weir jobs " + job.Name + " shows whether it has, and what the job waits for", "--timeout sets how long a command may take"},
+		todo: []string{"weir jobs " + job.Name + " shows its current state", "use --timeout to wait longer"},
 	}
 }
 
@@ -328,11 +328,11 @@ func jobOf(ctx context.Context, api *client, named string, function functions.Ty
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return "", failed(fmt.Sprintf("%d jobs run function type %s: %s", len(found), function, strings.Join(found, ", ")), "name one with --job")
+		return "", failed(fmt.Sprintf("%d jobs run function type %s: %s", len(found), function, strings.Join(found, ", ")), "select one with --job")
 	}
 	f := &failure{code: exitFailed, what: fmt.Sprintf("no job runs function type %s", function)}
 	if len(known) > 0 {
-		f.todo = append(f.todo, "jobs run "+strings.Join(known, ", "))
+		f.todo = append(f.todo, "deployed function types: "+strings.Join(known, ", "))
 	}
 	return "", f
 }

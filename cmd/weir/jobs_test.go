@@ -61,7 +61,7 @@ state       failed
 last error  manifest jobs/ab12/manifest-6: damaged
 see         docs/errors.md#why-a-job-does-not-run: weir help errors why-a-job-does-not-run
 tasks       0 of 1
-values      120, 2.1 kB: one per key and state, and one per Idempotency-Key of the last day
+values      120, 2.1 kB (state values and stored idempotent responses)
 checkpoint  6 at 2026-11-21 07:14:03
 messages    0 in, 0 out, lag 0, 0 dead letters
 `
@@ -81,15 +81,15 @@ func TestAVerbSucceedsOnlyWhenTheJobIsWhereItLeadsTo(t *testing.T) {
 		code    int
 		says    string
 	}{
-		{"stop", jobmanager.Running, exitTimeout, "ads has not come to stop yet"},
-		{"stop", jobmanager.Suspended, exitFailed, "ads is suspended, and not finished"},
-		{"pause", jobmanager.Running, exitTimeout, "ads has not come to pause yet"},
-		{"pause", jobmanager.Failed, exitFailed, "ads is failed, and not suspended"},
-		{"cancel", jobmanager.Cancelling, exitTimeout, "ads has not come to cancel yet"},
-		{"resume", jobmanager.Failed, exitFailed, "ads is failed, and not running"},
+		{"stop", jobmanager.Running, exitTimeout, "job ads: stop is still pending"},
+		{"stop", jobmanager.Suspended, exitFailed, "ads is suspended, not finished"},
+		{"pause", jobmanager.Running, exitTimeout, "job ads: pause is still pending"},
+		{"pause", jobmanager.Failed, exitFailed, "ads is failed, not suspended"},
+		{"cancel", jobmanager.Cancelling, exitTimeout, "job ads: cancel is still pending"},
+		{"resume", jobmanager.Failed, exitFailed, "ads is failed, not running"},
 		{"resume", jobmanager.Finished, exitDone, ""},
-		{"restart", jobmanager.Failed, exitFailed, "ads is failed, and not running"},
-		{"scale", "", exitFailed, "ads is failed, and not running"}, // of what restart has left
+		{"restart", jobmanager.Failed, exitFailed, "ads is failed, not running"},
+		{"scale", "", exitFailed, "ads is failed, not running"}, // of what restart has left
 	} {
 		args := []string{"weir", c.verb, "ads"}
 		if c.verb == "scale" {

@@ -19,7 +19,7 @@ import (
 // brokerFlags adds --kafka, and how it is reached, to a command that speaks to a broker.
 func (s *shell) brokerFlags(cmd *cobra.Command) *cobra.Command {
 	fallback, _ := s.lookup("WEIR_KAFKA")
-	cmd.Flags().String("kafka", fallback, "broker, host:port; the server's by default (environment: WEIR_KAFKA)")
+	cmd.Flags().String("kafka", fallback, "bootstrap brokers, as host:port (default: WEIR_KAFKA, or else the server's)")
 	cmd.Flags().AddFlagSet(accessFlags())
 	return cmd
 }
@@ -55,7 +55,7 @@ func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Clie
 			return nil, err
 		}
 		if address = release.Kafka; address == "" {
-			return nil, failed("the server has no broker of its own", "name one with --kafka host:port")
+			return nil, failed("the server has no default Kafka cluster", "pass --kafka host:port")
 		}
 	}
 	cluster, err := s.cluster(address, how)
@@ -100,7 +100,7 @@ func dialAny(ctx context.Context, addresses string) error {
 	}
 	return &failure{
 		code: exitUnreachable, what: fmt.Sprintf("cannot reach the broker at %s: %v", addresses, reason),
-		todo: []string{"name another with --kafka host:port"},
+		todo: []string{"check that the broker is running, or pass --kafka host:port"},
 	}
 }
 
@@ -112,16 +112,16 @@ func needTopic(ctx context.Context, broker *kafkaio.Client, topic string) error 
 	}
 	f := &failure{code: exitFailed, what: fmt.Sprintf("topic %q does not exist", topic)}
 	if len(near) > 0 {
-		f.todo = append(f.todo, "the broker has "+strings.Join(near, ", "))
+		f.todo = append(f.todo, "similar topics: "+strings.Join(near, ", "))
 	}
-	f.todo = append(f.todo, "weir topics "+topic+" --create 1 makes it")
+	f.todo = append(f.todo, "create it with weir topics "+shellWord(topic)+" --create 1")
 	return f
 }
 
 // unknownTopic is needTopic for a topic that went away meanwhile.
 func unknownTopic(err error, topic string) error {
 	if errors.Is(err, router.ErrUnknownTopic) {
-		return failed(fmt.Sprintf("topic %q does not exist", topic), "weir topics lists those that do")
+		return failed(fmt.Sprintf("topic %q does not exist", topic), "weir topics lists the existing topics")
 	}
 	return err
 }

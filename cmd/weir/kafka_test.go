@@ -36,9 +36,9 @@ func TestRecordsAreProducedAndConsumed(t *testing.T) {
 	}
 	defer broker.Close()
 	for _, step := range []struct{ stdin, args, want string }{
-		{"", "produce clicks ann 5", "[exit 1] error: topic \"clicks\" does not exist\n  weir topics clicks --create 1 makes it\n"},
+		{"", "produce clicks ann 5", "[exit 1] error: topic \"clicks\" does not exist\n  create it with weir topics clicks --create 1\n"},
 		{"", "topics clicks --create 1", "PARTITION  LEADER  START  END\n0          0       0      0\n"},
-		{"", "produce click ann 5", "[exit 1] error: topic \"click\" does not exist\n  the broker has clicks\n  weir topics click --create 1 makes it\n"},
+		{"", "produce click ann 5", "[exit 1] error: topic \"click\" does not exist\n  similar topics: clicks\n  create it with weir topics click --create 1\n"},
 		{"", "produce clicks ann 5", "produced  clicks[0]@0\n"},
 		{"\xff\xfe", "produce clicks ann - --header source=test -o json", "{\n  \"topic\": \"clicks\",\n  \"partition\": 0,\n  \"offset\": 1\n}\n"},
 		{"", "produce clicks bob", "produced  clicks[0]@2  tombstone (no VALUE given; use - to read the value from standard input)\n"},
@@ -48,11 +48,11 @@ func TestRecordsAreProducedAndConsumed(t *testing.T) {
 		{"", "consume clicks --to-end --from 1 -n 1 -o json",
 			`{"topic":"clicks","partition":0,"offset":1,"time":"T","key":"ann","value":{"base64":"//4="},"headers":{"source":"test"}}` + "\n"},
 		{"", "consume clicks --from soon", "[exit 2] error: --from soon: want start, end, or an offset\n"},
-		{"", "consume clicks --from end -n 1 --timeout 50ms", "[exit 4] error: timed out\n  --timeout sets how long a command may take\n"},
-		{"", "consume clicks --from end --timeout 50ms", "[exit 4] error: timed out\n  --timeout sets how long a command may take\n"},
-		{"", "topics clicks --create 1", "[exit 1] error: topic \"clicks\" exists already; nothing was changed\n  weir topics clicks describes it\n"},
+		{"", "consume clicks --from end -n 1 --timeout 50ms", "[exit 4] error: timed out\n  use --timeout to wait longer\n"},
+		{"", "consume clicks --from end --timeout 50ms", "[exit 4] error: timed out\n  use --timeout to wait longer\n"},
+		{"", "topics clicks --create 1", "[exit 1] error: topic \"clicks\" already exists; nothing was changed\n  weir topics clicks describes it\n"},
 		{"", "__complete consume cl", "clicks\nweir-markers\n:4\n"},
-		{"", "topics clicks --create 0", "[exit 2] error: --create wants the name of a topic and a number of partitions above 0\n"},
+		{"", "topics clicks --create 0", "[exit 2] error: --create requires a topic name and at least 1 partition\n"},
 	} {
 		if got := onBroker(t, broker.Address(), step.stdin, strings.Fields(step.args)...); got != step.want {
 			t.Errorf("weir %s\ngot  %q\nwant %q", step.args, got, step.want)
@@ -124,7 +124,7 @@ func TestWithoutAKafkaFlagTheServerNamesTheBroker(t *testing.T) {
 	if code := s.shell.run(t.Context(), []string{"topics"}); code != exitFailed {
 		t.Errorf("exit %d", code)
 	}
-	if want := "error: the server has no broker of its own\n  name one with --kafka host:port\n"; stderr.String() != want {
+	if want := "error: the server has no default Kafka cluster\n  pass --kafka host:port\n"; stderr.String() != want {
 		t.Errorf("stderr %q", &stderr)
 	}
 }

@@ -25,8 +25,8 @@ import (
 
 // errNotLeading ends the term of a JobManager that has been replaced.
 var errNotLeading = &failure{
-	code: exitNotLeading, what: "this JobManager does not lead any more: another one does, or will",
-	todo: []string{"start it again, as a supervisor does, and it stands by"},
+	code: exitNotLeading, what: "this JobManager is no longer the leader",
+	todo: []string{"restart it to make it a standby"},
 }
 
 // leading runs a JobManager as a standby or as the leader.
@@ -65,7 +65,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 	c := &w.Config.member
 	if path, ok := c.lockFile(); ok {
 		if own, err := filepath.Abs(filepath.Join(w.Config.Data, lockName)); err != nil || path == own {
-			return nil, failed("configuration: "+keyHA+" names the lock of the data directory, which this process holds already", "name another file")
+			return nil, failed("configuration: "+keyHA+" cannot use the lock file of the data directory", "choose another file")
 		}
 		return election.File{Path: path, Log: w.Log}, nil
 	}
@@ -76,7 +76,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 		return nil, nil
 	}
 	if w.Broker.Address == "" {
-		return nil, failed("configuration: "+keyHA+" is "+haKafka+", and there is no broker", "name it with --kafka")
+		return nil, failed("configuration: "+keyHA+" is "+haKafka+", but no broker is configured", "set --kafka")
 	}
 	id, err := identity(w.Config.Data)
 	if err != nil {
@@ -128,7 +128,7 @@ func (l *leading) term(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		return failed(fmt.Sprintf("this JobManager cannot stand by: %v", err), "look at what --"+keyHA+" names, and at who may use it")
+		return failed(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+keyHA+" and this process's permissions")
 	}
 	defer resign()
 	if l.member.rpc, err = net.Listen("tcp", bound); err != nil {
@@ -222,7 +222,7 @@ func (r *reign) Run(ctx context.Context) error {
 		_, err := r.superseded(within)
 		cancel()
 		if err != nil && ctx.Err() == nil {
-			r.log.Warn("jobmanager cannot tell whether it leads, and goes on", "err", err)
+			r.log.Warn("cannot verify leadership; continuing as leader", "err", err)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func keepOut(dir string) (*os.File, error) {
 
 func unusable(err error) error {
 	return failed(fmt.Sprintf("the data directory cannot be used: %v", err),
-		"make it one that this user may write to, or choose another with --data")
+		"make it writable, or choose another with --data")
 }
 
 const (

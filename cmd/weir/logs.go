@@ -22,7 +22,7 @@ func (s *shell) logs() *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
 		Use:   "logs JOB",
-		Short: "Print what functions wrote",
+		Short: "Print the log output of a job's functions",
 		Example: `  weir logs counter
   weir logs counter --follow -o json`,
 		Args:              arguments(1, 1),
@@ -35,7 +35,7 @@ func (s *shell) logs() *cobra.Command {
 			return stream(s, cmd, path, follow, logText)
 		},
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on with lines as they are written")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ func printLines[V any](s *shell, stream io.Reader, show func(*V) string) error {
 			continue
 		}
 		if _, err := fmt.Fprintln(s.out, text); err != nil {
-			return fmt.Errorf("write answer: %w", err)
+			return fmt.Errorf("write output: %w", err)
 		}
 	}
 	return lines.Err()

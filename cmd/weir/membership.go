@@ -82,32 +82,32 @@ const (
 // memberFlags declares the flags of membership.
 func memberFlags(role string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("cluster", pflag.ContinueOnError)
-	flags.String(keyCluster, defaultCluster, "id of the cluster; processes of another one are refused")
-	flags.String(keyRPCAddress, "", "address at which the other processes reach --rpc, where it is not the same")
-	flags.String(keyJoinToken, "", "secret that the processes of the cluster share, as ${env:NAME} or ${file:PATH}; certificates take its place")
-	flags.String(keyClusterCA, "", "PEM file of the authority that the certificates of all processes come from")
+	flags.String(keyCluster, defaultCluster, "cluster ID; processes with another ID cannot join")
+	flags.String(keyRPCAddress, "", "RPC address to advertise, if it differs from --rpc")
+	flags.String(keyJoinToken, "", "shared cluster secret, as ${env:NAME} or ${file:PATH}; optional with --cluster-cert")
+	flags.String(keyClusterCA, "", "PEM file of the CA that signs the certificates of all cluster processes")
 	flags.String(keyClusterCert, "", "PEM file of this process's certificate")
-	flags.String(keyClusterKey, "", "PEM file of that certificate's key, not encrypted")
+	flags.String(keyClusterKey, "", "PEM file of the certificate's unencrypted private key")
 	addResourceFlags(flags, role)
 	if role == roleResourceManager {
-		flags.String(keyRPC, defaultResources, "address that takes the connections of JobManagers and TaskManagers")
+		flags.String(keyRPC, defaultResources, "listen address for other cluster processes")
 		flags.String(keyLabels, "", "labels of the TaskManagers that the driver starts, such as zone=a,disk=ssd")
 		flags.AddFlagSet(fleetFlags())
 		return flags
 	}
-	flags.String(keyResourceManager, "", "address of the ResourceManager, where it is a process of its own; by default it is in the JobManager's")
+	flags.String(keyResourceManager, "", "address of a standalone ResourceManager (default: it runs in the JobManager)")
 	if role == roleJobManager {
-		flags.String(keyRPC, defaultRPC, "address that takes the connections of TaskManagers")
-		flags.String(keyHA, "", "how one of several JobManagers is chosen to lead: kafka, file:PATH, a file that they lock, or etcd://host:port,host:port; by default there is one")
+		flags.String(keyRPC, defaultRPC, "listen address for other cluster processes")
+		flags.String(keyHA, "", "leader election: kafka, file:PATH or etcd://host:port,host:port (default: none)")
 		addEtcdFlags(flags)
 		flags.String(keyLabels, "", "labels of the TaskManagers that the driver starts, such as zone=a,disk=ssd")
 		flags.AddFlagSet(fleetFlags())
 		return flags
 	}
-	flags.String(keyRPC, "127.0.0.1:0", "address that takes the connections of other TaskManagers")
-	flags.String(keyJobManager, defaultRPC, "addresses of JobManagers, comma separated")
-	flags.String(keyLabels, "", "what this TaskManager has, for jobs that ask for it, such as zone=a,disk=ssd")
-	flags.String(keyName, "", "name of this TaskManager, unique in the cluster and the same after a restart; the host's by default")
+	flags.String(keyRPC, "127.0.0.1:0", "listen address for other cluster processes")
+	flags.String(keyJobManager, defaultRPC, "comma-separated RPC addresses of all JobManagers")
+	flags.String(keyLabels, "", "labels for task placement, such as zone=a,disk=ssd")
+	flags.String(keyName, "", "unique name that stays the same across restarts (default: the host name)")
 	return flags
 }
 
@@ -119,7 +119,7 @@ func memberOf(role string, value func(key string) string) (membership, error) {
 	}
 	var err error
 	if m.labels, err = functions.ParseLabels(value(keyLabels)); err != nil {
-		return m, failed(fmt.Sprintf("configuration: %s is %q: %v", keyLabels, value(keyLabels), err), "write name=value, comma separated, such as zone=a,disk=ssd")
+		return m, failed(fmt.Sprintf("configuration: %s is %q: %v", keyLabels, value(keyLabels), err), "use comma-separated name=value pairs, such as zone=a,disk=ssd")
 	}
 	if m.offers, err = resourcesOf(value); err != nil {
 		return m, err
@@ -129,7 +129,7 @@ func memberOf(role string, value func(key string) string) (membership, error) {
 		if m.name == "" {
 			host, err := os.Hostname()
 			if err != nil {
-				return m, failed("configuration: this host has no name", "name the TaskManager with --"+keyName)
+				return m, failed("configuration: cannot determine the host name", "name the TaskManager with --"+keyName)
 			}
 			m.name = host
 		}
@@ -172,15 +172,15 @@ func (m *membership) check(checkpoints string) error {
 	case m.id == "":
 		return failed("configuration: " + keyCluster + " is empty")
 	case m.ha != "" && !m.haKnown():
-		return failed(fmt.Sprintf("configuration: %s is %q", keyHA, m.ha), "write kafka, file:PATH with a file that all JobManagers of the cluster can lock, etcd://host:port,host:port, or nothing when there is one")
+		return failed(fmt.Sprintf("configuration: %s is %q", keyHA, m.ha), "use kafka, etcd://host:port,host:port, or file:PATH with a file that all JobManagers can lock")
 	case m.role == roleTaskManager && (strings.HasPrefix(m.name, roleJobManager) || strings.HasPrefix(m.name, roleResourceManager)):
-		return failed(fmt.Sprintf("configuration: %s is %q, which is a role", keyName, m.name))
+		return failed(fmt.Sprintf("configuration: %s is %q, which is reserved for another role", keyName, m.name))
 	case m.resources != "" && m.fleet.driver != "":
-		return failed("configuration: "+keyDriver+" is set, and "+keyResourceManager+" as well", "it is the ResourceManager that starts TaskManagers: set --"+keyDriver+" there")
+		return failed("configuration: "+keyDriver+" and "+keyResourceManager+" cannot both be set", "set --"+keyDriver+" on the ResourceManager, which starts the TaskManagers")
 	case checkpoints == "" && (m.role != roleResourceManager || m.fleet.driver == driverProcess):
-		return failed("configuration: "+keyCheckpoints+" is missing", "name what all processes of the cluster share: a directory on a mount, or s3://bucket/prefix")
+		return failed("configuration: "+keyCheckpoints+" is missing", "set it to storage that all processes share: a mounted directory, s3://bucket/prefix or kafka://topic")
 	case !secure && slices.ContainsFunc(tls, func(file string) bool { return file != "" }):
-		return failed("configuration: one of "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey+" is missing", "set all three, or none and "+keyJoinToken)
+		return failed("configuration: one of "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey+" is missing", "set all three, or use "+keyJoinToken+" instead")
 	case !secure && m.token == "":
 		return failed("configuration: "+keyJoinToken+" is missing", "write ${env:NAME} or ${file:PATH}, or use certificates: "+keyClusterCA+", "+keyClusterCert+", "+keyClusterKey)
 	case m.token != "" && !refers(m.token):
@@ -211,13 +211,13 @@ func (m *membership) advertised(bound net.Addr) (string, error) {
 		return "", fmt.Errorf("listen for other processes: %w", err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return "", failed(fmt.Sprintf("configuration: %s %s is every address of this host, and other processes need one", keyRPC, m.rpc),
-			"name the one that they reach with --"+keyRPCAddress)
+		return "", failed(fmt.Sprintf("configuration: %s %s is a wildcard address, which cannot be advertised", keyRPC, m.rpc),
+			"set --"+keyRPCAddress+" to an address that other processes can reach")
 	}
 	here := func(address string) bool { loopback, err := deploy.IsLoopback(address); return err == nil && loopback }
 	if here(m.rpc) && slices.ContainsFunc(m.jobManager, func(address string) bool { return !here(address) }) {
-		return "", failed(fmt.Sprintf("configuration: %s %s cannot be reached by other hosts, and a JobManager is on one", keyRPC, m.rpc),
-			"listen where TaskManagers of other hosts reach this one, with --"+keyRPC+" or --"+keyRPCAddress)
+		return "", failed(fmt.Sprintf("configuration: %s %s cannot be reached by other hosts, but a JobManager is remote", keyRPC, m.rpc),
+			"set --"+keyRPC+" or --"+keyRPCAddress+" to an address that other hosts can reach")
 	}
 	return net.JoinHostPort(host, port), nil
 }

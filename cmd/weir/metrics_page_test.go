@@ -22,9 +22,8 @@ const metricsPage = "../../docs/metrics.md"
 
 const metricsPageHead = `# Metrics
 
-This page is written by ` + "`make metrics`" + ` from the declarations in the code, and a test holds it against them.
-[Operations](operations.md#telemetry) says how to read them. Counters of a task begin at 0 with each attempt, as ` + "`rate()`" + ` expects.
-Attributes name what is deployed: no key and no value of a user is among them.
+` + "`make metrics`" + ` generates this page from the code. [Monitoring](monitoring.md) explains how to collect the metrics.
+Task counters restart at 0 with each attempt. Attributes never contain user keys or values.
 `
 
 // TestTheMetricsPageIsTrue writes docs/metrics.md with -rewrite, and else compares it.
@@ -38,7 +37,7 @@ func TestTheMetricsPageIsTrue(t *testing.T) {
 		{"Tasks, functions and ingresses", taskmanager.Metrics()}, {"Jobs and checkpoints", jobmanager.Metrics()},
 		{"HTTP", httpio.Metrics()}, {"The process", processMetrics()},
 	} {
-		fmt.Fprintf(&page, "\n## %s\n\n| OpenTelemetry | Prometheus | kind | unit | attributes | what it is | elsewhere |\n|---|---|---|---|---|---|---|\n", part.title)
+		fmt.Fprintf(&page, "\n## %s\n\n| OpenTelemetry | Prometheus | Kind | Unit | Attributes | Description | Equivalent |\n|---|---|---|---|---|---|---|\n", part.title)
 		for _, m := range part.metrics {
 			fmt.Fprintf(&page, "| `%s` | `%s` | %s | %s | %s | %s | %s |\n", m.Name, scrapedName(t, m), m.Kind, quoted(m.Unit),
 				quoted(m.Attributes...), m.Help, m.Known)

@@ -148,7 +148,7 @@ type decided struct {
 }
 
 func (d *decided) Handle(_ context.Context, r slog.Record) error {
-	if strings.HasPrefix(r.Message, "module runs compiled") || strings.HasPrefix(r.Message, "module cannot be compiled") {
+	if strings.HasPrefix(r.Message, "module switched to compiled code") || strings.HasPrefix(r.Message, "module cannot be compiled") {
 		d.modules <- struct{}{}
 	}
 	return nil

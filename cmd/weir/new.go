@@ -40,8 +40,8 @@ func (s *shell) newCommand() *cobra.Command {
 	var language string
 	cmd := &cobra.Command{
 		Use:     "new NAME",
-		Short:   "Make a folder with a function, its test, and the SDK",
-		Long:    "Makes the folder NAME with a function that counts, its test, and the source of the SDK, so that it builds offline.",
+		Short:   "Create a project with an example function",
+		Long:    "Creates the folder NAME with a counter function, its test and a copy of the SDK, so it builds offline.",
 		Example: "  weir new counter && cd counter && weir dev",
 		Args:    arguments(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -56,7 +56,7 @@ func (s *shell) newCommand() *cobra.Command {
 				return err
 			}
 			return s.show(p, func(t *table) {
-				t.row("made", s.shown(p.Folder))
+				t.row("created", s.shown(p.Folder))
 				t.row("next", "cd "+s.shown(p.Folder)+" && weir dev")
 			})
 		},
@@ -68,21 +68,21 @@ func (s *shell) newCommand() *cobra.Command {
 // make writes the project into a folder beside its place and moves it there, so that it is whole or absent.
 func (p *project) make() error {
 	if _, err := os.Lstat(p.Folder); !errors.Is(err, fs.ErrNotExist) {
-		return failed(p.Folder+" exists already", "choose another name, or remove it")
+		return failed(p.Folder+" already exists", "choose another name, or remove it")
 	}
 	temp, err := os.MkdirTemp(filepath.Dir(p.Folder), ".weir-new-*")
 	if err != nil {
-		return fmt.Errorf("make project: %w", err)
+		return fmt.Errorf("create project: %w", err)
 	}
 	defer os.RemoveAll(temp) // it has been moved away when all went well
 	if err := p.fill(temp); err != nil {
-		return fmt.Errorf("make project: %w", err)
+		return fmt.Errorf("create project: %w", err)
 	}
 	if err := os.Chmod(temp, 0o755); err != nil {
-		return fmt.Errorf("make project: %w", err)
+		return fmt.Errorf("create project: %w", err)
 	}
 	if err := os.Rename(temp, p.Folder); err != nil {
-		return fmt.Errorf("make project: %w", err)
+		return fmt.Errorf("create project: %w", err)
 	}
 	return nil
 }

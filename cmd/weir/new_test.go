@@ -28,7 +28,7 @@ func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {
 	if code := s.run(t.Context(), []string{"new", name}); code != exitDone {
 		t.Fatalf("new: exit %d: %s", code, &stderr)
 	}
-	if want := "made  log\nnext  cd log && weir dev\n"; out.String() != want {
+	if want := "created  log\nnext     cd log && weir dev\n"; out.String() != want {
 		t.Errorf("new printed %q", out.String())
 	}
 	if code := s.run(t.Context(), []string{"build", name}); code != exitDone {

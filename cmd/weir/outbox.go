@@ -9,8 +9,9 @@ import (
 )
 
 func (s *shell) outbox() *cobra.Command {
-	return s.group("outbox", "Look at exactly-once output on its way to Kafka",
-		"Each lane publishes the output of committed epochs in order. A record that a broker refuses for good stops its lane.",
+	return s.group("outbox", "Inspect exactly-once output that is waiting to be published",
+		`Each lane publishes committed output in order. If a broker permanently rejects a record, its lane
+stops until you fix the cause or divert the record.`,
 		"  weir outbox list ad-billing", s.outboxList(), s.outboxDivert())
 }
 
@@ -34,7 +35,7 @@ func (s *shell) outboxList() *cobra.Command {
 func (s *shell) outboxDivert() *cobra.Command {
 	return &cobra.Command{
 		Use:               "divert JOB LANE",
-		Short:             "Move the refused record of a lane to the dead-letter topic",
+		Short:             "Move a lane's rejected record to the dead-letter topic",
 		Example:           "  weir outbox divert ad-billing lane-0",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,

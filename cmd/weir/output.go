@@ -23,22 +23,22 @@ func (s *shell) show(value any, draw func(t *table)) error {
 		t := &table{w: tabwriter.NewWriter(s.out, 0, 0, 2, ' ', tabwriter.DiscardEmptyColumns)}
 		draw(t)
 		if err := t.w.Flush(); err != nil {
-			return fmt.Errorf("write answer: %w", err)
+			return fmt.Errorf("write output: %w", err)
 		}
 		return nil
 	}
 	document, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encode answer: %w", err)
+		return fmt.Errorf("encode output: %w", err)
 	}
 	document = append(document, '\n')
 	if s.output == "yaml" {
 		if document, err = yaml.JSONToYAML(document); err != nil {
-			return fmt.Errorf("encode answer: %w", err)
+			return fmt.Errorf("encode output: %w", err)
 		}
 	}
 	if _, err := s.out.Write(document); err != nil {
-		return fmt.Errorf("write answer: %w", err)
+		return fmt.Errorf("write output: %w", err)
 	}
 	return nil
 }

@@ -3,7 +3,7 @@ package main
 import "github.com/spf13/cobra"
 
 func (s *shell) pause() *cobra.Command {
-	return s.change("pause", "Bring a job to rest behind a final checkpoint",
-		"Its tasks end, its slots are given back, and its state stays; weir resume goes on from there.",
+	return s.change("pause", "Take a final checkpoint and pause the job",
+		"The job releases its slots and keeps its state. Use weir resume to continue.",
 		"paused")
 }

@@ -39,7 +39,7 @@ func (p *planned) name() string { return filepath.Base(p.file) }
 func (s *shell) planFor(path string) (*plan, error) {
 	stat, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failed("there is no "+s.shown(path), "name the folder of a function, a module.yaml, or a .wasm file; weir new NAME makes one")
+		return nil, failed(s.shown(path)+" does not exist", "pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
 	}
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (s *shell) holdsFunction(path string) error {
 		_, err = s.planFor(path)
 		return err
 	case !stat.IsDir():
-		return failed(s.shown(path)+" is no folder", "name the folder that holds "+documentName+" or main.go; weir deploy takes a lone file")
+		return failed(s.shown(path)+" is not a folder", "pass the folder that contains "+documentName+" or main.go; use weir deploy for a single file")
 	}
 	if document, _, err := findDocument(path); err != nil || document != "" {
 		return err
@@ -143,8 +143,8 @@ func planWithoutDocument(path string) (*plan, error) {
 	if isModule(path) {
 		return &plan{modules: []planned{{file: path}}}, nil
 	}
-	return nil, failed(fmt.Sprintf("%s holds neither %s nor main.go", path, documentName),
-		"name the folder of a function, or a .wasm file; weir new NAME makes one")
+	return nil, failed(fmt.Sprintf("%s contains neither %s nor main.go", path, documentName),
+		"pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
 }
 
 func (s *shell) planDocument(document string) (*plan, error) {
@@ -207,7 +207,7 @@ func (p *plan) build(ctx context.Context, s *shell) ([]built, error) {
 func (p *planned) read() (module []byte, digest string, err error) {
 	module, err = readAtMost(p.file, deploy.MaxModuleBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, "", failed("there is no "+p.file, "build it, or put main.go beside it: weir deploy then builds it")
+		return nil, "", failed(p.file+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("read module: %w", err)

@@ -21,9 +21,9 @@ func portFailure(err error, address, flag string) error {
 			port = address
 		}
 		return failed(fmt.Sprintf("port %s is in use: another process listens on %s", port, address),
-			"stop it, or choose another address with "+flag+" host:port (port 0 takes any), or in "+variable(strings.TrimPrefix(flag, "--")))
+			"stop it, or choose another address with "+flag+" host:port or "+variable(strings.TrimPrefix(flag, "--"))+" (port 0 picks a free port)")
 	case errors.Is(err, deploy.ErrNotLoopback):
-		return failed(fmt.Sprintf("%s %s can be reached by others, and there is no authentication yet", flag, address),
+		return failed(fmt.Sprintf("%s %s is not a loopback address, and Weir has no authentication", flag, address),
 			"use 127.0.0.1, or accept the risk with --insecure-listen")
 	}
 	return err

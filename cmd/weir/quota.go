@@ -22,14 +22,14 @@ type limited struct {
 
 func allLimited() []limited {
 	return []limited{
-		{"slots", "slots", "tasks of jobs that are meant to run", false, func(q *functions.Quota) *int64 { return &q.Slots }},
-		{"functions", "functions", "function types of all jobs", false, func(q *functions.Quota) *int64 { return &q.Functions }},
-		{"modules", "modules", "modules of all jobs", false, func(q *functions.Quota) *int64 { return &q.Modules }},
-		{"memory", "memory", "what instances may grow to, such as 1GiB: for each slot, the memory limits of its job's modules", true, func(q *functions.Quota) *int64 { return &q.Memory }},
-		{"state", "state", "keyed state, such as 10GiB", true, func(q *functions.Quota) *int64 { return &q.State }},
-		{"fuel", "fuel/s", "units of fuel per second; a busy core spends about 4000000000", false, func(q *functions.Quota) *int64 { return &q.Fuel }},
-		{"ingress", "ingress/s", "bytes of records and requests per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.In }},
-		{"egress", "egress/s", "bytes of written records per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.Out }},
+		{"slots", "slots", "maximum tasks of active jobs", false, func(q *functions.Quota) *int64 { return &q.Slots }},
+		{"functions", "functions", "maximum function types", false, func(q *functions.Quota) *int64 { return &q.Functions }},
+		{"modules", "modules", "maximum modules", false, func(q *functions.Quota) *int64 { return &q.Modules }},
+		{"memory", "memory", "maximum sum of module memory limits over all slots, such as 1GiB", true, func(q *functions.Quota) *int64 { return &q.Memory }},
+		{"state", "state", "maximum keyed state, such as 10GiB", true, func(q *functions.Quota) *int64 { return &q.State }},
+		{"fuel", "fuel/s", "maximum fuel per second; a busy core uses about 4000000000", false, func(q *functions.Quota) *int64 { return &q.Fuel }},
+		{"ingress", "ingress/s", "maximum input bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.In }},
+		{"egress", "egress/s", "maximum output bytes per second, such as 20MB", true, func(q *functions.Quota) *int64 { return &q.Out }},
 	}
 }
 
@@ -52,7 +52,7 @@ func (l *limited) share(v *jobmanager.QuotaView, between string) string {
 func (s *shell) quota() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quota [NAMESPACE]",
-		Short: "Show what the jobs of a namespace use, and what they may",
+		Short: "Show the resource usage and quotas of namespaces",
 		Example: `  weir quota
   weir quota set ads --slots 4 --state 10GiB`,
 		Args:              arguments(0, 1),
@@ -81,7 +81,7 @@ func quotaTable(t *table, all []jobmanager.QuotaView) {
 	for _, l := range allLimited() {
 		heads = append(heads, strings.ToUpper(l.name))
 	}
-	t.row(append(heads, "HELD BACK BY")...)
+	t.row(append(heads, "THROTTLED BY")...)
 	for i := range all {
 		cells := []any{all[i].Namespace}
 		for _, l := range allLimited() {
@@ -97,7 +97,7 @@ func quotaRows(t *table, v *jobmanager.QuotaView) {
 		t.row(l.name, l.share(v, " of "))
 	}
 	if len(v.Held) > 0 {
-		t.row("held back by", strings.Join(v.Held, ", "))
+		t.row("throttled by", strings.Join(v.Held, ", "))
 	}
 }
 
@@ -132,15 +132,16 @@ func (s *shell) quotaSet() *cobra.Command {
 	var changes []func(*functions.Quota)
 	cmd := &cobra.Command{
 		Use:   "set NAMESPACE",
-		Short: "Say what the jobs of a namespace may use together",
-		Long: "Limits that are not named stay as they are, and 0 takes one away. Jobs that run go on, also when they use more: who is over a\n" +
-			"rate is slowed down, and what would use still more slots, functions, modules or memory is refused.",
+		Short: "Set the quota of a namespace",
+		Long: `Changes only the given limits; 0 removes a limit. Running jobs are not stopped. Jobs over a rate
+limit are throttled, and deployments that need too many slots, functions, modules or memory are
+rejected.`,
 		Example:           "  weir quota set ads --slots 4 --state 10GiB",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeNamespaces,
 		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
 			if len(changes) == 0 {
-				return misused("name what to limit, such as --slots 4")
+				return misused("pass at least one limit, such as --slots 4")
 			}
 			var v jobmanager.QuotaView
 			if err := api.get(ctx, &v, "v1", "quotas", args[0]); err != nil {

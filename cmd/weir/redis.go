@@ -39,16 +39,16 @@ const (
 )
 
 // redisForms is what a person is told who has written something else.
-const redisForms = "host:port, redis+sentinel://host:port,host:port/MASTER or redis+cluster://host:port,host:port, with rediss in place of redis over TLS"
+const redisForms = "host:port, redis+sentinel://host:port,host:port/MASTER or redis+cluster://host:port,host:port; use rediss for TLS"
 
 // addRedisFlags declares the flags of redisAccess.
 func addRedisFlags(flags *pflag.FlagSet) {
 	flags.String(keyRedis, "", "Redis for jobs with state.backend redis: "+redisForms)
-	flags.String(keyRedisCA, "", "PEM file of the authorities that its certificate comes from; those of the system by default")
+	flags.String(keyRedisCA, "", "PEM file of trusted CAs for Redis (default: the system's)")
 	flags.String(keyRedisCert, "", "PEM file of the client certificate for Redis")
-	flags.String(keyRedisKey, "", "PEM file of that certificate's key, not encrypted")
-	flags.String(keyRedisUsername, "", "user of Redis, best as ${env:NAME} or ${file:PATH}; by default the one called default")
-	flags.String(keyRedisPassword, "", "password of that user as ${env:NAME} or ${file:PATH}")
+	flags.String(keyRedisKey, "", "PEM file of the certificate's unencrypted private key")
+	flags.String(keyRedisUsername, "", "Redis user name, if it is not the default user")
+	flags.String(keyRedisPassword, "", "password, as ${env:NAME} or ${file:PATH}")
 }
 
 func redisAccessOf(value func(key string) string) redisAccess {
@@ -81,13 +81,13 @@ func (a *redisAccess) check() error {
 	_, encrypted, ok := a.servers()
 	switch {
 	case a.address == "" && *a != redisAccess{}:
-		return failed("configuration: there are settings of Redis, but "+keyRedis+" names none", "set "+keyRedis+" to host:port, or remove redis-...")
+		return failed("configuration: redis-* is set, but "+keyRedis+" is empty", "set "+keyRedis+" to host:port, or remove the redis-* settings")
 	case strings.ContainsAny(a.address, "@?"): // which is not shown: it may hold a password
-		return failed("configuration: "+keyRedis+" holds a user, or settings", "write host:port there, and the user to "+keyRedisUsername+" and "+keyRedisPassword)
+		return failed("configuration: "+keyRedis+" must not contain credentials or query parameters", "put credentials in "+keyRedisUsername+" and "+keyRedisPassword)
 	case a.address != "" && !strings.Contains(a.address, "${") && !ok:
 		return failed(fmt.Sprintf("configuration: %s is %q", keyRedis, a.address), "write "+redisForms)
 	case a.ca+a.cert+a.key != "" && !encrypted && !refers(a.address):
-		return failed("configuration: there are certificates for Redis, but "+keyRedis+" is reached in clear", "begin it with "+redisTLS+"://, "+redisTLS+"+"+redisSentinel+":// or "+redisTLS+"+"+redisCluster+"://")
+		return failed("configuration: Redis certificates are set, but the "+keyRedis+" address does not use TLS", "start the address with rediss://, rediss+sentinel:// or rediss+cluster://")
 	case (a.cert == "") != (a.key == ""):
 		return failed("configuration: one of "+keyRedisCert+" and "+keyRedisKey+" is missing", "set both, or neither")
 	case a.username != "" && a.password == "":
@@ -138,8 +138,8 @@ func (a *adapters) forget(ctx context.Context, job string) error {
 }
 
 // withoutRedis is what is wrong with a job that needs one.
-var withoutRedis = &router.Problem{Type: "no-redis", Title: "there is no Redis for the state of the job", Status: http.StatusConflict,
-	Detail: "the job has state.backend redis, but this server knows none: start it with --" + keyRedis + " host:port, as every JobManager and TaskManager of a cluster"}
+var withoutRedis = &router.Problem{Type: "no-redis", Title: "Redis is not configured", Status: http.StatusConflict,
+	Detail: "the job uses state.backend redis; start the server, or every JobManager and TaskManager, with --" + keyRedis + " host:port"}
 
 // checkState refuses a job whose state cannot be where it wants it. A Redis that does not answer is waited for.
 func (a *adapters) checkState(ctx context.Context, job *functions.Job) (string, error) {
@@ -153,9 +153,9 @@ func (a *adapters) checkState(ctx context.Context, job *functions.Job) (string, 
 	defer cancel()
 	switch err := a.Redis.Check(ctx); {
 	case errors.Is(err, redis.ErrUnfit):
-		return "", &router.Problem{Type: "bad-redis", Title: "Redis cannot hold the state of the job", Status: http.StatusUnprocessableEntity, Detail: err.Error()}
+		return "", &router.Problem{Type: "bad-redis", Title: "Redis cannot store the job's state", Status: http.StatusUnprocessableEntity, Detail: err.Error()}
 	case err != nil:
-		return fmt.Sprintf("redis %s does not answer: the job waits for it", a.Config.redis.address), nil
+		return fmt.Sprintf("redis %s is unavailable: the job waits for it", a.Config.redis.address), nil
 	}
 	return "redis " + a.Config.redis.address + " can hold the state", nil
 }

@@ -15,12 +15,12 @@ import (
 func (s *shell) resourceManagerCommand() *cobra.Command {
 	return s.serving(roleResourceManager, &cobra.Command{
 		Use:   "resourcemanager",
-		Short: "Run the ResourceManager of a cluster in a process of its own",
-		Long: `Runs the ResourceManager alone: it gives out the slots of the TaskManagers that register, and with --driver starts and
-stops them as demand is. Without it the JobManager that leads does that itself.
+		Short: "Run a standalone ResourceManager",
+		Long: `The ResourceManager allocates slots and, with --driver, starts and stops TaskManagers on demand. By
+default it runs inside the leading JobManager. To use a standalone one, pass --resourcemanager to
+all JobManagers and TaskManagers.
 
-JobManagers and TaskManagers find it with --resourcemanager. It keeps nothing on disk: whoever leads tells it what jobs
-have. While it is away jobs run on, and what needs slots waits.`,
+It stores no state. While it is unavailable, running jobs continue and requests for slots wait.`,
 		Example: `  weir resourcemanager --join-token '${file:token}'
   weir jobmanager --resourcemanager rm:6124 --data jm --checkpoint-storage /mnt/weir --kafka broker:9092 --join-token '${file:token}'
   weir taskmanager --resourcemanager rm:6124 --jobmanager jm:6123 --data tm1 --checkpoint-storage /mnt/weir --kafka broker:9092 --join-token '${file:token}'`,

@@ -23,11 +23,11 @@ const (
 
 // addResourceFlags declares what a TaskManager offers, or each that the driver of another role starts.
 func addResourceFlags(flags *pflag.FlagSet, role string) {
-	whose := "of each TaskManager that the driver starts; with the driver process by default an even share of this host's"
+	whose := "of each TaskManager that the driver starts (process driver default: an equal share of the host)"
 	if role == roleTaskManager {
-		whose = "that this TaskManager offers to jobs which say what their tasks need; by default all of the machine, or of its cgroup"
+		whose = "available for task reservations (default: the machine's or cgroup's limit)"
 	}
-	flags.Float64(keyCores, 0, "cores "+whose)
+	flags.Float64(keyCores, 0, "CPU cores "+whose)
 	flags.String(keyMemory, "", "memory, such as 8GiB, "+whose)
 }
 
@@ -37,13 +37,13 @@ func resourcesOf(value func(key string) string) (r functions.Resources, err erro
 		err = functions.CheckCores(r.Cores)
 	}
 	if err != nil {
-		return r, failed(fmt.Sprintf("configuration: %s: %v", keyCores, err), "write a number such as 4 or 0.5, or nothing for those of the machine")
+		return r, failed(fmt.Sprintf("configuration: %s: %v", keyCores, err), "write a number such as 4 or 0.5, or omit it to use all cores")
 	}
 	if r.Memory, err = functions.ParseSize(cmp.Or(value(keyMemory), "0")); err == nil {
 		err = functions.CheckMemory(r.Memory)
 	}
 	if err != nil {
-		return r, failed(fmt.Sprintf("configuration: %s: %v", keyMemory, err), "write a size such as 8GiB, or nothing for that of the machine")
+		return r, failed(fmt.Sprintf("configuration: %s: %v", keyMemory, err), "write a size such as 8GiB, or omit it to use all memory")
 	}
 	return r, nil
 }

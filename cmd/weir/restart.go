@@ -3,7 +3,7 @@ package main
 import "github.com/spf13/cobra"
 
 func (s *shell) restart() *cobra.Command {
-	return s.change("restart", "Begin a new attempt of a job, running or not",
-		"A job that runs takes a final checkpoint first; any other goes on from its last.",
+	return s.change("restart", "Restart a job from a checkpoint",
+		"A running job takes a final checkpoint first. Any other job resumes from its last checkpoint.",
 		"restarted")
 }

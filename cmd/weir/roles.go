@@ -104,7 +104,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		},
 		Ready: func(context.Context) error {
 			if _, connected := tasks.Leader(); !connected {
-				return errors.New("there is no connection with a JobManager that leads")
+				return errors.New("not connected to a leading JobManager")
 			}
 			return nil
 		},

@@ -3,7 +3,7 @@ package main
 import "github.com/spf13/cobra"
 
 func (s *shell) rollback() *cobra.Command {
-	return s.change("rollback", "Go back to the version before, at the next barrier",
-		"Code goes back; state stays as it is.",
+	return s.change("rollback", "Roll a job back to its previous version",
+		"Switches to the previous version at the next checkpoint. State is not rolled back.",
 		"rolled back")
 }

@@ -13,13 +13,13 @@ import (
 )
 
 func (s *shell) savepoints() *cobra.Command {
-	return s.group("savepoints", "Keep, look at and delete copies of a job's state",
-		"A savepoint is a checkpoint in files of its own, which stay until you delete them. weir deploy --savepoint starts a job\n"+
-			"from one: the same job again, a second one, or one in another cluster.",
+	return s.group("savepoints", "Manage savepoints",
+		`A savepoint is a self-contained copy of a checkpoint that is kept until you delete it. Use weir
+deploy --savepoint to restore a job, clone it or move it to another cluster.`,
 		"  weir savepoints create ad-billing --name before-the-sale",
 		s.savepointsCreate(), s.savepointsList(),
 		s.savepoint("describe", "Describe a savepoint", http.MethodGet, ""),
-		s.savepoint("verify", "Read all of a savepoint, and compare it with its checksums", http.MethodPost, ":verify"),
+		s.savepoint("verify", "Verify the checksums of a savepoint", http.MethodPost, ":verify"),
 		s.savepointsCopy(), s.savepointsDelete())
 }
 
@@ -28,8 +28,8 @@ func (s *shell) savepointsCreate() *cobra.Command {
 	var migrate bool
 	cmd := &cobra.Command{
 		Use:               "create JOB",
-		Short:             "Make a savepoint of a job that runs or is at rest",
-		Long:              "Returns when the savepoint is complete: all files are written, and the output of its checkpoint is published.",
+		Short:             "Create a savepoint of a running or stopped job",
+		Long:              "Returns after all files are written and the checkpoint's output is published.",
 		Example:           "  weir savepoints create ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
@@ -44,8 +44,8 @@ func (s *shell) savepointsCreate() *cobra.Command {
 				return api.post(ctx, verbRoute(args[0], "savepoint"), map[string]string{"name": name}, &made)
 			})
 			if errors.Is(err, context.DeadlineExceeded) {
-				return &failure{code: exitTimeout, what: "timed out: the savepoint is not complete yet, and is written on",
-					todo: []string{"weir savepoints list shows when it is", "--timeout sets how long a command may take"}}
+				return &failure{code: exitTimeout, what: "timed out: the savepoint is still being written",
+					todo: []string{"weir savepoints list shows when it is complete", "use --timeout to wait longer"}}
 			}
 			if err != nil {
 				return err
@@ -53,8 +53,8 @@ func (s *shell) savepointsCreate() *cobra.Command {
 			return s.show(made, func(t *table) { savedRows(t, &made) })
 		}),
 	}
-	cmd.Flags().StringVar(&name, "name", "", "what to call it; by default the job's name and the time")
-	cmd.Flags().BoolVar(&migrate, "migrate", false, "move the state of all keys to what it is in the running version first, as weir state migrate does")
+	cmd.Flags().StringVar(&name, "name", "", "savepoint name (default: the job name and the time)")
+	cmd.Flags().BoolVar(&migrate, "migrate", false, "first migrate the state of all keys, like weir state migrate")
 	return cmd
 }
 
@@ -88,7 +88,7 @@ func savedRows(t *table, v *jobmanager.SavepointView) {
 func (s *shell) savepointsList() *cobra.Command {
 	return &cobra.Command{
 		Use:               "list [JOB]",
-		Short:             "List savepoints, or those of one job",
+		Short:             "List all savepoints, or those of one job",
 		Example:           "  weir savepoints list",
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
@@ -151,16 +151,16 @@ func savepointRows(t *table, v *jobmanager.SavepointView) {
 	t.row("time", clock(v.Time))
 	t.row("functions", strings.Join(v.Functions, " "))
 	t.row("key groups", fmt.Sprintf("%d, in %s", v.KeyGroups, plural(v.Parallelism, "task")))
-	t.row("files", fmt.Sprintf("%d, %s, below %s in the storage of checkpoints", v.Files, size(v.Bytes), v.Directory))
+	t.row("files", fmt.Sprintf("%d, %s, under %s in checkpoint storage", v.Files, size(v.Bytes), v.Directory))
 	if len(v.UsedBy) > 0 {
-		t.row("read by", strings.Join(v.UsedBy, " "))
+		t.row("used by", strings.Join(v.UsedBy, " "))
 	}
 }
 
 func (s *shell) savepointsDelete() *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete SAVEPOINT",
-		Short:             "Delete a savepoint that no job reads any more",
+		Short:             "Delete a savepoint that no job uses",
 		Example:           "  weir savepoints delete before-the-sale",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeSavepoints,

@@ -20,14 +20,14 @@ func (s *shell) savepointsCopy() *cobra.Command {
 	var from, to string
 	cmd := &cobra.Command{
 		Use:   "copy SAVEPOINT --from STORAGE --to STORAGE",
-		Short: "Copy a savepoint from one storage of checkpoints to another",
-		Long: "A storage is a directory, s3://bucket/prefix or kafka://topic, as in --checkpoint-storage. No server is asked. The copy counts\n" +
-			"when all of it has been read back and compared with its checksums; one that was cut short is completed by the same command.",
+		Short: "Copy a savepoint to another checkpoint storage",
+		Long: `STORAGE is a directory, s3://bucket/prefix or kafka://topic. No server is needed. The copy becomes
+usable after its checksums are verified. Run the command again to finish an interrupted copy.`,
 		Example: "  weir savepoints copy before-the-sale --from /mnt/weir --to kafka://weir-checkpoints --kafka broker:9092",
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
-				return misused("--from and --to name the storages: a directory, s3://bucket/prefix or kafka://topic")
+				return misused("--from and --to are required; each is a directory, s3://bucket/prefix or kafka://topic")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -45,9 +45,9 @@ func (s *shell) savepointsCopy() *cobra.Command {
 		},
 	}
 	broker, _ := s.lookup("WEIR_KAFKA")
-	cmd.Flags().StringVar(&from, "from", "", "storage that has the savepoint")
-	cmd.Flags().StringVar(&to, "to", "", "storage that is to have it")
-	cmd.Flags().String("kafka", broker, "broker of a storage in a topic, host:port (environment: WEIR_KAFKA)")
+	cmd.Flags().StringVar(&from, "from", "", "source storage")
+	cmd.Flags().StringVar(&to, "to", "", "destination storage")
+	cmd.Flags().String("kafka", broker, "bootstrap brokers for kafka:// storage, as host:port (environment: WEIR_KAFKA)")
 	cmd.Flags().AddFlagSet(accessFlags())
 	checkpointFlags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Name != keyCheckpoints {
@@ -70,9 +70,9 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 	copied, err := checkpoint.CopySavepoint(ctx, storages[0], storages[1], name)
 	switch {
 	case errors.Is(err, checkpoint.ErrExists):
-		return nil, failed(fmt.Sprintf("%s has a savepoint %s already", to, name), "weir savepoints delete removes it, asked of the server of that storage")
+		return nil, failed(fmt.Sprintf("%s already has a savepoint %s", to, name), "remove it with weir savepoints delete, on a server that uses that storage")
 	case errors.Is(err, checkpoint.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged):
-		return nil, failed(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list lists those of a server's storage")
+		return nil, failed(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list shows the savepoints of a server")
 	}
 	return copied, err
 }
@@ -118,7 +118,7 @@ func openBeside(path string) (checkpoint.Storage, func() error, error) {
 	if _, err := os.Stat(filepath.Join(data, lockName)); err == nil && filepath.Base(path) == checkpointFolder {
 		held, err := keepOut(data)
 		if err != nil {
-			return nil, nil, failed(err.Error(), "stop that server, or go by another directory, and copy savepoints/NAME between the two by hand")
+			return nil, nil, failed(err.Error(), "stop that server, or use an intermediate directory and copy savepoints/NAME manually")
 		}
 		release = held.Close
 	}

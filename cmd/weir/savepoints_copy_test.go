@@ -46,7 +46,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 		{"kafka://frist", "between", exitFailed, "open topic frist: it does not exist"},
 		{"kafka://first", "between", exitDone, "copied  moved: "},
 		{"between", "kafka://second", exitDone, "in 2 files, to kafka://second"},
-		{"kafka://first", "kafka://second", exitFailed, "kafka://second has a savepoint moved already"},
+		{"kafka://first", "kafka://second", exitFailed, "kafka://second already has a savepoint moved"},
 		{"between", "second/" + checkpointFolder, exitFailed, "stop that server"},
 	} {
 		out, code := outcome(t, dir, append([]string{"savepoints", "copy", "moved", "--from", c.from, "--to", c.to}, kafka...)...)

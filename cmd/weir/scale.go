@@ -14,16 +14,16 @@ func (s *shell) scale() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "scale JOB --parallelism N",
-		Short: "Give a job that runs another number of tasks",
-		Long: "Says what becomes of the job's state, and does it: the job's tasks end behind a final checkpoint, and as many as are wanted go on\n" +
-			"from there; nothing is read twice. It is a version of its own, which weir rollback takes back. The next weir deploy keeps it,\n" +
-			"unless module.yaml names a parallelism.",
+		Short: "Change the parallelism of a running job",
+		Long: `Prints which state will move, takes a final checkpoint and restarts the job with N tasks. No input
+is read twice. The change is a new version, so weir rollback undoes it. Later deployments keep the
+parallelism unless module.yaml sets it.`,
 		Example:           "  weir scale ad-billing --parallelism 4 --dry-run\n  weir scale ad-billing --parallelism 4",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if parallelism < 1 {
-				return misused("--parallelism is how many tasks the job is to have, 1 or more")
+				return misused("--parallelism is required and must be at least 1")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -71,8 +71,8 @@ func (s *shell) scale() *cobra.Command {
 			return d.arrived()
 		},
 	}
-	cmd.Flags().IntVar(&parallelism, "parallelism", 0, "how many tasks the job is to have")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check everything, say what becomes of the state, and change nothing")
+	cmd.Flags().IntVar(&parallelism, "parallelism", 0, "number of tasks")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan without changing the job")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ const shownMoves = 20
 // planRows tell what a scale does to the state of a job that runs.
 func planRows(t *table, d *jobmanager.DeployedView) {
 	if d.Waiting != "" {
-		t.row("waits for", d.Waiting)
+		t.row("waiting for", d.Waiting)
 	}
 	if d.Plan == nil {
 		return

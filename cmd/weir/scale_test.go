@@ -19,7 +19,7 @@ func TestAPlanNamesTheKeyGroupsThatMove(t *testing.T) {
 		want string // the end of what is printed
 	}{
 		{jobmanager.DeployedView{}, ""},
-		{jobmanager.DeployedView{Waiting: "slots: 4 slots needed"}, "waits for  slots: 4 slots needed\n"},
+		{jobmanager.DeployedView{Waiting: "slots: 4 slots needed"}, "waiting for  slots: 4 slots needed\n"},
 		{jobmanager.DeployedView{Plan: &jobmanager.PlanView{Stays: 2000, Moves: []jobmanager.MoveView{move}}},
 			"state stays  2.0 kB\nstate moves  12.3 MB of key groups 64 to 127, from tm1 to tm2\n"},
 		{jobmanager.DeployedView{Plan: many}, "and 3 more ranges, which --output json lists\n"},

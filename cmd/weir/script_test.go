@@ -236,7 +236,7 @@ func TestACallThatTakesTooLongGivesItsOwnExitCode(t *testing.T) {
 	}
 	s.controller.Hang = true
 	code, out, stderr := s.run(t.Context(), []string{"weir", "stop", "ads", "--timeout", "10ms"})
-	if code != exitTimeout || out != "" || !strings.HasPrefix(stderr, "error: timed out: ads has not come to stop yet; it is still pending") {
+	if code != exitTimeout || out != "" || !strings.HasPrefix(stderr, "error: timed out: job ads: stop is still pending") {
 		t.Errorf("exit %d, stdout %q, stderr %q", code, out, stderr)
 	}
 }

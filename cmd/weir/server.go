@@ -18,12 +18,13 @@ import (
 func (s *shell) serverCommand() *cobra.Command {
 	return s.serving("", &cobra.Command{
 		Use:   "server",
-		Short: "Run the server",
-		Long: `Runs the server: jobs read from and write to Kafka, state and checkpoints are in the data directory, or checkpoints in S3 or Kafka.
+		Short: "Run all roles in one process",
+		Long: `Runs a single-process server for production. Checkpoints are stored in the data directory unless
+--checkpoint-storage is set. On SIGTERM, the server finishes open requests, takes a final checkpoint
+of each job and exits with code 0.
 
-Every flag is also a key of the configuration file (YAML), and an environment variable: --data-plane is WEIR_DATA_PLANE.
-Flags win over the environment, and that over the file. ${env:NAME} and ${file:PATH} in values are replaced.
-SIGTERM drains: requests end, jobs take a final checkpoint, and the exit code is 0.`,
+Settings come from flags, WEIR_* environment variables and --config, in that order of precedence.
+See weir help configuration.`,
 		Example: `  weir server --data /var/lib/weir --kafka broker:9092
   weir server --config weir.yaml --print-config`,
 	})
@@ -37,7 +38,7 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 	if role != "" {
 		data = "weir-" + role
 	}
-	flags := configFlags(data, "", "broker of jobs and commands that name none, host:port")
+	flags := configFlags(data, "", "bootstrap brokers of the default Kafka cluster, as host:port")
 	flags.AddFlagSet(accessFlags())
 	flags.AddFlagSet(checkpointFlags())
 	if role != "" {
@@ -62,7 +63,7 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.Flags().AddFlagSet(flags)
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (environment: WEIR_CONFIG)")
-	cmd.Flags().BoolVar(&printConfig, "print-config", false, "print the configuration that is in effect, and end")
+	cmd.Flags().BoolVar(&printConfig, "print-config", false, "print the effective configuration and exit")
 	return cmd
 }
 
@@ -78,7 +79,7 @@ func (s *shell) configFile(flag string) string {
 // printConfig prints values as they were written: what a reference stands for may be a secret.
 func (s *shell) printConfig(set *settings) error {
 	for _, name := range set.ignored {
-		fmt.Fprintf(s.err, "warning: environment variable %s is not known\n", name)
+		fmt.Fprintf(s.err, "warning: ignoring unknown environment variable %s\n", name)
 	}
 	values := set.values()
 	if s.output != "table" {
@@ -89,7 +90,7 @@ func (s *shell) printConfig(set *settings) error {
 		return fmt.Errorf("encode configuration: %w", err)
 	}
 	if _, err := s.out.Write(text); err != nil {
-		return fmt.Errorf("write answer: %w", err)
+		return fmt.Errorf("write output: %w", err)
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func (s *shell) serve(ctx context.Context, set *settings) (err error) {
 	}
 	defer func() { err = errors.Join(err, held.Close()) }()
 	for _, name := range set.ignored {
-		log.Warn("environment variable is not known", "name", name)
+		log.Warn("ignoring unknown environment variable", "name", name)
 	}
 	broker, err := s.ownBroker(set)
 	if err != nil {

@@ -49,19 +49,25 @@ func (s *shell) run(ctx context.Context, args []string) int {
 }
 
 func (s *shell) root() *cobra.Command {
-	root := s.group("weir", "Run stateful functions with exactly-once results", `Weir runs stateful functions: WASM modules that get messages from Kafka, HTTP and each other, keep state per
-key, and whose effects happen exactly once.
+	root := s.group("weir", "Run stateful functions with exactly-once results", `Weir runs stateful functions: WASM modules that receive messages from Kafka, HTTP and each other,
+and keep state per key. Their effects are applied exactly once.
 
-Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 cannot reach the server, 4 timed out, 5 leads no more.
-Errors name pages such as docs/errors.md#job-at-rest: weir help docs/errors.md#job-at-rest prints what stands there.`,
+The manual is built in: start with weir help tutorial or weir help index.
+
+Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout, 5 leadership lost.`,
 		`  weir new counter && cd counter && weir dev
   weir invoke example/counter ann 3`,
-		s.newCommand(), s.dev(), s.build(), s.deploy(), s.serverCommand(), s.jobManagerCommand(), s.resourceManagerCommand(), s.taskManagerCommand(),
-		s.jobs(), s.scale(), s.rollback(), s.pause(), s.resume(), s.stop(), s.cancel(), s.restart(), s.delete(),
-		s.invoke(), s.state(), s.logs(), s.events(), s.checkpoints(), s.savepoints(), s.quota(), s.taskManagers(), s.dlq(), s.outbox(),
-		s.topics(), s.produce(), s.consume(), s.version(), s.completion(),
 	)
+	addGroup(root, "Develop", s.newCommand(), s.dev(), s.build(), s.deploy(), s.invoke())
+	addGroup(root, "Manage jobs", s.jobs(), s.scale(), s.rollback(), s.pause(), s.resume(), s.stop(), s.cancel(), s.restart(), s.delete())
+	addGroup(root, "Troubleshoot", s.logs(), s.events(), s.dlq(), s.outbox())
+	addGroup(root, "State and backups", s.state(), s.checkpoints(), s.savepoints())
+	addGroup(root, "Kafka", s.topics(), s.produce(), s.consume())
+	addGroup(root, "Servers and clusters", s.serverCommand(), s.jobManagerCommand(), s.taskManagerCommand(), s.resourceManagerCommand(),
+		s.taskManagers(), s.quota())
+	addGroup(root, "Other", s.version(), s.completion())
 	root.SetHelpCommand(s.help())
+	root.SetHelpCommandGroupID("Other")
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.CompletionOptions.DisableDefaultCmd = true
 	server, ok := s.lookup("WEIR_SERVER")
@@ -69,15 +75,15 @@ Errors name pages such as docs/errors.md#job-at-rest: weir help docs/errors.md#j
 		server = defaultServer
 	}
 	flags := root.PersistentFlags()
-	flags.StringVar(&s.server, "server", server, "address of the server (environment: WEIR_SERVER)")
-	flags.StringVarP(&s.output, "output", "o", "table", "table, json or yaml")
+	flags.StringVar(&s.server, "server", server, "URL of the control API (environment: WEIR_SERVER)")
+	flags.StringVarP(&s.output, "output", "o", "table", "output format: table, json or yaml")
 	formats := func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return completed(outputs(), nil)
 	}
 	if err := root.RegisterFlagCompletionFunc("output", formats); err != nil {
 		panic(fmt.Sprintf("weir: completion of --output: %v", err))
 	}
-	flags.DurationVar(&s.timeout, "timeout", defaultTimeout, "how long the command may take")
+	flags.DurationVar(&s.timeout, "timeout", defaultTimeout, "time limit for the command")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		f := &failure{code: exitUsage, what: err.Error(), todo: []string{cmd.CommandPath() + " --help lists the flags"}}
 		if strings.HasPrefix(f.what, "unknown shorthand") {
@@ -95,6 +101,15 @@ Errors name pages such as docs/errors.md#job-at-rest: weir help docs/errors.md#j
 		return nil
 	}
 	return root
+}
+
+// addGroup adds commands under one heading of weir --help.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
 }
 
 // outputs are the formats that -o takes.

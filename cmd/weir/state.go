@@ -24,7 +24,7 @@ import (
 )
 
 func (s *shell) state() *cobra.Command {
-	return s.group("state", "Look at the state of functions, and change it", "Keys are read and changed by the task that has them; lists are made from checkpoints.",
+	return s.group("state", "Query and edit function state", "Single keys are read and edited in the running job. Listings are read from a checkpoint.",
 		`  weir state get example/counter ann
   weir state scan example/counter --prefix a`,
 		s.stateGet(), s.stateKeys("list", "List keys of a function", false), s.stateKeys("scan", "List keys of a function with their state", true),
@@ -54,7 +54,7 @@ func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *client,
 			return do(ctx, api, stateRoute(owner, function.String()), args[1:])
 		})(cmd, args)
 	}
-	cmd.Flags().StringVar(&job, "job", "", "job to ask; without it, the one that runs the function type")
+	cmd.Flags().StringVar(&job, "job", "", "job to query (default: the job that runs the function)")
 	return cmd
 }
 
@@ -74,7 +74,7 @@ func query(pairs ...string) string {
 
 // cutFlag is --at.
 func cutFlag(cmd *cobra.Command, at *string) {
-	cmd.Flags().StringVar(at, "at", "", "a checkpoint that is kept, by its number, or a savepoint, by its name")
+	cmd.Flags().StringVar(at, "at", "", "read from this checkpoint number or savepoint name")
 }
 
 func (s *shell) stateGet() *cobra.Command {
@@ -87,9 +87,9 @@ func (s *shell) stateGet() *cobra.Command {
   weir state get example/counter ann --state count --raw`,
 		Args: arguments(2, 2),
 	}
-	cmd.Flags().StringVar(&name, "state", "", "only this state")
-	cmd.Flags().BoolVar(&committed, "committed", false, "as the last checkpoint has it; the job need not run")
-	cmd.Flags().BoolVar(&raw, "raw", false, "print the bytes of one state, as the function finds them")
+	cmd.Flags().StringVar(&name, "state", "", "print only this state")
+	cmd.Flags().BoolVar(&committed, "committed", false, "read from the latest checkpoint; also works if the job is not running")
+	cmd.Flags().BoolVar(&raw, "raw", false, "print the stored bytes of one state")
 	acceptKeys(cmd)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
@@ -155,13 +155,13 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     use + " NAMESPACE/FUNCTION",
 		Short:   short,
-		Long:    "Lists keys as a checkpoint has them, in an order of their own that stays: --after goes on behind one.",
+		Long:    "Lists the keys in a checkpoint. The order is stable but not alphabetical.",
 		Example: "  weir state " + use + " example/counter --prefix a --limit 20",
 		Args:    arguments(1, 1),
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with it")
-	cmd.Flags().StringVar(&after, "after", "", "only keys behind this one")
-	cmd.Flags().IntVar(&limit, "limit", 100, "keys to list, 1 to 10000")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "include only keys with this prefix")
+	cmd.Flags().StringVar(&after, "after", "", "continue after this key")
+	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of keys, 1 to 10000")
 	acceptKeys(cmd, &prefix, &after)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
@@ -186,7 +186,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 		}
 		err := s.show(all, func(t *table) { keyRows(t, all.Keys) })
 		if err == nil && all.More && s.output == "table" {
-			fmt.Fprintf(s.err, "others follow: --after %s\n", shellWord(keyText(&all.Keys[len(all.Keys)-1]))) // the keys count, not this
+			fmt.Fprintf(s.err, "more keys: continue with --after %s\n", shellWord(keyText(&all.Keys[len(all.Keys)-1]))) // the keys count, not this
 		}
 		return err
 	})
@@ -228,7 +228,7 @@ func (s *shell) stateCount() *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:               "count JOB",
-		Short:             "Count the keys of every function of a job, in its last checkpoint",
+		Short:             "Count the keys of each function in a checkpoint",
 		Example:           "  weir state count ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
@@ -256,12 +256,12 @@ func (s *shell) stateExport() *cobra.Command {
 	var prefix, at string
 	cmd := &cobra.Command{
 		Use:     "export NAMESPACE/FUNCTION",
-		Short:   "Print all keys of a function with their state, one JSON object a line",
-		Long:    "Prints the state of one checkpoint, while the job goes on. --timeout bounds it: give a large state more.",
+		Short:   "Print all keys of a function with their state, as JSON lines",
+		Long:    "Exports one checkpoint while the job keeps running. Raise --timeout for large state.",
 		Example: "  weir state export example/counter > counter.jsonl",
 		Args:    arguments(1, 1),
 	}
-	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with it")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "include only keys with this prefix")
 	acceptKeys(cmd, &prefix)
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
@@ -272,9 +272,10 @@ func (s *shell) stateExport() *cobra.Command {
 func (s *shell) stateSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAMESPACE/FUNCTION KEY STATE VALUE",
-		Short: "Set a state of a key, in place of its function",
-		Long: `Sets one state, exactly once, between two calls of the function. VALUE is as weir state get prints it: a number, text, JSON, or base64.
-A VALUE of - is read from standard input. The job's events say who asked: weir events JOB.`,
+		Short: "Set one state value of a key",
+		Long: `Sets the value exactly once, between two invocations, and records the edit in the job's events.
+Write VALUE as weir state get prints it: a number, text, JSON or base64. A VALUE of - is read from
+standard input.`,
 		Example: "  weir state set example/counter ann count 12",
 		Args:    arguments(4, 4),
 	}
@@ -291,7 +292,7 @@ A VALUE of - is read from standard input. The job's events say who asked: weir e
 func (s *shell) stateDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAMESPACE/FUNCTION KEY [STATE]",
-		Short:   "Delete a state of a key, or all of them, in place of its function",
+		Short:   "Delete one state of a key, or all of its state",
 		Example: "  weir state delete example/counter ann",
 		Args:    arguments(2, 3),
 	}
@@ -300,7 +301,7 @@ func (s *shell) stateDelete() *cobra.Command {
 		name := ""
 		if len(args) == 2 {
 			if name = args[1]; name == "" {
-				return misused("STATE is empty: name a state, or leave it out to delete all of the key")
+				return misused("STATE is empty; pass a state name, or omit it to delete all state of the key")
 			}
 		}
 		return s.edit(ctx, api, http.MethodDelete, path+route(args[0])+query("state", name), nil)
@@ -334,7 +335,7 @@ func (s *shell) alter(ctx context.Context, api *client, method, path string, val
 	}
 	defer response.Body.Close() // it was only read
 	if err := decode(io.LimitReader(response.Body, maxAnswerBytes), answer); err != nil {
-		return fmt.Errorf("read answer of %s %s: %w", method, path, err)
+		return fmt.Errorf("read response to %s %s: %w", method, path, err)
 	}
 	return nil
 }
@@ -342,9 +343,9 @@ func (s *shell) alter(ctx context.Context, api *client, method, path string, val
 func (s *shell) stateMigrate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "migrate JOB NAMESPACE/FUNCTION",
-		Short: "Move the state of all keys to what it is in the running version",
-		Long: `Moves what the function declares with weir.Migrate, for every key, as the next call of each would. Calls go on meanwhile. Savepoints made behind it have the new states only.
-Asked for again, it goes on where it was interrupted.`,
+		Short: "Run a function's state migrations for all keys",
+		Long: `Applies weir.Migrate declarations now instead of at each key's next invocation. The job keeps
+running. If the command is interrupted, run it again to continue.`,
 		Example:           "  weir state migrate ad-billing ads/impression",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
@@ -354,7 +355,7 @@ Asked for again, it goes on where it was interrupted.`,
 				return err
 			}
 			err = s.show(migrated, func(t *table) {
-				t.row("migrated", migrated.Function, "state of "+count(int64(migrated.Keys))+" keys")
+				t.row("migrated", migrated.Function, "state of "+plural(migrated.Keys, "key"))
 			})
 			return errors.Join(err, unmoved(&migrated))
 		}),
@@ -373,15 +374,16 @@ func unmoved(m *jobmanager.MigratedState) error {
 	if m.Left == 0 {
 		return nil
 	}
-	return failed("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" is left as it was", "the server's log says why, or they wait behind a message that failed")
+	return failed("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried")
 }
 
 func (s *shell) stateDrop() *cobra.Command {
 	return &cobra.Command{
 		Use:   "drop JOB NAMESPACE/FUNCTION STATE",
-		Short: "Delete what a removed state has left, of all keys",
-		Long: `Deletes the values of a state that the running version does not declare, and frees its name for another type. It cannot be taken back, but by a savepoint.
-Asked for again, it goes on where it was interrupted.`,
+		Short: "Delete an undeclared state from all keys",
+		Long: `Deletes all values of a state that the running version no longer declares, so that its name can be
+reused with another type. Only a savepoint can restore them. If the command is interrupted, run it
+again to continue.`,
 		Example:           "  weir state drop ad-billing ads/impression seen",
 		Args:              arguments(3, 3),
 		ValidArgsFunction: s.completeJobs,
@@ -394,7 +396,7 @@ Asked for again, it goes on where it was interrupted.`,
 				return err
 			}
 			return s.show(dropped, func(t *table) {
-				t.row("dropped", dropped.State, "of "+dropped.Function, count(int64(dropped.Values))+" values")
+				t.row("dropped", dropped.State, "of "+dropped.Function, plural(int64(dropped.Values), "value"))
 			})
 		}),
 	}
@@ -403,9 +405,8 @@ Asked for again, it goes on where it was interrupted.`,
 func (s *shell) stateDiff() *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff JOB FROM [TO]",
-		Short: "List the values that differ between two checkpoints or savepoints of a job",
-		Long: `FROM and TO are checkpoints that are kept, by their numbers, or savepoints, by their names; without TO it is the last checkpoint.
-weir checkpoints diff counts, where this lists.`,
+		Short: "List the values that differ between two checkpoints or savepoints",
+		Long:  "FROM and TO are checkpoint numbers or savepoint names. TO defaults to the latest checkpoint.",
 		Example: `  weir state diff ad-billing before-the-sale
   weir state diff ad-billing 40 41 -o json`,
 		Args:              arguments(2, 3),

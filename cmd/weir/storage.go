@@ -39,11 +39,11 @@ const (
 // checkpointFlags declares the flags of checkpointStorage.
 func checkpointFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("checkpoints", pflag.ContinueOnError)
-	flags.String(keyCheckpoints, "", "where checkpoints are kept: a directory, s3://bucket/prefix, or kafka://topic of the broker of --kafka; in the data directory by default")
-	flags.String(keyTopicAllow, "", "settings of that topic that are put up with though they may lose checkpoints: "+strings.Join(weaknesses, ", "))
-	flags.String(keyS3Region, "", "region of the bucket; as AWS's programs find it by default")
-	flags.String(keyS3Endpoint, "", "URL of an S3 that is not Amazon's")
-	flags.Bool(keyS3PathStyle, false, "name the bucket in the path, and not in the host's name")
+	flags.String(keyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
+	flags.String(keyTopicAllow, "", "unsafe settings of the checkpoint topic to accept: "+strings.Join(weaknesses, ", "))
+	flags.String(keyS3Region, "", "bucket region (default: from the AWS configuration)")
+	flags.String(keyS3Endpoint, "", "URL of an S3-compatible service")
+	flags.Bool(keyS3PathStyle, false, "use path-style bucket addressing")
 	return flags
 }
 
@@ -84,11 +84,11 @@ func (c *checkpointStorage) check(broker string) error {
 		return c.checkTopic(topic, broker)
 	}
 	if c.weak != "" && !refers(c.address) {
-		return failed("configuration: "+keyTopicAllow+" is set, but "+keyCheckpoints+" names no topic", "set "+keyCheckpoints+" to kafka://topic, or remove it")
+		return failed("configuration: "+keyTopicAllow+" is set, but "+keyCheckpoints+" is not a topic", "set "+keyCheckpoints+" to kafka://topic, or remove it")
 	}
 	if c.address == "" {
 		if c.region+c.endpoint != "" || c.pathStyle {
-			return failed("configuration: there are settings of S3, but "+keyCheckpoints+" names none", "set "+keyCheckpoints+" to s3://bucket/prefix, or remove s3-...")
+			return failed("configuration: s3-* is set, but "+keyCheckpoints+" is not an S3 bucket", "set "+keyCheckpoints+" to s3://bucket/prefix, or remove the s3-* settings")
 		}
 		return nil
 	}
@@ -106,14 +106,14 @@ func (c *checkpointStorage) check(broker string) error {
 
 func (c *checkpointStorage) checkTopic(topic, broker string) error {
 	if topic == "" || strings.ContainsAny(topic, "/:@?#") {
-		return failed(fmt.Sprintf("configuration: %s is %q; want kafka://topic", keyCheckpoints, c.address), "the broker is that of --kafka")
+		return failed(fmt.Sprintf("configuration: %s is %q; want kafka://topic", keyCheckpoints, c.address), "set the broker address with --kafka")
 	}
 	if broker == "" {
-		return failed("configuration: "+keyCheckpoints+" is a topic, but there is no broker", "name it with --kafka")
+		return failed("configuration: "+keyCheckpoints+" is a topic, but no broker is configured", "set --kafka")
 	}
 	for _, setting := range c.allowed() {
 		if !slices.Contains(weaknesses, setting) {
-			return failed(fmt.Sprintf("configuration: %s is %q; want some of %s", keyTopicAllow, setting, strings.Join(weaknesses, ", ")))
+			return failed(fmt.Sprintf("configuration: %s is %q; want one or more of %s", keyTopicAllow, setting, strings.Join(weaknesses, ", ")))
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 		return directory, directory.Close, nil
 	}
 	if c.checkpoints.address != "" {
-		w.Log.Info("opens the checkpoint storage", "storage", c.checkpoints.address) // one that does not answer is waited for
+		w.Log.Info("opening checkpoint storage", "storage", c.checkpoints.address) // one that does not answer is waited for
 	}
 	if topic, ok := c.checkpoints.topic(); ok {
 		return openTopic(ctx, w, topic)
@@ -181,7 +181,7 @@ func openTopic(ctx context.Context, w *wiring, topic string) (checkpoint.Storage
 	if errors.As(err, &weak) {
 		todo := "change it, for example with kafka-configs.sh --alter"
 		if slices.Contains(weaknesses, weak.Setting) {
-			todo += ", or put up with it by --" + keyTopicAllow + " " + weak.Setting
+			todo += ", or accept the risk with --" + keyTopicAllow + " " + weak.Setting
 		}
 		return nil, nil, failed("checkpoint storage: "+weak.Error(), todo)
 	}

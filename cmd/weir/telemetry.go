@@ -58,7 +58,7 @@ func openTelemetry(ctx context.Context, c *Config, marks []attribute.KeyValue, l
 			out.close()
 		}
 	}()
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("telemetry is not delivered", "err", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("cannot export telemetry", "err", err) }))
 	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(), resource.WithProcessPID(),
 		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", releaseVersion())),
 		// Prometheus derives the instance label from this. Without it, the series of all processes collide.
@@ -149,7 +149,7 @@ func (out *telemetryOut) finish(steps []func(context.Context) error) {
 	defer cancel()
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
-			out.log.Warn("telemetry is not delivered", "err", err)
+			out.log.Warn("cannot export telemetry", "err", err)
 		}
 	}
 }
@@ -157,13 +157,13 @@ func (out *telemetryOut) finish(steps []func(context.Context) error) {
 // checkTelemetry validates the settings of telemetry.
 func (c *Config) checkTelemetry() error {
 	if u, err := url.Parse(c.OTLP); c.OTLP != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return failed(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "OTLP over HTTP, such as http://127.0.0.1:4318")
+		return failed(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
 	}
 	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
 		return failed("configuration: trace-ratio: " + err.Error())
 	}
 	if c.TraceRatio > 0 && c.OTLP == "" {
-		return failed("configuration: trace-ratio is set, and traces go nowhere", "name a collector with --otlp")
+		return failed("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
 	}
 	return nil
 }

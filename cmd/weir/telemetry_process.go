@@ -22,11 +22,11 @@ const (
 // processMetrics are those of the process as a whole.
 func processMetrics() []telemetry.Metric {
 	return []telemetry.Metric{
-		{Name: "process.memory.usage", Kind: telemetry.Gauge, Unit: "By", Help: "Memory of the process that is in RAM (Linux).", Known: semantic},
+		{Name: "process.memory.usage", Kind: telemetry.Gauge, Unit: "By", Help: "Resident memory of the process (Linux only).", Known: semantic},
 		{Name: "process.cpu.time", Kind: telemetry.Counter, Unit: "s", Help: "CPU time of the process.", Attributes: []string{string(cpuModeKey)}, Known: semantic},
 		{Name: "process.unix.file_descriptor.count", Kind: telemetry.Gauge, Unit: "{file_descriptor}", Help: "Open files and sockets.", Known: semantic},
 		{Name: "go.goroutine.count", Kind: telemetry.Gauge, Unit: "{goroutine}", Help: "Goroutines.", Known: semanticGo},
-		{Name: "go.memory.used", Kind: telemetry.Gauge, Unit: "By", Help: "Memory that the Go runtime holds; state and guests are outside of it.", Known: semanticGo},
+		{Name: "go.memory.used", Kind: telemetry.Gauge, Unit: "By", Help: "Memory held by the Go runtime, excluding state and WASM instances.", Known: semanticGo},
 		{Name: "go.memory.allocated", Kind: telemetry.Counter, Unit: "By", Help: "Bytes allocated on the Go heap.", Known: semanticGo},
 	}
 }

@@ -48,7 +48,7 @@ func (q *spanQueue) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		if err := q.ForceFlush(sending); err != nil {
-			q.log.Warn("telemetry is not delivered", "err", err)
+			q.log.Warn("cannot export telemetry", "err", err)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (q *spanQueue) ForceFlush(ctx context.Context) error {
 		return nil
 	}
 	if dropped > 0 {
-		q.log.Warn("spans are dropped: more end than are sent", "dropped", dropped, "limit", maxSpans)
+		q.log.Warn("span queue is full; spans were dropped", "dropped", dropped, "limit", maxSpans)
 	}
 	if err := q.exporter.ExportSpans(ctx, spans); err != nil {
 		return fmt.Errorf("send %d spans: %w", len(spans), err)

@@ -241,7 +241,7 @@ func TestACollectorThatIsAwayEndsNothing(t *testing.T) {
 	control := server.until(t, `server is listening.* control=(\S+)`)[1]
 	cluster.Ready()
 	cluster.Deploy(cluster.Job("job", "v1", 1))
-	server.until(t, `telemetry is not delivered`)
+	server.until(t, `cannot export telemetry`)
 	if status, _ := send(t, http.MethodPost, "http://"+control+"/in/example/greeter/ann", traceparent); status != 200 {
 		t.Errorf("status %d", status)
 	}

@@ -14,8 +14,8 @@ func (s *shell) topics() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topics [TOPIC]",
 		Short: "List Kafka topics, describe one, or create one",
-		Long: `Lists the topics of a broker, describes one, or creates one. OFFSETS is how many offsets a topic's log spans: those of its
-records, and of a mark for every transaction. weir consume TOPIC --to-end prints the records alone.`,
+		Long: `Lists, describes or creates topics. OFFSETS includes transaction markers, so it can exceed the
+number of records.`,
 		Example: `  weir topics
   weir topics clicks
   weir topics clicks --create 3`,
@@ -23,7 +23,7 @@ records, and of a mark for every transaction. weir consume TOPIC --to-end prints
 		ValidArgsFunction: s.completeTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("create") && (len(args) == 0 || partitions < 1) {
-				return misused("--create wants the name of a topic and a number of partitions above 0")
+				return misused("--create requires a topic name and at least 1 partition")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -43,7 +43,7 @@ records, and of a mark for every transaction. weir consume TOPIC --to-end prints
 			return s.describeTopic(ctx, broker, args[0])
 		},
 	}
-	cmd.Flags().IntVar(&partitions, "create", 0, "create TOPIC with so many partitions")
+	cmd.Flags().IntVar(&partitions, "create", 0, "create TOPIC with this many partitions")
 	return s.brokerFlags(cmd)
 }
 
@@ -53,7 +53,7 @@ func createTopic(ctx context.Context, broker *kafkaio.Client, topic string, part
 		return err
 	}
 	if there {
-		return failed(fmt.Sprintf("topic %q exists already; nothing was changed", topic), "weir topics "+topic+" describes it")
+		return failed(fmt.Sprintf("topic %q already exists; nothing was changed", topic), "weir topics "+topic+" describes it")
 	}
 	return broker.Create(ctx, topic, partitions, nil)
 }

@@ -48,7 +48,7 @@ func (s *shell) version() *cobra.Command {
 	var server bool
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this binary, and of the server",
+		Short: "Print the version",
 		Example: `  weir version
   weir version --of-server -o json`,
 		Args: arguments(0, 0),
@@ -73,6 +73,6 @@ func (s *shell) version() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&server, "of-server", false, "ask the server as well")
+	cmd.Flags().BoolVar(&server, "of-server", false, "also print the server's version")
 	return cmd
 }

@@ -82,7 +82,7 @@ func (w *watcher) add(folder string) error {
 			if told {
 				return fs.SkipAll
 			}
-			return failed(fmt.Sprintf("%s holds more than %d folders", folder, maxWatched), "run weir dev in the folder of one function")
+			return failed(fmt.Sprintf("%s contains more than %d folders", folder, maxWatched), "run weir dev in the folder of one function")
 		}
 		if err := w.notify.Add(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // as above
 			return fmt.Errorf("watch %s: %w", path, err)

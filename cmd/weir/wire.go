@@ -155,8 +155,8 @@ func (a *adapters) cluster(c functions.Cluster) (functions.Cluster, bool, error)
 		return c, a.Embedded && reaches(c.Address, a.Broker.Address), nil
 	}
 	if a.Broker.Address == "" {
-		return c, false, &router.Problem{Type: "no-broker", Title: "the job names no broker", Status: http.StatusConflict,
-			Detail: "the job means the server's own broker, but it has none: set spec.address in module.yaml, or start weir server with --kafka"}
+		return c, false, &router.Problem{Type: "no-broker", Title: "no Kafka cluster is configured", Status: http.StatusConflict,
+			Detail: "the job uses the server's default Kafka cluster, but there is none: set spec.address in module.yaml, or start weir server with --kafka"}
 	}
 	c.Address = a.Broker.Address
 	if c.TLS == nil {

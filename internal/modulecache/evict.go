@@ -38,7 +38,7 @@ func (e Evictor) evict(ctx context.Context, now time.Time) {
 	select {
 	case err := <-done:
 		if err != nil {
-			e.Cache.log.Warn("modules that are not used any more stay on disk", "err", err)
+			e.Cache.log.Warn("cannot evict unused modules", "err", err)
 		}
 	case <-ctx.Done():
 	}

@@ -57,7 +57,7 @@ func limitHint(err error) string {
 	case errors.Is(err, wasm.ErrFuel):
 		return ": do less in one call, or raise limits.time in module.yaml (docs/sandbox.md#how-fuel-is-counted)"
 	case errors.Is(err, wasm.ErrMemory):
-		return ": hold less, or raise limits.memory in module.yaml (docs/sandbox.md#what-a-running-guest-may-use)"
+		return ": use less memory, or raise limits.memory in module.yaml (docs/sandbox.md#what-a-running-guest-may-use)"
 	}
 	return ""
 }

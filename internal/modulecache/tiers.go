@@ -140,14 +140,14 @@ func (c *Cache) compile(ctx context.Context, l *loadedModule) error {
 		return err
 	case err != nil:
 		code.refused = err
-		c.log.Warn("module cannot be compiled and goes on interpreted, which is ten to a hundred times slower", "module", l.key.digest, "err", err)
+		c.log.Warn("module cannot be compiled and stays interpreted, which is 10 to 100 times slower", "module", l.key.digest, "err", err)
 		return err
 	case l.closed, l.compiled.Load() != nil:
 		return module.Close() // others were quicker
 	}
 	l.compiled.Store(module)
 	code.module.Supersede()
-	c.log.Info("module runs compiled", "module", l.key.digest)
+	c.log.Info("module switched to compiled code", "module", l.key.digest)
 	return c.closeInterpreted(l)
 }
 
@@ -219,7 +219,7 @@ func (i *tieredInvoker) Call(in []byte, now int64, seed uint64) ([]byte, error) 
 	}
 	// The interpreter cannot tell how this call ends, or need not. It had no effects, so it begins again on compiled code.
 	if refused := i.cache.compile(context.Background(), i.loaded); refused != nil {
-		return nil, fmt.Errorf("%w\nand there is no compiled code: %w", err, refused)
+		return nil, fmt.Errorf("the module cannot be compiled (%[2]w): %[1]w", err, refused)
 	}
 	if err := i.replace(); err != nil {
 		return nil, err
@@ -253,6 +253,6 @@ func (i *tieredInvoker) release() error {
 func (i *tieredInvoker) Close() {
 	i.instance.Close()
 	if err := i.release(); err != nil {
-		i.cache.log.Warn("interpreted code was not closed", "module", i.loaded.key.digest, "err", err)
+		i.cache.log.Warn("cannot close interpreted code", "module", i.loaded.key.digest, "err", err)
 	}
 }

@@ -185,7 +185,7 @@ func TestAModuleThatTheCompilerRefusesGoesOnInterpreted(t *testing.T) {
 			t.Errorf("it answered %q", got)
 		}
 	}
-	if text := warnings.String(); strings.Count(text, "goes on interpreted") != 1 || !strings.Contains(text, "the code is too large") {
+	if text := warnings.String(); strings.Count(text, "stays interpreted") != 1 || !strings.Contains(text, "the code is too large") {
 		t.Errorf("it was told: %s", text)
 	}
 	if l, _ := c.next(t.Context()); l != nil {
