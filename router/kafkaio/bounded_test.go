@@ -162,7 +162,9 @@ func TestBoundedIngressTellsRecordsThatAreSlowFromThoseThatAreGone(t *testing.T)
 	}{"InTieredStorage": {all, 3, all}, "CompactedAway": {0, math.MaxInt, 0}} {
 		t.Run(name, func(t *testing.T) {
 			broker, k := fake(t)
-			k.Create(t, "in", 1)
+			if err := broker.CreateTopic("in", 1, map[string]string{"cleanup.policy": "compact"}); err != nil {
+				t.Fatal(err)
+			}
 			k.Write(t, "in", numberedValues(all, 1)...)
 			broker.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				if c.left--; c.left < 0 {

@@ -7,7 +7,6 @@ import (
 	"maps"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
@@ -179,41 +178,41 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 	if what.Uncommitted {
 		isolation = readUncommitted
 	}
-	var empty []int32
+	readable := ends // an open transaction also makes fetches empty
+	if !what.Uncommitted {
+		if readable, err = listed(adm.ListCommittedOffsets(ctx, what.Topic)); err != nil {
+			return err
+		}
+	}
 	for p, end := range until {
-		if now, known := ends[partitionKey{what.Topic, p}]; known {
+		key := partitionKey{what.Topic, p}
+		if now, known := ends[key]; known {
 			end = min(end, now)
 		}
-		more := false
-		for next := at[p]; next < end && !more; {
-			from := next
-			next, err = scanOnce(ctx, cl, t, p, isolation, from, end, func(v *batchView) error {
-				return v.eachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= at[p] })
-			})
-			if err != nil && !heals(err) {
-				return err
-			}
-			more = more || err != nil || next == from // perhaps, and it is asked again
+		next, more, err := skipEmptyBatches(ctx, cl, t, p, isolation, at[p], end)
+		if err != nil && !heals(err) {
+			return err
 		}
-		if !more {
-			empty = append(empty, p)
-		}
-	}
-	if len(empty) == 0 {
-		return nil
-	}
-	// A broker leaves out what is slow to come from tiered storage. This is asked last, since more may go there meanwhile.
-	locals, err := adm.ListLocalLogStartOffsets(ctx, what.Topic)
-	if err != nil {
-		return err
-	}
-	for _, p := range empty {
-		local, known := locals.Lookup(what.Topic, p)
-		if errors.Is(local.Err, kerr.UnsupportedVersion) || known && local.Err == nil && at[p] >= local.Offset {
+		if err == nil && !more && (next >= end || readable[key] >= end && compactedAway(ctx, adm, key, next)) {
 			delete(until, p)
 		}
 	}
 	return nil
+}
+
+// skipEmptyBatches fetches from an offset until it finds a record, reaches end, or gets an empty
+// response. more reports whether it found a record.
+func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, from, end int64) (next int64, more bool, err error) {
+	for next = from; next < end && !more; {
+		before := next
+		next, err = scanOnce(ctx, cl, t, partition, isolation, before, end, func(v *batchView) error {
+			return v.eachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
+		})
+		if err != nil || next == before {
+			break
+		}
+	}
+	return next, more, err
 }
 
 // extent is where each partition is read from, and up to where: partitions with nothing to read are not in until.

@@ -21,7 +21,10 @@ import (
 // virtualClient is a client of a cluster that virtual makes, whose topic clicks has a record in each partition.
 func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	t.Helper()
-	broker, dial := virtual(t, kfake.SeedTopics(partitions, "clicks"))
+	broker, dial := virtual(t)
+	if err := broker.CreateTopic("clicks", partitions, map[string]string{"cleanup.policy": "compact"}); err != nil {
+		t.Fatal(err)
+	}
 	watch := newWatch(slog.New(slog.DiscardHandler))
 	opts, err := options(functions.Cluster{Address: virtualAddress}, nil, "weir-cli", watch, dial)
 	if err != nil {
@@ -41,6 +44,9 @@ func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	}
 	return broker, c
 }
+
+// earliestLocal is the ListOffsets timestamp for the first offset on the leader's own disks.
+const earliestLocal = -4
 
 // hide has a broker leave out the record of partition 0 for so long.
 func hide(broker *kfake.Cluster, within time.Duration) {

@@ -141,6 +141,11 @@ func (i *Ingress) discover(ctx context.Context) error {
 		default:
 			failures = 0
 		}
+		if failures == 0 || failures >= failuresSaid {
+			i.mu.Lock()
+			i.problem = err
+			i.mu.Unlock()
+		}
 		i.idle(ctx, wait, time.Now())
 	}
 }
@@ -171,9 +176,13 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	undecided := i.dropDeleted(topics)
 	wait, err := i.absent(ctx, topics)
-	if err != nil {
+	if err = errors.Join(err, i.forgetDeleted(ctx)); err != nil {
 		return 0, err
+	}
+	if undecided {
+		wait = min(wait, goneInterval)
 	}
 	var found []partitionKey
 	for name, t := range topics {

@@ -50,13 +50,19 @@ type source struct {
 	start router.Position
 	rule  int // index into functions.Ingress.Topics
 
-	at       mark
-	leader   int32 // the broker that is fetched from; -1 is nobody
-	epoch    int32 // of that leader; -1 unknown
-	unproved bool  // the leader has changed, and has not shown that its log goes up to at
-	busy     bool  // part of a request that is under way
-	failures int   // in a row
-	until    time.Time
+	at         mark
+	leader     int32 // the broker that is fetched from; -1 is nobody
+	epoch      int32 // of that leader; -1 unknown
+	unproved   bool  // the leader has changed, and has not shown that its log goes up to at
+	busy       bool  // part of a request that is under way
+	failures   int   // in a row
+	until      time.Time
+	problem    error       // the last of those failures
+	leaderless bool        // according to the last metadata
+	empty      emptyStreak // owned by the fetcher that holds the source busy
+
+	missingSince time.Time // when its topic left the metadata or changed its ID; zero if it has not
+	deleted      bool      // it has been missing for deletedAfter
 }
 
 func (s *source) key() partitionKey { return partitionKey{s.start.Topic, s.start.ID} }
@@ -92,6 +98,7 @@ type fetcher struct {
 	sources []*source          // led by node, by topic and partition; guarded by Ingress.mu, as the fields below
 	cancel  context.CancelFunc // of the request under way; nil when there is none
 	spare   *delivery          // one that the task has given back
+	problem error              // why requests keep failing; nil if they do not
 }
 
 // run fetches until ctx is done. What does not heal ends it with an error.
@@ -210,7 +217,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 
 // send asks the broker of f. A change of sources cuts it short: then there is neither an answer nor an error.
 func send[R kmsg.Response](asking context.Context, f *fetcher, req kmsg.Request) (R, error) {
-	resp, err := request[R](asking, f.in.cl.Broker(int(f.node)), req)
+	resp, err := request[R](asking, f.in.watch.broker(f.in.cl, f.node), req)
 	if asking.Err() != nil {
 		err = nil
 	}
@@ -228,6 +235,9 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 	// The broker may be gone for good, and its partitions be elsewhere.
 	token(f.in.look)
 	if f.failures++; f.failures == failuresSaid {
+		f.in.mu.Lock()
+		f.problem = err
+		f.in.mu.Unlock()
 		f.in.cfg.Log.Warn("broker does not answer, asked again", "broker", f.node, "err", err)
 	}
 	return pause(ctx, f.failures)
@@ -239,6 +249,9 @@ func (f *fetcher) release(r *round, d *delivery) {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
 	f.cancel = nil
+	if f.failures == 0 {
+		f.problem = nil
+	}
 	if d != nil && len(d.parts) > 0 {
 		for n := range d.parts {
 			p := &d.parts[n]
@@ -324,7 +337,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 	}
 	f.full = bytes >= fullBytes
 	if bytes == 0 {
-		f.close(ctx, d, resp, asked)
+		f.skipCompacted(ctx, d, resp, asked)
 	}
 	for n := range asked { // a fetch that was full before it came to a partition leaves it out, or half of a batch in it
 		if a := &asked[n]; len(d.parts) == 0 && !a.failed && (bytes > 0 || !a.answered) {
@@ -374,6 +387,7 @@ func (f *fetcher) stumble(a *ask, err error) {
 	src := a.src
 	f.in.mu.Lock()
 	src.failures++
+	src.problem = err
 	src.until = time.Now().Add(backoff(src.failures + sourceRetry))
 	said := src.failures == failuresSaid
 	f.in.mu.Unlock()

@@ -3,7 +3,6 @@ package kafkaio
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -89,70 +88,26 @@ func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 	return nil
 }
 
-// close moves partitions to their end of which nothing is left up to there, because it was compacted away. That is known
-// from an answer without a single batch only: a full one leaves partitions out. Nor does it say anything of records in tiered
-// storage (KIP-405), which a broker leaves out while they are slow to come or a quota holds them back.
-func (f *fetcher) close(ctx context.Context, d *delivery, resp *kmsg.FetchResponse, asked []ask) {
-	var empty []ask
-	var stable []int64
+// skipCompacted handles a response without any batch. Bounded partitions that should have had
+// records are retried, and moved to their end only if compaction has removed those records.
+func (f *fetcher) skipCompacted(ctx context.Context, d *delivery, resp *kmsg.FetchResponse, asked []ask) {
 	last := 0
 	for t := range resp.Topics {
-		for n := range resp.Topics[t].Partitions {
-			p := &resp.Topics[t].Partitions[n]
-			if last = find(asked, last, &resp.Topics[t], p.Partition); p.ErrorCode == 0 && p.LastStableOffset >= asked[last].src.limit() {
-				empty, stable = append(empty, asked[last]), append(stable, p.LastStableOffset)
+		for _, p := range resp.Topics[t].Partitions {
+			last = find(asked, last, &resp.Topics[t], p.Partition)
+			src := asked[last].src
+			if p.ErrorCode != 0 || p.LastStableOffset < src.limit() {
+				continue
 			}
-		}
-	}
-	if len(empty) == 0 {
-		return
-	}
-	starts := f.localStarts(ctx, empty)
-	for n, a := range empty {
-		if start, known := starts[a.src.key()]; !known || a.src.at.offset < start {
-			continue
-		}
-		end := mark{a.src.limit(), a.src.at.epoch}
-		d.parts = append(d.parts, portion{src: a.src, first: len(d.batches), end: end, highWater: stable[n]})
-		d.batches = append(d.batches, held{from: a.src.at.offset, to: end.offset, end: end})
-	}
-}
-
-// earliestLocal is the protocol's name of the first offset that a leader has on its own disks.
-const earliestLocal = -4
-
-// localStarts asks for those of some partitions. One without an answer is left out: the next empty fetch asks again.
-func (f *fetcher) localStarts(ctx context.Context, asked []ask) map[partitionKey]int64 {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	for _, a := range asked {
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = a.src.start.ID, a.epoch, earliestLocal
-		last := len(req.Topics) - 1
-		if last < 0 || req.Topics[last].Topic != a.src.start.Topic {
-			t := kmsg.NewListOffsetsRequestTopic()
-			t.Topic = a.src.start.Topic
-			req.Topics = append(req.Topics, t)
-			last++
-		}
-		req.Topics[last].Partitions = append(req.Topics[last].Partitions, p)
-	}
-	resp, err := request[*kmsg.ListOffsetsResponse](ctx, f.in.cl.Broker(int(f.node)), req)
-	if err != nil {
-		return nil
-	}
-	starts := map[partitionKey]int64{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			switch kerr.ErrorForCode(p.ErrorCode) {
-			case nil:
-				starts[partitionKey{t.Topic, p.Partition}] = p.Offset
-			case kerr.UnsupportedVersion: // it is older than tiered storage
-				starts[partitionKey{t.Topic, p.Partition}] = 0
+			if !src.empty.add(src.at.offset, resp.ThrottleMillis > 0) || !compactedAway(ctx, f.in.adm, src.key(), src.at.offset) {
+				f.stumble(&asked[last], errEmptyFetch)
+				continue
 			}
+			end := mark{src.limit(), src.at.epoch}
+			d.parts = append(d.parts, portion{src: src, first: len(d.batches), end: end, highWater: p.LastStableOffset})
+			d.batches = append(d.batches, held{from: src.at.offset, to: end.offset, end: end})
 		}
 	}
-	return starts
 }
 
 // seal is called when no partition follows.

@@ -21,6 +21,7 @@ func (i *Ingress) lead(topics map[string]seen) (all bool) {
 		if i.finder.resume[key] || !ok || t.err != nil || int(key.id) >= len(t.leaders) {
 			continue
 		}
+		src.leaderless = t.leaders[key.id] < 0
 		if i.library != nil { // it finds leaders by itself
 			i.library.add(src)
 			continue

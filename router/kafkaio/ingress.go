@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"hash/fnv"
 	"log/slog"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -60,8 +63,10 @@ type Ingress struct {
 
 	mu       sync.Mutex // guards the fields below
 	sources  map[partitionKey]*source
-	fetchers map[int32]*fetcher // by broker
-	queue    []*delivery        // fetched and not yet taken: at most one of each fetcher
+	fetchers map[int32]*fetcher   // by broker
+	queue    []*delivery          // fetched and not yet taken: at most one of each fetcher
+	deleted  map[string]time.Time // topics of a pattern, and when their deletion was noticed
+	problem  error                // why discovery keeps failing; nil if it does not
 	settled  bool
 	bounds   bounds
 	offsets  map[partitionKey]router.Position // committed, not yet told to the group
@@ -84,9 +89,10 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		cfg: cfg, rules: rules, watch: newWatch(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
-		bypass: bypass{kept: map[uint64]*[]byte{}},
-		bounds: bounds{topics: map[string]bool{}},
-		reader: reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &room{}, names: map[string]string{}},
+		deleted: map[string]time.Time{},
+		bypass:  bypass{kept: map[uint64]*[]byte{}},
+		bounds:  bounds{topics: map[string]bool{}},
+		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &room{}, names: map[string]string{}},
 	}
 	i.finder.started = cfg.Started
 	i.finder.adopt(i, cfg.Positions)
@@ -156,6 +162,40 @@ func (i *Ingress) Positions() ([]router.Position, bool) {
 		p = append(p, s.start)
 	}
 	return p, i.settled
+}
+
+// Delay returns why input is delayed, or "" if it is not. It is safe for concurrent use.
+func (i *Ingress) Delay() string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	var causes []string
+	for key, src := range i.sources {
+		if err := i.fetchProblem(src); err != nil {
+			causes = append(causes, fmt.Sprintf("cannot fetch %s[%d]: %v", key.topic, key.id, err))
+		}
+	}
+	switch {
+	case len(causes) > 0:
+		return slices.Min(causes) // the same one on every call
+	case i.problem != nil:
+		return fmt.Sprintf("cannot discover partitions: %v", i.problem)
+	}
+	return i.watch.throttling()
+}
+
+// fetchProblem returns the error that keeps a partition from being read. The caller holds mu.
+func (i *Ingress) fetchProblem(src *source) error {
+	switch f := i.fetchers[src.leader]; {
+	case src.deleted, src.at.offset >= src.limit():
+		return nil
+	case src.leaderless:
+		return kerr.LeaderNotAvailable
+	case src.failures >= failuresSaid:
+		return src.problem
+	case f != nil:
+		return f.problem
+	}
+	return nil
 }
 
 // owns says whether a partition belongs to this task: stable for a name, whatever else exists.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -66,6 +67,14 @@ func (c *libraryConsumer) add(src *source) {
 		from := kgo.NewOffset().At(src.at.offset).WithEpoch(src.at.epoch)
 		c.in.cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{key.topic: {key.id: from}})
 	}
+}
+
+// purge makes the library forget a topic, so that it can consume another one of the same name.
+func (c *libraryConsumer) purge(topic string) {
+	c.in.mu.Lock()
+	maps.DeleteFunc(c.sources, func(key partitionKey, _ *source) bool { return key.topic == topic })
+	c.in.mu.Unlock()
+	c.in.cl.PurgeTopicsFromClient(topic)
 }
 
 // run hands what the library has fetched to the task until ctx is done. What does not heal ends it with an error.
@@ -131,6 +140,11 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 	)
 	switch was, err := src.start.TopicID, p.Err; {
 	case was != id && was != [16]byte{} && id != [16]byte{}:
+		if c.in.mayDisappear(src.start.Topic, was) {
+			p.Records = nil // discovery starts the new topic from its beginning
+			token(c.in.look)
+			return nil
+		}
 		return fmt.Errorf("%w: topic %s has id %s, the checkpoint's position is of %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
 	case errors.Is(err, kerr.OffsetOutOfRange), errors.As(err, &lost):
 		return c.in.truncated(ctx, src, err)

@@ -1,6 +1,7 @@
 package kafkaio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,35 +102,43 @@ func listed(l kadm.ListedOffsets, err error) (map[partitionKey]int64, error) {
 	return m, err
 }
 
-// groupOffsets are the offsets committed by the consumer group, and the reset position where there is none. Without the group's answer
-// there are none at all.
+// groupOffsets returns the consumer group's committed offsets. Like auto.offset.reset, the reset
+// position replaces an offset that is missing or outside the log.
 func (i *Ingress) groupOffsets(ctx context.Context, topics []string, fresh []partitionKey) (map[partitionKey]int64, error) {
-	list := i.adm.ListStartOffsets
+	// The offsets come first: a consumer that is still running could commit past an older log end.
+	group := i.cfg.Ingress.Group
+	var offsets kadm.OffsetResponses
+	if group != "" {
+		var err error
+		if offsets, err = i.adm.FetchOffsets(ctx, group); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return nil, fmt.Errorf("fetch offsets of group %s: %w", group, err)
+		}
+	}
+	starts, startsErr := listed(i.adm.ListStartOffsets(ctx, topics...))
+	ends, endsErr := listed(i.adm.ListEndOffsets(ctx, topics...))
+	reset := starts
 	if i.cfg.Ingress.Start.Reset == "latest" {
-		list = i.adm.ListEndOffsets
+		reset = ends
 	}
-	chosen, err := listed(list(ctx, topics...))
-	if i.cfg.Ingress.Group == "" {
-		return chosen, err
-	}
-	offsets, failed := i.adm.FetchOffsets(ctx, i.cfg.Ingress.Group)
-	if errors.Is(failed, kerr.GroupIDNotFound) {
-		return chosen, err
-	}
-	if failed != nil {
-		return nil, fmt.Errorf("ask for offsets of group %s: %w", i.cfg.Ingress.Group, failed)
-	}
+	chosen := map[partitionKey]int64{}
 	for _, key := range fresh {
-		o, ok := offsets.Lookup(key.topic, key.id)
-		switch {
-		case !ok || o.At < 0 && o.Err == nil:
+		start, hasStart := starts[key]
+		end, hasEnd := ends[key]
+		switch o, ok := offsets.Lookup(key.topic, key.id); {
 		case o.Err != nil:
-			return nil, fmt.Errorf("offset of group %s in %s[%d]: %w", i.cfg.Ingress.Group, key.topic, key.id, o.Err)
+			return nil, fmt.Errorf("offset of group %s in %s[%d]: %w", group, key.topic, key.id, o.Err)
+		case !hasStart || !hasEnd:
+		case !ok || o.At < 0:
+			chosen[key] = reset[key]
+		case o.At < start || o.At > end:
+			chosen[key] = reset[key]
+			i.cfg.Log.Warn("the group's committed offset is outside the log; using autoOffsetResetPosition",
+				"group", group, "topic", key.topic, "partition", key.id, "committed", o.At, "offset", reset[key])
 		default:
 			chosen[key] = o.At
 		}
 	}
-	return chosen, err
+	return chosen, cmp.Or(startsErr, endsErr)
 }
 
 // Committed implements router.Ingress.
@@ -139,8 +148,11 @@ func (i *Ingress) Committed(positions []router.Position) {
 	}
 	i.mu.Lock()
 	for _, p := range positions {
-		if p.Ingress == i.cfg.Ingress.ID {
-			i.offsets[partitionKey{p.Topic, p.ID}] = p
+		key := partitionKey{p.Topic, p.ID}
+		src := i.sources[key]
+		deleted := src != nil && i.mayDisappear(p.Topic, p.TopicID) && (src.deleted || src.start.TopicID != p.TopicID)
+		if p.Ingress == i.cfg.Ingress.ID && !deleted {
+			i.offsets[key] = p
 		}
 	}
 	i.mu.Unlock()
