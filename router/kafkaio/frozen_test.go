@@ -247,6 +247,26 @@ func TestSlowBrokerIsNotTreatedAsFrozen(t *testing.T) {
 	})
 }
 
+func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFreezer(t)
+		cl := f.client(t, "127.0.0.1:9092", func(ctx context.Context, network, address string) (net.Conn, error) {
+			if strings.HasPrefix(address, "127.") && sleep(ctx, 3*time.Second) != nil {
+				return nil, ctx.Err()
+			}
+			return f.dial(ctx, network, address)
+		})
+		second, err := kgo.NewClient(cl.Opts()...)
+		noError(t, err)
+		defer second.Close()
+		for n := 1; second.Ping(t.Context()) != nil; n++ {
+			if n == 20 || pause(t.Context(), n) != nil {
+				t.Fatal("the second client never connects")
+			}
+		}
+	})
+}
+
 func TestIdleFetchIsNotTreatedAsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFreezer(t)

@@ -17,11 +17,11 @@ import (
 const (
 	// overdueAfter is how long a dial, read or write may block before the cluster is asked about
 	// the broker. Being overdue alone never closes a connection.
-	overdueAfter = time.Second
+	overdueAfter = 500 * time.Millisecond
 	// membershipInterval is the time between Metadata requests while a connection is overdue.
 	membershipInterval = 250 * time.Millisecond
 	// pingGrace is how long an address that the cluster does not list has to answer a ping.
-	pingGrace = 500 * time.Millisecond
+	pingGrace = 250 * time.Millisecond
 	// pingTimeout bounds one ping.
 	pingTimeout = 5 * time.Second
 )
@@ -56,7 +56,8 @@ type endpoint struct {
 	conns    map[*timedConn]struct{}
 	evicted  bool
 	pinging  bool
-	recycled time.Time // when overdue connections were last closed although a ping succeeded
+	listed   bool      // in the last broker list
+	answered time.Time // when a ping last succeeded
 }
 
 func newLiveness(next Dial) *liveness {
@@ -90,10 +91,14 @@ func (l *liveness) OnClientClosed(cl *kgo.Client) {
 
 // dial opens a monitored connection, unless the address is evicted.
 func (l *liveness) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", errExpiredBeforeDial, err)
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= 0 {
+		return nil, fmt.Errorf("%w: %w", errExpiredBeforeDial, context.DeadlineExceeded)
 	}
-	c := l.register(address)
+	c, decided := l.register(address)
+	if decided != nil { // the broker may have been back for a long time
+		<-decided
+		c, _ = l.register(address)
+	}
 	if c == nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: errEvicted}
 	}
@@ -103,8 +108,9 @@ func (l *liveness) dial(ctx context.Context, network, address string) (net.Conn,
 	return c, nil
 }
 
-// register adds a connection that is not open yet. It returns nil if the address is evicted.
-func (l *liveness) register(address string) *timedConn {
+// register adds a connection that is not open yet. If the address is evicted, it returns the
+// result of startPing instead. Pinging on demand means that a retired broker costs nothing.
+func (l *liveness) register(address string) (*timedConn, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := l.endpoints[address]
@@ -113,8 +119,7 @@ func (l *liveness) register(address string) *timedConn {
 		l.endpoints[address] = e
 	}
 	if e.evicted {
-		l.startPing(address, e) // only on demand, so a broker that never returns costs nothing
-		return nil
+		return nil, l.startPing(address, e)
 	}
 	c := newTimedConn(func(c *timedConn) {
 		l.mu.Lock()
@@ -122,7 +127,7 @@ func (l *liveness) register(address string) *timedConn {
 		delete(e.conns, c)
 	})
 	e.conns[c] = struct{}{}
-	return c
+	return c, nil
 }
 
 // run asks the brokers in turn for the broker list while any connection is overdue. Requests
@@ -185,7 +190,7 @@ func (l *liveness) brokers() []*kgo.Broker {
 	return nil
 }
 
-// checkMembership pings the overdue addresses that are missing from one broker's broker list.
+// checkMembership pings the addresses that have left the broker list, or are overdue and not in it.
 // It sets no deadline, because an expired request can close the connection that it shares.
 func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
 	members, err := brokerAddresses(ctx, broker)
@@ -195,7 +200,13 @@ func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for address, e := range l.endpoints {
-		if !slices.Contains(members, address) && e.untilOverdue() <= 0 {
+		wasListed := e.listed
+		if e.listed = slices.Contains(members, address); e.listed {
+			e.answered = time.Time{}
+			continue
+		}
+		// A bootstrap alias is never listed. If it is merely slow, its requests need time to finish.
+		if wasListed || e.untilOverdue() <= 0 && time.Since(e.answered) >= requestTimeout {
 			l.startPing(address, e)
 		}
 	}
@@ -215,23 +226,27 @@ func brokerAddresses(ctx context.Context, broker *kgo.Broker) ([]string, error) 
 	return addresses, nil
 }
 
-// startPing evicts or readmits an address in the background. The caller holds mu.
-func (l *liveness) startPing(address string, e *endpoint) {
+// startPing evicts or readmits an address in the background. It returns a channel that is closed
+// within pingGrace, when that is decided, or nil if it starts no ping. The caller holds mu.
+func (l *liveness) startPing(address string, e *endpoint) <-chan struct{} {
 	if e.pinging || len(l.clients) == 0 {
-		return
+		return nil
 	}
 	e.pinging = true
-	silent := make(chan bool, 1)
+	silent, decided := make(chan bool, 1), make(chan struct{})
 	l.spawn(func(ctx context.Context) { silent <- isSilent(ctx, l.next, address) })
 	l.spawn(func(context.Context) {
 		select {
 		case s := <-silent:
 			l.finishPing(e, s)
+			close(decided)
 		case <-time.After(pingGrace):
 			l.evict(e)
+			close(decided)
 			l.finishPing(e, <-silent)
 		}
 	})
+	return decided
 }
 
 func (l *liveness) evict(e *endpoint) {
@@ -247,15 +262,15 @@ func (l *liveness) finishPing(e *endpoint, silent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.pinging, e.evicted = false, e.evicted && silent
-	// Behind a load balancer, the ping may reach a healthy broker while older connections lead to
-	// the frozen one. Close those, but rarely enough for a request that is merely slow to finish.
-	if time.Since(e.recycled) < requestTimeout {
+	if silent {
 		return
 	}
+	e.answered = time.Now()
+	// Behind a load balancer, the ping may reach a healthy broker while older connections lead to
+	// the frozen one.
 	for c := range e.conns {
 		if c.untilOverdue() <= 0 {
 			c.abort()
-			e.recycled = time.Now()
 		}
 	}
 }
