@@ -25,7 +25,7 @@ const (
 	keptAnswerBytes = 64 << 10
 )
 
-var errTicket = errors.New("the connection ended behind its answer")
+var errTicket = errors.New("the connection closed before its fetch response was decoded")
 
 // bypass brings the answers to fetches past the client library, into memory that is used again: the library makes each anew, which is most of the
 // garbage of a job (docs/decisions/056). A connection keeps such an answer here, and hands on its beginning and a ticket; where the library then

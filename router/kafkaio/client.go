@@ -209,11 +209,11 @@ func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescript
 	slices.Sort(found)
 	starts, err := c.adm.ListStartOffsets(ctx, found...)
 	if err != nil {
-		return nil, fmt.Errorf("ask for start offsets: %w", named(err))
+		return nil, fmt.Errorf("list start offsets: %w", named(err))
 	}
 	ends, err := c.adm.ListEndOffsets(ctx, found...)
 	if err != nil {
-		return nil, fmt.Errorf("ask for end offsets: %w", named(err))
+		return nil, fmt.Errorf("list end offsets: %w", named(err))
 	}
 	var all []TopicDescription
 	for _, name := range found {
@@ -250,7 +250,7 @@ func (c *Client) Exists(ctx context.Context, topic string) (there bool, close []
 	if s, ok := topics[topic]; ok && s.err == nil {
 		return true, nil, nil
 	} else if s.unsure() {
-		return false, nil, fmt.Errorf("ask for topic %s: %w", topic, s.err)
+		return false, nil, fmt.Errorf("fetch metadata of topic %s: %w", topic, s.err)
 	}
 	return false, functions.Closest(topic, slices.Collect(maps.Keys(topics))), nil
 }

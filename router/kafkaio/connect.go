@@ -211,11 +211,11 @@ func (w *watch) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn n
 	switch {
 	case state == was:
 	case state == away:
-		w.log.Warn("kafka cannot be reached, waiting for it", "broker", addr, "err", err)
+		w.log.Warn("kafka cannot be reached; retrying", "broker", addr, "err", err)
 	case state == unfit:
-		w.log.Warn("kafka cannot be used with these settings, waiting for them to fit", "broker", addr, "err", err)
+		w.log.Warn("kafka cannot be used with these settings; retrying", "broker", addr, "err", err)
 	default:
-		w.log.Info("kafka is reached again", "broker", addr)
+		w.log.Info("kafka is reachable again", "broker", addr)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoPartition is of a Consumption that names a partition which its topic does not have.
-var ErrNoPartition = errors.New("it has no partition")
+var ErrNoPartition = errors.New("the topic has no partition")
 
 // Consume reads records and visits each, in order within a partition, until Count is reached, the end as of now is
 // reached (unless Follow), visit returns an error, or ctx ends. Records are views that end with the visit.

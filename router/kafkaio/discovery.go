@@ -58,7 +58,7 @@ func compileRules(topics []functions.IngressTopic, except []string) (rules, erro
 		r = append(r, one)
 	}
 	if len(r) == 0 {
-		return nil, errors.New("it reads no topic")
+		return nil, errors.New("no topics are configured")
 	}
 	return r, nil
 }
@@ -135,7 +135,7 @@ func (i *Ingress) discover(ctx context.Context) error {
 			return authError(err)
 		case err != nil:
 			if failures++; failures == failuresSaid {
-				i.cfg.Log.Warn("topics are not found out, tried again", "err", err)
+				i.cfg.Log.Warn("partition discovery failed; retrying", "err", err)
 			}
 			wait = backoff(failures + 5) // from 32 ms: nobody waits for a commit here
 		default:
@@ -192,7 +192,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 		}
 		id := t.id
 		if was, ok := i.finder.ids[name]; ok && was != id && was != [16]byte{} && id != [16]byte{} {
-			return 0, fmt.Errorf("%w: topic %s has id %s, the checkpoint's position is of %s", router.ErrTopicGone, name, kadm.TopicID(id), kadm.TopicID(was))
+			return 0, fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, name, kadm.TopicID(id), kadm.TopicID(was))
 		}
 		i.finder.ids[name] = id
 		for p := range t.leaders {
@@ -219,7 +219,7 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 func (i *Ingress) unsure(topics map[string]seen) error {
 	for name, t := range topics {
 		if !i.finder.started && t.unsure() && i.rules.match(name) >= 0 {
-			return fmt.Errorf("ask for topic %s: %w", name, t.err)
+			return fmt.Errorf("fetch metadata of topic %s: %w", name, t.err)
 		}
 	}
 	return nil
@@ -330,6 +330,6 @@ func (i *Ingress) begin(found []partitionKey, topics map[string]seen, whole bool
 	}
 	if len(found) > 0 {
 		slices.SortFunc(found, comparePartitions)
-		i.cfg.Log.Info("reads partitions", "partitions", len(found), "first", fmt.Sprintf("%s[%d]", found[0].topic, found[0].id))
+		i.cfg.Log.Info("reading partitions", "partitions", len(found), "first", fmt.Sprintf("%s[%d]", found[0].topic, found[0].id))
 	}
 }

@@ -136,7 +136,7 @@ func TestPartitionsBeginTogetherWhereTheJobSaysWhere(t *testing.T) {
 			}
 			_, done := run(t, in)
 			// Requests do not tell that a look is over: within one the client library asks for topics too.
-			until(t, "hear that looks have failed", func(context.Context) bool { return log.count("topics are not found out") > 0 })
+			until(t, "hear that looks have failed", func(context.Context) bool { return log.count("partition discovery failed") > 0 })
 			want := 0
 			if name == "Earliest" {
 				want = 3

@@ -106,7 +106,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 				return nil, nil, fmt.Errorf("join election %s: %w", e.config.Name, authError(err))
 			}
 			if err := w.look(ctx); err != nil {
-				e.config.Log.Debug("the other candidates are not seen", "err", err)
+				e.config.Log.Debug("cannot check the other election candidates", "err", err)
 			}
 		}
 	}
@@ -127,7 +127,7 @@ func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 			return fmt.Errorf("prepare election %s: %w", e.config.Name, authError(err))
 		}
 		if n == 1 || begins {
-			e.config.Log.Warn("election waits for kafka", "topic", e.config.Name, "err", err)
+			e.config.Log.Warn("leader election is waiting for kafka", "topic", e.config.Name, "err", err)
 		}
 		if pause(ctx, n) != nil {
 			return fmt.Errorf("create topic %s for the election: %w", e.config.Name, err)
@@ -215,7 +215,7 @@ func (c *candidate) revoked(partitions int) {
 // know it has given its place away.
 func (c *candidate) OnGroupManageError(err error) {
 	if c.doubts(err) {
-		c.log.Warn("kafka refuses this process in the election, and is asked again", "err", err)
+		c.log.Warn("kafka denied access to the election group; retrying", "err", err)
 	}
 }
 

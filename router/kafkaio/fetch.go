@@ -36,7 +36,7 @@ const (
 	namedFetch = 12
 )
 
-var errHalf = errors.New("broker sent no whole batch")
+var errHalf = errors.New("the fetch response has no complete record batch")
 
 // mark is a place in the log of a partition.
 type mark struct {
@@ -238,7 +238,7 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 		f.in.mu.Lock()
 		f.problem = err
 		f.in.mu.Unlock()
-		f.in.cfg.Log.Warn("broker does not answer, asked again", "broker", f.node, "err", err)
+		f.in.cfg.Log.Warn("broker is not responding; retrying", "broker", f.node, "err", err)
 	}
 	return pause(ctx, f.failures)
 }
@@ -318,7 +318,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 		for n := range topic.Partitions {
 			p := &topic.Partitions[n]
 			if last = find(asked, last, topic, p.Partition); last < 0 || asked[last].answered {
-				return nil, fmt.Errorf("fetch from broker %d: it answers for partition %d of a topic that was not asked for: %w", f.node, p.Partition, errBatch)
+				return nil, fmt.Errorf("fetch from broker %d: the response has partition %d, which was not requested: %w", f.node, p.Partition, errBatch)
 			}
 			src := asked[last].src
 			asked[last].answered = true
@@ -393,7 +393,7 @@ func (f *fetcher) stumble(a *ask, err error) {
 	f.in.mu.Unlock()
 	token(f.in.look)
 	if said {
-		f.in.cfg.Log.Warn("partition is not read, tried again", "topic", src.start.Topic, "partition", src.start.ID, "err", err)
+		f.in.cfg.Log.Warn("cannot fetch partition; retrying", "topic", src.start.Topic, "partition", src.start.ID, "err", err)
 	}
 }
 

@@ -125,14 +125,14 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 			err := kerr.ErrorForCode(p.ErrorCode)
 			switch {
 			case err == nil && p.EndOffset >= 0 && p.EndOffset < src.at.offset:
-				return f.in.truncated(ctx, src, fmt.Errorf("the leader's log has other records from offset %d on: it was elected without those of epoch %d", p.EndOffset, src.at.epoch))
+				return f.in.truncated(ctx, src, fmt.Errorf("the log diverges at offset %d: the new leader is missing records of leader epoch %d", p.EndOffset, src.at.epoch))
 			case err == nil:
 				f.in.mu.Lock()
 				src.unproved = src.epoch != asked[n].epoch
 				src.failures = 0
 				f.in.mu.Unlock()
 			case isAuth(err) || !kerr.IsRetriable(err):
-				return fmt.Errorf("ask for the end of epoch %d in %s[%d]: %w", src.at.epoch, t.Topic, p.Partition, authError(err))
+				return fmt.Errorf("fetch the end offset of leader epoch %d in %s[%d]: %w", src.at.epoch, t.Topic, p.Partition, authError(err))
 			default:
 				f.stumble(&asked[n], err)
 			}

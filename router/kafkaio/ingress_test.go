@@ -92,7 +92,7 @@ func TestIngressWaitsForABrokerThatIsDown(t *testing.T) {
 	third := embedded(t, dir, first.Address())
 	newKafka(t, third.Address()).Write(t, "in", numberedValues(5, 1)...)
 	drain(t, in, done, 5)
-	until(t, "hear an all-clear for each", func(context.Context) bool { return j.count("cannot be reached") == j.count("reached again") })
+	until(t, "hear an all-clear for each", func(context.Context) bool { return j.count("cannot be reached") == j.count("reachable again") })
 	cancel()
 	if err := <-done; err != nil {
 		t.Fatal(err)

@@ -145,12 +145,12 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 			token(c.in.look)
 			return nil
 		}
-		return fmt.Errorf("%w: topic %s has id %s, the checkpoint's position is of %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
+		return fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
 	case errors.Is(err, kerr.OffsetOutOfRange), errors.As(err, &lost):
 		return c.in.truncated(ctx, src, err)
 	case len(p.Records) > 0 && (p.LogStartOffset > src.at.offset || p.Records[0].Offset < src.at.offset):
 		// The library moves an offset into the log, without a word, when it is told of it before it knows the partition.
-		return c.in.truncated(ctx, src, fmt.Errorf("it was read from offset %d on", p.Records[0].Offset))
+		return c.in.truncated(ctx, src, fmt.Errorf("the fetch started at offset %d", p.Records[0].Offset))
 	case err == nil:
 		return nil
 	case kerr.IsRetriable(err), errors.Is(err, kerr.InconsistentTopicID), kgo.IsRetryableBrokerErr(err), errors.As(err, &ended), errors.As(err, &network):
@@ -198,7 +198,7 @@ func (c *libraryConsumer) emptied(ctx context.Context) ([]stretch, error) {
 		until := map[int32]int64{key.id: src.limit()}
 		err := conclude(ctx, c.in.cl, &Consumption{Topic: key.topic}, map[int32]int64{key.id: src.at.offset}, until)
 		if err != nil && !heals(err) {
-			return nil, fmt.Errorf("look for the end of %s[%d]: %w", key.topic, key.id, authError(err))
+			return nil, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, authError(err))
 		}
 		if len(until) == 0 {
 			c.move(src, mark{src.limit(), src.at.epoch})

@@ -61,7 +61,7 @@ func Look(ctx context.Context, cfg WatchConfig) error {
 func newLooker(cfg WatchConfig) (*looker, error) {
 	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-watch", newWatch(slog.New(slog.DiscardHandler)), cfg.Dial)
 	if err != nil {
-		return nil, fmt.Errorf("look for kafka: %w", err)
+		return nil, fmt.Errorf("check kafka: %w", err)
 	}
 	return &looker{opts: opts, seeds: seedsOf(cfg.Cluster)}, nil
 }
@@ -123,7 +123,7 @@ func (l *looker) look(ctx context.Context) (err error) {
 func (l *looker) askAll(ctx context.Context) (first *asker, why error) {
 	ctx, answered := context.WithCancel(ctx)
 	defer answered()
-	why = fmt.Errorf("no broker within %v", lookLimit)
+	why = fmt.Errorf("no broker responded within %v", lookLimit)
 	var askers []*asker
 	var all sync.WaitGroup
 	var once sync.Once

@@ -26,7 +26,7 @@ func (s seen) unsure() bool {
 }
 
 // errStarting reports a broker that has not heard of its cluster yet, and would call every topic unknown.
-var errStarting = errors.New("the broker does not know its cluster yet")
+var errStarting = errors.New("the broker has not loaded the cluster metadata yet")
 
 // metadata asks a broker for topics, all of them when names is empty. It never answers from the client library's cache,
 // which would hide a topic that has just been created, deleted or re-created.
@@ -39,10 +39,10 @@ func metadata(ctx context.Context, cl *kgo.Client, names []string) (map[string]s
 	}
 	resp, err := request[*kmsg.MetadataResponse](ctx, cl, req)
 	if err != nil {
-		return nil, fmt.Errorf("ask for topics: %w", err)
+		return nil, fmt.Errorf("fetch topic metadata: %w", err)
 	}
 	if len(resp.Brokers) == 0 { // not even itself
-		return nil, fmt.Errorf("ask for topics: %w", errStarting)
+		return nil, fmt.Errorf("fetch topic metadata: %w", errStarting)
 	}
 	topics := make(map[string]seen, len(resp.Topics))
 	for _, t := range resp.Topics {

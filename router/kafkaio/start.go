@@ -42,7 +42,7 @@ func (i *Ingress) resolve(ctx context.Context, found []partitionKey) error {
 			continue
 		}
 		if i.finder.started && at > 0 {
-			i.cfg.Log.Warn("partition lost records to retention before it was found", "topic", key.topic, "partition", key.id, "records", at)
+			i.cfg.Log.Warn("retention deleted records before the partition was discovered", "topic", key.topic, "partition", key.id, "records", at)
 		}
 		i.finder.offsets[key] = at
 	}
@@ -91,7 +91,7 @@ func listed(l kadm.ListedOffsets, err error) (map[partitionKey]int64, error) {
 		err = l.Error()
 	}
 	if err != nil {
-		err = fmt.Errorf("ask for offsets: %w", err)
+		err = fmt.Errorf("list offsets: %w", err)
 	}
 	m := map[partitionKey]int64{}
 	l.Each(func(o kadm.ListedOffset) {
@@ -172,7 +172,7 @@ func (i *Ingress) commitOffsets(ctx context.Context) error {
 		err := i.tellGroup(ctx)
 		if (err != nil) != failing {
 			if failing = err != nil; failing {
-				i.cfg.Log.Warn("offsets are not shown in the consumer group", "group", i.cfg.Ingress.Group, "err", err)
+				i.cfg.Log.Warn("cannot commit offsets to the consumer group; lag tools will show stale values", "group", i.cfg.Ingress.Group, "err", err)
 			}
 		}
 		if ending {

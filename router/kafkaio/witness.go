@@ -58,7 +58,7 @@ func (w *witness) look(ctx context.Context) error {
 		if err := w.remove(ctx, member); err != nil {
 			return fmt.Errorf("remove %s from the election: %w", s.process, err)
 		}
-		w.log.Info("a process is gone, and its election does not wait for it", "process", s.process)
+		w.log.Info("removed a dead process from the election group", "process", s.process)
 	}
 	w.looked = true
 	return nil
@@ -71,7 +71,7 @@ func (w *witness) others(ctx context.Context) (others map[string]standing, joine
 		err = groups.Error()
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("look at the candidates of the election: %w", err)
+		return nil, false, fmt.Errorf("describe the election group: %w", err)
 	}
 	others = map[string]standing{}
 	for _, member := range groups[w.group].Members {
@@ -104,7 +104,7 @@ func (w *witness) remove(ctx context.Context, member string) error {
 	request := kmsg.NewPtrLeaveGroupRequest()
 	request.Group = w.group
 	leaves := kmsg.NewLeaveGroupRequestMember()
-	leaves.MemberID, leaves.Reason = member, kmsg.StringPtr("its process is gone")
+	leaves.MemberID, leaves.Reason = member, kmsg.StringPtr("the process has exited")
 	request.Members = append(request.Members, leaves)
 	answer, err := request.RequestWith(ctx, w.client)
 	if err != nil {
