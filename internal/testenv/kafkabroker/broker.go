@@ -76,6 +76,7 @@ type Config struct {
 // Broker is one broker process.
 type Broker struct {
 	cfg    Config
+	member membership
 	jars   string
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process is gone
@@ -217,6 +218,10 @@ func (b *Broker) java(main string, args ...string) []string {
 		"-Xms" + b.cfg.Heap, "-Xmx" + b.cfg.Heap, "-Djava.awt.headless=true",
 		"-Dlog4j2.configurationFile=" + filepath.Join(b.cfg.Dir, "log4j2.properties"),
 	}, performance...)
+	if len(b.member.voters) > 0 {
+		// With several new JVMs on one machine, the optimizing compiler would use most of the CPU.
+		options = append(options, "-XX:TieredStopAtLevel=1")
+	}
 	return append(append(options, main), args...)
 }
 

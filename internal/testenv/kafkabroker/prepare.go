@@ -80,23 +80,24 @@ func (b *Broker) prepare(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join(b.cfg.Dir, "log", "meta.properties")); err == nil {
 		return nil
 	}
-	id, err := b.run(ctx, "kafka.tools.StorageTool", "random-uuid")
-	if err != nil {
-		return err
-	}
-	args := []string{"format", "-t", id, "-c", properties}
-	if !b.old() {
+	args := []string{"format", "-t", cmp.Or(b.member.clusterID, newClusterID()), "-c", properties}
+	if b.staticVoters() == "" {
 		args = append(args, "--standalone")
 	}
 	if b.cfg.Username != "" {
 		args = append(args, "--add-scram", fmt.Sprintf("SCRAM-SHA-512=[name=%s,password=%s]", b.cfg.Username, b.cfg.Password))
 	}
-	_, err = b.run(ctx, "kafka.tools.StorageTool", args...)
+	_, err := b.run(ctx, "kafka.tools.StorageTool", args...)
 	return err
 }
 
-// old says whether the version is of the generation that names its quorum's voters in the configuration.
-func (b *Broker) old() bool { return strings.HasPrefix(b.cfg.Version, "3.") }
+// staticVoters returns controller.quorum.voters, or "" for a dynamic quorum.
+func (b *Broker) staticVoters() string {
+	if len(b.member.voters) == 0 && strings.HasPrefix(b.cfg.Version, "3.") {
+		return b.voter()
+	}
+	return strings.Join(b.member.voters, ",")
+}
 
 // fetch brings the jars into the cache, whole or not at all. One process at a time does: Maven's own repository does not bear two that
 // fill it.
@@ -195,11 +196,12 @@ func (b *Broker) properties() string {
 	advertised := slices.Clone(listening)
 	advertised[0] = "PLAINTEXT://" + cmp.Or(b.cfg.Front, b.Address())
 	quorum := "controller.quorum.bootstrap.servers=" + controller
-	if b.old() {
-		quorum = "controller.quorum.voters=1@" + controller
+	if voters := b.staticVoters(); voters != "" {
+		quorum = "controller.quorum.voters=" + voters
 	}
+	replicas := max(len(b.member.voters), 1)
 	return fmt.Sprintf(`process.roles=broker,controller
-node.id=1
+node.id=%d
 %s
 listeners=%s,CONTROLLER://%s
 advertised.listeners=%s
@@ -209,14 +211,16 @@ listener.security.protocol.map=CONTROLLER:PLAINTEXT,%s
 %slog.dirs=%s
 num.partitions=4
 auto.create.topics.enable=false
-offsets.topic.replication.factor=1
+min.insync.replicas=%[10]d
+offsets.topic.replication.factor=%[9]d
 offsets.topic.num.partitions=4
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
+transaction.state.log.replication.factor=%[9]d
+transaction.state.log.min.isr=%[10]d
 transaction.state.log.num.partitions=4
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
 transaction.max.timeout.ms=3600000
-`, quorum, strings.Join(listening, ","), controller, strings.Join(advertised, ","), strings.Join(protocols, ","), settings, filepath.Join(b.cfg.Dir, "log"))
+`, b.ID(), quorum, strings.Join(listening, ","), controller, strings.Join(advertised, ","), strings.Join(protocols, ","),
+		settings, filepath.Join(b.cfg.Dir, "log"), replicas, replicas/2+1)
 }
