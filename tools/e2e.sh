@@ -1,7 +1,10 @@
 #!/bin/sh
-# What only a real Apache Kafka can prove: every test of a file with the tag e2e, and no other, since `make test` has run the
-# rest; then the harness that kills everything and counts. -short is for CI: fewer kills, fewer records, one version, and always the
-# same faults, so that a change is judged by itself. The seeds have weir die together with the broker at another failpoint each time.
+# Runs the tests tagged e2e, then the fault-injection harness, against real servers.
+#   (none)    every configuration, with random seeds
+#   -short    one short run of most configurations, with fixed seeds
+#   -ci       two short runs: one broker, and three brokers with SASL and ACLs
+#   -brokers  the three-broker runs
+# Other arguments go to the harness: see go run ./internal/tools/e2e -help.
 set -eu
 files=$(grep -rl --exclude-dir='.?*' --include='*_test.go' '^//go:build .*e2e' .)
 names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $files | sort -u | paste -s -d '|' -)
@@ -13,7 +16,22 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 CGO_ENABLED=0 go build -trimpath -tags grpcnotrace,failpoint -o "$dir/weir" ./cmd/weir
 run() { go run ./internal/tools/e2e -weir "$dir/weir" "$@"; }
+three() { run -rate 300 -taskmanagers 3 -jobmanagers 2 -election kafka "$@"; }
+brokers() {
+  three -secure -broker-faults freeze,freeze,freeze,kill,kill,kill,restart,restart,restart,revoke,crash "$@"
+  run -rate 300 -kafka 3.9.1 -checkpoints-in-kafka -broker-faults freeze,freeze,kill,restart,crash "$@"
+  run -rate 300 -kafka-records library -broker-faults freeze,freeze,kill,restart "$@"
+}
 case ${1-} in
+-ci)
+  shift
+  run -seed 398 -kills 10 -broker-kills 1 -records 15000 "$@"
+  three -seed 1 -secure -broker-faults freeze,revoke,kill,restart "$@"
+  ;;
+-brokers)
+  shift
+  brokers "$@"
+  ;;
 -short)
   shift
   run -seed 398 -kills 10 -broker-kills 2 -records 30000 "$@"
@@ -24,9 +42,11 @@ case ${1-} in
   run -seed 315 -s3 -kills 10 -broker-kills 1 -records 9000 -rate 400 "$@"
   run -seed 369 -checkpoints-in-kafka -taskmanagers 3 -kills 10 -broker-kills 1 -records 20000 -rate 800 "$@"
   run -seed 412 -kafka-records library -kills 10 -broker-kills 1 -records 9000 "$@"
+  three -seed 1 -secure -broker-faults freeze,revoke,kill,restart "$@"
   ;;
 '')
   run
+  brokers
   run -kafka 3.9.1
   run -kafka-records library
   run -kafka-records both -kafka 3.9.1 -kills 20 -broker-kills 2 -records 60000

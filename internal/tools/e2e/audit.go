@@ -31,6 +31,8 @@ type audit struct {
 	seen   totals
 	resume resumption
 	delay  latency
+
+	byPartition [inputPartitions]resumption // resume, for the records of each input partition
 }
 
 // totals are what was read back.
@@ -64,8 +66,8 @@ func (w *world) openReader(isolation kgo.IsolationLevel, partitions int32, topic
 			from[topic][p], next[topic][p] = kgo.NewOffset().At(0), 0
 		}
 	}
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(w.brokers), kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(isolation),
+	client, err := w.newClient(
+		kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(isolation),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords(),                 // the last record of a topic with transactions is one
 		kgo.MetadataMinAge(100*time.Millisecond), // a broker comes back on the same address
@@ -133,6 +135,7 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 			return err
 		}
 		a.resume.input(in, r.Timestamp)
+		a.byPartition[r.Partition].input(in, r.Timestamp)
 		a.delay.input(in, r.Timestamp)
 	}
 	for _, r := range outputs {
@@ -143,6 +146,9 @@ func (a *audit) judge(ctx context.Context, outputs []*kgo.Record) error {
 		if r.Topic == workload.Effects {
 			a.stream.Effect(out)
 			a.resume.effect(out, now)
+			for p := range a.byPartition {
+				a.byPartition[p].effect(out, now)
+			}
 			a.delay.effect(out, now)
 		} else {
 			a.stream.Ack(out)

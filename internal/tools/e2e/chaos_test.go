@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -178,12 +177,8 @@ func TestTheReportOfChaosSaysWhatFailed(t *testing.T) {
 	}
 }
 
-func TestTheReportOfChaosHasAPlaceInItsPage(t *testing.T) {
-	text, err := os.ReadFile("../../../" + chaosPage)
+func TestChaosWritesItsReportToTheCache(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := errors.Join(err, os.Mkdir(filepath.Dir(chaosPage), 0o700), os.WriteFile(chaosPage, text, 0o600)); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		options
 		written bool
@@ -191,7 +186,7 @@ func TestTheReportOfChaosHasAPlaceInItsPage(t *testing.T) {
 		if err := (&world{options: &c.options}).writeChaos([]byte("It rained.\n")); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(chaosPage); err != nil || bytes.Contains(got, []byte("It rained.")) != c.written {
+		if got, err := os.ReadFile(chaosReport); bytes.Contains(got, []byte("It rained.")) != c.written {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -6,16 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/weir-run/weir/internal/tools/bench/page"
 )
-
-// chaosPage has the report of the last run with storms that was given no other place for it.
-const chaosPage = "docs/reliability.md"
 
 // chaosAndReport runs storms and writes a report, also of a run that failed after it had begun.
 func (w *world) chaosAndReport(ctx context.Context) error {
@@ -31,13 +25,10 @@ func (w *world) chaosAndReport(ctx context.Context) error {
 }
 
 func (w *world) writeChaos(text []byte) error {
-	switch {
-	case w.report != "":
-		return os.WriteFile(w.report, text, 0o600)
-	case w.faultless: // the page is to tell of storms
+	if w.faultless && w.report == "" {
 		return nil
 	}
-	return page.Splice(chaosPage, string(text))
+	return w.writeReport(chaosReport, text)
 }
 
 // lineBefore has what the last line, which programs read, has no place for.

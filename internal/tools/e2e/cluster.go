@@ -185,16 +185,23 @@ func (w *world) withLeader(ctx context.Context, do func() error) error {
 		if err == nil || w.jobManagers == 1 || try == leaderTries {
 			return err
 		}
-		limited, cancel := context.WithTimeout(ctx, partingLimit)
-		_, leads := w.server.Wait(limited)
-		cancel()
-		if leads != nil {
+		if !stepsDown(ctx, w.server) {
 			return err
 		}
 		if unfound := w.findLeader(ctx); unfound != nil {
 			return errors.Join(err, unfound)
 		}
 	}
+}
+
+// stepsDown reports whether a JobManager exits or becomes a standby within partingLimit.
+func stepsDown(ctx context.Context, jm *binary.Server) bool {
+	for began := time.Now(); !jm.Ended() && leads(ctx, jm); {
+		if time.Since(began) > partingLimit || pause(ctx, lookAgain) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // supervise starts JobManagers again that have ended because they were not the leader any more, as a supervisor does.

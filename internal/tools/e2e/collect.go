@@ -17,8 +17,7 @@ import (
 
 // watch counts committed output records as they come, until ctx is done.
 func (w *world) watch(ctx context.Context) error {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(w.brokers),
+	client, err := w.newClient(
 		kgo.ConsumeTopics(workload.Effects, workload.Acks),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
@@ -37,8 +36,8 @@ func (w *world) watch(ctx context.Context) error {
 
 // readAll reads whole topics up to their ends, in the order of each partition.
 func (w *world) readAll(ctx context.Context, isolation kgo.IsolationLevel, topics ...string) (map[string][]*kgo.Record, error) {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(w.brokers), kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	client, err := w.newClient(
+		kgo.ConsumeTopics(topics...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(isolation),
 		kgo.KeepControlRecords(), // the last record of a topic with transactions is one
 	)

@@ -68,8 +68,7 @@ type feeder struct {
 }
 
 func (w *world) openFeeder() (*feeder, error) {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(w.brokers),
+	client, err := w.newClient(
 		kgo.DefaultProduceTopic(workload.Inputs),
 		kgo.ProducerLinger(0),
 		kgo.MaxBufferedRecords(50_000), // half a minute of the default rate

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/internal/tools/e2e/history"
@@ -45,6 +46,9 @@ func (a *audit) disturbed(first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.resume.disturb(time.Now(), first)
+	for p := range a.byPartition {
+		a.byPartition[p].disturb(time.Now(), first)
+	}
 }
 
 // resumed tells how long it took after the last disturbance until work went on, 0 when it has not, and the longest silence since
@@ -53,4 +57,11 @@ func (a *audit) resumed() (took, silence time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.resume.took, a.resume.silence
+}
+
+// allPartitionsResumed reports whether every input partition has resumed since the last disturbance.
+func (a *audit) allPartitionsResumed() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !slices.ContainsFunc(a.byPartition[:], func(r resumption) bool { return r.took == 0 })
 }

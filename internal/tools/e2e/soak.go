@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/internal/tools/e2e/growth"
@@ -65,18 +64,22 @@ func (w *world) steady(a *audit, s *soaked) bool {
 
 // createTopics makes the topics with little retention, before the job would make them with the broker's own.
 func (w *world) createTopics(ctx context.Context) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.brokers))
+	client, err := w.newClient()
 	if err != nil {
 		return fmt.Errorf("create topics: %w", err)
 	}
 	defer client.Close()
 	segment, inputs, outputs := segmentBytes, inputRetentionBytes, outputRetentionBytes
+	replicas := int16(1)
+	if w.kafkaCluster != nil {
+		replicas = clusterBrokers
+	}
 	admin := kadm.NewClient(client)
-	in, err := admin.CreateTopics(ctx, inputPartitions, 1, map[string]*string{"segment.bytes": &segment, "retention.bytes": &inputs}, workload.Inputs)
+	in, err := admin.CreateTopics(ctx, inputPartitions, replicas, map[string]*string{"segment.bytes": &segment, "retention.bytes": &inputs}, workload.Inputs)
 	if err = errors.Join(err, in.Error()); err != nil {
 		return fmt.Errorf("create topics: %w", err)
 	}
-	out, err := admin.CreateTopics(ctx, outputPartitions, 1, map[string]*string{"segment.bytes": &segment, "retention.bytes": &outputs}, workload.Effects, workload.Acks)
+	out, err := admin.CreateTopics(ctx, outputPartitions, replicas, map[string]*string{"segment.bytes": &segment, "retention.bytes": &outputs}, workload.Effects, workload.Acks)
 	if err = errors.Join(err, out.Error()); err != nil {
 		return fmt.Errorf("create topics: %w", err)
 	}

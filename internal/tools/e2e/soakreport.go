@@ -2,18 +2,13 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/weir-run/weir/internal/tools/e2e/growth"
 )
-
-// soakReport is where a soak writes that was given no other place.
-const soakReport = "bench/soak.md"
 
 var errGrew = errors.New("the server takes more and more for the same work: see the report")
 
@@ -33,7 +28,7 @@ func (w *world) soakAndReport(ctx context.Context) error {
 	}
 	text, writing := w.soakText(s, findings, err)
 	if writing == nil {
-		writing = os.WriteFile(cmp.Or(w.report, soakReport), text, 0o600)
+		writing = w.writeReport(soakReport, text)
 	}
 	if writing != nil {
 		return errors.Join(err, fmt.Errorf("write the report: %w", writing))
@@ -75,8 +70,7 @@ func (w *world) soakText(s *soaked, findings []growth.Finding, failure error) ([
 	}
 	fmt.Fprintf(&b, `# Soak
 
-Written by `+"`make soak DURATION=%v`"+`, with seed %d, %d inputs a second, %d times as many in bursts, and Apache Kafka %s. [Reliability](../docs/reliability.md#soak) says what a
-soak is. %s
+Written by `+"`make soak DURATION=%v`"+`, with seed %d, %d inputs a second, %d times as many in bursts, and Apache Kafka %s. %s
 
     soak: %s
 

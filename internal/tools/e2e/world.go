@@ -34,26 +34,27 @@ const (
 // world is everything under proof: the broker, the server and the job.
 type world struct {
 	*options
-	dir         string
-	log         *os.File
-	broker      *kafkabroker.Broker // nil on the embedded broker
-	brokers     string              // address of the broker
-	server      *binary.Server      // in a cluster the JobManager that leads
-	jobs        []*binary.Server    // all JobManagers of a cluster
-	tasks       []*binary.Server    // TaskManagers of a cluster
-	resources   *binary.Server      // its ResourceManager where that is a process of its own; else nil
-	env         []string            // of every server process
-	machines    *machines           // nil but in chaos
-	objects     *s3server.Server    // nil without S3
-	network     *s3server.Proxy     // in front of it
-	healed      atomic.Bool         // no more faults there
-	etcd        *etcdserver.Cluster // nil where it chooses nobody
-	store       *redisserver.Server // nil where state is not there
-	replicated  replicated          // in its place, with a replica
-	came        atomic.Int64        // outputs that were seen so far
-	lull        atomic.Bool         // no input and no request is given
-	parallelism int
-	version     int // which build of the guest is deployed
+	dir          string
+	log          *os.File
+	broker       *kafkabroker.Broker // nil on the embedded broker
+	kafkaCluster *kafkaCluster       // replaces broker with -broker-faults
+	brokers      string              // address of the broker
+	server       *binary.Server      // in a cluster the JobManager that leads
+	jobs         []*binary.Server    // all JobManagers of a cluster
+	tasks        []*binary.Server    // TaskManagers of a cluster
+	resources    *binary.Server      // its ResourceManager where that is a process of its own; else nil
+	env          []string            // of every server process
+	machines     *machines           // nil but in chaos
+	objects      *s3server.Server    // nil without S3
+	network      *s3server.Proxy     // in front of it
+	healed       atomic.Bool         // no more faults there
+	etcd         *etcdserver.Cluster // nil where it chooses nobody
+	store        *redisserver.Server // nil where state is not there
+	replicated   replicated          // in its place, with a replica
+	came         atomic.Int64        // outputs that were seen so far
+	lull         atomic.Bool         // no input and no request is given
+	parallelism  int
+	version      int // which build of the guest is deployed
 }
 
 const (
@@ -94,7 +95,9 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 			return w, err
 		}
 	}
-	if w.topic { // its one broker cannot have two replicas of it
+	if w.topic && w.kafkaCluster != nil {
+		w.env = append(w.env, "WEIR_CHECKPOINT_STORAGE=kafka://"+tenantPrefix+"checkpoints")
+	} else if w.topic { // its one broker cannot have two replicas of it
 		w.env = []string{"WEIR_CHECKPOINT_STORAGE=kafka://weir-checkpoints", "WEIR_CHECKPOINT_TOPIC_ALLOW=min.insync.replicas"}
 	}
 	if w.kafkaRecords == libraryRecords {
@@ -108,7 +111,7 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 			return w, err
 		}
 	}
-	if w.soak > 0 || w.chaos > 0 {
+	if w.soak > 0 || w.chaos > 0 || w.kafkaCluster != nil {
 		if err := w.createTopics(ctx); err != nil {
 			return w, err
 		}
@@ -182,6 +185,9 @@ func (w *world) buildWeir(ctx context.Context) error {
 }
 
 func (w *world) startBroker(ctx context.Context) error {
+	if len(w.brokerFaults) > 0 {
+		return w.startKafkaCluster(ctx)
+	}
 	port, err := loopback.Pair()
 	if err != nil {
 		return err
@@ -216,7 +222,7 @@ func kafkaCache() (string, error) {
 // writeJob writes module.yaml with the parallelism of the moment.
 func (w *world) writeJob() error {
 	address := w.brokers
-	if w.embedded {
+	if w.embedded || w.secure { // the server's --kafka, with its credentials
 		address = "embedded"
 	}
 	text := fmt.Sprintf(`kind: weir.v1/job
@@ -228,14 +234,14 @@ spec: {file: %[10]s}
 kind: io.statefun.kafka.v1/ingress
 spec:
   id: %[3]s
-  address: %[4]s
+  address: %[4]q
   topics: [{topic: %[3]s, targets: [%[5]s], create: %[6]d}]
 ---
 kind: io.statefun.kafka.v1/egress
-spec: {id: %[7]s, address: %[4]s, create: %[9]d}
+spec: {id: %[7]s, address: %[4]q, create: %[9]d}
 ---
 kind: io.statefun.kafka.v1/egress
-spec: {id: %[8]s, address: %[4]s, create: %[9]d}
+spec: {id: %[8]s, address: %[4]q, create: %[9]d}
 `, workload.Job, w.parallelism, workload.Inputs, address, workload.Source, inputPartitions, workload.Effects, workload.Acks, outputPartitions, guestFile, w.state)
 	if err := os.WriteFile(filepath.Join(w.job(), "module.yaml"), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("write the job: %w", err)
@@ -281,6 +287,9 @@ func (w *world) close() error {
 	}
 	if w.broker != nil {
 		errs = append(errs, w.broker.Kill())
+	}
+	if w.kafkaCluster != nil {
+		errs = append(errs, w.kafkaCluster.close())
 	}
 	if w.network != nil {
 		w.network.Close()
