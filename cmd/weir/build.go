@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 const (
@@ -88,7 +90,7 @@ func (s *shell) compile(ctx context.Context, folder, file, command string) (buil
 		compiler = exec.CommandContext(ctx, "sh", "-c", command)
 	} else {
 		if _, err := os.Stat(filepath.Join(folder, "main.go")); errors.Is(err, fs.ErrNotExist) {
-			return built{}, failed("there is no main.go in "+folder, "pass the folder of a function: weir build FOLDER")
+			return built{}, usererr.New("there is no main.go in "+folder, "pass the folder of a function: weir build FOLDER")
 		}
 		compiler = exec.CommandContext(ctx, "go", "build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file, ".")
 		environment = append(environment[:len(environment):len(environment)], "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
@@ -97,14 +99,14 @@ func (s *shell) compile(ctx context.Context, folder, file, command string) (buil
 	output, err := outputOf(compiler)
 	if err != nil {
 		if err := writable(filepath.Dir(file)); err != nil && command == "" {
-			return built{}, failed(fmt.Sprintf("cannot write %s: %v", file, err),
+			return built{}, usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
 				"make the folder writable, or choose another file with weir build --file FILE")
 		}
 		return built{}, compileFailure(ctx, folder, err, output)
 	}
 	stat, err := os.Stat(file)
 	if err != nil {
-		return built{}, failed("the build did not create "+file, "the build command must write the file that module.yaml lists")
+		return built{}, usererr.New("the build did not create "+file, "the build command must write the file that module.yaml lists")
 	}
 	return built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond)}, nil
 }
@@ -144,21 +146,21 @@ const maxCompilerLines = 30
 
 func compileFailure(ctx context.Context, folder string, err error, output string) error {
 	if errors.Is(err, exec.ErrNotFound) {
-		return failed("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
+		return usererr.New("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	f := &failure{code: exitFailed, what: filepath.Base(folder) + " does not compile"}
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: filepath.Base(folder) + " does not compile"}
 	for line := range strings.Lines(output) {
-		if len(f.todo) == maxCompilerLines {
-			f.todo = append(f.todo, "…")
+		if len(f.Hints) == maxCompilerLines {
+			f.Hints = append(f.Hints, "…")
 			break
 		}
-		f.todo = append(f.todo, strings.TrimRight(line, "\n"))
+		f.Hints = append(f.Hints, strings.TrimRight(line, "\n"))
 	}
-	if len(f.todo) == 0 {
-		f.todo = append(f.todo, err.Error())
+	if len(f.Hints) == 0 {
+		f.Hints = append(f.Hints, err.Error())
 	}
 	return f
 }

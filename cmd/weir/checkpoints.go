@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -51,7 +52,7 @@ func checkpointKind(c *jobmanager.CheckpointView) string {
 // checkpointNumber reads an argument.
 func checkpointNumber(arg string) (string, error) {
 	if n, err := strconv.ParseUint(arg, 10, 64); err != nil || n == 0 {
-		return "", misused("%q is not a checkpoint number", arg)
+		return "", usererr.Usagef("%q is not a checkpoint number", arg)
 	}
 	return arg, nil
 }

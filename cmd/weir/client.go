@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )
 
@@ -33,7 +34,7 @@ type client struct {
 func (s *shell) api() (*client, error) {
 	u, err := url.Parse(s.server)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, misused("--server %s: want http://host:port", s.server)
+		return nil, usererr.Usagef("--server %s: want http://host:port", s.server)
 	}
 	return newClient(s.server), nil
 }
@@ -88,7 +89,7 @@ func (c *client) call(ctx context.Context, method, path, kind string, content io
 // brokenOff says of an answer that was printed as it came that the server did not end it.
 func brokenOff(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return &failure{code: exitUnreachable, what: "the response ended early, so the output is incomplete", todo: []string{"try again, and check the server log"}}
+		return &usererr.Error{Code: usererr.ExitUnreachable, Message: "the response ended early, so the output is incomplete", Hints: []string{"try again, and check the server log"}}
 	}
 	return err
 }
@@ -138,7 +139,7 @@ func (c *client) unreachable(ctx context.Context, err error) error {
 	if errors.As(err, &cause) {
 		err = cause.Err
 	}
-	return &failure{code: exitUnreachable, what: fmt.Sprintf("cannot reach the server at %s: %v", c.base, err), todo: todo}
+	return &usererr.Error{Code: usererr.ExitUnreachable, Message: fmt.Sprintf("cannot reach the server at %s: %v", c.base, err), Hints: todo}
 }
 
 // problemOf reads a failure's answer; a server that is not ours may send anything.
@@ -152,7 +153,7 @@ func problemOf(response *http.Response) error {
 		Errors []struct{ Message, Location string }
 	}{}
 	if json.Unmarshal(text, &answer) != nil || answer.Title == "" {
-		return failed(fmt.Sprintf("unexpected response: %s", response.Status), "check that --server is the address of a Weir control API")
+		return usererr.New(fmt.Sprintf("unexpected response: %s", response.Status), "check that --server is the address of a Weir control API")
 	}
 	for _, e := range answer.Errors {
 		answer.Detail += fmt.Sprintf("\n%s: %s", e.Location, e.Message)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/internal/testenv/child"
 	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // realCollector starts the receiver of OpenTelemetry's collector; end ends it, and returns a line for each thing that it has accepted.
@@ -57,7 +58,7 @@ func TestTheReceiverOfARealCollectorAcceptsMetricsAndTraces(t *testing.T) {
 	if status, body := send(t, http.MethodPost, "http://"+control+"/in/example/greeter/ann", traceparent); status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
-	if code := server.end(); code != exitDone { // it sends what it has
+	if code := server.end(); code != usererr.ExitOK { // it sends what it has
 		t.Fatalf("exit %d: %s", code, server.stderr)
 	}
 	accepted := end()

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 func (s *shell) completion() *cobra.Command {
@@ -26,7 +28,7 @@ func (s *shell) completion() *cobra.Command {
 			case "powershell":
 				return root.GenPowerShellCompletionWithDesc(s.out)
 			}
-			return misused("completion for %q: want one of %v", args[0], shells)
+			return usererr.Usagef("completion for %q: want one of %v", args[0], shells)
 		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
@@ -82,7 +83,7 @@ func offsetOf(from string) (int64, error) {
 	}
 	offset, err := strconv.ParseInt(from, 10, 64)
 	if err != nil || offset < 0 {
-		return 0, misused("--from %s: want start, end, or an offset", from)
+		return 0, usererr.Usagef("--from %s: want start, end, or an offset", from)
 	}
 	return offset, nil
 }

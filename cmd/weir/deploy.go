@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -58,14 +59,14 @@ checkpoint and keeps its state.`,
 			path := s.dir
 			switch {
 			case len(args) == 1 && file != "":
-				return misused("pass either PATH or --file, not both")
+				return usererr.Usagef("pass either PATH or --file, not both")
 			case len(args) == 1:
 				path = s.path(args[0])
 			case file != "":
 				path = s.path(file)
 			}
 			if noConfig && !isModule(path) {
-				return misused("--no-config requires a .wasm file")
+				return usererr.Usagef("--no-config requires a .wasm file")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -181,9 +182,9 @@ func at(place string, p *router.Problem) error {
 		return p
 	}
 	what, todo, _ := strings.Cut(p.Detail, "; ")
-	f := &failure{code: exitFailed, what: place + ": " + what}
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: place + ": " + what}
 	if todo != "" {
-		f.todo = append(f.todo, todo)
+		f.Hints = append(f.Hints, todo)
 	}
 	return f
 }
@@ -195,7 +196,7 @@ func (c *client) upload(ctx context.Context, m *planned) (deploy.Uploaded, error
 		return deploy.Uploaded{}, err
 	}
 	if len(module) == 0 {
-		return deploy.Uploaded{}, failed(m.file+" is empty", "build the module again")
+		return deploy.Uploaded{}, usererr.New(m.file+" is empty", "build the module again")
 	}
 	var known deploy.Uploaded
 	err = c.get(ctx, &known, "v1", "modules", digest)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -306,7 +307,7 @@ func (d *developer) renamed(p *plan, err error) error {
 		!strings.Contains(problem.Detail, "job "+d.job+" ") {
 		return err
 	}
-	return failed(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.job.Name),
+	return usererr.New(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.job.Name),
 		"change the name back to "+d.job+" to keep its state",
 		"or discard the state with weir stop "+d.job+" && weir delete "+d.job+", then save again")
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -61,7 +62,7 @@ func TestDevDeploysTheFolderAndReloadsItWhenItIsSaved(t *testing.T) {
 	dev.until(t, `^  deployed  job counter: example/counter <- topic clicks, http   -> topic counts, topic spent$`)
 	write(t, dir, "source.txt", "\x00asm counter 2")
 	dev.until(t, `^  reloaded  example/counter in .*, state kept$`)
-	if code := dev.end(); code != exitDone {
+	if code := dev.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d: %s", code, dev.stderr)
 	}
 }
@@ -77,7 +78,7 @@ func TestDevWaitsForARepairWhenTheFunctionIsBroken(t *testing.T) {
 	dev.until(t, `^  broken`)
 	write(t, dir, "source.txt", "\x00asm good")
 	dev.until(t, `^  deployed`)
-	if code := dev.end(); code != exitDone {
+	if code := dev.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d", code)
 	}
 	for _, want := range []string{`module.yaml:2:`, `unknown field "nmae"`, "export weir_batch is missing"} {
@@ -197,7 +198,7 @@ func TestDevStartsNothingWhereNothingIs(t *testing.T) {
 		var stderr bytes.Buffer
 		s := shellIn(dir, nil)
 		s.err = &stderr
-		if code := s.run(t.Context(), []string{"dev", folder}); code != exitFailed || !strings.Contains(stderr.String(), want) {
+		if code := s.run(t.Context(), []string{"dev", folder}); code != usererr.ExitFailed || !strings.Contains(stderr.String(), want) {
 			t.Errorf("weir dev %s: exit %d: %s", folder, code, &stderr)
 		}
 	}
@@ -288,7 +289,7 @@ func TestDevSaysThatARenamedJobIsAnotherOne(t *testing.T) {
 	dev.until(t, `^  note +job counter is still running; to remove it and its state: weir stop counter && weir delete counter$`)
 	write(t, dir, "source.txt", "\x00asm counter 2")
 	dev.until(t, `^  reloaded  example/counter in .*, state kept$`)
-	if code := dev.end(); code != exitDone {
+	if code := dev.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d: %s", code, dev.stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -86,7 +87,7 @@ func (s *shell) dlqRedrive() *cobra.Command {
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 1) {
-				return misused("pass either the IDs of dead letters or --all")
+				return usererr.Usagef("pass either the IDs of dead letters or --all")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -107,7 +108,7 @@ func (s *shell) dlqRedrive() *cobra.Command {
 				}
 			})
 			if err == nil && done.Failed > 0 {
-				err = failed(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
+				err = usererr.New(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
 			}
 			return err
 		},

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 const (
@@ -76,7 +77,7 @@ func readAtMost(path string, limit int64) ([]byte, error) {
 	defer f.Close() // read-only
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if int64(len(data)) > limit {
-		return nil, failed(fmt.Sprintf("%s is larger than the limit of %s", path, functions.FormatSize(limit)), "check that it is the right file")
+		return nil, usererr.New(fmt.Sprintf("%s is larger than the limit of %s", path, functions.FormatSize(limit)), "check that it is the right file")
 	}
 	return data, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/election/etcd"
 )
@@ -40,11 +41,11 @@ func etcdAccessOf(value func(key string) string) etcdAccess {
 func (a *etcdAccess) check(chosen bool) error {
 	switch {
 	case *a != etcdAccess{} && !chosen:
-		return failed("configuration: etcd-* is set, but "+keyHA+" does not use etcd", "set "+keyHA+" to "+haEtcd+"host:port, or remove the etcd-* settings")
+		return usererr.New("configuration: etcd-* is set, but "+keyHA+" does not use etcd", "set "+keyHA+" to "+haEtcd+"host:port, or remove the etcd-* settings")
 	case (a.cert == "") != (a.key == ""):
-		return failed("configuration: one of "+keyEtcdCert+" and "+keyEtcdKey+" is missing", "set both, or neither")
+		return usererr.New("configuration: one of "+keyEtcdCert+" and "+keyEtcdKey+" is missing", "set both, or neither")
 	case (a.username == "") != (a.password == ""):
-		return failed("configuration: one of "+keyEtcdUsername+" and "+keyEtcdPassword+" is missing", "set both, or neither")
+		return usererr.New("configuration: one of "+keyEtcdUsername+" and "+keyEtcdPassword+" is missing", "set both, or neither")
 	case a.password != "" && !refers(a.password):
 		return inClear(keyEtcdPassword)
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // jobManagerConfig prints the configuration of a JobManager whose leader etcd chooses.
@@ -30,7 +32,7 @@ func TestSettingsOfEtcdThatCannotWorkAreRefused(t *testing.T) {
 		"a password in clear":   {[]string{etcd, "--etcd-username=weir", "--etcd-password=hunter2"}, "etcd-password stands in clear"},
 	} {
 		code, _, complaint := jobManagerConfig(t, nil, c.args...)
-		if code == exitDone || !strings.Contains(complaint, c.want) || strings.Contains(complaint, "hunter2") {
+		if code == usererr.ExitOK || !strings.Contains(complaint, c.want) || strings.Contains(complaint, "hunter2") {
 			t.Errorf("%s: exit %d: %s", name, code, complaint)
 		}
 	}
@@ -45,7 +47,7 @@ func TestTheSettingsOfEtcdArePrintedWithoutItsPassword(t *testing.T) {
 			t.Errorf("%q is not in %s", want, out)
 		}
 	}
-	if code != exitDone || strings.Contains(out+complaint, "hush") {
+	if code != usererr.ExitOK || strings.Contains(out+complaint, "hush") {
 		t.Errorf("exit %d: %s%s", code, out, complaint)
 	}
 }

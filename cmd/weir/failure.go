@@ -9,110 +9,71 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// The exit codes. They are part of the interface: scripts branch on them.
-const (
-	exitDone        = 0
-	exitFailed      = 1 // refused or failed
-	exitUsage       = 2
-	exitUnreachable = 3 // cannot reach the server
-	exitTimeout     = 4
-	exitNotLeading  = 5 // a JobManager led, and is to be started again
-)
-
-// failure is an error as the user sees it: what is wrong, then what to do, and the exit code.
-type failure struct {
-	code int
-	what string
-	todo []string
-}
-
-func (f *failure) Error() string { return f.what }
-
-// failed is a failure with exitFailed.
-func failed(what string, todo ...string) error {
-	return &failure{code: exitFailed, what: what, todo: todo}
-}
-
-// misused is a failure of the command line itself.
-func misused(format string, args ...any) error {
-	return &failure{code: exitUsage, what: fmt.Sprintf(format, args...)}
-}
-
-// hinted is an error with advice to print after it.
-type hinted struct {
-	error
-	hints []string
-}
-
-func (h *hinted) Unwrap() error { return h.error }
-
-// withHint adds advice to an error, which keeps its exit code.
-func withHint(err error, hints ...string) error { return &hinted{err, hints} }
-
 // failures turns any error into what is shown.
-func failures(err error) []*failure {
-	if h, ok := errors.AsType[*hinted](err); ok {
-		all := failures(h.error)
+func failures(err error) []*usererr.Error {
+	if h, ok := errors.AsType[*usererr.Hinted](err); ok {
+		all := failures(h.Unwrap())
 		last := *all[len(all)-1]
-		last.todo = slices.Concat(last.todo, h.hints)
+		last.Hints = slices.Concat(last.Hints, h.Hints)
 		return append(all[:len(all)-1], &last)
 	}
-	var f *failure
+	var f *usererr.Error
 	var p *router.Problem
 	var parse *functions.ParseError
 	var connection *kafkaio.ConnectionError
 	switch {
 	case errors.As(err, &f):
-		return []*failure{f}
+		return []*usererr.Error{f}
 	case errors.As(err, &p):
-		return []*failure{problemFailure(p)}
+		return []*usererr.Error{problemFailure(p)}
 	case errors.As(err, &parse):
 		return parseFailures(parse)
 	case errors.As(err, &connection):
-		return []*failure{{code: exitFailed, what: connection.Error(), todo: []string{remedy(connection.Misfit)}}}
+		return []*usererr.Error{{Code: usererr.ExitFailed, Message: connection.Error(), Hints: []string{remedy(connection.Misfit)}}}
 	case errors.Is(err, context.DeadlineExceeded):
-		return []*failure{{code: exitTimeout, what: "timed out", todo: []string{"use --timeout to wait longer"}}}
+		return []*usererr.Error{{Code: usererr.ExitTimeout, Message: "timed out", Hints: []string{"use --timeout to wait longer"}}}
 	case errors.Is(err, context.Canceled):
-		return []*failure{{code: exitFailed, what: "interrupted"}}
+		return []*usererr.Error{{Code: usererr.ExitFailed, Message: "interrupted"}}
 	}
-	return []*failure{{code: exitFailed, what: err.Error()}}
+	return []*usererr.Error{{Code: usererr.ExitFailed, Message: err.Error()}}
 }
 
 // problemFailure shows a problem of the API: the title, and the detail's first line beside it.
-func problemFailure(p *router.Problem) *failure {
-	f := &failure{code: exitFailed, what: p.Title}
+func problemFailure(p *router.Problem) *usererr.Error {
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: p.Title}
 	if p.Type == "timeout" {
-		f.code = exitTimeout
+		f.Code = usererr.ExitTimeout
 	}
 	first, rest, _ := strings.Cut(p.Detail, "\n")
 	if first != "" {
-		f.what += ": " + first
+		f.Message += ": " + first
 	}
 	for line := range strings.Lines(rest) {
-		f.todo = append(f.todo, strings.TrimSpace(line))
+		f.Hints = append(f.Hints, strings.TrimSpace(line))
 	}
 	if p.Docs != "" {
-		f.todo = append(f.todo, "see "+see(p.Docs))
+		f.Hints = append(f.Hints, "see "+see(p.Docs))
 	}
 	return f
 }
 
-func parseFailures(e *functions.ParseError) []*failure {
-	var all []*failure
+func parseFailures(e *functions.ParseError) []*usererr.Error {
+	var all []*usererr.Error
 	for i := range e.Problems {
 		what, fix, _ := strings.Cut(e.Problems[i].Error(), "\n")
-		f := &failure{code: exitFailed, what: what}
+		f := &usererr.Error{Code: usererr.ExitFailed, Message: what}
 		if fix != "" {
-			f.todo = []string{strings.TrimSpace(fix)}
+			f.Hints = []string{strings.TrimSpace(fix)}
 		}
 		all = append(all, f)
 	}
 	if e.More > 0 {
-		all = append(all, &failure{code: exitFailed, what: fmt.Sprintf("and %d more", e.More)})
+		all = append(all, &usererr.Error{Code: usererr.ExitFailed, Message: fmt.Sprintf("and %d more", e.More)})
 	}
 	return all
 }
@@ -123,13 +84,13 @@ func report(w io.Writer, colour bool, err error) int {
 	if colour {
 		label = "\x1b[31merror:\x1b[0m"
 	}
-	code := exitFailed
+	code := usererr.ExitFailed
 	for _, f := range failures(err) {
-		fmt.Fprintf(w, "%s %s\n", label, escaped(f.what))
-		for _, line := range f.todo {
+		fmt.Fprintf(w, "%s %s\n", label, escaped(f.Message))
+		for _, line := range f.Hints {
 			fmt.Fprintf(w, "  %s\n", escaped(line))
 		}
-		code = f.code
+		code = f.Code
 	}
 	return code
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/command"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
@@ -85,26 +86,26 @@ func fleetOf(value func(key string) string, elsewhere bool) (fleetSettings, erro
 	}
 	var err error
 	if f.idle, err = time.ParseDuration(value(keyIdle)); err != nil || f.idle <= 0 {
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want a duration, such as 30s or 5m", keyIdle, value(keyIdle)))
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want a duration, such as 30s or 5m", keyIdle, value(keyIdle)))
 	}
 	if f.spare, err = strconv.Atoi(value(keySpareSlots)); err != nil || f.spare < 0 {
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want 0 or more", keySpareSlots, value(keySpareSlots)))
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want 0 or more", keySpareSlots, value(keySpareSlots)))
 	}
 	switch {
 	case f.driver == "" && (f.count+f.start+f.stop != "" || f.spare > 0):
-		return f, failed("configuration: "+keyDriver+" is missing, but autoscaling settings are present", "set it to "+driverProcess+" or "+driverExec)
+		return f, usererr.New("configuration: "+keyDriver+" is missing, but autoscaling settings are present", "set it to "+driverProcess+" or "+driverExec)
 	case f.driver == "":
 		return f, nil
 	case f.driver != driverProcess && f.driver != driverExec:
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want %s or %s", keyDriver, f.driver, driverProcess, driverExec))
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want %s or %s", keyDriver, f.driver, driverProcess, driverExec))
 	case f.driver == driverProcess && f.start+f.stop != "":
-		return f, failed("configuration: "+keyStartCommand+" and "+keyStopCommand+" require the exec driver", "remove them, or set --driver exec")
+		return f, usererr.New("configuration: "+keyStartCommand+" and "+keyStopCommand+" require the exec driver", "remove them, or set --driver exec")
 	case f.driver == driverProcess && f.jobManagers == "" && elsewhere:
-		return f, failed("configuration: "+keyJobManager+" is missing; new TaskManagers need it to find the leader", "list the --"+keyRPC+" addresses of all JobManagers, separated by commas")
+		return f, usererr.New("configuration: "+keyJobManager+" is missing; new TaskManagers need it to find the leader", "list the --"+keyRPC+" addresses of all JobManagers, separated by commas")
 	}
 	if f.driver == driverExec {
 		if _, err := command.New(command.Config{Start: f.start, Stop: f.stop}); err != nil {
-			return f, failed("configuration: "+err.Error(), "set --"+keyStartCommand+" and --"+keyStopCommand+", for example 'systemctl start weir@{name}'")
+			return f, usererr.New("configuration: "+err.Error(), "set --"+keyStartCommand+" and --"+keyStopCommand+", for example 'systemctl start weir@{name}'")
 		}
 	}
 	if f.count == "" {
@@ -115,10 +116,10 @@ func fleetOf(value func(key string) string, elsewhere bool) (fleetSettings, erro
 	f.min, errLeast = strconv.Atoi(least)
 	f.max, errMost = strconv.Atoi(most)
 	if !ok || errLeast != nil || errMost != nil || f.min < 0 || f.max < max(f.min, 1) || f.max > maxTaskManagers {
-		return f, failed(fmt.Sprintf("configuration: %s is %q; want MIN..MAX, such as 0..8, with MAX at most %d", keyTaskManagers, f.count, maxTaskManagers))
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want MIN..MAX, such as 0..8, with MAX at most %d", keyTaskManagers, f.count, maxTaskManagers))
 	}
 	if slots, err := strconv.Atoi(value("slots")); err == nil && f.spare > f.max*slots {
-		return f, failed(fmt.Sprintf("configuration: %s is %d, but the limit is %d TaskManagers with %d slots each", keySpareSlots, f.spare, f.max, slots),
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %d, but the limit is %d TaskManagers with %d slots each", keySpareSlots, f.spare, f.max, slots),
 			"lower it, or raise --"+keyTaskManagers+" or --slots")
 	}
 	return f, nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
 )
@@ -94,7 +95,7 @@ func launch(t *testing.T, s *shell, arguments ...string) *running {
 
 func succeeds(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	if out, code := outcome(t, dir, args...); code != exitDone {
+	if out, code := outcome(t, dir, args...); code != usererr.ExitOK {
 		t.Fatalf("%s: exit %d: %s", args[0], code, out)
 	}
 }
@@ -112,7 +113,7 @@ func TestTaskManagersComeForAJobAndGoWithIt(t *testing.T) {
 	for first := <-lost; first == <-lost; { // one that a busy machine has silenced comes again
 	}
 	manager.stop()
-	if code := <-manager.exit; code != exitDone {
+	if code := <-manager.exit; code != usererr.ExitOK {
 		t.Errorf("exit %d", code)
 	}
 	folders := taskManagers(t, s.dir)
@@ -207,7 +208,7 @@ func TestSettingsOfADriverThatCannotWorkAreRefused(t *testing.T) {
 		var complaint bytes.Buffer
 		s := &shell{out: &bytes.Buffer{}, err: &complaint, dir: t.TempDir()}
 		args := append([]string{"jobmanager", "--checkpoint-storage=c", "--join-token=${env:TOKEN}", "--print-config"}, c.args...)
-		if code := s.run(t.Context(), args); code == exitDone || !strings.Contains(complaint.String(), c.want) {
+		if code := s.run(t.Context(), args); code == usererr.ExitOK || !strings.Contains(complaint.String(), c.want) {
 			t.Errorf("%s: exit %d: %s", name, code, &complaint)
 		}
 	}
@@ -218,7 +219,7 @@ func TestADriverIsReadFromAFile(t *testing.T) {
 	write(t, dir, "weir.yaml", "checkpoint-storage: c\njoin-token: ${env:TOKEN}\ndriver: exec\ntaskmanager-idle: 5m\n"+
 		"start-command: systemctl start weir@{name}\nstop-command: systemctl stop weir@{name}\n")
 	s := &shell{out: out, err: complaint, dir: dir}
-	if code := s.run(t.Context(), []string{"jobmanager", "--config=weir.yaml", "--print-config"}); code != exitDone {
+	if code := s.run(t.Context(), []string{"jobmanager", "--config=weir.yaml", "--print-config"}); code != usererr.ExitOK {
 		t.Fatalf("exit %d: %s", code, complaint)
 	}
 	for _, want := range []string{

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/docs"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // help shows a command, or a page of the documentation: errors name pages, and whoever has the binary alone has no file.
@@ -60,9 +61,9 @@ func section(args []string) (string, error) {
 	name, heading = currentTopic(name, anchor(heading))
 	page, err := fs.ReadFile(docs.Pages, name+".md")
 	if err != nil {
-		return "", &failure{
-			code: exitUsage, what: fmt.Sprintf("unknown command or page %q", args[0]),
-			todo: []string{"weir --help lists the commands, and weir help index lists the pages"},
+		return "", &usererr.Error{
+			Code: usererr.ExitUsage, Message: fmt.Sprintf("unknown command or page %q", args[0]),
+			Hints: []string{"weir --help lists the commands, and weir help index lists the pages"},
 		}
 	}
 	if heading == "" {
@@ -70,9 +71,9 @@ func section(args []string) (string, error) {
 	}
 	found := below(string(page), heading)
 	if found == "" {
-		return "", &failure{
-			code: exitUsage, what: fmt.Sprintf("page %s has no heading %q", name, heading),
-			todo: []string{"weir help " + name + ".md prints the whole page"},
+		return "", &usererr.Error{
+			Code: usererr.ExitUsage, Message: fmt.Sprintf("page %s has no heading %q", name, heading),
+			Hints: []string{"weir help " + name + ".md prints the whole page"},
 		}
 	}
 	return found, nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/docs"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // pageLink is a heading of a page as errors name it.
@@ -47,7 +48,7 @@ func TestEveryHeadingThatTheCodeNamesCanBeReadWithTheBinaryAlone(t *testing.T) {
 		_, heading, _ := strings.Cut(link, "#")
 		code, out, stderr := s.run(t.Context(), []string{"weir", "help", link})
 		first, _, _ := strings.Cut(out, "\n")
-		if code != exitDone || anchor(strings.TrimLeft(first, "#")) != heading || strings.Count(out, "\n") < 2 {
+		if code != usererr.ExitOK || anchor(strings.TrimLeft(first, "#")) != heading || strings.Count(out, "\n") < 2 {
 			t.Errorf("weir help %s: exit %d, %q, %s", link, code, out, stderr)
 		}
 	}

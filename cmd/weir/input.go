@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // interruptible returns the result of read, or ctx's error if ctx ends first. A blocked read of a
@@ -39,7 +40,7 @@ func (s *shell) argument(ctx context.Context, text string) ([]byte, error) {
 		return nil, fmt.Errorf("read standard input: %w", err)
 	}
 	if len(value) > functions.MaxMessageBytes {
-		return nil, failed("standard input is larger than the limit of " + functions.FormatSize(functions.MaxMessageBytes))
+		return nil, usererr.New("standard input is larger than the limit of " + functions.FormatSize(functions.MaxMessageBytes))
 	}
 	return value, nil
 }
@@ -56,7 +57,7 @@ func acceptKeys(cmd *cobra.Command, flagValues ...*string) *recordtext.KeyEncodi
 		}
 		for _, key := range keys {
 			if *key, err = encoding.Decode(*key); err != nil {
-				return misused("%v", err)
+				return usererr.Usagef("%v", err)
 			}
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )
 
@@ -51,7 +52,7 @@ is read from standard input. If the job is starting or recovering, the command r
 		RunE: func(cmd *cobra.Command, args []string) error {
 			function, err := functions.ParseTypeName(args[0])
 			if err != nil {
-				return misused("%v", err)
+				return usererr.Usagef("%v", err)
 			}
 			in.function, in.key = function, args[1]
 			ctx, cancel := s.bounded(cmd)
@@ -117,7 +118,7 @@ func (c *client) invokeRunning(ctx context.Context, limit time.Duration, in *inv
 	})
 	if refused != nil && errors.Is(err, context.DeadlineExceeded) {
 		f := problemFailure(refused)
-		f.code, f.what = exitTimeout, "timed out: "+f.what
+		f.Code, f.Message = usererr.ExitTimeout, "timed out: "+f.Message
 		return got, f
 	}
 	return got, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 type transport func(*http.Request) *http.Response
@@ -42,7 +43,7 @@ func TestACallWaitsUntilItsJobRuns(t *testing.T) {
 		defer cancel()
 		_, err := api.invokeRunning(ctx, time.Hour, &in)
 		var told strings.Builder
-		if code := report(&told, false, err); code != exitTimeout || !strings.Contains(told.String(), "timed out: the JobManager is starting") {
+		if code := report(&told, false, err); code != usererr.ExitTimeout || !strings.Contains(told.String(), "timed out: the JobManager is starting") {
 			t.Errorf("a job that does not come to run: exit %d: %s", code, &told)
 		}
 		if got, err := api.invokeRunning(t.Context(), time.Hour, &in); err != nil || got.Body != "3" {

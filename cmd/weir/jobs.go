@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -230,7 +231,7 @@ func arrived(verb string, job *jobmanager.JobView) error {
 		if job.Error != "" {
 			what += ": " + job.Error
 		}
-		return failed(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
+		return usererr.New(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
 	}
 	if wanted == jobmanager.Running && job.Waiting != "" {
 		return nil // it goes on by itself, and is told
@@ -247,9 +248,9 @@ func pending(verb string, job *jobmanager.JobView) error {
 	if job.Error != "" {
 		what += "; the last attempt failed: " + job.Error
 	}
-	return &failure{
-		code: exitTimeout, what: what,
-		todo: []string{"weir jobs " + job.Name + " shows its current state", "use --timeout to wait longer"},
+	return &usererr.Error{
+		Code: usererr.ExitTimeout, Message: what,
+		Hints: []string{"weir jobs " + job.Name + " shows its current state", "use --timeout to wait longer"},
 	}
 }
 
@@ -328,11 +329,11 @@ func jobOf(ctx context.Context, api *client, named string, function functions.Ty
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return "", failed(fmt.Sprintf("%d jobs run function type %s: %s", len(found), function, strings.Join(found, ", ")), "select one with --job")
+		return "", usererr.New(fmt.Sprintf("%d jobs run function type %s: %s", len(found), function, strings.Join(found, ", ")), "select one with --job")
 	}
-	f := &failure{code: exitFailed, what: fmt.Sprintf("no job runs function type %s", function)}
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: fmt.Sprintf("no job runs function type %s", function)}
 	if len(known) > 0 {
-		f.todo = append(f.todo, "deployed function types: "+strings.Join(known, ", "))
+		f.Hints = append(f.Hints, "deployed function types: "+strings.Join(known, ", "))
 	}
 	return "", f
 }

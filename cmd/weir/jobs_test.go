@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -72,7 +73,7 @@ messages    0 in, 0 out, lag 0, 0 dead letters
 
 func TestAVerbSucceedsOnlyWhenTheJobIsWhereItLeadsTo(t *testing.T) {
 	s := newStage(t)
-	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != exitDone {
+	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != usererr.ExitOK {
 		t.Fatal(stderr)
 	}
 	for _, c := range []struct {
@@ -81,15 +82,15 @@ func TestAVerbSucceedsOnlyWhenTheJobIsWhereItLeadsTo(t *testing.T) {
 		code    int
 		says    string
 	}{
-		{"stop", jobmanager.Running, exitTimeout, "job ads: stop is still pending"},
-		{"stop", jobmanager.Suspended, exitFailed, "ads is suspended, not finished"},
-		{"pause", jobmanager.Running, exitTimeout, "job ads: pause is still pending"},
-		{"pause", jobmanager.Failed, exitFailed, "ads is failed, not suspended"},
-		{"cancel", jobmanager.Cancelling, exitTimeout, "job ads: cancel is still pending"},
-		{"resume", jobmanager.Failed, exitFailed, "ads is failed, not running"},
-		{"resume", jobmanager.Finished, exitDone, ""},
-		{"restart", jobmanager.Failed, exitFailed, "ads is failed, not running"},
-		{"scale", "", exitFailed, "ads is failed, not running"}, // of what restart has left
+		{"stop", jobmanager.Running, usererr.ExitTimeout, "job ads: stop is still pending"},
+		{"stop", jobmanager.Suspended, usererr.ExitFailed, "ads is suspended, not finished"},
+		{"pause", jobmanager.Running, usererr.ExitTimeout, "job ads: pause is still pending"},
+		{"pause", jobmanager.Failed, usererr.ExitFailed, "ads is failed, not suspended"},
+		{"cancel", jobmanager.Cancelling, usererr.ExitTimeout, "job ads: cancel is still pending"},
+		{"resume", jobmanager.Failed, usererr.ExitFailed, "ads is failed, not running"},
+		{"resume", jobmanager.Finished, usererr.ExitOK, ""},
+		{"restart", jobmanager.Failed, usererr.ExitFailed, "ads is failed, not running"},
+		{"scale", "", usererr.ExitFailed, "ads is failed, not running"}, // of what restart has left
 	} {
 		args := []string{"weir", c.verb, "ads"}
 		if c.verb == "scale" {
@@ -107,14 +108,14 @@ func TestAVerbSucceedsOnlyWhenTheJobIsWhereItLeadsTo(t *testing.T) {
 
 func TestAChangeIsWaitedForThroughAttemptsThatFail(t *testing.T) {
 	s := newStage(t)
-	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != exitDone {
+	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != usererr.ExitOK {
 		t.Fatal(stderr)
 	}
 	lost := "taskmanager 1 is lost"
 	passes := []jobmanager.JobView{{State: jobmanager.Failing, Error: lost}, {State: jobmanager.Restarting, Error: lost}, {State: jobmanager.Reconciling}, {State: jobmanager.Running}}
 	for _, command := range []string{"deploy", "restart ads", "scale ads --parallelism 3"} {
 		s.controller.Passes = passes
-		if code, _, stderr := s.run(t.Context(), append([]string{"weir"}, strings.Fields(command)...)); code != exitDone {
+		if code, _, stderr := s.run(t.Context(), append([]string{"weir"}, strings.Fields(command)...)); code != usererr.ExitOK {
 			t.Errorf("%s: exit %d: %s", command, code, stderr)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )
@@ -55,7 +56,7 @@ func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Clie
 			return nil, err
 		}
 		if address = release.Kafka; address == "" {
-			return nil, failed("the server has no default Kafka cluster", "pass --kafka host:port")
+			return nil, usererr.New("the server has no default Kafka cluster", "pass --kafka host:port")
 		}
 	}
 	cluster, err := s.cluster(address, how)
@@ -98,9 +99,9 @@ func dialAny(ctx context.Context, addresses string) error {
 	if deadline, limited := ctx.Deadline(); limited && !time.Now().Before(deadline) { // the dialer may notice before ctx does
 		return context.DeadlineExceeded
 	}
-	return &failure{
-		code: exitUnreachable, what: fmt.Sprintf("cannot reach the broker at %s: %v", addresses, reason),
-		todo: []string{"check that the broker is running, or pass --kafka host:port"},
+	return &usererr.Error{
+		Code: usererr.ExitUnreachable, Message: fmt.Sprintf("cannot reach the broker at %s: %v", addresses, reason),
+		Hints: []string{"check that the broker is running, or pass --kafka host:port"},
 	}
 }
 
@@ -110,18 +111,18 @@ func needTopic(ctx context.Context, broker *kafkaio.Client, topic string) error 
 	if err != nil || there {
 		return err
 	}
-	f := &failure{code: exitFailed, what: fmt.Sprintf("topic %q does not exist", topic)}
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: fmt.Sprintf("topic %q does not exist", topic)}
 	if len(near) > 0 {
-		f.todo = append(f.todo, "similar topics: "+strings.Join(near, ", "))
+		f.Hints = append(f.Hints, "similar topics: "+strings.Join(near, ", "))
 	}
-	f.todo = append(f.todo, "create it with weir topics "+shellWord(topic)+" --create 1")
+	f.Hints = append(f.Hints, "create it with weir topics "+shellWord(topic)+" --create 1")
 	return f
 }
 
 // unknownTopic is needTopic for a topic that went away meanwhile.
 func unknownTopic(err error, topic string) error {
 	if errors.Is(err, router.ErrUnknownTopic) {
-		return failed(fmt.Sprintf("topic %q does not exist", topic), "weir topics lists the existing topics")
+		return usererr.New(fmt.Sprintf("topic %q does not exist", topic), "weir topics lists the existing topics")
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
@@ -23,7 +24,7 @@ func onBroker(t *testing.T, address, stdin string, args ...string) string {
 	s := &shell{in: strings.NewReader(stdin), out: &out, err: &stderr, dir: t.TempDir(), environ: []string{"WEIR_KAFKA=" + address}}
 	code := s.run(t.Context(), args)
 	text := out.String()
-	if code != exitDone {
+	if code != usererr.ExitOK {
 		text += "[exit " + string(rune('0'+code)) + "] " + stderr.String()
 	}
 	return regexp.MustCompile(`"time":"[^"]*"`).ReplaceAllString(strings.ReplaceAll(text, address, "BROKER"), `"time":"T"`)
@@ -121,7 +122,7 @@ func TestWithoutAKafkaFlagTheServerNamesTheBroker(t *testing.T) {
 	s := newStage(t)
 	var stderr bytes.Buffer
 	s.shell.out, s.shell.err = io.Discard, &stderr
-	if code := s.shell.run(t.Context(), []string{"topics"}); code != exitFailed {
+	if code := s.shell.run(t.Context(), []string{"topics"}); code != usererr.ExitFailed {
 		t.Errorf("exit %d", code)
 	}
 	if want := "error: the server has no default Kafka cluster\n  pass --kafka host:port\n"; stderr.String() != want {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/election"
@@ -24,9 +25,9 @@ import (
 )
 
 // errNotLeading ends the term of a JobManager that has been replaced.
-var errNotLeading = &failure{
-	code: exitNotLeading, what: "this JobManager is no longer the leader",
-	todo: []string{"restart it to make it a standby"},
+var errNotLeading = &usererr.Error{
+	Code: usererr.ExitNotLeading, Message: "this JobManager is no longer the leader",
+	Hints: []string{"restart it to make it a standby"},
 }
 
 // leading runs a JobManager as a standby or as the leader.
@@ -65,7 +66,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 	c := &w.Config.member
 	if path, ok := c.lockFile(); ok {
 		if own, err := filepath.Abs(filepath.Join(w.Config.Data, lockName)); err != nil || path == own {
-			return nil, failed("configuration: "+keyHA+" cannot use the lock file of the data directory", "choose another file")
+			return nil, usererr.New("configuration: "+keyHA+" cannot use the lock file of the data directory", "choose another file")
 		}
 		return election.File{Path: path, Log: w.Log}, nil
 	}
@@ -76,7 +77,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 		return nil, nil
 	}
 	if w.Broker.Address == "" {
-		return nil, failed("configuration: "+keyHA+" is "+haKafka+", but no broker is configured", "set --kafka")
+		return nil, usererr.New("configuration: "+keyHA+" is "+haKafka+", but no broker is configured", "set --kafka")
 	}
 	id, err := identity(w.Config.Data)
 	if err != nil {
@@ -128,7 +129,7 @@ func (l *leading) term(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		return failed(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+keyHA+" and this process's permissions")
+		return usererr.New(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+keyHA+" and this process's permissions")
 	}
 	defer resign()
 	if l.member.rpc, err = net.Listen("tcp", bound); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -72,7 +73,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 		t.Fatal(err)
 	}
 	close(lost)
-	if err := <-ended; !errors.Is(err, errNotLeading) || report(io.Discard, false, err) != exitNotLeading {
+	if err := <-ended; !errors.Is(err, errNotLeading) || report(io.Discard, false, err) != usererr.ExitNotLeading {
 		t.Error(err)
 	}
 	if err := decoder.Decode(&line); !errors.Is(err, io.EOF) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // lockName is the file in a data directory that its process holds locked. The lock ends with the process, however it
@@ -57,7 +59,7 @@ func keepOut(dir string) (*os.File, error) {
 }
 
 func unusable(err error) error {
-	return failed(fmt.Sprintf("the data directory cannot be used: %v", err),
+	return usererr.New(fmt.Sprintf("the data directory cannot be used: %v", err),
 		"make it writable, or choose another with --data")
 }
 
@@ -84,7 +86,7 @@ func held(dir string, file *os.File) error {
 	if pid := strings.TrimSpace(string(text)); err == nil && pid != "" {
 		holder = "process " + pid
 	}
-	return failed(fmt.Sprintf("data directory %s is in use by %s", dir, holder),
+	return usererr.New(fmt.Sprintf("data directory %s is in use by %s", dir, holder),
 		"stop it, or choose another directory with --data")
 }
 

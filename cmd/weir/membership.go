@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
 )
 
@@ -119,7 +120,7 @@ func memberOf(role string, value func(key string) string) (membership, error) {
 	}
 	var err error
 	if m.labels, err = functions.ParseLabels(value(keyLabels)); err != nil {
-		return m, failed(fmt.Sprintf("configuration: %s is %q: %v", keyLabels, value(keyLabels), err), "use comma-separated name=value pairs, such as zone=a,disk=ssd")
+		return m, usererr.New(fmt.Sprintf("configuration: %s is %q: %v", keyLabels, value(keyLabels), err), "use comma-separated name=value pairs, such as zone=a,disk=ssd")
 	}
 	if m.offers, err = resourcesOf(value); err != nil {
 		return m, err
@@ -129,7 +130,7 @@ func memberOf(role string, value func(key string) string) (membership, error) {
 		if m.name == "" {
 			host, err := os.Hostname()
 			if err != nil {
-				return m, failed("configuration: cannot determine the host name", "name the TaskManager with --"+keyName)
+				return m, usererr.New("configuration: cannot determine the host name", "name the TaskManager with --"+keyName)
 			}
 			m.name = host
 		}
@@ -170,26 +171,26 @@ func (m *membership) check(checkpoints string) error {
 	secure := !slices.Contains(tls, "")
 	switch {
 	case m.id == "":
-		return failed("configuration: " + keyCluster + " is empty")
+		return usererr.New("configuration: " + keyCluster + " is empty")
 	case m.ha != "" && !m.haKnown():
-		return failed(fmt.Sprintf("configuration: %s is %q", keyHA, m.ha), "use kafka, etcd://host:port,host:port, or file:PATH with a file that all JobManagers can lock")
+		return usererr.New(fmt.Sprintf("configuration: %s is %q", keyHA, m.ha), "use kafka, etcd://host:port,host:port, or file:PATH with a file that all JobManagers can lock")
 	case m.role == roleTaskManager && (strings.HasPrefix(m.name, roleJobManager) || strings.HasPrefix(m.name, roleResourceManager)):
-		return failed(fmt.Sprintf("configuration: %s is %q, which is reserved for another role", keyName, m.name))
+		return usererr.New(fmt.Sprintf("configuration: %s is %q, which is reserved for another role", keyName, m.name))
 	case m.resources != "" && m.fleet.driver != "":
-		return failed("configuration: "+keyDriver+" and "+keyResourceManager+" cannot both be set", "set --"+keyDriver+" on the ResourceManager, which starts the TaskManagers")
+		return usererr.New("configuration: "+keyDriver+" and "+keyResourceManager+" cannot both be set", "set --"+keyDriver+" on the ResourceManager, which starts the TaskManagers")
 	case checkpoints == "" && (m.role != roleResourceManager || m.fleet.driver == driverProcess):
-		return failed("configuration: "+keyCheckpoints+" is missing", "set it to storage that all processes share: a mounted directory, s3://bucket/prefix or kafka://topic")
+		return usererr.New("configuration: "+keyCheckpoints+" is missing", "set it to storage that all processes share: a mounted directory, s3://bucket/prefix or kafka://topic")
 	case !secure && slices.ContainsFunc(tls, func(file string) bool { return file != "" }):
-		return failed("configuration: one of "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey+" is missing", "set all three, or use "+keyJoinToken+" instead")
+		return usererr.New("configuration: one of "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey+" is missing", "set all three, or use "+keyJoinToken+" instead")
 	case !secure && m.token == "":
-		return failed("configuration: "+keyJoinToken+" is missing", "write ${env:NAME} or ${file:PATH}, or use certificates: "+keyClusterCA+", "+keyClusterCert+", "+keyClusterKey)
+		return usererr.New("configuration: "+keyJoinToken+" is missing", "write ${env:NAME} or ${file:PATH}, or use certificates: "+keyClusterCA+", "+keyClusterCert+", "+keyClusterKey)
 	case m.token != "" && !refers(m.token):
 		return inClear(keyJoinToken)
 	}
 	for key, addresses := range map[string][]string{keyRPC: {m.rpc}, keyRPCAddress: {m.rpcAddress}, keyResourceManager: {m.resources}, keyJobManager: m.jobManager} {
 		for _, address := range addresses {
 			if _, _, err := net.SplitHostPort(address); err != nil && (address != "" || key == keyRPC || key == keyJobManager) {
-				return failed(fmt.Sprintf("configuration: %s is %q; want host:port", key, address))
+				return usererr.New(fmt.Sprintf("configuration: %s is %q; want host:port", key, address))
 			}
 		}
 	}
@@ -204,19 +205,19 @@ func (m *membership) advertised(bound net.Addr) (string, error) {
 	}
 	host, _, err := net.SplitHostPort(m.rpc)
 	if err != nil {
-		return "", failed(fmt.Sprintf("configuration: %s is %q; want host:port", keyRPC, m.rpc))
+		return "", usererr.New(fmt.Sprintf("configuration: %s is %q; want host:port", keyRPC, m.rpc))
 	}
 	_, port, err := net.SplitHostPort(bound.String())
 	if err != nil {
 		return "", fmt.Errorf("listen for other processes: %w", err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return "", failed(fmt.Sprintf("configuration: %s %s is a wildcard address, which cannot be advertised", keyRPC, m.rpc),
+		return "", usererr.New(fmt.Sprintf("configuration: %s %s is a wildcard address, which cannot be advertised", keyRPC, m.rpc),
 			"set --"+keyRPCAddress+" to an address that other processes can reach")
 	}
 	here := func(address string) bool { loopback, err := deploy.IsLoopback(address); return err == nil && loopback }
 	if here(m.rpc) && slices.ContainsFunc(m.jobManager, func(address string) bool { return !here(address) }) {
-		return "", failed(fmt.Sprintf("configuration: %s %s cannot be reached by other hosts, but a JobManager is remote", keyRPC, m.rpc),
+		return "", usererr.New(fmt.Sprintf("configuration: %s %s cannot be reached by other hosts, but a JobManager is remote", keyRPC, m.rpc),
 			"set --"+keyRPC+" or --"+keyRPCAddress+" to an address that other hosts can reach")
 	}
 	return net.JoinHostPort(host, port), nil

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -49,7 +50,7 @@ func serving(t *testing.T, dir string) (to string, end func()) {
 	return to, func() {
 		t.Helper()
 		server.stop()
-		if code := <-server.exit; code != exitDone {
+		if code := <-server.exit; code != usererr.ExitOK {
 			t.Errorf("exit %d", code)
 		}
 	}
@@ -83,7 +84,7 @@ func deployedTo(t *testing.T, dir string) {
 	t.Helper()
 	write(t, dir, "control.wasm", string(small(t, "control")))
 	to, end := serving(t, dir)
-	if out, code := outcome(t, dir, "deploy", "control.wasm", to); code != exitDone {
+	if out, code := outcome(t, dir, "deploy", "control.wasm", to); code != usererr.ExitOK {
 		t.Fatalf("deploy: %s", out)
 	}
 	end()
@@ -105,7 +106,7 @@ func TestADamagedModuleFailsItsJobAndADeploymentMendsBoth(t *testing.T) {
 			t.Errorf("%q is not in: %s", want, out)
 		}
 	}
-	if out, code := outcome(t, dir, "deploy", "control.wasm", to); code != exitDone || !strings.Contains(out, "running") || strings.Contains(out, "waiting") {
+	if out, code := outcome(t, dir, "deploy", "control.wasm", to); code != usererr.ExitOK || !strings.Contains(out, "running") || strings.Contains(out, "waiting") {
 		t.Errorf("deploy again: exit %d: %s", code, out)
 	}
 	inState(t, dir, "control", to, jobmanager.Running)
@@ -188,7 +189,7 @@ func TestDevKeepsStateFromInterpretedToCompiledCodeAndOverAReload(t *testing.T) 
 	counts("3")
 	<-log.modules
 	counts("4")
-	if code := dev.end(); code != exitDone {
+	if code := dev.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d: %s", code, dev.stderr)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/sdk"
 )
 
@@ -46,10 +47,10 @@ func (s *shell) newCommand() *cobra.Command {
 		Args:    arguments(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if language != "go" {
-				return misused("--lang %s: want go", language)
+				return usererr.Usagef("--lang %s: want go", language)
 			}
 			if !projectName.MatchString(args[0]) {
-				return misused("name %q: use lower-case letters, digits and '-', beginning with a letter", args[0])
+				return usererr.Usagef("name %q: use lower-case letters, digits and '-', beginning with a letter", args[0])
 			}
 			p := project{Name: args[0], Function: "example/" + args[0], Folder: s.path(args[0]), GoVersion: guestGo}
 			if err := p.make(); err != nil {
@@ -68,7 +69,7 @@ func (s *shell) newCommand() *cobra.Command {
 // make writes the project into a folder beside its place and moves it there, so that it is whole or absent.
 func (p *project) make() error {
 	if _, err := os.Lstat(p.Folder); !errors.Is(err, fs.ErrNotExist) {
-		return failed(p.Folder+" already exists", "choose another name, or remove it")
+		return usererr.New(p.Folder+" already exists", "choose another name, or remove it")
 	}
 	temp, err := os.MkdirTemp(filepath.Dir(p.Folder), ".weir-new-*")
 	if err != nil {

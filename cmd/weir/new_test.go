@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // offline is an environment in which the go command finds no module and may not ask for one.
@@ -25,13 +27,13 @@ func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {
 	s := shellIn(dir, nil)
 	var out, stderr bytes.Buffer
 	s.out, s.err, s.environ = &out, &stderr, offline(t)
-	if code := s.run(t.Context(), []string{"new", name}); code != exitDone {
+	if code := s.run(t.Context(), []string{"new", name}); code != usererr.ExitOK {
 		t.Fatalf("new: exit %d: %s", code, &stderr)
 	}
 	if want := "created  log\nnext     cd log && weir dev\n"; out.String() != want {
 		t.Errorf("new printed %q", out.String())
 	}
-	if code := s.run(t.Context(), []string{"build", name}); code != exitDone {
+	if code := s.run(t.Context(), []string{"build", name}); code != usererr.ExitOK {
 		t.Fatalf("build: exit %d: %s", code, &stderr)
 	}
 	module, err := os.ReadFile(filepath.Join(dir, name, "log.wasm"))
@@ -52,7 +54,7 @@ func TestNewOverwritesNothingAndLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "taken", "mine")
 	s := shellIn(dir, nil)
-	for name, want := range map[string]int{"taken": exitFailed, "Bad_Name": exitUsage, "../up": exitUsage, "": exitUsage} {
+	for name, want := range map[string]int{"taken": usererr.ExitFailed, "Bad_Name": usererr.ExitUsage, "../up": usererr.ExitUsage, "": usererr.ExitUsage} {
 		if code := s.run(t.Context(), []string{"new", name}); code != want {
 			t.Errorf("new %q: exit %d, want %d", name, code, want)
 		}
@@ -70,10 +72,10 @@ func TestAFunctionThatDoesNotCompileIsToldWithTheCompilersWords(t *testing.T) {
 	s := shellIn(dir, nil)
 	var stderr bytes.Buffer
 	s.err = &stderr
-	if code := s.run(t.Context(), []string{"build"}); code != exitFailed {
+	if code := s.run(t.Context(), []string{"build"}); code != usererr.ExitFailed {
 		t.Errorf("exit %d", code)
 	}
-	if code := s.run(t.Context(), []string{"build", "--file", "go.mod/x.wasm"}); code != exitFailed {
+	if code := s.run(t.Context(), []string{"build", "--file", "go.mod/x.wasm"}); code != usererr.ExitFailed {
 		t.Errorf("exit %d", code)
 	}
 	if !strings.Contains(stderr.String(), "error: cannot write "+filepath.Join(dir, "go.mod", "x.wasm")+": not a directory\n") {

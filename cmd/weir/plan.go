@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // plan is what is to be deployed: a module.yaml, or a lone module whose own description makes the job.
@@ -39,7 +40,7 @@ func (p *planned) name() string { return filepath.Base(p.file) }
 func (s *shell) planFor(path string) (*plan, error) {
 	stat, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failed(s.shown(path)+" does not exist", "pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
+		return nil, usererr.New(s.shown(path)+" does not exist", "pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
 	}
 	if err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func (s *shell) planFor(path string) (*plan, error) {
 		p, err = s.planModule(path, stat, document)
 	}
 	if err != nil {
-		return nil, withHint(err, warnings...)
+		return nil, usererr.WithHint(err, warnings...)
 	}
 	p.warnings = append(warnings, p.warnings...)
 	return p, nil
@@ -77,7 +78,7 @@ func isModule(path string) bool { return strings.HasSuffix(path, ".wasm") }
 func (s *shell) planModule(path string, module fs.FileInfo, document string) (*plan, error) {
 	p, err := s.planDocument(document)
 	if err != nil {
-		return nil, withHint(err, "pass --no-config to deploy the module without "+s.shown(document))
+		return nil, usererr.WithHint(err, "pass --no-config to deploy the module without "+s.shown(document))
 	}
 	listed := false
 	for i := range p.modules {
@@ -126,7 +127,7 @@ func (s *shell) holdsFunction(path string) error {
 		_, err = s.planFor(path)
 		return err
 	case !stat.IsDir():
-		return failed(s.shown(path)+" is not a folder", "pass the folder that contains "+documentName+" or main.go; use weir deploy for a single file")
+		return usererr.New(s.shown(path)+" is not a folder", "pass the folder that contains "+documentName+" or main.go; use weir deploy for a single file")
 	}
 	if document, _, err := findDocument(path); err != nil || document != "" {
 		return err
@@ -143,7 +144,7 @@ func planWithoutDocument(path string) (*plan, error) {
 	if isModule(path) {
 		return &plan{modules: []planned{{file: path}}}, nil
 	}
-	return nil, failed(fmt.Sprintf("%s contains neither %s nor main.go", path, documentName),
+	return nil, usererr.New(fmt.Sprintf("%s contains neither %s nor main.go", path, documentName),
 		"pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
 }
 
@@ -207,7 +208,7 @@ func (p *plan) build(ctx context.Context, s *shell) ([]built, error) {
 func (p *planned) read() (module []byte, digest string, err error) {
 	module, err = readAtMost(p.file, deploy.MaxModuleBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, "", failed(p.file+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
+		return nil, "", usererr.New(p.file+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("read module: %w", err)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // portFailure tells the user of an address that could not be taken which flag changes it.
@@ -20,10 +21,10 @@ func portFailure(err error, address, flag string) error {
 		if splitErr != nil {
 			port = address
 		}
-		return failed(fmt.Sprintf("port %s is in use: another process listens on %s", port, address),
+		return usererr.New(fmt.Sprintf("port %s is in use: another process listens on %s", port, address),
 			"stop it, or choose another address with "+flag+" host:port or "+variable(strings.TrimPrefix(flag, "--"))+" (port 0 picks a free port)")
 	case errors.Is(err, deploy.ErrNotLoopback):
-		return failed(fmt.Sprintf("%s %s is not a loopback address, and Weir has no authentication", flag, address),
+		return usererr.New(fmt.Sprintf("%s %s is not a loopback address, and Weir has no authentication", flag, address),
 			"use 127.0.0.1, or accept the risk with --insecure-listen")
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )
@@ -63,14 +64,14 @@ value is a tombstone. All input (at most 1 GiB) is parsed before the first recor
 				return arguments(1, 1)(cmd, args)
 			case recordtext.TextLines, "":
 				if lines.KeyField != "" {
-					return misused("--key-field requires --stdin with JSON lines")
+					return usererr.Usagef("--key-field requires --stdin with JSON lines")
 				}
 				if lines.Format == "" {
 					return arguments(2, 3)(cmd, args)
 				}
 				return arguments(1, 1)(cmd, args)
 			}
-			return misused("--stdin=%s: want auto, json or text", lines.Format)
+			return usererr.Usagef("--stdin=%s: want auto, json or text", lines.Format)
 		},
 		ValidArgsFunction: s.completeTopics,
 	}
@@ -113,7 +114,7 @@ func parseHeaders(texts []string) (headers []router.Header, err error) {
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return nil, misused("--header %s: want name=value", text)
+			return nil, usererr.Usagef("--header %s: want name=value", text)
 		}
 		headers = append(headers, router.Header{Key: name, Value: []byte(value)})
 	}
@@ -145,14 +146,14 @@ func (s *shell) produceLines(ctx context.Context, lines recordtext.Lines, produc
 	}
 	total, err := interruptible(ctx, func() (producedLines, error) { return countLines(lines, io.TeeReader(s.in, spool)) })
 	if err != nil {
-		return withHint(fmt.Errorf("standard input: %w", err), "no records were written")
+		return usererr.WithHint(fmt.Errorf("standard input: %w", err), "no records were written")
 	}
 	err = lines.Each(io.NewSectionReader(spool, 0, maxStdinBytes), func(r recordtext.Record) error { return producer.add(ctx, r) })
 	if err == nil {
 		err = producer.flush(ctx)
 	}
 	if err != nil {
-		return withHint(err, fmt.Sprintf("%d of %d records were acknowledged; the failed batch has lines %d to %d",
+		return usererr.WithHint(err, fmt.Sprintf("%d of %d records were acknowledged; the failed batch has lines %d to %d",
 			producer.written, total.Records, producer.firstLine, producer.lastLine))
 	}
 	total.Topic = producer.template.Topic

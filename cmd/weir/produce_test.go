@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 func TestStandardInputThatDoesNotEndIsReadForAsLongAsTheCommandMayTake(t *testing.T) {
@@ -16,13 +18,13 @@ func TestStandardInputThatDoesNotEndIsReadForAsLongAsTheCommandMayTake(t *testin
 			s := shellIn(t.TempDir(), nil)
 			var told strings.Builder
 			s.in, s.err = in, &told
-			if code := s.run(t.Context(), append(args, "--timeout", "1m")); code != exitTimeout {
+			if code := s.run(t.Context(), append(args, "--timeout", "1m")); code != usererr.ExitTimeout {
 				t.Errorf("weir %s: exit %d: %s", args[0], code, &told)
 			}
 			interrupted, interrupt := context.WithCancel(t.Context())
 			interrupt()
 			told.Reset()
-			if code := s.run(interrupted, args); code != exitFailed || !strings.Contains(told.String(), "interrupted") {
+			if code := s.run(interrupted, args); code != usererr.ExitFailed || !strings.Contains(told.String(), "interrupted") {
 				t.Errorf("weir %s: exit %d when it is interrupted: %s", args[0], code, &told)
 			}
 		})

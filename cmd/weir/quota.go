@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -141,7 +142,7 @@ rejected.`,
 		ValidArgsFunction: s.completeNamespaces,
 		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
 			if len(changes) == 0 {
-				return misused("pass at least one limit, such as --slots 4")
+				return usererr.Usagef("pass at least one limit, such as --slots 4")
 			}
 			var v jobmanager.QuotaView
 			if err := api.get(ctx, &v, "v1", "quotas", args[0]); err != nil {

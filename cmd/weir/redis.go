@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/redis"
 )
@@ -81,17 +82,17 @@ func (a *redisAccess) check() error {
 	_, encrypted, ok := a.servers()
 	switch {
 	case a.address == "" && *a != redisAccess{}:
-		return failed("configuration: redis-* is set, but "+keyRedis+" is empty", "set "+keyRedis+" to host:port, or remove the redis-* settings")
+		return usererr.New("configuration: redis-* is set, but "+keyRedis+" is empty", "set "+keyRedis+" to host:port, or remove the redis-* settings")
 	case strings.ContainsAny(a.address, "@?"): // which is not shown: it may hold a password
-		return failed("configuration: "+keyRedis+" must not contain credentials or query parameters", "put credentials in "+keyRedisUsername+" and "+keyRedisPassword)
+		return usererr.New("configuration: "+keyRedis+" must not contain credentials or query parameters", "put credentials in "+keyRedisUsername+" and "+keyRedisPassword)
 	case a.address != "" && !strings.Contains(a.address, "${") && !ok:
-		return failed(fmt.Sprintf("configuration: %s is %q", keyRedis, a.address), "write "+redisForms)
+		return usererr.New(fmt.Sprintf("configuration: %s is %q", keyRedis, a.address), "write "+redisForms)
 	case a.ca+a.cert+a.key != "" && !encrypted && !refers(a.address):
-		return failed("configuration: Redis certificates are set, but the "+keyRedis+" address does not use TLS", "start the address with rediss://, rediss+sentinel:// or rediss+cluster://")
+		return usererr.New("configuration: Redis certificates are set, but the "+keyRedis+" address does not use TLS", "start the address with rediss://, rediss+sentinel:// or rediss+cluster://")
 	case (a.cert == "") != (a.key == ""):
-		return failed("configuration: one of "+keyRedisCert+" and "+keyRedisKey+" is missing", "set both, or neither")
+		return usererr.New("configuration: one of "+keyRedisCert+" and "+keyRedisKey+" is missing", "set both, or neither")
 	case a.username != "" && a.password == "":
-		return failed("configuration: "+keyRedisPassword+" is missing", "write ${env:NAME} or ${file:PATH}, or set "+variable(keyRedisPassword))
+		return usererr.New("configuration: "+keyRedisPassword+" is missing", "write ${env:NAME} or ${file:PATH}, or set "+variable(keyRedisPassword))
 	case a.password != "" && !refers(a.password):
 		return inClear(keyRedisPassword)
 	}

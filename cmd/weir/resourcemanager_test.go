@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -31,7 +32,7 @@ func TestAResourceManagerInAProcessOfItsOwnIsKilledAndFollowed(t *testing.T) {
 
 	first.stop()
 	<-first.exit
-	if out, code := outcome(t, s.dir, "taskmanagers", to); code != exitFailed || !strings.Contains(out, "ResourceManager cannot be reached") {
+	if out, code := outcome(t, s.dir, "taskmanagers", to); code != usererr.ExitFailed || !strings.Contains(out, "ResourceManager cannot be reached") {
 		t.Errorf("exit %d: %s", code, out)
 	}
 	second := launch(t, s, resources...)
@@ -39,7 +40,7 @@ func TestAResourceManagerInAProcessOfItsOwnIsKilledAndFollowed(t *testing.T) {
 	follow(second.lines)
 	err = poll(t.Context(), defaultTimeout, pollInterval, func() (bool, error) { // the JobManager learns of the connection a moment later
 		_, code := outcome(t, s.dir, "taskmanagers", to)
-		return code == exitDone, nil
+		return code == usererr.ExitOK, nil
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 const (
@@ -37,13 +38,13 @@ func resourcesOf(value func(key string) string) (r functions.Resources, err erro
 		err = functions.CheckCores(r.Cores)
 	}
 	if err != nil {
-		return r, failed(fmt.Sprintf("configuration: %s: %v", keyCores, err), "write a number such as 4 or 0.5, or omit it to use all cores")
+		return r, usererr.New(fmt.Sprintf("configuration: %s: %v", keyCores, err), "write a number such as 4 or 0.5, or omit it to use all cores")
 	}
 	if r.Memory, err = functions.ParseSize(cmp.Or(value(keyMemory), "0")); err == nil {
 		err = functions.CheckMemory(r.Memory)
 	}
 	if err != nil {
-		return r, failed(fmt.Sprintf("configuration: %s: %v", keyMemory, err), "write a size such as 8GiB, or omit it to use all memory")
+		return r, usererr.New(fmt.Sprintf("configuration: %s: %v", keyMemory, err), "write a size such as 8GiB, or omit it to use all memory")
 	}
 	return r, nil
 }

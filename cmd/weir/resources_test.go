@@ -7,6 +7,7 @@ import (
 	"testing/fstest"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 func TestAMachineHasWhatItsCgroupsLeave(t *testing.T) {
@@ -64,7 +65,7 @@ func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
 		"--memory=4096": "configuration: memory: 4KiB is not between 1MiB and 65536GiB\n  write a size such as 8GiB",
 		"--memory=8g":   `configuration: memory: "8g" is not a size`,
 	} {
-		if out, code := outcome(t, t.TempDir(), roleTaskManager, flag, "--print-config"); code == exitDone || !strings.Contains(out, want) {
+		if out, code := outcome(t, t.TempDir(), roleTaskManager, flag, "--print-config"); code == usererr.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("%s: exit %d: %s", flag, code, out)
 		}
 	}

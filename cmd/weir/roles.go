@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/weir-run/weir/internal/modulecache"
+	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -95,7 +96,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: m.cache.Load,
 		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Offers: w.Config.member.offered(1),
-		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(exitFailed) },
+		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{

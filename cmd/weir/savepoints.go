@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -44,8 +45,8 @@ func (s *shell) savepointsCreate() *cobra.Command {
 				return api.post(ctx, verbRoute(args[0], "savepoint"), map[string]string{"name": name}, &made)
 			})
 			if errors.Is(err, context.DeadlineExceeded) {
-				return &failure{code: exitTimeout, what: "timed out: the savepoint is still being written",
-					todo: []string{"weir savepoints list shows when it is complete", "use --timeout to wait longer"}}
+				return &usererr.Error{Code: usererr.ExitTimeout, Message: "timed out: the savepoint is still being written",
+					Hints: []string{"weir savepoints list shows when it is complete", "use --timeout to wait longer"}}
 			}
 			if err != nil {
 				return err

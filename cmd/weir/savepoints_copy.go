@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -27,7 +28,7 @@ usable after its checksums are verified. Run the command again to finish an inte
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from == "" || to == "" {
-				return misused("--from and --to are required; each is a directory, s3://bucket/prefix or kafka://topic")
+				return usererr.Usagef("--from and --to are required; each is a directory, s3://bucket/prefix or kafka://topic")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -70,9 +71,9 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 	copied, err := checkpoint.CopySavepoint(ctx, storages[0], storages[1], name)
 	switch {
 	case errors.Is(err, checkpoint.ErrExists):
-		return nil, failed(fmt.Sprintf("%s already has a savepoint %s", to, name), "remove it with weir savepoints delete, on a server that uses that storage")
+		return nil, usererr.New(fmt.Sprintf("%s already has a savepoint %s", to, name), "remove it with weir savepoints delete, on a server that uses that storage")
 	case errors.Is(err, checkpoint.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged):
-		return nil, failed(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list shows the savepoints of a server")
+		return nil, usererr.New(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list shows the savepoints of a server")
 	}
 	return copied, err
 }
@@ -118,7 +119,7 @@ func openBeside(path string) (checkpoint.Storage, func() error, error) {
 	if _, err := os.Stat(filepath.Join(data, lockName)); err == nil && filepath.Base(path) == checkpointFolder {
 		held, err := keepOut(data)
 		if err != nil {
-			return nil, nil, failed(err.Error(), "stop that server, or use an intermediate directory and copy savepoints/NAME manually")
+			return nil, nil, usererr.New(err.Error(), "stop that server, or use an intermediate directory and copy savepoints/NAME manually")
 		}
 		release = held.Close
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -42,12 +43,12 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 		exit     int
 		says     string
 	}{
-		{"between", "kafka://second", exitFailed, "between has no complete savepoint moved"},
-		{"kafka://frist", "between", exitFailed, "open topic frist: it does not exist"},
-		{"kafka://first", "between", exitDone, "copied  moved: "},
-		{"between", "kafka://second", exitDone, "in 2 files, to kafka://second"},
-		{"kafka://first", "kafka://second", exitFailed, "kafka://second already has a savepoint moved"},
-		{"between", "second/" + checkpointFolder, exitFailed, "stop that server"},
+		{"between", "kafka://second", usererr.ExitFailed, "between has no complete savepoint moved"},
+		{"kafka://frist", "between", usererr.ExitFailed, "open topic frist: it does not exist"},
+		{"kafka://first", "between", usererr.ExitOK, "copied  moved: "},
+		{"between", "kafka://second", usererr.ExitOK, "in 2 files, to kafka://second"},
+		{"kafka://first", "kafka://second", usererr.ExitFailed, "kafka://second already has a savepoint moved"},
+		{"between", "second/" + checkpointFolder, usererr.ExitFailed, "stop that server"},
 	} {
 		out, code := outcome(t, dir, append([]string{"savepoints", "copy", "moved", "--from", c.from, "--to", c.to}, kafka...)...)
 		if code != c.exit || !strings.Contains(out, c.says) {
@@ -79,7 +80,7 @@ func TestACopyChangesNothingButTheSavepointThatItMakes(t *testing.T) {
 			t.Errorf("%s has changed: %v", path, err)
 		}
 	}
-	if out, code := outcome(t, dir, "savepoints", "copy", "s", "--from", "mistyped", "--to", "unused"); code != exitFailed {
+	if out, code := outcome(t, dir, "savepoints", "copy", "s", "--from", "mistyped", "--to", "unused"); code != usererr.ExitFailed {
 		t.Errorf("exit %d, %s", code, out)
 	}
 	for _, name := range []string{"mistyped", "unused"} {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -23,7 +24,7 @@ parallelism unless module.yaml sets it.`,
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if parallelism < 1 {
-				return misused("--parallelism is required and must be at least 1")
+				return usererr.Usagef("--parallelism is required and must be at least 1")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()

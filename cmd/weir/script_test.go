@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -149,7 +150,7 @@ func (s *stage) transcript(t *testing.T, args []string) string {
 	for line := range strings.Lines(err) {
 		b.WriteString("! " + line)
 	}
-	if code != exitDone {
+	if code != usererr.ExitOK {
 		b.WriteString("[exit " + strconv.Itoa(code) + "]\n")
 	}
 	text := strings.ReplaceAll(b.String(), s.server.URL, "SERVER")
@@ -224,19 +225,19 @@ func TestAServerThatIsNotThereGivesItsOwnExitCode(t *testing.T) {
 	s := newStage(t)
 	s.server.Close()
 	code, out, stderr := s.run(t.Context(), []string{"weir", "jobs"})
-	if code != exitUnreachable || out != "" || !strings.Contains(stderr, "cannot reach the server at "+s.server.URL) {
+	if code != usererr.ExitUnreachable || out != "" || !strings.Contains(stderr, "cannot reach the server at "+s.server.URL) {
 		t.Errorf("exit %d, stdout %q, stderr %q", code, out, stderr)
 	}
 }
 
 func TestACallThatTakesTooLongGivesItsOwnExitCode(t *testing.T) {
 	s := newStage(t)
-	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != exitDone {
+	if code, _, stderr := s.run(t.Context(), []string{"weir", "deploy"}); code != usererr.ExitOK {
 		t.Fatal(stderr)
 	}
 	s.controller.Hang = true
 	code, out, stderr := s.run(t.Context(), []string{"weir", "stop", "ads", "--timeout", "10ms"})
-	if code != exitTimeout || out != "" || !strings.HasPrefix(stderr, "error: timed out: job ads: stop is still pending") {
+	if code != usererr.ExitTimeout || out != "" || !strings.HasPrefix(stderr, "error: timed out: job ads: stop is still pending") {
 		t.Errorf("exit %d, stdout %q, stderr %q", code, out, stderr)
 	}
 }
@@ -251,7 +252,7 @@ func TestAProblemOfTheServerIsShownWithWhatToDo(t *testing.T) {
 	code, out, stderr := s.run(t.Context(), []string{"weir", "deploy"})
 	want := "error: refused: state \"count\" of example/counter is int64 in version 1 and string in version 2\n" +
 		"  keep the type, or give the state a new name\n  see docs/state.md#migration: weir help state migration\n"
-	if code != exitFailed || out != "" || stderr != want {
+	if code != usererr.ExitFailed || out != "" || stderr != want {
 		t.Errorf("exit %d, stdout %q, stderr:\n%s", code, out, stderr)
 	}
 }
@@ -276,7 +277,7 @@ spec:
 	}
 	code, _, stderr := s.run(t.Context(), []string{"weir", "deploy", "topics.yaml"})
 	want := "error: topics.yaml:10:14: topic \"click\" does not exist on broker:9092\n  the broker has \"clicks\"\n"
-	if code != exitFailed || stderr != want {
+	if code != usererr.ExitFailed || stderr != want {
 		t.Errorf("exit %d, stderr:\n%s", code, stderr)
 	}
 }

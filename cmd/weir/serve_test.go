@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )
 
@@ -122,14 +123,14 @@ func TestAServerAnswersAndDrainsBeforeItsRolesEnd(t *testing.T) {
 	client := shellIn(dir, nil)
 	var out bytes.Buffer
 	client.out = &out
-	if code := client.run(t.Context(), []string{"invoke", "example/counter", "ann", "3", "--server", "http://" + address}); code != exitDone {
+	if code := client.run(t.Context(), []string{"invoke", "example/counter", "ann", "3", "--server", "http://" + address}); code != usererr.ExitOK {
 		t.Errorf("invoke: exit %d", code)
 	}
 	if out.String() != "7\n" {
 		t.Errorf("invoke printed %q", out.String())
 	}
 	listening <- address
-	if code := server.end(); code != exitDone {
+	if code := server.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d", code)
 	}
 	if refused != nil {
@@ -143,7 +144,7 @@ func TestRolesThatFailEndTheServerWithTheirError(t *testing.T) {
 	var stderr bytes.Buffer
 	s.err = &stderr
 	code := s.run(t.Context(), []string{"server", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0"})
-	if code != exitFailed || !strings.Contains(stderr.String(), "error: disk is full") {
+	if code != usererr.ExitFailed || !strings.Contains(stderr.String(), "error: disk is full") {
 		t.Errorf("exit %d: %s", code, &stderr)
 	}
 }
@@ -180,7 +181,7 @@ func TestAServerThatCannotStartSaysWhyAndWhatToChange(t *testing.T) {
 			var stderr bytes.Buffer
 			s.err = &stderr
 			args := append([]string{"server", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0"}, c.args...)
-			if code := s.run(t.Context(), args); code != exitFailed {
+			if code := s.run(t.Context(), args); code != usererr.ExitFailed {
 				t.Errorf("exit %d", code)
 			}
 			for _, want := range c.want {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // shell is the world in which a command runs: commands read and write nothing else of the process. One command runs in
@@ -45,7 +47,7 @@ func (s *shell) run(ctx context.Context, args []string) int {
 	if err := root.ExecuteContext(ctx); err != nil {
 		return report(s.err, s.colour(), err)
 	}
-	return exitDone
+	return usererr.ExitOK
 }
 
 func (s *shell) root() *cobra.Command {
@@ -85,9 +87,9 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	}
 	flags.DurationVar(&s.timeout, "timeout", defaultTimeout, "time limit for the command")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		f := &failure{code: exitUsage, what: err.Error(), todo: []string{cmd.CommandPath() + " --help lists the flags"}}
-		if strings.HasPrefix(f.what, "unknown shorthand") {
-			f.todo = append(f.todo, "put -- before an argument that begins with -")
+		f := &usererr.Error{Code: usererr.ExitUsage, Message: err.Error(), Hints: []string{cmd.CommandPath() + " --help lists the flags"}}
+		if strings.HasPrefix(f.Message, "unknown shorthand") {
+			f.Hints = append(f.Hints, "put -- before an argument that begins with -")
 		}
 		return f
 	})
@@ -96,7 +98,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 			args[i] = strings.TrimPrefix(args[i], numberMark)
 		}
 		if !slices.Contains(outputs(), s.output) {
-			return misused("-o %s: want table, json or yaml", s.output)
+			return usererr.Usagef("-o %s: want table, json or yaml", s.output)
 		}
 		return nil
 	}
@@ -142,11 +144,11 @@ func (s *shell) group(use, short, long, example string, commands ...*cobra.Comma
 			if len(args) == 0 {
 				return cmd.Help()
 			}
-			f := &failure{code: exitUsage, what: fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())}
+			f := &usererr.Error{Code: usererr.ExitUsage, Message: fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())}
 			for _, name := range cmd.SuggestionsFor(args[0]) {
-				f.todo = append(f.todo, "did you mean "+cmd.CommandPath()+" "+name+"?")
+				f.Hints = append(f.Hints, "did you mean "+cmd.CommandPath()+" "+name+"?")
 			}
-			f.todo = append(f.todo, cmd.CommandPath()+" --help lists the commands")
+			f.Hints = append(f.Hints, cmd.CommandPath()+" --help lists the commands")
 			return f
 		},
 	}
@@ -178,10 +180,10 @@ func arguments(least, most int) cobra.PositionalArgs {
 		if len(args) < least {
 			what = "an argument is missing"
 		}
-		return &failure{
-			code: exitUsage,
-			what: cmd.CommandPath() + ": " + what,
-			todo: []string{"usage: " + cmd.UseLine()},
+		return &usererr.Error{
+			Code:    usererr.ExitUsage,
+			Message: cmd.CommandPath() + ": " + what,
+			Hints:   []string{"usage: " + cmd.UseLine()},
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/disk"
 )
 
@@ -29,7 +30,7 @@ func openSpace(w *wiring) (*disk.Space, error) {
 func (c *Config) stateMemory() (int64, error) {
 	bytes, err := functions.ParseSize(c.StateMemory)
 	if err != nil || bytes < disk.MinMemory {
-		return 0, failed(fmt.Sprintf("configuration: %s is %q; want a size of %dKiB or more, such as %s", keyStateMemory, c.StateMemory,
+		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a size of %dKiB or more, such as %s", keyStateMemory, c.StateMemory,
 			disk.MinMemory>>10, defaultStateMemory))
 	}
 	return bytes, nil

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -44,7 +45,7 @@ func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *client,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		function, err := functions.ParseTypeName(args[0])
 		if err != nil {
-			return misused("%v", err)
+			return usererr.Usagef("%v", err)
 		}
 		return s.asking(func(ctx context.Context, api *client, args []string) error {
 			owner, err := jobOf(ctx, api, job, function)
@@ -166,7 +167,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 	cutFlag(cmd, &at)
 	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
 		if limit < 1 {
-			return misused("--limit %d: want 1 to 10000", limit)
+			return usererr.Usagef("--limit %d: want 1 to 10000", limit)
 		}
 		all := jobmanager.KeyPage{Next: path + query("prefix", prefix, "after", after, "at", at, "values", strconv.FormatBool(values))}
 		for len(all.Keys) < limit && all.Next != "" { // a page may be short though others follow
@@ -301,7 +302,7 @@ func (s *shell) stateDelete() *cobra.Command {
 		name := ""
 		if len(args) == 2 {
 			if name = args[1]; name == "" {
-				return misused("STATE is empty; pass a state name, or omit it to delete all state of the key")
+				return usererr.Usagef("STATE is empty; pass a state name, or omit it to delete all state of the key")
 			}
 		}
 		return s.edit(ctx, api, http.MethodDelete, path+route(args[0])+query("state", name), nil)
@@ -374,7 +375,7 @@ func unmoved(m *jobmanager.MigratedState) error {
 	if m.Left == 0 {
 		return nil
 	}
-	return failed("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried")
+	return usererr.New("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried")
 }
 
 func (s *shell) stateDrop() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/checkpoint/kafka"
@@ -84,11 +85,11 @@ func (c *checkpointStorage) check(broker string) error {
 		return c.checkTopic(topic, broker)
 	}
 	if c.weak != "" && !refers(c.address) {
-		return failed("configuration: "+keyTopicAllow+" is set, but "+keyCheckpoints+" is not a topic", "set "+keyCheckpoints+" to kafka://topic, or remove it")
+		return usererr.New("configuration: "+keyTopicAllow+" is set, but "+keyCheckpoints+" is not a topic", "set "+keyCheckpoints+" to kafka://topic, or remove it")
 	}
 	if c.address == "" {
 		if c.region+c.endpoint != "" || c.pathStyle {
-			return failed("configuration: s3-* is set, but "+keyCheckpoints+" is not an S3 bucket", "set "+keyCheckpoints+" to s3://bucket/prefix, or remove the s3-* settings")
+			return usererr.New("configuration: s3-* is set, but "+keyCheckpoints+" is not an S3 bucket", "set "+keyCheckpoints+" to s3://bucket/prefix, or remove the s3-* settings")
 		}
 		return nil
 	}
@@ -96,24 +97,24 @@ func (c *checkpointStorage) check(broker string) error {
 		return nil
 	}
 	if _, _, err := s3.Parse(c.address); err != nil && !refers(c.address) {
-		return failed(fmt.Sprintf("configuration: %s: %v", keyCheckpoints, err))
+		return usererr.New(fmt.Sprintf("configuration: %s: %v", keyCheckpoints, err))
 	}
 	if err := s3.CheckEndpoint(c.endpoint); err != nil && !refers(c.endpoint) {
-		return failed(fmt.Sprintf("configuration: %s: %v", keyS3Endpoint, err))
+		return usererr.New(fmt.Sprintf("configuration: %s: %v", keyS3Endpoint, err))
 	}
 	return nil
 }
 
 func (c *checkpointStorage) checkTopic(topic, broker string) error {
 	if topic == "" || strings.ContainsAny(topic, "/:@?#") {
-		return failed(fmt.Sprintf("configuration: %s is %q; want kafka://topic", keyCheckpoints, c.address), "set the broker address with --kafka")
+		return usererr.New(fmt.Sprintf("configuration: %s is %q; want kafka://topic", keyCheckpoints, c.address), "set the broker address with --kafka")
 	}
 	if broker == "" {
-		return failed("configuration: "+keyCheckpoints+" is a topic, but no broker is configured", "set --kafka")
+		return usererr.New("configuration: "+keyCheckpoints+" is a topic, but no broker is configured", "set --kafka")
 	}
 	for _, setting := range c.allowed() {
 		if !slices.Contains(weaknesses, setting) {
-			return failed(fmt.Sprintf("configuration: %s is %q; want one or more of %s", keyTopicAllow, setting, strings.Join(weaknesses, ", ")))
+			return usererr.New(fmt.Sprintf("configuration: %s is %q; want one or more of %s", keyTopicAllow, setting, strings.Join(weaknesses, ", ")))
 		}
 	}
 	return nil
@@ -150,7 +151,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 	if c.checkpoints.address != "" {
 		bucket, prefix, err := s3.Parse(c.checkpoints.address)
 		if err != nil {
-			return nil, nil, failed(fmt.Sprintf("configuration: %s: %v", keyCheckpoints, err))
+			return nil, nil, usererr.New(fmt.Sprintf("configuration: %s: %v", keyCheckpoints, err))
 		}
 		objects, err := s3.Open(ctx, s3.Config{
 			Bucket: bucket, Prefix: prefix, Region: c.checkpoints.region, Endpoint: c.checkpoints.endpoint, PathStyle: c.checkpoints.pathStyle,
@@ -183,7 +184,7 @@ func openTopic(ctx context.Context, w *wiring, topic string) (checkpoint.Storage
 		if slices.Contains(weaknesses, weak.Setting) {
 			todo += ", or accept the risk with --" + keyTopicAllow + " " + weak.Setting
 		}
-		return nil, nil, failed("checkpoint storage: "+weak.Error(), todo)
+		return nil, nil, usererr.New("checkpoint storage: "+weak.Error(), todo)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -29,7 +30,7 @@ func TestAServerFindsItsJobsInATopic(t *testing.T) {
 	s := shellIn(dir, wire)
 	var stderr bytes.Buffer
 	s.err = &stderr
-	if code := s.run(t.Context(), arguments); code != exitFailed || !strings.Contains(stderr.String(), "--checkpoint-topic-allow min.insync.replicas") {
+	if code := s.run(t.Context(), arguments); code != usererr.ExitFailed || !strings.Contains(stderr.String(), "--checkpoint-topic-allow min.insync.replicas") {
 		t.Fatalf("on one broker: exit %d, %s", code, &stderr)
 	}
 
@@ -43,7 +44,7 @@ func TestAServerFindsItsJobsInATopic(t *testing.T) {
 		}
 		inState(t, dir, "spread", to, jobmanager.Running)
 		server.stop()
-		if code := <-server.exit; code != exitDone {
+		if code := <-server.exit; code != usererr.ExitOK {
 			t.Errorf("exit %d", code)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/loopback"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -39,7 +40,7 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 	deploy := func(name, placement string) string {
 		write(t, dir, "module.yaml", strings.NewReplacer("NAME", name, "PLACEMENT", placement).Replace(zoneDocument))
 		out, code := outcome(t, dir, "deploy", to)
-		if code != exitDone {
+		if code != usererr.ExitOK {
 			t.Fatalf("deploy: exit %d: %s", code, out)
 		}
 		return out

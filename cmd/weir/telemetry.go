@@ -24,6 +24,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // scopeName is what OpenTelemetry calls the library that measures.
@@ -157,13 +158,13 @@ func (out *telemetryOut) finish(steps []func(context.Context) error) {
 // checkTelemetry validates the settings of telemetry.
 func (c *Config) checkTelemetry() error {
 	if u, err := url.Parse(c.OTLP); c.OTLP != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return failed(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
+		return usererr.New(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
 	}
 	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
-		return failed("configuration: trace-ratio: " + err.Error())
+		return usererr.New("configuration: trace-ratio: " + err.Error())
 	}
 	if c.TraceRatio > 0 && c.OTLP == "" {
-		return failed("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
+		return usererr.New("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
 	}
 	return nil
 }

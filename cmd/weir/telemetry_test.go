@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 
@@ -167,7 +168,7 @@ func TestACollectorGetsTheMetricsAndTracesOfAServer(t *testing.T) {
 	if status, _ := send(t, http.MethodPost, "http://"+found[2]+"/in/example/greeter/bob", ""); status != 200 {
 		t.Fatalf("status %d", status)
 	}
-	if code := server.end(); code != exitDone {
+	if code := server.end(); code != usererr.ExitOK {
 		t.Fatalf("exit %d: %s", code, server.stderr)
 	}
 	c.mu.Lock()
@@ -215,7 +216,7 @@ func TestAServerIsScraped(t *testing.T) {
 			t.Errorf("%s is not in\n%s", want, text)
 		}
 	}
-	if code := server.end(); code != exitDone {
+	if code := server.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d: %s", code, server.stderr)
 	}
 }
@@ -245,7 +246,7 @@ func TestACollectorThatIsAwayEndsNothing(t *testing.T) {
 	if status, _ := send(t, http.MethodPost, "http://"+control+"/in/example/greeter/ann", traceparent); status != 200 {
 		t.Errorf("status %d", status)
 	}
-	if code := server.end(); code != exitDone {
+	if code := server.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d", code)
 	}
 }
@@ -258,14 +259,14 @@ func TestProfilesAreServedOnThisMachineOnly(t *testing.T) {
 	if status, text := send(t, http.MethodGet, "http://"+address+"/debug/pprof/goroutine?debug=1", ""); status != 200 || !strings.Contains(text, "goroutine profile:") {
 		t.Errorf("%d %s", status, text)
 	}
-	if code := server.end(); code != exitDone {
+	if code := server.end(); code != usererr.ExitOK {
 		t.Errorf("exit %d", code)
 	}
 	elsewhere, _ := servedRoles(t)
 	var stderr strings.Builder
 	elsewhere.err = &stderr
 	args := []string{"server", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--pprof", "0.0.0.0:0", "--insecure-listen"}
-	if code := elsewhere.run(t.Context(), args); code != exitFailed || !strings.Contains(stderr.String(), "--pprof 0.0.0.0:0") {
+	if code := elsewhere.run(t.Context(), args); code != usererr.ExitFailed || !strings.Contains(stderr.String(), "--pprof 0.0.0.0:0") {
 		t.Errorf("exit %d: %s", code, &stderr)
 	}
 }

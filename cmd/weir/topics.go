@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
@@ -23,7 +24,7 @@ number of records.`,
 		ValidArgsFunction: s.completeTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("create") && (len(args) == 0 || partitions < 1) {
-				return misused("--create requires a topic name and at least 1 partition")
+				return usererr.Usagef("--create requires a topic name and at least 1 partition")
 			}
 			ctx, cancel := s.bounded(cmd)
 			defer cancel()
@@ -53,7 +54,7 @@ func createTopic(ctx context.Context, broker *kafkaio.Client, topic string, part
 		return err
 	}
 	if there {
-		return failed(fmt.Sprintf("topic %q already exists; nothing was changed", topic), "weir topics "+topic+" describes it")
+		return usererr.New(fmt.Sprintf("topic %q already exists; nothing was changed", topic), "weir topics "+topic+" describes it")
 	}
 	return broker.Create(ctx, topic, partitions, nil)
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 // quiet is how long a folder must rest before its change counts: editors save in several steps, and a build in between
@@ -82,7 +84,7 @@ func (w *watcher) add(folder string) error {
 			if told {
 				return fs.SkipAll
 			}
-			return failed(fmt.Sprintf("%s contains more than %d folders", folder, maxWatched), "run weir dev in the folder of one function")
+			return usererr.New(fmt.Sprintf("%s contains more than %d folders", folder, maxWatched), "run weir dev in the folder of one function")
 		}
 		if err := w.notify.Add(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // as above
 			return fmt.Errorf("watch %s: %w", path, err)

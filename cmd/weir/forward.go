@@ -1,0 +1,8 @@
+package main
+
+import "github.com/weir-run/weir/internal/usererr"
+
+// Short names for the configuration files.
+const exitDone, exitFailed, exitUsage = usererr.ExitOK, usererr.ExitFailed, usererr.ExitUsage
+
+var failed = usererr.New
