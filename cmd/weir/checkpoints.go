@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -26,9 +27,9 @@ func (s *shell) checkpointsList() *cobra.Command {
 		Example:           "  weir checkpoints list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var kept []jobmanager.CheckpointView
-			if err := api.get(ctx, &kept, "v1", "jobs", args[0], "checkpoints"); err != nil {
+			if err := api.Get(ctx, &kept, "v1", "jobs", args[0], "checkpoints"); err != nil {
 				return err
 			}
 			return s.show(kept, func(t *table) {
@@ -76,7 +77,7 @@ func (s *shell) checkpointsDescribe() *cobra.Command {
 				return err
 			}
 			var d jobmanager.CheckpointDetail
-			if err := api.get(ctx, &d, "v1", "jobs", args[0], "checkpoints", number); err != nil {
+			if err := api.Get(ctx, &d, "v1", "jobs", args[0], "checkpoints", number); err != nil {
 				return err
 			}
 			return s.show(d, func(t *table) { checkpointRows(t, &d) })
@@ -110,14 +111,14 @@ func (s *shell) checkpointsVerify() *cobra.Command {
 		Example:           "  weir checkpoints verify ad-billing",
 		Args:              arguments(1, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var number string
 			var err error
 			if len(args) == 2 {
 				number, err = checkpointNumber(args[1])
 			} else {
 				var job jobmanager.JobView
-				err = api.get(ctx, &job, "v1", "jobs", args[0])
+				err = api.Get(ctx, &job, "v1", "jobs", args[0])
 				number = strconv.FormatUint(job.Checkpoint, 10)
 			}
 			if err != nil {
@@ -125,7 +126,7 @@ func (s *shell) checkpointsVerify() *cobra.Command {
 			}
 			var c jobmanager.CheckpointView
 			err = s.during("reading checkpoint "+number, func() error {
-				return api.call(ctx, http.MethodPost, route("v1", "jobs", args[0], "checkpoints", number)+":verify", "", nil, &c)
+				return api.Call(ctx, http.MethodPost, apiclient.Path("v1", "jobs", args[0], "checkpoints", number)+":verify", nil, &c)
 			})
 			if err != nil {
 				return err
@@ -161,7 +162,7 @@ func (s *shell) checkpointsDiff() *cobra.Command {
 			}
 			var d jobmanager.CheckpointDiff
 			err = s.during("comparing", func() error {
-				return api.call(ctx, http.MethodGet, route("v1", "jobs", args[0], "checkpoints", to, "diff")+"?from="+from, "", nil, &d)
+				return api.Call(ctx, http.MethodGet, apiclient.Path("v1", "jobs", args[0], "checkpoints", to, "diff")+"?from="+from, nil, &d)
 			})
 			if err != nil {
 				return err

@@ -55,7 +55,7 @@ func (s *shell) deployedFunctions(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	var names []string
-	err = eachJob(ctx, api, func(_ string, types []string) { names = append(names, types...) })
+	err = api.EachJob(ctx, func(_ string, types []string) { names = append(names, types...) })
 	return names, err
 }
 

@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/apiclient"
 )
 
 func (s *shell) delete() *cobra.Command {
@@ -14,8 +16,8 @@ func (s *shell) delete() *cobra.Command {
 		Example:           "  weir stop ad-billing && weir delete ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
-			if err := api.call(ctx, http.MethodDelete, route("v1", "jobs", args[0]), "", nil, nil); err != nil {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if err := api.Call(ctx, http.MethodDelete, apiclient.Path("v1", "jobs", args[0]), nil, nil); err != nil {
 				return err
 			}
 			return s.show(map[string]string{"deleted": args[0]}, func(t *table) { t.row("deleted", args[0]) })

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -88,7 +88,7 @@ checkpoint and keeps its state.`,
 				return err
 			}
 			var d deployed
-			err = s.during("deploying", func() error { d, err = api.deploy(ctx, plan, &options, false); return err })
+			err = s.during("deploying", func() error { d, err = deployPlan(ctx, api, plan, &options, false); return err })
 			if err != nil {
 				return err
 			}
@@ -107,13 +107,13 @@ checkpoint and keeps its state.`,
 	return cmd
 }
 
-// deploy uploads the modules of a plan, has everything checked, and makes it the next version. It waits for that as settled does.
-func (c *client) deploy(ctx context.Context, p *plan, options *jobmanager.DeployOptions, impatient bool) (deployed, error) {
+// deployPlan uploads the modules of a plan, has everything checked, and makes it the next version. It waits for that as settled does.
+func deployPlan(ctx context.Context, api *apiclient.Client, p *plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
 	var d deployed
 	var digests []string
 	var descriptions []*functions.Description
 	for i := range p.modules {
-		uploaded, err := c.upload(ctx, &p.modules[i])
+		uploaded, err := upload(ctx, api, &p.modules[i])
 		if err != nil {
 			return d, err
 		}
@@ -126,13 +126,13 @@ func (c *client) deploy(ctx context.Context, p *plan, options *jobmanager.Deploy
 		return d, err
 	}
 	d.job = job
-	path, query := route("v1", "jobs", job.Name), url.Values{}
+	path, query := apiclient.Path("v1", "jobs", job.Name), url.Values{}
 	if options.Savepoint != "" {
 		query.Set("savepoint", options.Savepoint)
 		query.Set("allowNonRestoredState", strconv.FormatBool(options.AllowNonRestoredState))
 	}
 	query.Set("dryRun", "true")
-	if err := c.send(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
+	if err := api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
 		return d, placed(job, err)
 	}
 	if options.DryRun {
@@ -140,11 +140,11 @@ func (c *client) deploy(ctx context.Context, p *plan, options *jobmanager.Deploy
 	}
 	checked := d.Checked
 	query.Del("dryRun")
-	if err := c.send(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
+	if err := api.Call(ctx, http.MethodPut, path+"?"+query.Encode(), job, &d.DeployedView); err != nil {
 		return d, err
 	}
 	d.Checked = checked
-	view, err := c.settled(ctx, settleTimeout, job.Name, impatient)
+	view, err := api.WaitForJob(ctx, settleTimeout, job.Name, stopOnError)
 	if err != nil {
 		return d, err
 	}
@@ -189,26 +189,17 @@ func at(place string, p *router.Problem) error {
 	return f
 }
 
-// upload sends a module unless the server has it.
-func (c *client) upload(ctx context.Context, m *planned) (deploy.Uploaded, error) {
-	module, digest, err := m.read()
+// upload reads a module file and uploads it.
+func upload(ctx context.Context, api *apiclient.Client, m *planned) (deploy.Uploaded, error) {
+	module, err := m.read()
 	if err != nil {
 		return deploy.Uploaded{}, err
 	}
-	if len(module) == 0 {
-		return deploy.Uploaded{}, usererr.New(m.file+" is empty", "build the module again")
-	}
-	var known deploy.Uploaded
-	err = c.get(ctx, &known, "v1", "modules", digest)
-	var p *router.Problem
-	if err == nil || !errors.As(err, &p) || p.Status != http.StatusNotFound {
-		return known, err
-	}
-	err = c.call(ctx, http.MethodPost, "/v1/modules", "application/wasm", bytes.NewReader(module), &known)
-	if errors.As(err, &p) {
+	uploaded, err := api.Upload(ctx, module)
+	if p, ok := errors.AsType[*router.Problem](err); ok {
 		p.Title = m.name() + ": " + p.Title
 	}
-	return known, err
+	return uploaded, err
 }
 
 // arrived is an error when the version neither runs, nor has finished, nor waits.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -89,7 +90,7 @@ func (s *shell) runDev(ctx context.Context, folder string, set *settings) (err e
 	defer func() { err = errors.Join(err, p.close()) }()
 	d := &developer{
 		shell: s, folder: folder,
-		api:    newClient("http://" + p.control.Addr()),
+		api:    apiclient.New("http://" + p.control.Addr()),
 		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.control.Addr(), p.dataPlane.Addr(), broker.Address()),
 		data:   s.shown(set.Data),
 		made:   []string{filepath.Clean(set.Data)},
@@ -109,7 +110,7 @@ type developer struct {
 	*shell
 	folder string
 	data   string
-	api    *client
+	api    *apiclient.Client
 	banner string   // addresses of the API, of the data plane and of the broker
 	job    string   // the folder's job, once it has been deployed in this run
 	said   string   // the last line of output
@@ -157,66 +158,19 @@ func (d *developer) line(word, text string) {
 	fmt.Fprintln(d.out, d.said)
 }
 
-// pollInterval is how often a state that takes milliseconds is asked for.
-const pollInterval = 20 * time.Millisecond
-
 // ready waits until jobs can be deployed.
 func (d *developer) ready(ctx context.Context) error {
-	return poll(ctx, d.timeout, pollInterval, func() (bool, error) { return d.api.get(ctx, nil, "readyz") == nil, nil })
-}
-
-// poll asks until the answer is yes.
-func poll(ctx context.Context, limit, interval time.Duration, ask func() (bool, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	ticks := time.NewTicker(interval)
-	defer ticks.Stop()
-	for {
-		if yes, err := ask(); yes || err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-ticks.C:
-		}
-	}
-}
-
-// settled waits until a job runs, is at rest, or says what it waits for; who is impatient waits for no other attempt when one has failed. At the
-// limit the job is as it was last seen.
-func (c *client) settled(ctx context.Context, limit time.Duration, name string, impatient bool) (job jobmanager.JobView, err error) {
-	err = poll(ctx, limit, pollInterval, func() (bool, error) {
-		var seen jobmanager.JobView
-		if err := c.get(ctx, &seen, "v1", "jobs", name); err != nil {
-			return false, err
-		}
-		job = seen
-		return !passing(job.State) || job.Waiting != "" || impatient && job.Error != "", nil
-	})
-	if job.Name != "" && errors.Is(err, context.DeadlineExceeded) {
-		err = nil
-	}
-	return job, err
-}
-
-// passing says that a job is in this state only on its way to running or to rest. One that is being cancelled may wait for a broker.
-func passing(state jobmanager.JobState) bool {
-	switch state {
-	case jobmanager.Created, jobmanager.Failing, jobmanager.Restarting, jobmanager.Reconciling:
-		return true
-	}
-	return false
+	return apiclient.Poll(ctx, d.timeout, apiclient.PollInterval, func() (bool, error) { return d.api.Get(ctx, nil, "readyz") == nil, nil })
 }
 
 // tellRestored says from where jobs of an earlier run go on.
 func (d *developer) tellRestored(ctx context.Context) error {
 	var jobs []jobmanager.JobView
-	if err := d.api.get(ctx, &jobs, "v1", "jobs"); err != nil {
+	if err := d.api.Get(ctx, &jobs, "v1", "jobs"); err != nil {
 		return err
 	}
 	for i := range jobs {
-		job, err := d.api.settled(ctx, d.timeout, jobs[i].Name, true)
+		job, err := d.api.WaitForJob(ctx, d.timeout, jobs[i].Name, true)
 		if err != nil {
 			return err
 		}
@@ -259,7 +213,7 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 	compiled := time.Now()
 	var done deployed
 	err = d.during("preparing "+p.modules[0].name(), func() error {
-		done, err = d.api.deploy(ctx, p, &jobmanager.DeployOptions{}, true)
+		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
 		return err
 	})
 	if err != nil {
@@ -313,7 +267,7 @@ func (d *developer) renamed(p *plan, err error) error {
 }
 
 func (d *developer) tellReload(done *deployed, took time.Duration) {
-	names := strings.Join(functionTypes(done.job), " ")
+	names := strings.Join(apiclient.FunctionTypes(done.job), " ")
 	if done.Unchanged {
 		d.line("unchanged", names+" is the same module")
 		return
@@ -345,7 +299,7 @@ func flow(job *functions.Job) string {
 			to = append(to, "topic "+topic)
 		}
 	}
-	text := fmt.Sprintf("%s: %s <- %s", job.Name, strings.Join(functionTypes(job), " "), strings.Join(from, ", "))
+	text := fmt.Sprintf("%s: %s <- %s", job.Name, strings.Join(apiclient.FunctionTypes(job), " "), strings.Join(from, ", "))
 	if len(to) > 0 {
 		text += "   -> " + strings.Join(to, ", ")
 	}

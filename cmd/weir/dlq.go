@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -34,10 +35,10 @@ func (s *shell) dlqList() *cobra.Command {
 		Example:           "  weir dlq list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var letters []jobmanager.DeadLetterView
-			path := route("v1", "jobs", args[0], "dead-letters") + "?limit=" + strconv.Itoa(limit)
-			if err := api.call(ctx, http.MethodGet, path, "", nil, &letters); err != nil {
+			path := apiclient.Path("v1", "jobs", args[0], "dead-letters") + "?limit=" + strconv.Itoa(limit)
+			if err := api.Call(ctx, http.MethodGet, path, nil, &letters); err != nil {
 				return err
 			}
 			shown := make([]shownLetter, len(letters))
@@ -97,7 +98,7 @@ func (s *shell) dlqRedrive() *cobra.Command {
 			}
 			var done jobmanager.RedriveView
 			request := map[string][]string{"ids": args[1:]}
-			err = s.during("redriving", func() error { return api.post(ctx, verbRoute(args[0], "redrive"), request, &done) })
+			err = s.during("redriving", func() error { return api.Post(ctx, apiclient.JobAction(args[0], "redrive"), request, &done) })
 			if err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -25,13 +26,13 @@ Events survive server restarts. See docs/monitoring.md#event-kinds.`,
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := route("v1", "jobs", args[0], "events") + "?after=" + strconv.FormatUint(after, 10)
+			path := apiclient.Path("v1", "jobs", args[0], "events") + "?after=" + strconv.FormatUint(after, 10)
 			if follow {
 				return stream(s, cmd, path+"&follow=true", true, eventText)
 			}
-			return s.asking(func(ctx context.Context, api *client, _ []string) error {
+			return s.asking(func(ctx context.Context, api *apiclient.Client, _ []string) error {
 				var events []jobmanager.Event
-				if err := api.call(ctx, http.MethodGet, path, "", nil, &events); err != nil {
+				if err := api.Call(ctx, http.MethodGet, path, nil, &events); err != nil {
 					return err
 				}
 				return s.show(events, func(t *table) {

@@ -30,7 +30,11 @@ func failures(err error) []*usererr.Error {
 	case errors.As(err, &f):
 		return []*usererr.Error{f}
 	case errors.As(err, &p):
-		return []*usererr.Error{problemFailure(p)}
+		f = problemFailure(p)
+		if errors.Is(err, context.DeadlineExceeded) { // the request was retried until the timeout
+			f.Code, f.Message = usererr.ExitTimeout, "timed out: "+f.Message
+		}
+		return []*usererr.Error{f}
 	case errors.As(err, &parse):
 		return parseFailures(parse)
 	case errors.As(err, &connection):

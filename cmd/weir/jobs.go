@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -25,12 +24,12 @@ counts the dead letters of the current attempt; weir dlq list also shows earlier
   weir jobs ad-billing -o json`,
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(args) == 1 {
 				return s.describeJob(ctx, api, args[0])
 			}
 			var jobs []jobmanager.JobView
-			if err := api.get(ctx, &jobs, "v1", "jobs"); err != nil {
+			if err := api.Get(ctx, &jobs, "v1", "jobs"); err != nil {
 				return err
 			}
 			return s.show(jobs, func(t *table) { jobsTable(t, jobs) })
@@ -68,15 +67,15 @@ type jobDescription struct {
 	Events   []jobmanager.Event       `json:"events"`
 }
 
-func (s *shell) describeJob(ctx context.Context, api *client, name string) error {
+func (s *shell) describeJob(ctx context.Context, api *apiclient.Client, name string) error {
 	var d jobDescription
-	if err := api.get(ctx, &d.JobView, "v1", "jobs", name); err != nil {
+	if err := api.Get(ctx, &d.JobView, "v1", "jobs", name); err != nil {
 		return err
 	}
-	if err := api.get(ctx, &d.Versions, "v1", "jobs", name, "versions"); err != nil {
+	if err := api.Get(ctx, &d.Versions, "v1", "jobs", name, "versions"); err != nil {
 		return err
 	}
-	if err := api.get(ctx, &d.Events, "v1", "jobs", name, "events"); err != nil {
+	if err := api.Get(ctx, &d.Events, "v1", "jobs", name, "events"); err != nil {
 		return err
 	}
 	return s.show(d, func(t *table) { jobRows(t, &d) })
@@ -175,15 +174,15 @@ func (s *shell) changeBy(verb, short, long, done string, query func() string) *c
 		Example:           "  weir " + verb + " ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var job jobmanager.JobView
 			var savepoint string
 			err := s.during("waiting for "+args[0]+" to "+verb, func() error {
-				if err := api.post(ctx, verbRoute(args[0], verb)+query(), nil, &job); err != nil {
+				if err := api.Post(ctx, apiclient.JobAction(args[0], verb)+query(), nil, &job); err != nil {
 					return err
 				}
 				savepoint = job.Savepoint
-				settled, err := api.settled(ctx, settleTimeout, args[0], false)
+				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
 				job, job.Savepoint = settled, savepoint
 				return err
 			})
@@ -242,7 +241,7 @@ func arrived(verb string, job *jobmanager.JobView) error {
 // pending is a change that was asked for and not seen done. A server that has taken it goes on with it: the wish is stored.
 func pending(verb string, job *jobmanager.JobView) error {
 	what := fmt.Sprintf("job %s: %s is still pending and may take effect later", job.Name, verb)
-	if job.State == "" || passing(job.State) { // it was waited for
+	if job.State == "" || apiclient.Transitional(job.State) { // it was waited for
 		what = "timed out: " + what
 	}
 	if job.Error != "" {
@@ -271,7 +270,7 @@ func (s *shell) completeNames(cmd *cobra.Command, args []string, collection stri
 	var all []struct {
 		Name string `json:"name"`
 	}
-	if err := api.get(cmd.Context(), &all, "v1", collection); err != nil {
+	if err := api.Get(cmd.Context(), &all, "v1", collection); err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
 	names := make([]string, 0, len(all))
@@ -279,75 +278,4 @@ func (s *shell) completeNames(cmd *cobra.Command, args []string, collection stri
 		names = append(names, one.Name)
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
-// currentSpec reads what the current version of a job is; nothing where it has none.
-func currentSpec(ctx context.Context, api *client, job string) (*functions.Job, error) {
-	var versions []jobmanager.VersionView
-	if err := api.get(ctx, &versions, "v1", "jobs", job, "versions"); err != nil {
-		return nil, err
-	}
-	for i := range versions {
-		if versions[i].Current {
-			return &versions[i].Spec, nil
-		}
-	}
-	return &functions.Job{}, nil
-}
-
-// eachJob visits the jobs with the function types of their current versions.
-func eachJob(ctx context.Context, api *client, visit func(job string, types []string)) error {
-	var jobs []jobmanager.JobView
-	if err := api.get(ctx, &jobs, "v1", "jobs"); err != nil {
-		return err
-	}
-	for i := range jobs {
-		spec, err := currentSpec(ctx, api, jobs[i].Name)
-		if err != nil {
-			return err
-		}
-		visit(jobs[i].Name, functionTypes(spec))
-	}
-	return nil
-}
-
-// jobOf finds the job that runs a function type, unless the user has named it. Jobs of several namespaces may have it.
-func jobOf(ctx context.Context, api *client, named string, function functions.TypeName) (string, error) {
-	if named != "" {
-		return named, nil
-	}
-	var found, known []string
-	err := eachJob(ctx, api, func(job string, types []string) {
-		if slices.Contains(types, function.String()) {
-			found = append(found, job)
-		}
-		known = append(known, types...)
-	})
-	switch {
-	case err != nil:
-		return "", err
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
-		return "", usererr.New(fmt.Sprintf("%d jobs run function type %s: %s", len(found), function, strings.Join(found, ", ")), "select one with --job")
-	}
-	f := &usererr.Error{Code: usererr.ExitFailed, Message: fmt.Sprintf("no job runs function type %s", function)}
-	if len(known) > 0 {
-		f.Hints = append(f.Hints, "deployed function types: "+strings.Join(known, ", "))
-	}
-	return "", f
-}
-
-// functionTypes are the names of the function types of a job's modules.
-func functionTypes(job *functions.Job) []string {
-	var names []string
-	for _, m := range job.Modules {
-		if m.Description == nil {
-			continue
-		}
-		for _, f := range m.Description.Functions {
-			names = append(names, f.Type.String())
-		}
-	}
-	return names
 }

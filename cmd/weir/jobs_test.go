@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -121,10 +122,10 @@ func TestAChangeIsWaitedForThroughAttemptsThatFail(t *testing.T) {
 	}
 	s.controller.Passes = passes[1:2]
 	for _, c := range []struct {
-		limit     time.Duration
-		impatient bool
+		limit       time.Duration
+		stopOnError bool
 	}{{time.Nanosecond, false}, {time.Hour, true}} {
-		job, err := newClient(s.server.URL).settled(t.Context(), c.limit, "ads", c.impatient)
+		job, err := apiclient.New(s.server.URL).WaitForJob(t.Context(), c.limit, "ads", c.stopOnError)
 		if err != nil || job.State != jobmanager.Restarting || job.Error != lost {
 			t.Errorf("%+v: %+v, %v", c, job, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -52,7 +53,7 @@ func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Clie
 			return nil, err
 		}
 		var release deploy.Release
-		if err := api.get(ctx, &release, "v1", "version"); err != nil {
+		if err := api.Get(ctx, &release, "v1", "version"); err != nil {
 			return nil, err
 		}
 		if address = release.Kafka; address == "" {
@@ -84,7 +85,7 @@ func reach(ctx context.Context, client *kafkaio.Client, address string) error {
 
 // dialAny tells at once that no broker is there: a Kafka client would try until its time is over.
 func dialAny(ctx context.Context, addresses string) error {
-	dialer := net.Dialer{Timeout: dialTimeout}
+	dialer := net.Dialer{Timeout: apiclient.DialTimeout}
 	var reason error
 	for address := range strings.SplitSeq(addresses, ",") {
 		connection, err := dialer.DialContext(ctx, "tcp", strings.TrimSpace(address))

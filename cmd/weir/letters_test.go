@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -118,7 +119,7 @@ func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkai
 	}
 	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "large"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: embeddedAddress}}}}
 	listed, err := a.letters(t.Context(), job, jobmanager.Selection{Newest: n})
-	if err != nil || len(listed) == 0 || base64.StdEncoding.EncodedLen(size)*len(listed) > maxAnswerBytes {
+	if err != nil || len(listed) == 0 || base64.StdEncoding.EncodedLen(size)*len(listed) > apiclient.MaxResponseBytes {
 		t.Errorf("%d letters are listed: %v", len(listed), err)
 	}
 	all, err := a.letters(t.Context(), job, jobmanager.Selection{Newest: n, Bare: true})

@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -28,7 +30,7 @@ func (s *shell) logs() *cobra.Command {
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := route("v1", "jobs", args[0], "logs")
+			path := apiclient.Path("v1", "jobs", args[0], "logs")
 			if follow {
 				path += "?follow=true"
 			}
@@ -50,7 +52,7 @@ func stream[V any](s *shell, cmd *cobra.Command, path string, follow bool, text 
 	if err != nil {
 		return err
 	}
-	response, err := api.open(ctx, http.MethodGet, path, "", nil)
+	response, err := api.Open(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
 	}
@@ -59,7 +61,7 @@ func stream[V any](s *shell, cmd *cobra.Command, path string, follow bool, text 
 	if follow && errors.Is(err, context.Canceled) {
 		return nil // interrupting is how following ends
 	}
-	return brokenOff(err)
+	return incompleteOutput(err)
 }
 
 // printLines copies the stream: with -o json as it is, one object per line.
@@ -68,7 +70,7 @@ func printLines[V any](s *shell, stream io.Reader, show func(*V) string) error {
 	lines.Buffer(nil, maxLineBytes)
 	for lines.Scan() {
 		var line V
-		if err := decode(bytes.NewReader(lines.Bytes()), &line); err != nil {
+		if err := apiclient.Decode(bytes.NewReader(lines.Bytes()), &line); err != nil {
 			return fmt.Errorf("read line: %w", err)
 		}
 		text := string(lines.Bytes())
@@ -94,4 +96,12 @@ func logText(line *jobmanager.LogLine) string {
 		address = fmt.Sprintf("%s %s  ", line.Function, recordtext.FormatKey(line.Key))
 	}
 	return fmt.Sprintf("%s  %-5s  %s%s", clock(line.Time), line.Level, address, printable(line.Text))
+}
+
+// incompleteOutput says of an answer that was printed as it came that the server did not end it.
+func incompleteOutput(err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return &usererr.Error{Code: usererr.ExitUnreachable, Message: "the response ended early, so the output is incomplete", Hints: []string{"try again, and check the server log"}}
+	}
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -69,7 +70,7 @@ func outcome(t *testing.T, dir string, args ...string) (string, int) {
 func inState(t *testing.T, dir, job, to string, state jobmanager.JobState) string {
 	t.Helper()
 	var out string
-	err := poll(t.Context(), defaultTimeout, pollInterval, func() (bool, error) {
+	err := apiclient.Poll(t.Context(), defaultTimeout, apiclient.PollInterval, func() (bool, error) {
 		out, _ = outcome(t, dir, "jobs", job, "-o", "json", to)
 		return strings.Contains(out, `"state": "`+string(state)+`"`), nil
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -22,9 +23,9 @@ func (s *shell) outboxList() *cobra.Command {
 		Example:           "  weir outbox list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var lanes []jobmanager.LaneView
-			if err := api.get(ctx, &lanes, "v1", "jobs", args[0], "outbox"); err != nil {
+			if err := api.Get(ctx, &lanes, "v1", "jobs", args[0], "outbox"); err != nil {
 				return err
 			}
 			return s.show(lanes, func(t *table) { laneRows(t, lanes...) })
@@ -39,9 +40,9 @@ func (s *shell) outboxDivert() *cobra.Command {
 		Example:           "  weir outbox divert ad-billing lane-0",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var lane jobmanager.LaneView
-			if err := api.post(ctx, verbRoute(args[0], "divert"), map[string]string{"lane": args[1]}, &lane); err != nil {
+			if err := api.Post(ctx, apiclient.JobAction(args[0], "divert"), map[string]string{"lane": args[1]}, &lane); err != nil {
 				return err
 			}
 			return s.show(lane, func(t *table) { laneRows(t, lane) })

@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -204,17 +202,19 @@ func (p *plan) build(ctx context.Context, s *shell) ([]built, error) {
 	return all, nil
 }
 
-// read returns the bytes of a module and their digest.
-func (p *planned) read() (module []byte, digest string, err error) {
+// read returns the bytes of a module.
+func (p *planned) read() (module []byte, err error) {
 	module, err = readAtMost(p.file, deploy.MaxModuleBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, "", usererr.New(p.file+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
+		return nil, usererr.New(p.file+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
 	}
 	if err != nil {
-		return nil, "", fmt.Errorf("read module: %w", err)
+		return nil, fmt.Errorf("read module: %w", err)
 	}
-	sum := sha256.Sum256(module)
-	return module, "sha256:" + hex.EncodeToString(sum[:]), nil
+	if len(module) == 0 {
+		return nil, usererr.New(p.file+" is empty", "build the module again")
+	}
+	return module, nil
 }
 
 // jobName is the name of a job that no document names: that of its module's file.

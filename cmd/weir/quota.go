@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -58,16 +59,16 @@ func (s *shell) quota() *cobra.Command {
   weir quota set ads --slots 4 --state 10GiB`,
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeNamespaces,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(args) == 1 {
 				var one jobmanager.QuotaView
-				if err := api.get(ctx, &one, "v1", "quotas", args[0]); err != nil {
+				if err := api.Get(ctx, &one, "v1", "quotas", args[0]); err != nil {
 					return err
 				}
 				return s.show(one, func(t *table) { quotaRows(t, &one) })
 			}
 			var all []jobmanager.QuotaView
-			if err := api.get(ctx, &all, "v1", "quotas"); err != nil {
+			if err := api.Get(ctx, &all, "v1", "quotas"); err != nil {
 				return err
 			}
 			return s.show(all, func(t *table) { quotaTable(t, all) })
@@ -140,12 +141,12 @@ rejected.`,
 		Example:           "  weir quota set ads --slots 4 --state 10GiB",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeNamespaces,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(changes) == 0 {
 				return usererr.Usagef("pass at least one limit, such as --slots 4")
 			}
 			var v jobmanager.QuotaView
-			if err := api.get(ctx, &v, "v1", "quotas", args[0]); err != nil {
+			if err := api.Get(ctx, &v, "v1", "quotas", args[0]); err != nil {
 				return err
 			}
 			for _, change := range changes {
@@ -153,7 +154,7 @@ rejected.`,
 			}
 			limits := v.Limits
 			v = jobmanager.QuotaView{} // what is absent from the answer is 0
-			if err := api.send(ctx, http.MethodPut, route("v1", "quotas", args[0]), limits, &v); err != nil {
+			if err := api.Call(ctx, http.MethodPut, apiclient.Path("v1", "quotas", args[0]), limits, &v); err != nil {
 				return err
 			}
 			return s.show(v, func(t *table) { quotaRows(t, &v) })
@@ -175,7 +176,7 @@ func (s *shell) completeNamespaces(cmd *cobra.Command, args []string, _ string) 
 		return completed(nil, err)
 	}
 	var all []jobmanager.QuotaView
-	err = api.get(cmd.Context(), &all, "v1", "quotas")
+	err = api.Get(cmd.Context(), &all, "v1", "quotas")
 	names := make([]string, 0, len(all))
 	for i := range all {
 		names = append(names, all[i].Namespace)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -38,7 +39,7 @@ func TestAResourceManagerInAProcessOfItsOwnIsKilledAndFollowed(t *testing.T) {
 	second := launch(t, s, resources...)
 	second.until(t, "jobmanager leads")
 	follow(second.lines)
-	err = poll(t.Context(), defaultTimeout, pollInterval, func() (bool, error) { // the JobManager learns of the connection a moment later
+	err = apiclient.Poll(t.Context(), defaultTimeout, apiclient.PollInterval, func() (bool, error) { // the JobManager learns of the connection a moment later
 		_, code := outcome(t, s.dir, "taskmanagers", to)
 		return code == usererr.ExitOK, nil
 	})

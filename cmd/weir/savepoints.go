@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -34,7 +35,7 @@ func (s *shell) savepointsCreate() *cobra.Command {
 		Example:           "  weir savepoints create ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if migrate {
 				if err := s.migrateAll(ctx, api, args[0]); err != nil {
 					return err
@@ -42,7 +43,7 @@ func (s *shell) savepointsCreate() *cobra.Command {
 			}
 			var made jobmanager.SavepointView
 			err := s.during("saving "+args[0], func() error {
-				return api.post(ctx, verbRoute(args[0], "savepoint"), map[string]string{"name": name}, &made)
+				return api.Post(ctx, apiclient.JobAction(args[0], "savepoint"), map[string]string{"name": name}, &made)
 			})
 			if errors.Is(err, context.DeadlineExceeded) {
 				return &usererr.Error{Code: usererr.ExitTimeout, Message: "timed out: the savepoint is still being written",
@@ -60,8 +61,8 @@ func (s *shell) savepointsCreate() *cobra.Command {
 }
 
 // migrateAll moves the state of every function of a job that declares such moves. Where some is left there is to be no savepoint, which would have it in its old form.
-func (s *shell) migrateAll(ctx context.Context, api *client, job string) error {
-	spec, err := currentSpec(ctx, api, job)
+func (s *shell) migrateAll(ctx context.Context, api *apiclient.Client, job string) error {
+	spec, err := api.CurrentSpec(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -93,9 +94,9 @@ func (s *shell) savepointsList() *cobra.Command {
 		Example:           "  weir savepoints list",
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var all []jobmanager.SavepointView
-			if err := api.get(ctx, &all, "v1", "savepoints"); err != nil {
+			if err := api.Get(ctx, &all, "v1", "savepoints"); err != nil {
 				return err
 			}
 			listed := []jobmanager.SavepointView{}
@@ -123,10 +124,10 @@ func (s *shell) savepoint(use, short, method, verb string) *cobra.Command {
 		Example:           "  weir savepoints " + use + " before-the-sale",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeSavepoints,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var v jobmanager.SavepointView
 			err := s.during("reading "+args[0], func() error {
-				return api.call(ctx, method, route("v1", "savepoints", args[0])+verb, "", nil, &v)
+				return api.Call(ctx, method, apiclient.Path("v1", "savepoints", args[0])+verb, nil, &v)
 			})
 			if err != nil {
 				return err
@@ -165,8 +166,8 @@ func (s *shell) savepointsDelete() *cobra.Command {
 		Example:           "  weir savepoints delete before-the-sale",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeSavepoints,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
-			if err := api.call(ctx, http.MethodDelete, route("v1", "savepoints", args[0]), "", nil, nil); err != nil {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if err := api.Call(ctx, http.MethodDelete, apiclient.Path("v1", "savepoints", args[0]), nil, nil); err != nil {
 				return err
 			}
 			return s.show(map[string]string{"deleted": args[0]}, func(t *table) { t.row("deleted", args[0]) })

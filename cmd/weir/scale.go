@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -32,9 +33,9 @@ parallelism unless module.yaml sets it.`,
 			if err != nil {
 				return err
 			}
-			path, wanted := verbRoute(args[0], "scale"), map[string]int{"parallelism": parallelism}
+			path, wanted := apiclient.JobAction(args[0], "scale"), map[string]int{"parallelism": parallelism}
 			var plan, d deployed
-			if err := api.send(ctx, http.MethodPost, path+"?dryRun=true", wanted, &plan.DeployedView); err != nil {
+			if err := api.Call(ctx, http.MethodPost, path+"?dryRun=true", wanted, &plan.DeployedView); err != nil {
 				return err
 			}
 			plan.Waiting = plan.DeployedView.Waiting
@@ -47,11 +48,11 @@ parallelism unless module.yaml sets it.`,
 				}
 			}
 			err = s.during("scaling "+args[0], func() error {
-				if err := api.send(ctx, http.MethodPost, path, wanted, &d.DeployedView); err != nil {
+				if err := api.Call(ctx, http.MethodPost, path, wanted, &d.DeployedView); err != nil {
 					return err
 				}
 				d.Plan = plan.Plan
-				job, err := api.settled(ctx, settleTimeout, args[0], false)
+				job, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
 				if d.Waiting = job.Waiting; d.Waiting == "" && job.State != jobmanager.Running {
 					d.State, d.Error = string(job.State), job.Error
 				}

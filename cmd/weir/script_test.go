@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -322,5 +323,13 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 		if cmd.Example == "" || cmd.Short == "" {
 			t.Errorf("%s has no example or no summary", cmd.CommandPath())
 		}
+	}
+}
+
+func TestATimeoutAfterRetriesShowsTheLastRejection(t *testing.T) {
+	var out strings.Builder
+	err := errors.Join(context.DeadlineExceeded, &router.Problem{Title: "the JobManager is starting"})
+	if code := report(&out, false, err); code != usererr.ExitTimeout || out.String() != "error: timed out: the JobManager is starting\n" {
+		t.Errorf("exit %d: %s", code, &out)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -158,7 +160,7 @@ func (s *shell) group(use, short, long, example string, commands ...*cobra.Comma
 }
 
 // asking is a command that asks the server, within the time that it has.
-func (s *shell) asking(do func(ctx context.Context, api *client, args []string) error) func(*cobra.Command, []string) error {
+func (s *shell) asking(do func(ctx context.Context, api *apiclient.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		ctx, cancel := s.bounded(cmd)
 		defer cancel()
@@ -229,4 +231,13 @@ func (s *shell) during(what string, work func() error) error {
 	close(done)
 	<-told
 	return err
+}
+
+// api is the client for --server.
+func (s *shell) api() (*apiclient.Client, error) {
+	u, err := url.Parse(s.server)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, usererr.Usagef("--server %s: want http://host:port", s.server)
+	}
+	return apiclient.New(s.server), nil
 }

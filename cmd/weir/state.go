@@ -13,12 +13,12 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -32,14 +32,8 @@ func (s *shell) state() *cobra.Command {
 		s.stateCount(), s.stateExport(), s.stateSet(), s.stateDelete(), s.stateMigrate(), s.stateDrop(), s.stateDiff())
 }
 
-// stateRoute is the path of a function's state in a job.
-func stateRoute(job, function string) string {
-	namespace, name, _ := strings.Cut(function, "/")
-	return route("v1", "jobs", job, "state", namespace, name)
-}
-
 // of is a command about the state of a function: do gets the path of that.
-func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *client, path string, args []string) error) *cobra.Command {
+func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *apiclient.Client, path string, args []string) error) *cobra.Command {
 	var job string
 	cmd.ValidArgsFunction = s.completeFunctions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -47,30 +41,16 @@ func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *client,
 		if err != nil {
 			return usererr.Usagef("%v", err)
 		}
-		return s.asking(func(ctx context.Context, api *client, args []string) error {
-			owner, err := jobOf(ctx, api, job, function)
+		return s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			owner, err := api.JobOf(ctx, job, function)
 			if err != nil {
 				return err
 			}
-			return do(ctx, api, stateRoute(owner, function.String()), args[1:])
+			return do(ctx, api, apiclient.StatePath(owner, function.String()), args[1:])
 		})(cmd, args)
 	}
 	cmd.Flags().StringVar(&job, "job", "", "job to query (default: the job that runs the function)")
 	return cmd
-}
-
-// query is the parameters of a request that are set.
-func query(pairs ...string) string {
-	values := url.Values{}
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			values.Set(pairs[i], pairs[i+1])
-		}
-	}
-	if len(values) == 0 {
-		return ""
-	}
-	return "?" + values.Encode()
 }
 
 // cutFlag is --at.
@@ -93,17 +73,17 @@ func (s *shell) stateGet() *cobra.Command {
 	cmd.Flags().BoolVar(&raw, "raw", false, "print the stored bytes of one state")
 	acceptKeys(cmd)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
+	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		consistency := ""
 		if committed {
 			consistency = "committed"
 		}
-		path += route(args[0]) + query("state", name, "at", at, "consistency", consistency)
+		path += apiclient.Path(args[0]) + apiclient.Query("state", name, "at", at, "consistency", consistency)
 		if raw {
 			return s.copyState(ctx, api, path, string(jobmanager.FormStored))
 		}
 		var state jobmanager.StateView
-		if err := api.call(ctx, http.MethodGet, path, "", nil, &state); err != nil {
+		if err := api.Call(ctx, http.MethodGet, path, nil, &state); err != nil {
 			return err
 		}
 		return s.show(state, func(t *table) { stateRows(t, &state) })
@@ -111,19 +91,14 @@ func (s *shell) stateGet() *cobra.Command {
 }
 
 // copyState writes an answer as it comes.
-func (s *shell) copyState(ctx context.Context, api *client, path, accept string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, api.base+path, nil)
-	if err != nil {
-		return fmt.Errorf("make request: %w", err)
-	}
-	request.Header.Set("Accept", accept)
-	response, err := api.exchange(request)
+func (s *shell) copyState(ctx context.Context, api *apiclient.Client, path, accept string) error {
+	response, err := api.Open(ctx, http.MethodGet, path, http.Header{"Accept": {accept}}, nil)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close() // it was only read
 	_, err = io.Copy(s.out, response.Body)
-	return brokenOff(err)
+	return incompleteOutput(err)
 }
 
 func stateRows(t *table, state *jobmanager.StateView) {
@@ -165,11 +140,11 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of keys, 1 to 10000")
 	acceptKeys(cmd, &prefix, &after)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
+	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
 		if limit < 1 {
 			return usererr.Usagef("--limit %d: want 1 to 10000", limit)
 		}
-		all := jobmanager.KeyPage{Next: path + query("prefix", prefix, "after", after, "at", at, "values", strconv.FormatBool(values))}
+		all := jobmanager.KeyPage{Next: path + apiclient.Query("prefix", prefix, "after", after, "at", at, "values", strconv.FormatBool(values))}
 		for len(all.Keys) < limit && all.Next != "" { // a page may be short though others follow
 			next, err := url.Parse(all.Next)
 			if err != nil {
@@ -179,7 +154,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 			parameters.Set("limit", strconv.Itoa(limit-len(all.Keys)))
 			next.RawQuery = parameters.Encode()
 			var page jobmanager.KeyPage
-			if err := api.call(ctx, http.MethodGet, next.String(), "", nil, &page); err != nil {
+			if err := api.Call(ctx, http.MethodGet, next.String(), nil, &page); err != nil {
 				return err
 			}
 			page.Keys = append(all.Keys, page.Keys...)
@@ -233,10 +208,10 @@ func (s *shell) stateCount() *cobra.Command {
 		Example:           "  weir state count ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var counts jobmanager.StateCounts
 			err := s.during("reading the state of "+args[0], func() error {
-				return api.call(ctx, http.MethodGet, route("v1", "jobs", args[0], "state")+query("at", at), "", nil, &counts)
+				return api.Call(ctx, http.MethodGet, apiclient.Path("v1", "jobs", args[0], "state")+apiclient.Query("at", at), nil, &counts)
 			})
 			if err != nil {
 				return err
@@ -265,8 +240,8 @@ func (s *shell) stateExport() *cobra.Command {
 	cmd.Flags().StringVar(&prefix, "prefix", "", "include only keys with this prefix")
 	acceptKeys(cmd, &prefix)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *client, path string, _ []string) error {
-		return s.copyState(ctx, api, path+query("prefix", prefix, "at", at, "values", "true"), "application/x-ndjson")
+	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
+		return s.copyState(ctx, api, path+apiclient.Query("prefix", prefix, "at", at, "values", "true"), "application/x-ndjson")
 	})
 }
 
@@ -281,12 +256,12 @@ standard input.`,
 		Args:    arguments(4, 4),
 	}
 	acceptKeys(cmd)
-	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
+	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		value, err := s.argument(ctx, args[2])
 		if err != nil {
 			return err
 		}
-		return s.edit(ctx, api, http.MethodPut, path+route(args[0])+query("state", args[1]), bytes.NewReader(value))
+		return s.edit(ctx, api, http.MethodPut, path+apiclient.Path(args[0])+apiclient.Query("state", args[1]), bytes.NewReader(value))
 	})
 }
 
@@ -298,19 +273,19 @@ func (s *shell) stateDelete() *cobra.Command {
 		Args:    arguments(2, 3),
 	}
 	acceptKeys(cmd)
-	return s.of(cmd, func(ctx context.Context, api *client, path string, args []string) error {
+	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		name := ""
 		if len(args) == 2 {
 			if name = args[1]; name == "" {
 				return usererr.Usagef("STATE is empty; pass a state name, or omit it to delete all state of the key")
 			}
 		}
-		return s.edit(ctx, api, http.MethodDelete, path+route(args[0])+query("state", name), nil)
+		return s.edit(ctx, api, http.MethodDelete, path+apiclient.Path(args[0])+apiclient.Query("state", name), nil)
 	})
 }
 
 // edit changes state, and shows what there is then.
-func (s *shell) edit(ctx context.Context, api *client, method, path string, value io.Reader) error {
+func (s *shell) edit(ctx context.Context, api *apiclient.Client, method, path string, value io.Reader) error {
 	var state jobmanager.StateView
 	if err := s.alter(ctx, api, method, path, value, &state); err != nil {
 		return err
@@ -319,26 +294,15 @@ func (s *shell) edit(ctx context.Context, api *client, method, path string, valu
 }
 
 // alter sends a request that says who asks.
-func (s *shell) alter(ctx context.Context, api *client, method, path string, value io.Reader, answer any) error {
-	request, err := http.NewRequestWithContext(ctx, method, api.base+path, value)
-	if err != nil {
-		return fmt.Errorf("make request: %w", err)
-	}
+func (s *shell) alter(ctx context.Context, api *apiclient.Client, method, path string, value io.Reader, answer any) error {
+	header := http.Header{}
 	if value != nil {
-		request.Header.Set("Content-Type", string(jobmanager.FormText))
+		header.Set("Content-Type", string(jobmanager.FormText))
 	}
 	if user, ok := s.lookup("USER"); ok {
-		request.Header.Set("From", user)
+		header.Set("From", user)
 	}
-	response, err := api.exchange(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close() // it was only read
-	if err := decode(io.LimitReader(response.Body, maxAnswerBytes), answer); err != nil {
-		return fmt.Errorf("read response to %s %s: %w", method, path, err)
-	}
-	return nil
+	return api.Do(ctx, method, path, header, value, answer)
 }
 
 func (s *shell) stateMigrate() *cobra.Command {
@@ -350,7 +314,7 @@ running. If the command is interrupted, run it again to continue.`,
 		Example:           "  weir state migrate ad-billing ads/impression",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			migrated, err := s.migrate(ctx, api, args[0], args[1])
 			if err != nil {
 				return err
@@ -363,9 +327,9 @@ running. If the command is interrupted, run it again to continue.`,
 	}
 }
 
-func (s *shell) migrate(ctx context.Context, api *client, job, function string) (migrated jobmanager.MigratedState, err error) {
+func (s *shell) migrate(ctx context.Context, api *apiclient.Client, job, function string) (migrated jobmanager.MigratedState, err error) {
 	err = s.during("migrating "+function, func() error {
-		return s.alter(ctx, api, http.MethodPost, stateRoute(job, function), nil, &migrated)
+		return s.alter(ctx, api, http.MethodPost, apiclient.StatePath(job, function), nil, &migrated)
 	})
 	return migrated, err
 }
@@ -388,10 +352,10 @@ again to continue.`,
 		Example:           "  weir state drop ad-billing ads/impression seen",
 		Args:              arguments(3, 3),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *client, args []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var dropped jobmanager.DroppedState
 			err := s.during("deleting state "+args[2], func() error {
-				return s.alter(ctx, api, http.MethodDelete, stateRoute(args[0], args[1])+query("state", args[2]), nil, &dropped)
+				return s.alter(ctx, api, http.MethodDelete, apiclient.StatePath(args[0], args[1])+apiclient.Query("state", args[2]), nil, &dropped)
 			})
 			if err != nil {
 				return err
@@ -417,7 +381,7 @@ func (s *shell) stateDiff() *cobra.Command {
 			if len(args) == 3 {
 				to = args[2]
 			}
-			return stream(s, cmd, route("v1", "jobs", args[0], "state", "diff")+query("from", args[1], "to", to), false, diffText)
+			return stream(s, cmd, apiclient.Path("v1", "jobs", args[0], "state", "diff")+apiclient.Query("from", args[1], "to", to), false, diffText)
 		},
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -17,9 +18,9 @@ func (s *shell) taskManagers() *cobra.Command {
 		Short:   "List TaskManagers, with their slots, cores, memory, labels and jobs",
 		Example: "  weir taskmanagers",
 		Args:    arguments(0, 0),
-		RunE: s.asking(func(ctx context.Context, api *client, _ []string) error {
+		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, _ []string) error {
 			var all []jobmanager.TaskManagerView
-			if err := api.get(ctx, &all, "v1", "taskmanagers"); err != nil {
+			if err := api.Get(ctx, &all, "v1", "taskmanagers"); err != nil {
 				return err
 			}
 			return s.show(all, func(t *table) {

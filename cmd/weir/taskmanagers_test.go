@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -54,7 +55,7 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 	inState(t, dir, "both", to, jobmanager.Running)
 	want := []string{"t1 with zone=a has 3 tasks of [both west], with 2.5 of 3 cores", "t2 with disk=ssd,zone=b has 3 tasks of [both east], with 0 of 3 cores"}
 	var got []string
-	err = poll(t.Context(), defaultTimeout, pollInterval, func() (bool, error) {
+	err = apiclient.Poll(t.Context(), defaultTimeout, apiclient.PollInterval, func() (bool, error) {
 		got = nil
 		out, _ := outcome(t, dir, "taskmanagers", "-o", "json", to)
 		var all []jobmanager.TaskManagerView

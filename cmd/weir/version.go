@@ -61,7 +61,7 @@ func (s *shell) version() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if err := api.get(ctx, &v.Server, "v1", "version"); err != nil {
+				if err := api.Get(ctx, &v.Server, "v1", "version"); err != nil {
 					return err
 				}
 			}

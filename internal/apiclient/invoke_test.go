@@ -1,17 +1,17 @@
-package main
+package apiclient
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/router"
 )
 
 type transport func(*http.Request) *http.Response
@@ -21,7 +21,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t
 func TestACallWaitsUntilItsJobRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		runs, asked := time.Now().Add(time.Minute), 0
-		api := newClient("http://weir")
+		api := New("http://weir")
 		api.http = &http.Client{Transport: transport(func(r *http.Request) *http.Response {
 			asked++
 			w := httptest.NewRecorder()
@@ -37,16 +37,15 @@ func TestACallWaitsUntilItsJobRuns(t *testing.T) {
 			}
 			return w.Result()
 		})}
-		in := invocation{function: functions.TypeName{Namespace: "example", Name: "counter"}, key: "ann", body: []byte("3")}
+		in := Invocation{Function: functions.TypeName{Namespace: "example", Name: "counter"}, Key: "ann", Body: []byte("3")}
 
 		ctx, cancel := context.WithTimeout(t.Context(), invokeInterval*3/2)
 		defer cancel()
-		_, err := api.invokeRunning(ctx, time.Hour, &in)
-		var told strings.Builder
-		if code := report(&told, false, err); code != usererr.ExitTimeout || !strings.Contains(told.String(), "timed out: the JobManager is starting") {
-			t.Errorf("a job that does not come to run: exit %d: %s", code, &told)
+		_, err := api.Invoke(ctx, time.Hour, &in)
+		if p, ok := errors.AsType[*router.Problem](err); !ok || p.Type != "starting" || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want the timeout and the last rejection", err)
 		}
-		if got, err := api.invokeRunning(t.Context(), time.Hour, &in); err != nil || got.Body != "3" {
+		if got, err := api.Invoke(t.Context(), time.Hour, &in); err != nil || got.Body != "3" {
 			t.Errorf("a job that runs a minute later answers %+v, error %v", got, err)
 		}
 		if asked > 62 {
