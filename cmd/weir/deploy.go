@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -61,11 +62,11 @@ checkpoint and keeps its state.`,
 			case len(args) == 1 && file != "":
 				return usererr.Usagef("pass either PATH or --file, not both")
 			case len(args) == 1:
-				path = s.path(args[0])
+				path = s.env().Abs(args[0])
 			case file != "":
-				path = s.path(file)
+				path = s.env().Abs(file)
 			}
-			if noConfig && !isModule(path) {
+			if noConfig && !project.IsModule(path) {
 				return usererr.Usagef("--no-config requires a .wasm file")
 			}
 			ctx, cancel := s.bounded(cmd)
@@ -74,17 +75,17 @@ checkpoint and keeps its state.`,
 			if err != nil {
 				return err
 			}
-			plan, err := interruptible(ctx, func() (*plan, error) {
+			plan, err := interruptible(ctx, func() (*project.Plan, error) {
 				if noConfig {
-					return planWithoutDocument(path)
+					return project.LoadWithoutDocument(path)
 				}
-				return s.planFor(path)
+				return project.Load(s.env(), path)
 			})
 			if err != nil {
 				return err
 			}
-			s.warn(plan.warnings...)
-			if err := s.during("compiling", func() error { _, err := plan.build(ctx, s); return err }); err != nil {
+			s.warn(plan.Warnings...)
+			if err := s.during("compiling", func() error { _, err := plan.Build(ctx, s.environ); return err }); err != nil {
 				return err
 			}
 			var d deployed
@@ -108,12 +109,12 @@ checkpoint and keeps its state.`,
 }
 
 // deployPlan uploads the modules of a plan, has everything checked, and makes it the next version. It waits for that as settled does.
-func deployPlan(ctx context.Context, api *apiclient.Client, p *plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
+func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
 	var d deployed
 	var digests []string
 	var descriptions []*functions.Description
-	for i := range p.modules {
-		uploaded, err := upload(ctx, api, &p.modules[i])
+	for i := range p.Modules {
+		uploaded, err := upload(ctx, api, &p.Modules[i])
 		if err != nil {
 			return d, err
 		}
@@ -121,7 +122,7 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *plan, options *jo
 		digests = append(digests, uploaded.Digest)
 		descriptions = append(descriptions, uploaded.Description)
 	}
-	job, err := p.describe(digests, descriptions, functions.EmbeddedCluster)
+	job, err := p.Bind(digests, descriptions, functions.EmbeddedCluster)
 	if err != nil {
 		return d, err
 	}
@@ -190,14 +191,14 @@ func at(place string, p *router.Problem) error {
 }
 
 // upload reads a module file and uploads it.
-func upload(ctx context.Context, api *apiclient.Client, m *planned) (deploy.Uploaded, error) {
-	module, err := m.read()
+func upload(ctx context.Context, api *apiclient.Client, m *project.Module) (deploy.Uploaded, error) {
+	module, err := m.Read()
 	if err != nil {
 		return deploy.Uploaded{}, err
 	}
 	uploaded, err := api.Upload(ctx, module)
 	if p, ok := errors.AsType[*router.Problem](err); ok {
-		p.Title = m.name() + ": " + p.Title
+		p.Title = m.Name() + ": " + p.Title
 	}
 	return uploaded, err
 }
@@ -262,7 +263,7 @@ func (d *deployed) changes() (rows [][2]string) {
 func (d *deployed) tasksText() string {
 	asked := ""
 	if d.job != nil && d.job.Parallelism > 0 {
-		asked = ", set in " + documentName
+		asked = ", set in " + project.DocumentName
 	}
 	return fmt.Sprintf("%d%s (was %d)", d.Tasks, asked, d.TasksBefore)
 }

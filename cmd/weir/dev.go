@@ -13,6 +13,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/internal/project/watch"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -42,9 +44,9 @@ reloads and restarts. Not for production.`,
 			}
 			folder := s.dir
 			if len(args) == 1 {
-				folder = s.path(args[0])
+				folder = s.env().Abs(args[0])
 			}
-			if err := s.holdsFunction(folder); err != nil {
+			if err := project.CheckFolder(s.env(), folder); err != nil {
 				return err
 			}
 			return s.runDev(cmd.Context(), folder, set)
@@ -92,7 +94,7 @@ func (s *shell) runDev(ctx context.Context, folder string, set *settings) (err e
 		shell: s, folder: folder,
 		api:    apiclient.New("http://" + p.control.Addr()),
 		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.control.Addr(), p.dataPlane.Addr(), broker.Address()),
-		data:   s.shown(set.Data),
+		data:   s.env().Rel(set.Data),
 		made:   []string{filepath.Clean(set.Data)},
 	}
 	if set.checkpoints.isDirectory() {
@@ -128,14 +130,13 @@ func (d *developer) run(ctx context.Context) error {
 }
 
 func (d *developer) loop(ctx context.Context) error {
-	w, err := watch(d.folder, d.made...)
+	w, err := watch.New(d.folder, d.made...)
 	if err != nil {
 		return err
 	}
-	defer w.close() // it only listened
-	w.ignoreOwn(d.out, d.err)
-	w.said = &d.said
-	w.tell = func(err error) { report(d.err, d.colour(), err) }
+	defer w.Close() // it only listened
+	w.IgnoreOutput(&d.said, d.out, d.err)
+	w.OnError = func(err error) { report(d.err, d.colour(), err) }
 	if err := d.ready(ctx); err != nil {
 		return err
 	}
@@ -145,9 +146,9 @@ func (d *developer) loop(ctx context.Context) error {
 	for {
 		if err := d.refresh(ctx, w); err != nil && ctx.Err() == nil {
 			report(d.err, d.colour(), err)
-			d.line("broken", "waiting for a change in "+d.shown(d.folder))
+			d.line("broken", "waiting for a change in "+d.env().Rel(d.folder))
 		}
-		if err := w.wait(ctx); err != nil {
+		if err := w.Wait(ctx); err != nil {
 			return err
 		}
 	}
@@ -188,23 +189,23 @@ func restoredText(job string, r *jobmanager.RestoredView) string {
 }
 
 // refresh builds and deploys what the folder holds.
-func (d *developer) refresh(ctx context.Context, w *watcher) error {
+func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	started := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	p, err := d.planFor(d.folder)
+	p, err := project.Load(d.env(), d.folder)
 	if err != nil {
 		return err
 	}
-	d.warn(p.warnings...)
-	for i := range p.modules {
-		if p.modules[i].source {
-			w.ignore[p.modules[i].file] = true
+	d.warn(p.Warnings...)
+	for i := range p.Modules {
+		if p.Modules[i].Source {
+			w.Ignore(p.Modules[i].File)
 		}
 	}
-	var all []built
-	err = d.during("compiling "+p.modules[0].name(), func() error {
-		all, err = p.build(ctx, d.shell)
+	var all []project.Built
+	err = d.during("compiling "+p.Modules[0].Name(), func() error {
+		all, err = p.Build(ctx, d.environ)
 		return err
 	})
 	if err != nil {
@@ -212,7 +213,7 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 	}
 	compiled := time.Now()
 	var done deployed
-	err = d.during("preparing "+p.modules[0].name(), func() error {
+	err = d.during("preparing "+p.Modules[0].Name(), func() error {
 		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
 		return err
 	})
@@ -228,7 +229,7 @@ func (d *developer) refresh(ctx context.Context, w *watcher) error {
 	}
 	ready := span(time.Since(compiled))
 	for i := range all {
-		d.line("built", all[i].summary()+"; ready "+ready+" later")
+		d.line("built", buildSummary(all[i])+"; ready "+ready+" later")
 	}
 	d.line("deployed", "job "+flow(done.job))
 	for _, change := range done.changes() {
@@ -255,13 +256,13 @@ func (d *developer) tellRest(done *deployed) {
 }
 
 // renamed tells who renames the job of the folder that the one in the way is the same under its former name.
-func (d *developer) renamed(p *plan, err error) error {
+func (d *developer) renamed(p *project.Plan, err error) error {
 	var problem *router.Problem
-	if !errors.As(err, &problem) || problem.Type != "function-taken" || p.job == nil || d.job == "" || p.job.Name == d.job ||
+	if !errors.As(err, &problem) || problem.Type != "function-taken" || p.Job == nil || d.job == "" || p.Job.Name == d.job ||
 		!strings.Contains(problem.Detail, "job "+d.job+" ") {
 		return err
 	}
-	return usererr.New(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.job.Name),
+	return usererr.New(fmt.Sprintf("this folder was deployed as job %s, and job %s would have the same functions", d.job, p.Job.Name),
 		"change the name back to "+d.job+" to keep its state",
 		"or discard the state with weir stop "+d.job+" && weir delete "+d.job+", then save again")
 }

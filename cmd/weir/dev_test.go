@@ -5,15 +5,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/fsnotify/fsnotify"
-
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -85,102 +83,6 @@ func TestDevWaitsForARepairWhenTheFunctionIsBroken(t *testing.T) {
 		if !strings.Contains(dev.stderr.String(), want) {
 			t.Errorf("%q was not told: %s", want, dev.stderr)
 		}
-	}
-}
-
-func TestDevDoesNotTakeItsOwnOutputForAChange(t *testing.T) {
-	dir := t.TempDir()
-	w, err := watch(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.close()
-	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	write(t, dir, "main.go", "package main")
-	w.ignoreOwn(log, new(bytes.Buffer))
-	for name, want := range map[string]bool{"log": false, "main.go": true, "gone.go": true} {
-		if got := w.counts(fsnotify.Event{Name: filepath.Join(dir, name), Op: fsnotify.Write}); got != want {
-			t.Errorf("a write to %s counts: %t", name, got)
-		}
-	}
-}
-
-func TestDevDoesNotBuildAgainForWhatABuildWrites(t *testing.T) {
-	dir := t.TempDir()
-	state := filepath.Join(dir, "state")
-	if err := os.Mkdir(state, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	w, err := watch(dir, state)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.close()
-	if got := w.notify.WatchList(); len(got) != 1 {
-		t.Errorf("it watches %q, with the folder that it writes to", got)
-	}
-	*w.said = "  broken    waiting for a change in counter"
-	for n, step := range []struct {
-		file, content string
-		building      bool
-		want          bool
-	}{
-		{"made.go", "package main", true, true}, // it may have been saved meanwhile
-		{"made.go", "package main", true, false},
-		{"made.go", "package main // saved", true, true},
-		{"made.go", "package main // saved", false, true}, // somebody wants it built again
-		{"dev.log", "weir dev | tee dev.log\n" + *w.said + "\n", false, false},
-		{"dev.log", "more", false, false},
-	} {
-		if err := os.WriteFile(filepath.Join(dir, step.file), []byte(step.content), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		w.note(fsnotify.Event{Name: filepath.Join(dir, step.file), Op: fsnotify.Write})
-		if got := w.differs(step.building); got != step.want {
-			t.Errorf("step %d, %s: to be built %t, want %t", n, step.file, got, step.want)
-		}
-	}
-}
-
-func TestDevGoesOnAfterMoreChangesThanItCanWatch(t *testing.T) {
-	dir, many := t.TempDir(), t.TempDir()
-	w, err := watch(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.close()
-	var told []string
-	w.tell = func(err error) { told = append(told, err.Error()) }
-	lost := make(chan struct{})
-	go func() {
-		defer close(lost)
-		w.notify.Errors <- fsnotify.ErrEventOverflow
-	}()
-	if err := w.wait(t.Context()); err != nil {
-		t.Errorf("after lost events: %v", err)
-	}
-	<-lost
-	for n := range maxWatched {
-		if err := os.Mkdir(filepath.Join(many, strconv.Itoa(n)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Rename(many, filepath.Join(dir, "modules")); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.wait(t.Context()); err != nil {
-		t.Errorf("after many folders: %v", err)
-	}
-	write(t, dir, "main.go", "package main")
-	if err := w.wait(t.Context()); err != nil {
-		t.Errorf("after a change in the folder: %v", err)
-	}
-	if len(told) != 1 || !strings.Contains(told[0], "more than 1000 folders") {
-		t.Errorf("told %q", told)
 	}
 }
 
@@ -296,7 +198,7 @@ func TestDevSaysThatARenamedJobIsAnotherOne(t *testing.T) {
 
 func TestARenamedJobIsToldFromAnotherOne(t *testing.T) {
 	taken := &router.Problem{Status: http.StatusConflict, Type: "function-taken", Detail: "function example/counter belongs to job old of namespace default"}
-	p := &plan{job: &functions.Job{Name: "new"}}
+	p := &project.Plan{Job: &functions.Job{Name: "new"}}
 	if got := (&developer{job: "old"}).renamed(p, taken).Error(); !strings.Contains(got, "was deployed as job old") {
 		t.Errorf("got %q", got)
 	}

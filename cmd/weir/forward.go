@@ -6,3 +6,7 @@ import "github.com/weir-run/weir/internal/usererr"
 const exitDone, exitFailed, exitUsage = usererr.ExitOK, usererr.ExitFailed, usererr.ExitUsage
 
 var failed = usererr.New
+
+func (s *shell) path(p string) string { return s.env().Abs(p) }
+
+func (s *shell) lookup(name string) (string, bool) { return s.env().Lookup(name) }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/weir-run/weir/internal/hostenv"
 )
 
 // identityName is the file in a data directory that tells it from all others. A process that holds the directory's lock knows that
@@ -19,7 +21,7 @@ const maxIdentityBytes = 4 << 10
 // identity reads the file, or makes it. The caller holds the lock.
 func identity(dir string) (string, error) {
 	path := filepath.Join(dir, identityName)
-	text, err := readAtMost(path, maxIdentityBytes)
+	text, err := hostenv.ReadFile(path, maxIdentityBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the identity of the data directory: %w", err)
 	}

@@ -20,7 +20,7 @@ import (
 
 // brokerFlags adds --kafka, and how it is reached, to a command that speaks to a broker.
 func (s *shell) brokerFlags(cmd *cobra.Command) *cobra.Command {
-	fallback, _ := s.lookup("WEIR_KAFKA")
+	fallback, _ := s.env().Lookup("WEIR_KAFKA")
 	cmd.Flags().String("kafka", fallback, "bootstrap brokers, as host:port (default: WEIR_KAFKA, or else the server's)")
 	cmd.Flags().AddFlagSet(accessFlags())
 	return cmd
@@ -34,7 +34,7 @@ func (s *shell) access(flags *pflag.FlagSet) (access, error) {
 // setting is what a flag says, or its environment variable where it was not given.
 func (s *shell) setting(flags *pflag.FlagSet, key string) string {
 	flag := flags.Lookup(key)
-	if value, ok := s.lookup(variable(key)); ok && !flag.Changed {
+	if value, ok := s.env().Lookup(variable(key)); ok && !flag.Changed {
 		return fromEnvironment(key, value)
 	}
 	return flag.Value.String()

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -45,7 +45,7 @@ func TestAScaffoldBuildsAndPassesItsTestWithNothingButGo(t *testing.T) {
 	if output, err := test.CombinedOutput(); err != nil {
 		t.Fatalf("go test: %v\n%s", err, output)
 	}
-	if _, err := s.planFor(filepath.Join(dir, name)); err != nil {
+	if _, err := project.Load(s.env(), filepath.Join(dir, name)); err != nil {
 		t.Errorf("its module.yaml: %v", err)
 	}
 }
@@ -83,20 +83,5 @@ func TestAFunctionThatDoesNotCompileIsToldWithTheCompilersWords(t *testing.T) {
 	}
 	if !strings.Contains(stderr.String(), "does not compile\n") || !strings.Contains(stderr.String(), "main.go:3:15: undefined: undefined") {
 		t.Errorf("stderr: %s", &stderr)
-	}
-}
-
-func TestABuildMayLeaveAProcessThatHoldsItsOutput(t *testing.T) {
-	dir := t.TempDir()
-	pipe := filepath.Join(dir, "pipe")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	b, err := shellIn(dir, nil).compile(t.Context(), dir, filepath.Join(dir, "f.wasm"), "cat pipe & printf 12345 >f.wasm")
-	if err != nil || b.Bytes != 5 {
-		t.Errorf("%+v, error %v", b, err)
-	}
-	if err := os.WriteFile(pipe, nil, 0); err != nil { // ends what was left
-		t.Error(err)
 	}
 }

@@ -45,7 +45,7 @@ usable after its checksums are verified. Run the command again to finish an inte
 			})
 		},
 	}
-	broker, _ := s.lookup("WEIR_KAFKA")
+	broker, _ := s.env().Lookup("WEIR_KAFKA")
 	cmd.Flags().StringVar(&from, "from", "", "source storage")
 	cmd.Flags().StringVar(&to, "to", "", "destination storage")
 	cmd.Flags().String("kafka", broker, "bootstrap brokers for kafka:// storage, as host:port (environment: WEIR_KAFKA)")
@@ -96,7 +96,7 @@ func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address str
 		return nil, nil, err
 	}
 	if c.isDirectory() {
-		return openBeside(s.path(strings.TrimPrefix(address, fileScheme)))
+		return openBeside(s.env().Abs(strings.TrimPrefix(address, fileScheme)))
 	}
 	w := &wiring{Config: Config{checkpoints: c}, Secrets: s.secret, Log: slog.New(slog.NewTextHandler(s.err, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	if inTopic {

@@ -72,7 +72,7 @@ func (s *shell) configFile(flag string) string {
 	if flag != "" {
 		return flag
 	}
-	file, _ := s.lookup("WEIR_CONFIG")
+	file, _ := s.env().Lookup("WEIR_CONFIG")
 	return file
 }
 

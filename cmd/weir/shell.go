@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -74,7 +75,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	root.SetHelpCommandGroupID("Other")
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.CompletionOptions.DisableDefaultCmd = true
-	server, ok := s.lookup("WEIR_SERVER")
+	server, ok := s.env().Lookup("WEIR_SERVER")
 	if !ok {
 		server = defaultServer
 	}
@@ -190,19 +191,12 @@ func arguments(least, most int) cobra.PositionalArgs {
 	}
 }
 
-// lookup reads the environment.
-func (s *shell) lookup(name string) (string, bool) {
-	for _, entry := range s.environ {
-		if value, ok := strings.CutPrefix(entry, name+"="); ok {
-			return value, true
-		}
-	}
-	return "", false
-}
+// env returns the working directory and environment variables of the command.
+func (s *shell) env() hostenv.Env { return hostenv.Env{Dir: s.dir, Vars: s.environ} }
 
 // colour says whether standard error may be coloured (https://no-color.org).
 func (s *shell) colour() bool {
-	off, _ := s.lookup("NO_COLOR")
+	off, _ := s.env().Lookup("NO_COLOR")
 	return s.terminal && off == ""
 }
 

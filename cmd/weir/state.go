@@ -299,7 +299,7 @@ func (s *shell) alter(ctx context.Context, api *apiclient.Client, method, path s
 	if value != nil {
 		header.Set("Content-Type", string(jobmanager.FormText))
 	}
-	if user, ok := s.lookup("USER"); ok {
+	if user, ok := s.env().Lookup("USER"); ok {
 		header.Set("From", user)
 	}
 	return api.Do(ctx, method, path, header, value, answer)

@@ -1,4 +1,6 @@
-package main
+// Package watch detects source changes for weir dev, and ignores the files that weir dev and its
+// builds write.
+package watch
 
 import (
 	"context"
@@ -24,25 +26,26 @@ const quiet = 60 * time.Millisecond
 // maxWatched bounds the folders below the source that are watched: more is a sign of the wrong folder.
 const maxWatched = 1000
 
-// watcher tells when the source below a folder has changed. Hidden folders and files, and the files that builds make, do
-// not count.
-type watcher struct {
-	folder string
-	notify *fsnotify.Watcher
-	tell   func(error)     // takes what is not watched, once weir dev runs
-	full   bool            // it watches as many folders as it may, and that was told
-	ignore map[string]bool // absolute paths of modules that are built; also what begins with one, as compilers' temporary files do
-	own    []fs.FileInfo   // files that weir dev's output goes to: each line in them would have it deploy and write another
-	data   []string        // folders that weir dev writes to
-	said   *string         // the last line of its output, by which a copy is known, such as that of weir dev | tee log
+// Watcher reports changes under a folder, except to hidden files and build outputs.
+type Watcher struct {
+	folder   string
+	notify   *fsnotify.Watcher
+	OnError  func(error)     // must be set; receives errors about new folders that cannot be watched
+	full     bool            // it watches as many folders as it may, and that was told
+	ignore   map[string]bool // absolute paths of modules that are built; also what begins with one, as compilers' temporary files do
+	own      []fs.FileInfo   // files that weir dev's output goes to: each line in them would have it deploy and write another
+	data     []string        // folders that weir dev writes to
+	lastLine *string         // the last line of its output, by which a copy is known, such as that of weir dev | tee log
 
 	changed map[string]bool // files written to since the last build
 	lost    bool            // others were too
 	held    contents
 }
 
-// ignoreOwn leaves out the files behind streams, such as those of weir dev > log.
-func (w *watcher) ignoreOwn(streams ...io.Writer) {
+// IgnoreOutput excludes the files that the caller's output is redirected to. It recognizes a copy,
+// such as one written by tee, by lastLine, which the caller keeps up to date.
+func (w *Watcher) IgnoreOutput(lastLine *string, streams ...io.Writer) {
+	w.lastLine = lastLine
 	for _, stream := range streams {
 		if file, ok := stream.(*os.File); ok {
 			if stat, err := file.Stat(); err == nil && stat.Mode().IsRegular() {
@@ -52,12 +55,16 @@ func (w *watcher) ignoreOwn(streams ...io.Writer) {
 	}
 }
 
-func watch(folder string, data ...string) (*watcher, error) {
+// Ignore excludes a build output, and temporary files whose names start with its name.
+func (w *Watcher) Ignore(path string) { w.ignore[path] = true }
+
+// New watches folder and its subfolders, except the data folders.
+func New(folder string, data ...string) (*Watcher, error) {
 	notify, err := fsnotify.NewWatcher()
 	if err != nil {
 		return nil, fmt.Errorf("watch %s: %w", folder, err)
 	}
-	w := &watcher{folder: folder, notify: notify, ignore: map[string]bool{}, data: data, said: new(string), changed: map[string]bool{}, held: contents{}}
+	w := &Watcher{folder: folder, notify: notify, ignore: map[string]bool{}, data: data, lastLine: new(string), changed: map[string]bool{}, held: contents{}}
 	if err := w.add(folder); err != nil {
 		_ = notify.Close() // the error before it is the one that counts
 		return nil, err
@@ -67,7 +74,7 @@ func watch(folder string, data ...string) (*watcher, error) {
 }
 
 // add watches a folder and all below it, and notes the files there, which may be older than the watch.
-func (w *watcher) add(folder string) error {
+func (w *Watcher) add(folder string) error {
 	return filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return nil // it was removed meanwhile; its parent's event tells
@@ -93,9 +100,9 @@ func (w *watcher) add(folder string) error {
 	})
 }
 
-// wait blocks until something has changed and rested. It returns ctx's error when that ends first. What was written while weir dev
-// built may be the build's own work, and counts only if it is not as it was before; whoever saves a file later wants it built.
-func (w *watcher) wait(ctx context.Context) error {
+// Wait blocks until files have changed and then stayed quiet. A file written since the previous
+// call may come from the build, so it counts only if its content differs.
+func (w *Watcher) Wait(ctx context.Context) error {
 	building, rested := true, time.After(quiet)
 	for {
 		select {
@@ -126,7 +133,7 @@ func (w *watcher) wait(ctx context.Context) error {
 }
 
 // note keeps in mind what has changed, if it counts.
-func (w *watcher) note(event fsnotify.Event) bool {
+func (w *Watcher) note(event fsnotify.Event) bool {
 	if !w.counts(event) {
 		return false
 	}
@@ -139,10 +146,10 @@ func (w *watcher) note(event fsnotify.Event) bool {
 }
 
 // differs says whether there is anything to build in what was written to.
-func (w *watcher) differs(building bool) bool {
+func (w *Watcher) differs(building bool) bool {
 	differs := w.lost
 	for path := range w.changed {
-		if copies(path, *w.said) {
+		if copies(path, *w.lastLine) {
 			if stat, err := os.Stat(path); err == nil {
 				w.own = append(w.own, stat)
 			}
@@ -156,13 +163,13 @@ func (w *watcher) differs(building bool) bool {
 }
 
 // addLater is add while weir dev runs, which goes on with what it can watch.
-func (w *watcher) addLater(folder string) {
+func (w *Watcher) addLater(folder string) {
 	if err := w.add(folder); err != nil {
-		w.tell(err)
+		w.OnError(err)
 	}
 }
 
-func (w *watcher) counts(event fsnotify.Event) bool {
+func (w *Watcher) counts(event fsnotify.Event) bool {
 	for file := range w.ignore {
 		if strings.HasPrefix(event.Name, file) {
 			return false
@@ -183,4 +190,5 @@ func (w *watcher) counts(event fsnotify.Event) bool {
 
 func hiddenName(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
 
-func (w *watcher) close() error { return w.notify.Close() }
+// Close stops watching.
+func (w *Watcher) Close() error { return w.notify.Close() }

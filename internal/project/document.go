@@ -1,21 +1,19 @@
-package main
+package project
 
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 
-	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/hostenv"
 )
 
 const (
-	// documentName is the file that describes a job.
-	documentName = "module.yaml"
+	// DocumentName is the file that describes a job.
+	DocumentName = "module.yaml"
 	// maxDocumentBytes is the limit of functions.ParseJob.
 	maxDocumentBytes = 256 << 10
 )
@@ -32,12 +30,12 @@ var (
 func findDocument(folder string) (path string, warnings []string, err error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil {
-		return "", nil, fmt.Errorf("look for %s: %w", documentName, err)
+		return "", nil, fmt.Errorf("look for %s: %w", DocumentName, err)
 	}
 	var documents, others []string
 	for _, entry := range entries {
 		switch name := entry.Name(); {
-		case name == documentName:
+		case name == DocumentName:
 			documents = slices.Insert(documents, 0, name)
 		case documentNames.MatchString(name):
 			documents = append(documents, name)
@@ -53,7 +51,7 @@ func findDocument(folder string) (path string, warnings []string, err error) {
 	}
 	for _, name := range others {
 		if describesJob(filepath.Join(folder, name)) {
-			warnings = append(warnings, fmt.Sprintf("%s is ignored; rename it to %s, or pass it to weir deploy --file", name, documentName))
+			warnings = append(warnings, fmt.Sprintf("%s is ignored; rename it to %s, or pass it to weir deploy --file", name, DocumentName))
 		}
 	}
 	return "", warnings, nil
@@ -64,20 +62,6 @@ func describesJob(path string) bool {
 	if stat, err := os.Stat(path); err != nil || !stat.Mode().IsRegular() {
 		return false
 	}
-	text, err := readAtMost(path, maxDocumentBytes)
+	text, err := hostenv.ReadFile(path, maxDocumentBytes)
 	return err == nil && jobKinds.Match(bytes.ReplaceAll(text, []byte{0}, nil))
-}
-
-// readAtMost reads a file, pipe or device, and fails as soon as it has seen more than limit bytes.
-func readAtMost(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // read-only
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if int64(len(data)) > limit {
-		return nil, usererr.New(fmt.Sprintf("%s is larger than the limit of %s", path, functions.FormatSize(limit)), "check that it is the right file")
-	}
-	return data, err
 }

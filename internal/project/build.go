@@ -1,0 +1,116 @@
+package project
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/internal/usererr"
+)
+
+const (
+	// buildTimeout ends a compiler that hangs; a first build on a slow machine compiles the standard library.
+	buildTimeout = 10 * time.Minute
+	// maxBuildOutput is how much is shown of what a failed build says: more than anybody reads.
+	maxBuildOutput = 1 << 20
+)
+
+// Built describes a compiled module.
+type Built struct {
+	File   string  `json:"file"`
+	Bytes  int64   `json:"bytes"`
+	Millis float64 `json:"millis"`
+}
+
+// compile runs command in folder, or the Go compiler if command is empty. Go builds are
+// reproducible, so that the server can recognize an unchanged deployment.
+func compile(ctx context.Context, environment []string, folder, file, command string) (Built, error) {
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
+	defer cancel()
+	started := time.Now()
+	var compiler *exec.Cmd
+	if command != "" {
+		compiler = exec.CommandContext(ctx, "sh", "-c", command)
+	} else {
+		if _, err := os.Stat(filepath.Join(folder, "main.go")); errors.Is(err, fs.ErrNotExist) {
+			return Built{}, usererr.New("there is no main.go in "+folder, "pass the folder of a function: weir build FOLDER")
+		}
+		compiler = exec.CommandContext(ctx, "go", "build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file, ".")
+		environment = append(environment[:len(environment):len(environment)], "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
+	}
+	compiler.Dir, compiler.Env = folder, environment
+	output, err := outputOf(compiler)
+	if err != nil {
+		if err := writable(filepath.Dir(file)); err != nil && command == "" {
+			return Built{}, usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
+				"make the folder writable, or choose another file with weir build --file FILE")
+		}
+		return Built{}, compileFailure(ctx, folder, err, output)
+	}
+	stat, err := os.Stat(file)
+	if err != nil {
+		return Built{}, usererr.New("the build did not create "+file, "the build command must write the file that module.yaml lists")
+	}
+	return Built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond)}, nil
+}
+
+// outputOf runs a command and gives what it has written when it fails. That goes to a file: a pipe would be open for as long as
+// anything runs that the command has started.
+func outputOf(command *exec.Cmd) (string, error) {
+	f, err := os.CreateTemp("", "weir-build-")
+	if err != nil {
+		return "", err
+	}
+	defer os.Remove(f.Name()) // in the folder for what may be left
+	defer f.Close()           // the command has written
+	command.Stdout, command.Stderr = f, f
+	if err = command.Run(); err == nil {
+		return "", nil
+	}
+	output, unread := io.ReadAll(io.NewSectionReader(f, 0, maxBuildOutput)) // what was left running may still write
+	return string(output), errors.Join(err, unread)
+}
+
+// writable makes a file in a folder and removes it. It is hidden: those are not watched.
+func writable(folder string) error {
+	f, err := os.CreateTemp(folder, ".weir-*")
+	if err != nil {
+		var cause *fs.PathError
+		if errors.As(err, &cause) {
+			err = cause.Err
+		}
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
+// maxCompilerLines of a compiler's output are shown: the first ones say what is wrong.
+const maxCompilerLines = 30
+
+func compileFailure(ctx context.Context, folder string, err error, output string) error {
+	if errors.Is(err, exec.ErrNotFound) {
+		return usererr.New("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	f := &usererr.Error{Code: usererr.ExitFailed, Message: filepath.Base(folder) + " does not compile"}
+	for line := range strings.Lines(output) {
+		if len(f.Hints) == maxCompilerLines {
+			f.Hints = append(f.Hints, "…")
+			break
+		}
+		f.Hints = append(f.Hints, strings.TrimRight(line, "\n"))
+	}
+	if len(f.Hints) == 0 {
+		f.Hints = append(f.Hints, err.Error())
+	}
+	return f
+}

@@ -1,0 +1,235 @@
+// Package project handles the folder of a function: it creates the scaffold, finds and reads
+// module.yaml, and builds the modules.
+package project
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/usererr"
+)
+
+// Plan lists the modules to build and deploy. Its job comes from module.yaml or, without one, from
+// the module's own description.
+type Plan struct {
+	Job      *functions.Job // nil for a lone module, until it is described
+	Modules  []Module
+	Warnings []string
+}
+
+// Module is one module of a plan.
+type Module struct {
+	File    string // absolute
+	folder  string // where the build runs
+	command string // of module.yaml; empty: the Go compiler
+	Source  bool   // it is built before it is deployed
+}
+
+// Name returns the module's file name.
+func (p *Module) Name() string { return filepath.Base(p.File) }
+
+// Load plans the deployment of path: a folder, a module.yaml or a .wasm file.
+func Load(env hostenv.Env, path string) (*Plan, error) {
+	stat, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, usererr.New(env.Rel(path)+" does not exist", "pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
+	}
+	if err != nil {
+		return nil, err
+	}
+	folder := path
+	if !stat.IsDir() {
+		if !IsModule(path) {
+			return planDocument(env, path)
+		}
+		folder = filepath.Dir(path)
+	}
+	document, warnings, err := findDocument(folder)
+	if err != nil {
+		return nil, err
+	}
+	var p *Plan
+	switch {
+	case document == "":
+		p, err = LoadWithoutDocument(path)
+	case stat.IsDir():
+		p, err = planDocument(env, document)
+	default:
+		p, err = planModule(env, path, stat, document)
+	}
+	if err != nil {
+		return nil, usererr.WithHint(err, warnings...)
+	}
+	p.Warnings = append(warnings, p.Warnings...)
+	return p, nil
+}
+
+// IsModule reports whether path names a WASM module.
+func IsModule(path string) bool { return strings.HasSuffix(path, ".wasm") }
+
+// planModule plans a built module with the document next to it, if that lists the module.
+func planModule(env hostenv.Env, path string, module fs.FileInfo, document string) (*Plan, error) {
+	p, err := planDocument(env, document)
+	if err != nil {
+		return nil, usererr.WithHint(err, "pass --no-config to deploy the module without "+env.Rel(document))
+	}
+	listed := false
+	for i := range p.Modules {
+		stat, err := os.Stat(p.Modules[i].File)
+		listed = listed || err == nil && os.SameFile(stat, module)
+		p.Modules[i].Source = false
+	}
+	if listed {
+		return p, nil
+	}
+	warning := fmt.Sprintf("%s is ignored because it does not list %s", env.Rel(document), filepath.Base(path))
+	return &Plan{Modules: []Module{{File: path}}, Warnings: []string{warning}}, nil
+}
+
+// LoadForBuild plans to build the modules of folder's module.yaml. If file is set, or module.yaml
+// builds nothing, it plans to compile the Go package in folder. An unreadable module.yaml is only a
+// warning, because it may refer to variables that are not set until deployment.
+func LoadForBuild(env hostenv.Env, folder, file string) *Plan {
+	direct := &Plan{Modules: []Module{{File: cmp.Or(file, defaultModule(folder)), folder: folder, Source: true}}}
+	document, warnings, err := findDocument(folder)
+	if direct.Warnings = warnings; err != nil || document == "" {
+		return direct // the build reports a missing folder
+	}
+	p, err := planDocument(env, document)
+	reason := "none of its modules has a build command or a main.go"
+	switch {
+	case file != "":
+		reason = "--file is set"
+	case err != nil:
+		reason = "it cannot be read: " + err.Error()
+	case slices.ContainsFunc(p.Modules, func(m Module) bool { return m.Source }):
+		p.Warnings = append(warnings, p.Warnings...)
+		return p
+	}
+	direct.Warnings = append(warnings, env.Rel(document)+" is ignored because "+reason)
+	return direct
+}
+
+func defaultModule(folder string) string { return filepath.Join(folder, filepath.Base(folder)+".wasm") }
+
+// CheckFolder returns an error unless path is a folder with a module.yaml or main.go. It does not
+// check their contents.
+func CheckFolder(env hostenv.Env, path string) error {
+	stat, err := os.Stat(path)
+	switch {
+	case err != nil:
+		_, err = Load(env, path)
+		return err
+	case !stat.IsDir():
+		return usererr.New(env.Rel(path)+" is not a folder", "pass the folder that contains "+DocumentName+" or main.go; use weir deploy for a single file")
+	}
+	if document, _, err := findDocument(path); err != nil || document != "" {
+		return err
+	}
+	_, err = Load(env, path)
+	return err
+}
+
+// LoadWithoutDocument plans a .wasm file or a Go package whose module describes the job.
+func LoadWithoutDocument(path string) (*Plan, error) {
+	if _, err := os.Stat(filepath.Join(path, "main.go")); err == nil {
+		return &Plan{Modules: []Module{{File: defaultModule(path), folder: path, Source: true}}}, nil
+	}
+	if IsModule(path) {
+		return &Plan{Modules: []Module{{File: path}}}, nil
+	}
+	return nil, usererr.New(fmt.Sprintf("%s contains neither %s nor main.go", path, DocumentName),
+		"pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
+}
+
+func planDocument(env hostenv.Env, document string) (*Plan, error) {
+	source, err := hostenv.ReadFile(document, maxDocumentBytes)
+	if err != nil {
+		return nil, err
+	}
+	folder := filepath.Dir(document)
+	job, err := functions.ParseJob(source, env.Rel(document), functions.FromHost(folder))
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Job: job}
+	for i := range job.Warnings {
+		p.Warnings = append(p.Warnings, job.Warnings[i].Error())
+	}
+	for _, m := range job.Modules {
+		file := m.File
+		if !filepath.IsAbs(file) {
+			file = filepath.Join(folder, file)
+		}
+		module := Module{File: file, folder: folder, command: m.Build, Source: true}
+		if m.Build == "" {
+			module.folder = filepath.Dir(file)
+			_, err := os.Stat(filepath.Join(module.folder, "main.go"))
+			module.Source = err == nil
+		}
+		p.Modules = append(p.Modules, module)
+	}
+	return p, nil
+}
+
+// Build compiles the modules that have source, one at a time, because the compiler uses all cores.
+func (p *Plan) Build(ctx context.Context, environ []string) ([]Built, error) {
+	var all []Built
+	for i := range p.Modules {
+		m := &p.Modules[i]
+		if !m.Source {
+			continue
+		}
+		b, err := compile(ctx, environ, m.folder, m.File, m.command)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+// Read returns the bytes of a module.
+func (p *Module) Read() (module []byte, err error) {
+	module, err = hostenv.ReadFile(p.File, deploy.MaxModuleBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, usererr.New(p.File+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read module: %w", err)
+	}
+	if len(module) == 0 {
+		return nil, usererr.New(p.File+" is empty", "build the module again")
+	}
+	return module, nil
+}
+
+// jobName is the name of a job that no document names: that of its module's file.
+func (p *Plan) jobName() string { return strings.TrimSuffix(p.Modules[0].Name(), ".wasm") }
+
+// Bind returns the job, completed with its modules' digests and descriptions. A job without a
+// module.yaml uses cluster.
+func (p *Plan) Bind(digests []string, descriptions []*functions.Description, cluster string) (*functions.Job, error) {
+	job := p.Job
+	if job == nil {
+		var err error
+		if job, err = functions.FromDescription(p.jobName(), descriptions[0], cluster); err != nil {
+			return nil, err
+		}
+		job.Modules[0].File = p.Modules[0].Name()
+	}
+	for i := range job.Modules {
+		job.Modules[i].Digest = digests[i]
+	}
+	return job, job.Bind(slices.Clone(descriptions))
+}
