@@ -207,6 +207,8 @@ type Description struct {
 	Functions []FunctionSpec `json:"functions"`
 	Ingresses []string       `json:"ingresses,omitempty"` // topics, each with targets in FunctionSpec.Ingress
 	Egresses  []string       `json:"egresses,omitempty"`
+	Features  []string       `json:"features,omitempty"` // optional parts of the ABI that the module requires
+	Notes     []string       `json:"notes,omitempty"`    // advice from the SDK, which weir build prints
 }
 
 // FunctionSpec is one function type of a module. Its place in Description.Functions is its index in the ABI.

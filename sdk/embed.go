@@ -11,11 +11,14 @@ import (
 )
 
 //go:embed abi/batch.go abi/cursor.go abi/doc.go abi/layout.go abi/leaves.go abi/leaves_wasm.go abi/maps.go
-//go:embed abi/memory.go abi/pass.go abi/pass_wasm.s abi/put.go abi/put_wasm.s abi/reader.go abi/result.go abi/sets.go abi/single.go abi/writer.go
+//go:embed abi/memory.go abi/pass.go abi/pass_wasm.s abi/put.go abi/put_wasm.s abi/reader.go abi/result.go abi/sets.go abi/single.go abi/values.go abi/writer.go
 //go:embed go/broadcast.go go/operator.go
-//go:embed go/aggregate.go go/call.go go/codec.go go/doc.go go/exports.go go/guest.go go/handle.go go/later.go go/list.go go/map.go go/maphost.go go/maphost_wasm.go go/migrate.go
+//go:embed go/aggregate.go go/call.go go/codec.go go/doc.go go/exports.go go/guest.go go/handle.go go/json.go go/later.go go/list.go go/map.go go/maphost.go go/maphost_module.go go/migrate.go
 //go:embed go/panic.go go/record.go go/sets.go go/slot.go go/source.go go/state.go go/text.go go/ttl.go go/union.go
 //go:embed go/weirtest/invoke.go go/weirtest/later.go go/weirtest/lists.go go/weirtest/maps.go go/weirtest/weirtest.go
+//go:embed go/internal/hostjson/codec.go go/internal/hostjson/describe.go go/internal/hostjson/doc.go
+//go:embed go/internal/hostjson/fields.go go/internal/hostjson/host_module.go go/internal/hostjson/host_native.go
+//go:embed go/internal/hostjson/patch.go go/internal/hostjson/runtime.go go/internal/hostjson/tinygo.go
 var source embed.FS
 
 // GoMod is the go.mod of a local copy of the SDK.

@@ -17,7 +17,7 @@ import (
 func TestTheSourceIsEveryFileOfTheSDKWithoutTests(t *testing.T) {
 	files := func(from fs.FS) []string {
 		var names []string
-		for _, dir := range []string{"abi", "go", "go/weirtest"} {
+		for _, dir := range []string{"abi", "go", "go/internal/hostjson", "go/weirtest"} {
 			found, err := fs.Glob(from, dir+"/*.[gs]*") // .go and .s
 			if err != nil {
 				t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/weir-run/weir/internal/values"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -108,6 +109,7 @@ type Instance struct {
 	random   rand.PCG
 	log      logBook
 	maps     Maps
+	values   values.Converter
 	in, out  buffer
 	stack    [1]uint64
 	dead     error

@@ -133,6 +133,9 @@ func describe(i *Instance, place uint64) (d functions.Description, err error) {
 	if d.ABI != abi.Version {
 		return d, &Refusal{Code: WrongABI, Where: "weir_describe", Detail: fmt.Sprintf("the module speaks version %d, this server speaks %d", d.ABI, abi.Version)}
 	}
+	if err := checkFeatures(d.Features); err != nil {
+		return d, err
+	}
 	if len(d.Functions) == 0 {
 		return d, refuse("it names no function")
 	}

@@ -51,6 +51,8 @@ var weirFuncs = []hostFunc{
 	{"map_set_all", signature{i32 + i32, i32}, (*Instance).mapSetAll},
 	{"map_delete", signature{i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapDelete},
 	{"map_next", signature{i32 + i32 + i32 + i32 + i32 + i32 + i32, i32}, (*Instance).mapNext},
+	{"value_decode", signature{i32 + i32 + i32 + i32, i32}, (*Instance).valueDecode},
+	{"value_encode", signature{i32 + i32 + i32 + i32 + i32, i32}, (*Instance).valueEncode},
 }
 
 // wasiFuncs are the WASI functions that guests may import. Clock, random numbers and standard output do something; the
@@ -151,7 +153,7 @@ func (f hostFunc) bind() api.GoModuleFunction {
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { ctx.(*guestContext).instance.yield(stack) })
 	}
 	run := f.run
-	if strings.HasPrefix(f.name, "map_") { // see chargeMap
+	if strings.HasPrefix(f.name, "map_") || strings.HasPrefix(f.name, "value_") { // see chargeMap
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { run(ctx.(*guestContext).instance, stack) })
 	}
 	if run == nil {

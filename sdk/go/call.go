@@ -1,7 +1,6 @@
 package weir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -29,6 +28,7 @@ type Call struct {
 	number   [8]byte  // the key of an entry of a map
 	value    [8]byte  // the value of one, when it is a number that is set
 	entries  []byte   // any other value of one
+	text     []byte   // buffer of json
 	copied   uint64   // turn that copies belong to
 	copies   []byte   // of values that the invocation has read
 	pcg      *rand.PCG
@@ -222,14 +222,6 @@ func (c *Call) fault() error {
 		return errPut
 	}
 	return c.err
-}
-
-func (c *Call) json(v any) ([]byte, bool) {
-	text, err := json.Marshal(v)
-	if err != nil {
-		c.fail(err)
-	}
-	return text, err == nil
 }
 
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

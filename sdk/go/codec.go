@@ -3,7 +3,6 @@ package weir
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"strconv"
 )
@@ -27,7 +26,8 @@ func (intCodec) Parse(b []byte) (int64, error) {
 // copies says whether a value must be copied before the codec parses it: not when it surely neither keeps nor changes it.
 func copies(codec any) bool {
 	_, text := codec.(stringCodec)
-	return !text
+	_, json := codec.(preparer)
+	return !text && !json
 }
 
 type stringCodec struct{}
@@ -45,20 +45,6 @@ func (bytesCodec) Name() string { return "bytes" }
 func (bytesCodec) Append(b []byte, v []byte) ([]byte, error) { return append(b, v...), nil }
 
 func (bytesCodec) Parse(b []byte) ([]byte, error) { return b, nil }
-
-type jsonCodec[T any] struct{}
-
-func (jsonCodec[T]) Name() string { return "json" }
-
-func (jsonCodec[T]) Append(b []byte, v T) ([]byte, error) {
-	text, err := json.Marshal(v)
-	return append(b, text...), err
-}
-
-func (jsonCodec[T]) Parse(b []byte) (v T, err error) {
-	err = json.Unmarshal(b, &v)
-	return v, err
-}
 
 // valueError says that a message's value is not of the type its handler takes.
 type valueError struct{ text string }

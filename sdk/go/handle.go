@@ -1,7 +1,6 @@
 package weir
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +20,9 @@ type registry struct {
 	states    []declared
 	ingresses []ingress
 	egresses  []string
+
+	hostValues bool     // the module needs abi.FeatureValues
+	notes      []string // for weir build
 
 	migrations []migration
 	flush      func(*Call) // Call.flush, once a state may need it: other modules do not import what it calls
@@ -78,7 +80,7 @@ func Handle[T any](name string, fn func(*Call, T) error, states ...Declared) {
 
 // handler takes a message in bytes.
 type handler interface {
-	handle(c *Call, value []byte) error
+	adapt() func(c *Call, value []byte) error
 }
 
 func register(name string, fn any, other handler, states []Declared) {
@@ -91,7 +93,7 @@ func register(name string, fn any, other handler, states []Declared) {
 	case func(*Call, []byte) error:
 		handle = fn
 	default:
-		handle = other.handle
+		handle = other.adapt()
 	}
 	registered.handle(name, handle, states)
 }
@@ -121,17 +123,6 @@ func adaptString(handle func(*Call, string) error) func(*Call, []byte) error {
 		}
 		return handle(c, string(text))
 	}
-}
-
-// jsonHandler is the handler of a message in JSON.
-type jsonHandler[T any] func(*Call, T) error
-
-func (fn jsonHandler[T]) handle(c *Call, value []byte) error {
-	var v T
-	if err := json.Unmarshal(value, &v); err != nil && !c.Tombstone() {
-		return &valueError{err.Error()}
-	}
-	return fn(c, v)
 }
 
 func (r *registry) handle(name string, handle func(*Call, []byte) error, states []Declared) {
@@ -255,6 +246,12 @@ func (r *registry) describe() []byte {
 	b = append(b, `],"egresses":[`...)
 	for i, id := range r.egresses {
 		b = appendQuoted(comma(b, i), id)
+	}
+	if r.hostValues {
+		b = append(b, `],"features":["`+abi.FeatureValues+`"],"notes":[`...)
+		for i, note := range r.notes {
+			b = appendQuoted(comma(b, i), note)
+		}
 	}
 	return append(b, `]}`...)
 }

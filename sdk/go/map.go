@@ -60,6 +60,8 @@ func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *M
 		codec = stringCodec{}
 	case []byte:
 		codec = bytesCodec{}
+	default:
+		codec = codec.(preparer).prepare()
 	}
 	m := &MapState[K, V]{codec: codec.(Codec[V])}
 	_, m.numbers = any(&zero).(*int64)

@@ -38,7 +38,7 @@ func String(name string) *Value[string] { return State[string](name, stringCodec
 func Bytes(name string) *Value[[]byte] { return State[[]byte](name, bytesCodec{}) }
 
 // JSON declares a state that holds a T as JSON text.
-func JSON[T any](name string) *Value[T] { return State[T](name, jsonCodec[T]{}) }
+func JSON[T any](name string) *Value[T] { return State[T](name, &jsonCodec[T]{hostCodec[T]()}) }
 
 // State declares a state with a codec of its own, whose name has no [: such types are maps, lists and the like.
 func State[T any](name string, codec Codec[T]) *Value[T] {

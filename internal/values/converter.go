@@ -1,0 +1,228 @@
+package values
+
+import (
+	"encoding/binary"
+	"errors"
+	"unsafe"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Costs in fuel, of which 4 units stand for a nanosecond.
+const (
+	costByte       = 4
+	costValue      = 60
+	costSlowValue  = 800 // a float, a time, or a string with escapes
+	costSlowByte   = 40
+	costLayoutByte = 200
+)
+
+const (
+	// maxDepth limits the host's recursion. The guest converts deeper values itself.
+	maxDepth = 100
+	// maxLayoutBytes limits the layouts of one instance, which take about 30 times as much when
+	// parsed. The guest converts further types itself.
+	maxLayoutBytes = 256 << 10
+)
+
+// ErrBudget reports a conversion that needs more fuel than it was given.
+var ErrBudget = errors.New("conversion exceeds its fuel budget")
+
+var errBounds = errors.New("address is outside the guest's memory")
+
+var le = binary.LittleEndian
+
+// fault unwinds a conversion that must end the guest.
+type fault struct{ err error }
+
+// pool is zeroed guest memory from which the host allocates. next passes end if it is too small.
+type pool struct{ start, next, end uint64 }
+
+// Converter serves one guest instance. The zero value is ready to use.
+type Converter struct {
+	// Memory is the guest's memory. The caller sets it before each call.
+	Memory []byte
+	// Fuel is the budget of a call, which subtracts what it spends.
+	Fuel int64
+
+	layouts     map[uint64]*layout // by address
+	layoutBytes uint64
+	layout      *layout // of the current call
+	depth       int
+	// short is set once a pool has run out. The call then stores nothing, and continues only to
+	// measure how much each pool needs.
+	short bool
+}
+
+// Decode parses the size bytes at src into the zeroed value at dst. It returns the number of
+// patches, abi.ValueDeclined or abi.ValueShort. After an error the guest must be discarded.
+func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error) {
+	defer catch(&err)
+	if !c.begin(layout) {
+		return abi.ValueDeclined, nil
+	}
+	d := decoder{c, c.bytes(src, size)}
+	c.spend(costByte * len(d.src))
+	if end := d.value(&c.layout.types[0], dst, d.src.space(0)); end < 0 || d.src.space(end) != len(d.src) {
+		return c.end(abi.ValueDeclined), nil
+	}
+	patches := &c.layout.pools[abi.PoolPatches]
+	return c.end(int((patches.next - patches.start) / abi.PatchSize)), nil
+}
+
+// Encode writes the value at src into the size bytes at out. If entries is not 0, src holds the
+// entries of a map whose type has the index entries-1. Encode returns the length of the text,
+// abi.ValueDeclined, abi.ValueShort or abi.ValueFull. After an error the guest must be discarded.
+func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, err error) {
+	defer catch(&err)
+	if !c.begin(layout) {
+		return abi.ValueDeclined, nil
+	}
+	e := encoder{Converter: c, out: c.bytes(out, size)}
+	switch {
+	case entries == 0:
+		e.value(&c.layout.types[0], src, false)
+	case entries <= uint64(len(c.layout.types)):
+		e.entries(&c.layout.types[entries-1], src)
+	default:
+		return 0, errLayout
+	}
+	c.spend(costByte * e.n)
+	if e.failure != 0 {
+		return c.end(e.failure), nil
+	}
+	return c.end(e.n), nil
+}
+
+func catch(err *error) {
+	switch cause := recover().(type) {
+	case nil:
+	case fault:
+		*err = cause.err
+	default:
+		panic(cause)
+	}
+}
+
+// begin selects a layout and reads its pools. It reports false if the host does not support it.
+func (c *Converter) begin(address uint64) bool {
+	l := c.layouts[address]
+	if l == nil {
+		if l = c.register(address); l == nil {
+			return false
+		}
+	}
+	c.layout, c.depth, c.short = l, 0, false
+	table := c.bytes(l.table, uint64(len(l.pools))*abi.PoolSize)
+	c.spend(len(table))
+	for i := range l.pools {
+		entry := table[i*abi.PoolSize:][:abi.PoolSize]
+		l.pools[i] = pool{le.Uint64(entry), le.Uint64(entry), le.Uint64(entry[8:])}
+	}
+	return true
+}
+
+// end writes back how much of each pool is used.
+func (c *Converter) end(result int) int {
+	table := c.Memory[c.layout.table:]
+	for i := range c.layout.pools {
+		p, entry := &c.layout.pools[i], table[i*abi.PoolSize:][:abi.PoolSize]
+		le.PutUint64(entry, min(p.next, p.end))
+		le.PutUint64(entry[16:], p.next-p.start)
+	}
+	if c.short && result >= 0 {
+		return abi.ValueShort
+	}
+	return result
+}
+
+func (c *Converter) register(address uint64) *layout {
+	format, types, pools, length := c.load(address, 4), c.load(address+4, 4), c.load(address+8, 4), c.load(address+12, 4)
+	size := abi.LayoutHeader + pools*abi.PoolSize + length
+	if format != abi.FormatJSON || types > abi.MaxLayoutTypes || c.layoutBytes+size > maxLayoutBytes {
+		return nil
+	}
+	if types == 0 || pools <= abi.PoolPatches {
+		panic(fault{errLayout})
+	}
+	c.spend(costLayoutByte * int(size))
+	l := &layout{types: make([]valueType, types), pools: make([]pool, pools), table: address + abi.LayoutHeader, utc: c.word(address + 16)}
+	l.parse(c.bytes(address+size-length, length))
+	if c.layouts == nil {
+		c.layouts = map[uint64]*layout{}
+	}
+	c.layouts[address], c.layoutBytes = l, c.layoutBytes+size
+	return l
+}
+
+func (c *Converter) spend(units int) {
+	if c.Fuel -= int64(units); c.Fuel < 0 {
+		panic(fault{ErrBudget})
+	}
+}
+
+// bytes returns a view of guest memory. Every address that the guest supplies passes through it.
+func (c *Converter) bytes(at, size uint64) []byte {
+	end := at + size
+	if end < at || end > uint64(len(c.Memory)) {
+		panic(fault{errBounds})
+	}
+	return c.Memory[at:end:end]
+}
+
+func (c *Converter) word(at uint64) uint64 { return le.Uint64(c.bytes(at, 8)) }
+
+// load reads an unsigned integer of up to 8 bytes.
+func (c *Converter) load(at, size uint64) (v uint64) {
+	if size == 8 {
+		return c.word(at)
+	}
+	for i, b := range c.bytes(at, size) {
+		v |= uint64(b) << (8 * i)
+	}
+	return v
+}
+
+// store writes an integer of up to 8 bytes.
+func (c *Converter) store(at, size, v uint64) {
+	if c.short {
+		return
+	}
+	b := c.bytes(at, size)
+	if size == 8 {
+		le.PutUint64(b, v)
+		return
+	}
+	for i := range b {
+		b[i] = byte(v >> (8 * i))
+	}
+}
+
+func (c *Converter) storeWords(at uint64, words ...uint64) {
+	if !c.short {
+		b := c.bytes(at, 8*uint64(len(words)))
+		for i, w := range words {
+			le.PutUint64(b[8*i:], w)
+		}
+	}
+}
+
+func (c *Converter) allocate(p *pool, size uint64) uint64 {
+	at := p.next
+	if p.next += size; p.next > p.end {
+		c.short = true
+	}
+	return at
+}
+
+// patch asks the guest to convert the value at an address.
+func (c *Converter) patch(t *valueType, addressable bool, at, data, values, n uint64) {
+	head := t.index
+	if addressable {
+		head |= 1 << 32
+	}
+	c.storeWords(c.allocate(&c.layout.pools[abi.PoolPatches], abi.PatchSize), head, at, data, values, n)
+}
+
+// view returns b as a string without copying. The string must not outlive the call.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -1,0 +1,193 @@
+//go:build !tinygo
+
+package hostjson
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"time"
+	"unsafe"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// A pool's chunks double from minChunk to maxChunk bytes. Each refill repeats one conversion.
+const (
+	minChunk = 512
+	maxChunk = 32 << 10
+)
+
+// Codec converts values of one type. A nil Codec uses encoding/json.
+type Codec struct {
+	layout  unsafe.Pointer // header, pools and description; the host identifies it by its address
+	pools   []pool         // inside the layout
+	chunks  []chunk
+	nodes   []node
+	utc     *time.Location // keeps the address in the header valid
+	patches bool           // the type can cause patches
+	direct  bool           // an interface holds the value itself, not its address
+}
+
+// pool is the part of a chunk that is still free, and how much the last call needed.
+type pool struct{ next, end, need uint64 }
+
+type chunk struct {
+	slice reflect.Type
+	base  unsafe.Pointer
+	size  uint64
+}
+
+// A module is single-threaded, and elsewhere these stay empty.
+var (
+	codecs map[reflect.Type]described
+	recent [16]struct { // spares Append a map lookup (BenchmarkOrders)
+		typ   unsafe.Pointer
+		codec *Codec
+	}
+)
+
+type described struct {
+	codec     *Codec
+	fallbacks []string
+}
+
+// For returns the Codec of T, and the parts of T that the host cannot convert, with the reasons.
+func For[T any]() (codec *Codec, fallbacks []string) {
+	d := codecOf(reflect.TypeFor[T]())
+	return d.codec, d.fallbacks
+}
+
+func codecOf(t reflect.Type) described {
+	if _, known := codecs[t]; !known && Available() {
+		if codecs == nil {
+			codecs = map[reflect.Type]described{}
+		}
+		d := describe(t)
+		codecs[t] = described{newCodec(t, d), d.fallbacks}
+	}
+	return codecs[t]
+}
+
+func newCodec(t reflect.Type, d *describer) *Codec {
+	if d.whole {
+		return nil
+	}
+	zero := reflect.Zero(t).Interface()
+	c := &Codec{nodes: d.nodes, direct: unpack(&zero).data == nil}
+	for _, n := range d.nodes {
+		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap || n.kind == abi.ValueTime
+		if n.kind == abi.ValueTime {
+			c.utc = localIfUTC()
+		}
+	}
+	for _, element := range d.pools {
+		c.chunks = append(c.chunks, chunk{slice: reflect.SliceOf(element)})
+	}
+	description, head := d.encode(), abi.LayoutHeader+len(d.pools)*abi.PoolSize
+	words := make([]uint64, (head+len(description)+7)/8)
+	words[0] = abi.FormatJSON | uint64(len(d.nodes))<<32
+	words[1] = uint64(len(d.pools)) | uint64(len(description))<<32
+	words[2] = uint64(uintptr(unsafe.Pointer(c.utc)))
+	c.layout = unsafe.Pointer(&words[0])
+	c.pools = unsafe.Slice((*pool)(unsafe.Add(c.layout, abi.LayoutHeader)), len(d.pools))
+	copy(unsafe.Slice((*byte)(c.layout), 8*len(words))[head:], description)
+	return c
+}
+
+// refill replaces every chunk that has too little left for a repeat of the last call.
+func (c *Codec) refill() {
+	for i := range c.pools {
+		if p, ch := &c.pools[i], &c.chunks[i]; p.need > p.end-p.next {
+			element := uint64(ch.slice.Elem().Size())
+			n := max(p.need, min(2*ch.size, maxChunk), minChunk) / element
+			ch.base, ch.size = reflect.MakeSlice(ch.slice, int(n), int(n)).UnsafePointer(), n*element
+			p.next = uint64(uintptr(ch.base))
+			p.end = p.next + ch.size
+		}
+	}
+}
+
+// Unmarshal is json.Unmarshal into *v, which must be zero. c is For[T]().
+func Unmarshal[T any](c *Codec, text []byte, v *T) error {
+	result := int32(abi.ValueShort)
+	if c != nil && !c.patches { // v can stay on the stack
+		if result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(v)); result == 0 {
+			return nil
+		}
+	}
+	var err error
+	var zero T
+	p := new(T)
+	for try := 0; c != nil && result == abi.ValueShort && try < 2; try++ {
+		if try > 0 || !c.patches {
+			c.refill()
+			*p = zero
+		}
+		result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
+	}
+	if result < 0 || result > 0 && !c.completeValue() {
+		*p = zero
+		err = json.Unmarshal(slices.Clone(text), p) // an unmarshaler may change or keep its input
+	}
+	*v = *p
+	return err
+}
+
+// AppendTyped appends json.Marshal(*v) to b. c is For[T]().
+func AppendTyped[T any](c *Codec, b []byte, v *T) ([]byte, error) {
+	if c != nil && !c.patches { // v can stay on the stack
+		free := b[len(b):cap(b)]
+		if n := hostEncode(c.layout, 0, unsafe.Pointer(v), unsafe.SliceData(free), int32(len(free))); n >= 0 {
+			return b[:len(b)+int(n)], nil
+		}
+	}
+	return Append(b, *v)
+}
+
+// Append appends json.Marshal(v) to b.
+func Append(b []byte, v any) ([]byte, error) {
+	if v != nil && Available() {
+		typ, data := unpack(&v).typ, unpack(&v).data
+		cached := &recent[uintptr(typ)>>5%uintptr(len(recent))]
+		if cached.typ != typ {
+			cached.typ, cached.codec = typ, codecOf(reflect.TypeOf(v)).codec
+		}
+		if c := cached.codec; c != nil {
+			if c.direct {
+				word := data
+				data = unsafe.Pointer(&word)
+			}
+			if out, ok := c.encode(b, 0, data, 0); ok {
+				return out, nil
+			}
+		}
+	}
+	text, err := json.Marshal(v)
+	return append(b, text...), err
+}
+
+// onHeap makes the compiler allocate what is assigned to it on the heap, where patches may point.
+var onHeap unsafe.Pointer
+
+// encode appends the value at p. entries is as in value_encode, and depth counts enclosing maps.
+func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) ([]byte, bool) {
+	if depth < 0 {
+		onHeap = p
+	}
+	for {
+		free := b[len(b):cap(b)]
+		switch n := int(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free)))); {
+		case n >= 0 && c.pools[abi.PoolPatches].need == 0:
+			return b[:len(b)+n], true
+		case n >= 0:
+			return c.completeText(b, slices.Clone(free[:n]), depth)
+		case n == abi.ValueFull:
+			b = slices.Grow(b, max(2*len(free), minChunk))
+		case n == abi.ValueShort:
+			c.refill()
+		default:
+			return nil, false
+		}
+	}
+}

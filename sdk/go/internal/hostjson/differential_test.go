@@ -1,0 +1,163 @@
+package hostjson
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+type scalars struct {
+	S    string  `json:"s"`
+	B    bool    `json:"b,omitempty"`
+	I8   int8    `json:"i8,omitempty"`
+	I    int64   `json:"i"`
+	U16  uint16  `json:"u16,omitzero"`
+	U    uint64  `json:"u"`
+	F32  float32 `json:"f32,omitempty"`
+	F    float64 `json:"f,omitzero"`
+	QI   int32   `json:"qi,string"`
+	QB   bool    `json:"qb,string"`
+	QF   float64 `json:"qf,string,omitempty"`
+	Raw  []byte  `json:"raw"`
+	Skip int     `json:"-"`
+	Dash int     `json:"-,"`
+	Ks   int
+	KS   int
+	Ä    string `json:",omitempty"`
+	_    int
+}
+
+type left struct{ Both, Tagged, Outer, Left int }
+type right struct {
+	Both  int
+	Other int `json:"Tagged"`
+}
+type embedding struct {
+	left
+	Outer string
+	right
+	time.Duration
+}
+
+type tree struct {
+	Name string          `json:"s"`
+	Next *tree           `json:"next,omitempty"`
+	Kids []tree          `json:"kids,omitzero"`
+	ByID map[int8]tree   `json:"byID,omitempty"`
+	Pair [2]*[]int       `json:"pair"`
+	Tags map[string]bool `json:"tags"`
+}
+
+// shout has a pointer receiver, so encoding/json calls it only for addressable values.
+type shout struct{ Text string }
+
+func (s *shout) MarshalJSON() ([]byte, error) { return json.Marshal(strings.ToUpper(s.Text)) }
+func (s *shout) UnmarshalJSON(b []byte) error {
+	if s.Text = string(b); s.Text == "13" {
+		return errors.New("unlucky")
+	}
+	return nil
+}
+
+type special struct {
+	At    time.Time  `json:"at,omitzero"`
+	Until *time.Time `json:"until"`
+	Shout shout      `json:"s"`
+	Ptr   *shout
+	IP    netip.Addr
+	Any   any `json:"any,omitempty"`
+	N     json.Number
+	Raw   json.RawMessage `json:",omitempty"`
+}
+
+func sameEncoding(t *testing.T, v any) {
+	t.Helper()
+	want, wantErr := json.Marshal(v)
+	if got, err := Append([]byte("x"), v); string(got) != "x"+string(want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		t.Fatalf("encode %T:\n got %s, %v\nwant x%s, %v", v, got, err, want, wantErr)
+	}
+}
+
+func same[T any](t *testing.T, text []byte) {
+	t.Helper()
+	var got, want T
+	codec, _ := For[T]()
+	err, wantErr := Unmarshal(codec, text, &got), json.Unmarshal(text, &want)
+	if !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		t.Fatalf("decode %q:\n got %#v, %v\nwant %#v, %v", text, got, err, want, wantErr)
+	}
+	sameEncoding(t, got)
+	sameEncoding(t, &got)
+	wantText, _ := json.Marshal(want)
+	if gotText, _ := AppendTyped(codec, make([]byte, 0, len(text)), &got); string(gotText) != string(wantText) {
+		t.Fatalf("encode %T: got %s, want %s", got, gotText, wantText)
+	}
+}
+
+// ordinary pairs types with input that the host must convert, not decline.
+var ordinary = []struct {
+	check func(*testing.T, []byte)
+	text  string
+}{
+	{same[scalars], `{"s":"a\n\ud83d\ude00\ud800<é\u2028","b":true,"i8":-128,"i":-9223372036854775808,"u16":65535,"u":18446744073709551615}`},
+	{same[scalars], ` { "F32" : 1e-7 , "f":-0.0, "qi":"-12","qb":"true","qf":"1.5e30","raw":"AQID","-":1,"Skip":2,"KS":1,"\u212aſ":2,"ä":"x"} `},
+	{same[scalars], `{"s":null,"qi":null,"raw":"","f32":-0,"unknown":{"a":[1,-2.5E+3,true,false,null,"\""],"b":{}}}`},
+	{same[embedding], `{"Both":1,"Tagged":2,"Outer":"o","Left":3,"Duration":4}`},
+	{same[tree], `{"s":"a","next":{"kids":[]},"kids":[{"kids":[{"s":"b"},null]},{"byID":{}}],"byID":{"10":{"byID":{"-1":{}}},"9":{}},"pair":[[1],null,3],"tags":{"a":true,"a":false}}`},
+	{same[special], `{"at":"2026-01-02T03:04:05.678Z","until":"0001-01-01T00:00:00+05:30","s":"hi","Ptr":[1],"IP":"::1","any":{"a":[1]},"N":1.50,"Raw":[1, 2]}`},
+	{same[[]special], `[{"at":null,"s":null,"Ptr":null,"IP":null,"Raw":null}]`},
+	{same[map[string]special], `{"b":{"s":"x"},"a<":{}}`},
+	{same[map[string]map[string]string], `{"a":{"k":"v","":""},"b":null}`},
+	{same[map[uint]*int], `{"1":1,"2":null}`},
+	{same[map[string]int64], `{"z":1,"y":2}`},
+	{same[[][]float64], `[[0.000001,1e21,123456789012345678901234567890,5e-324],[]]`},
+	{same[struct{ P **string }], "{\"P\":\"\xff\"}"},
+	{same[[3]byte], `[1,2]`},
+}
+
+func TestTheHostConvertsOrdinaryInput(t *testing.T) {
+	for _, c := range ordinary {
+		forget, converted, declined = true, 0, 0
+		if c.check(t, []byte(c.text)); converted < 4 || declined > 0 {
+			t.Errorf("%s: the host converted %d values and declined %d", c.text, converted, declined)
+		}
+	}
+}
+
+func FuzzResultsEqualEncodingJSON(f *testing.F) {
+	for _, c := range ordinary {
+		f.Add([]byte(c.text))
+	}
+	for text := range strings.FieldsSeq(`null nul {} [] {"i":1.0} {"i":1e2} {"i":01} {"i":-} {"u":-0} {"i8":128} {"i":9223372036854775808}
+		{"u":18446744073709551616} {"f32":1e39} {"f":1.} {"qi":"null"} {"qi":"01"} {"qi":1} {"qi":"1} {"raw":[1]} {"raw":"A"} {"s":"\x"} {"s":"\u12g4"}
+		{"s":13} {"s":"a",} [1,] {"x":[1,]} {"x"} {}x {"next":{"s":"a"},"NEXT":{}} {"byID":{"128":{}}} {"at":"2026-13-01T00:00:00Z"} {"at":""}`) {
+		f.Add([]byte(text))
+	}
+	f.Add([]byte(strings.Repeat(`{"next":`, 120) + "{}" + strings.Repeat("}", 120)))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		for _, c := range ordinary {
+			c.check(t, text)
+		}
+		same[struct{ At struct{ time.Time } }](t, text)
+		same[struct{ *left }](t, text)
+		sameEncoding(t, map[string]string{string(text): string(text)})
+	})
+}
+
+func TestValuesThatNoInputProducesEncodeAlike(t *testing.T) {
+	loop, mapLoop := &tree{}, tree{ByID: map[int8]tree{}}
+	loop.Next, mapLoop.ByID[0] = loop, mapLoop
+	for _, v := range []any{
+		nil, (*tree)(nil), math.NaN(), float32(math.Inf(1)), loop, mapLoop, make(chan int), struct{}{}, []struct{}{{}},
+		time.Now(), time.Now().UTC(), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), special{At: time.Time{}.Local()},
+		special{Any: shout{"a"}}, &special{Any: (*int)(nil)}, strings.Repeat("<", 5000), make([]byte, 5000),
+	} {
+		sameEncoding(t, v)
+	}
+}

@@ -1,0 +1,91 @@
+package hostjson
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// randomShape returns a type, and JSON that mostly fits it.
+func randomShape(r *rand.Rand, depth int) (t reflect.Type, text string) {
+	defer func() {
+		if r.IntN(10) == 0 {
+			text = "null"
+		}
+	}()
+	if depth == 0 {
+		v := pick[any](r, "", "a", 0, int16(-3), uint8(7), 0.0, float32(0.1), true, false, []byte{}, time.Time{}, time.Unix(5, 6).UTC(), shout{"a"}, left{Left: 1}, json.Number("1"))
+		b, _ := json.Marshal(v)
+		return reflect.TypeOf(v), string(b)
+	}
+	t, text = randomShape(r, r.IntN(depth))
+	list := pick(r, "[]", "["+text+"]", "["+text+","+text+"]")
+	switch r.IntN(8) {
+	case 0:
+		return reflect.PointerTo(t), text
+	case 1:
+		return reflect.SliceOf(t), list
+	case 2:
+		return reflect.ArrayOf(r.IntN(3), t), list
+	case 3:
+		return reflect.MapOf(reflect.TypeOf(pick[any](r, "", 0)), t), pick(r, "{}", `{"2":`+text+`,"10":`+text+"}")
+	}
+	var fields []reflect.StructField
+	var members []string
+	for i := range r.IntN(5) {
+		t, text = randomShape(r, r.IntN(depth))
+		name, tag := string(rune('A'+i)), pick(r, "", "", "", "", "a", "B", "-", "x y", "x'")
+		option := pick(r, "", "", "", ",omitempty", ",omitempty", ",omitzero", ",omitempty,omitzero", ",string")
+		embed := t.Kind() == reflect.Struct && t.Name() == "" && r.IntN(2) == 0
+		fields = append(fields, reflect.StructField{Name: name, Type: t, Anonymous: embed, Tag: reflect.StructTag(`json:"` + tag + option + `"`)})
+		switch {
+		case option == ",string":
+			members = append(members, fmt.Sprintf("%q:%q", name, text))
+		case embed && len(text) > 4:
+			members = append(members, text[1:len(text)-1])
+		default:
+			members = append(members, fmt.Sprintf("%q:%s", pick(r, name, strings.ToLower(name), tag), text))
+		}
+	}
+	return reflect.StructOf(fields), "{" + strings.Join(members, ",") + "}"
+}
+
+func TestRandomTypesConvertAsWithEncodingJSON(t *testing.T) {
+	const seeds = 5000
+	decoded := 0
+	for seed := range uint64(seeds) {
+		forget = true
+		typ, document := randomShape(rand.New(rand.NewPCG(seed, 1)), 5)
+		text, got, want := []byte(document), reflect.New(typ), reflect.New(typ)
+		err := json.Unmarshal(text, want.Interface())
+		sameEncoding(t, want.Interface())
+		sameEncoding(t, want.Elem().Interface())
+		c := codecOf(typ).codec
+		if c == nil {
+			continue
+		}
+		result := hostDecode(c.layout, &text[0], int32(len(text)), got.UnsafePointer())
+		if result == abi.ValueShort {
+			c.refill()
+			got.Elem().SetZero()
+			result = hostDecode(c.layout, &text[0], int32(len(text)), got.UnsafePointer())
+		}
+		if result == abi.ValueDeclined || result > 0 && !c.completeValue() {
+			continue
+		}
+		if decoded++; err != nil || !reflect.DeepEqual(got.Interface(), want.Interface()) {
+			t.Fatalf("seed %d: %s as %v:\n got %#v\nwant %#v, %v", seed, text, typ, got.Elem(), want.Elem(), err)
+		}
+	}
+	if decoded < seeds/2 {
+		t.Errorf("the host decoded only %d of %d values", decoded, seeds)
+	}
+}

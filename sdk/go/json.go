@@ -1,0 +1,64 @@
+package weir
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
+)
+
+// hostCodec prepares the conversion of T, and records in the module's description what it needs.
+func hostCodec[T any]() *hostjson.Codec {
+	codec, fallbacks := hostjson.For[T]()
+	registered.hostValues = hostjson.Available()
+	for _, fallback := range fallbacks {
+		if note := "slow JSON: " + fallback + ", so encoding/json converts it inside the sandbox"; !slices.Contains(registered.notes, note) {
+			registered.notes = append(registered.notes, note)
+		}
+	}
+	return codec
+}
+
+// jsonCodec stores a state as JSON text.
+type jsonCodec[T any] struct{ host *hostjson.Codec }
+
+// A preparer is a codec with set-up that would keep its constructor from being inlined.
+type preparer interface{ prepare() any }
+
+func (jsonCodec[T]) prepare() any { return &jsonCodec[T]{hostCodec[T]()} }
+
+func (jsonCodec[T]) Name() string { return "json" }
+
+func (j jsonCodec[T]) Append(b []byte, v T) ([]byte, error) {
+	return hostjson.AppendTyped(j.host, b, &v)
+}
+
+func (j jsonCodec[T]) Parse(b []byte) (v T, err error) {
+	err = hostjson.Unmarshal(j.host, b, &v)
+	return v, err
+}
+
+// jsonHandler is a handler whose argument is decoded from JSON.
+type jsonHandler[T any] func(*Call, T) error
+
+func (fn jsonHandler[T]) adapt() func(*Call, []byte) error {
+	host := hostCodec[T]()
+	return func(c *Call, value []byte) error {
+		var v T
+		if err := hostjson.Unmarshal(host, value, &v); err != nil && !c.Tombstone() {
+			return &valueError{err.Error()}
+		}
+		return fn(c, v)
+	}
+}
+
+// json encodes v, or fails the invocation. The text is valid until the next call.
+func (c *Call) json(v any) ([]byte, bool) {
+	text, err := hostjson.Append(c.text, v)
+	if err != nil {
+		c.fail(err)
+	}
+	if cap(text) > cap(c.text) && cap(text) <= maxKeptBuffer {
+		c.text = text[:0]
+	}
+	return text, err == nil
+}
