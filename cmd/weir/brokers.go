@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -20,34 +22,50 @@ const (
 	reachAgain = 200 * time.Millisecond
 )
 
+// topicNeed is the consequence of a missing topic, from least to most severe.
+type topicNeed int
+
+const (
+	topicCreated  topicNeed = iota
+	topicOptional           // the default topic of an egress that may write to any topic
+	topicRequired
+)
+
 // check looks for the topics of a job.
 func (a *adapters) check(ctx context.Context, job *functions.Job) ([]string, error) {
 	var clusters []functions.Cluster
-	need := map[string]map[string]bool{} // address -> topics; true: it must exist
-	add := func(c functions.Cluster, topic string, create int) error {
+	need := map[string]map[string]topicNeed{} // by address and topic
+	add := func(c functions.Cluster, topic string, create int, level topicNeed) error {
 		c, _, err := a.cluster(c)
 		if err != nil {
 			return err
 		}
 		if need[c.Address] == nil {
-			need[c.Address] = map[string]bool{}
+			need[c.Address] = map[string]topicNeed{}
 			clusters = append(clusters, c)
 		}
+		if create > 0 {
+			level = topicCreated
+		}
 		if topic != "" {
-			need[c.Address][topic] = need[c.Address][topic] || create == 0
+			need[c.Address][topic] = max(need[c.Address][topic], level)
 		}
 		return nil
 	}
 	for i := range job.Ingresses {
 		for _, t := range job.Ingresses[i].Topics {
-			if err := add(job.Ingresses[i].Cluster, t.Topic, t.Create); err != nil {
+			if err := add(job.Ingresses[i].Cluster, t.Topic, t.Create, topicRequired); err != nil {
 				return nil, err
 			}
 		}
 	}
 	for i := range job.Egresses {
+		level := topicRequired
+		if job.Egresses[i].AnyTopic {
+			level = topicOptional
+		}
 		for _, t := range job.Egresses[i].Topics {
-			if err := add(job.Egresses[i].Cluster, t, job.Egresses[i].Create); err != nil {
+			if err := add(job.Egresses[i].Cluster, t, job.Egresses[i].Create, level); err != nil {
 				return nil, err
 			}
 		}
@@ -69,7 +87,7 @@ func (a *adapters) check(ctx context.Context, job *functions.Job) ([]string, err
 	return checked, nil
 }
 
-func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics map[string]bool) (string, error) {
+func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics map[string]topicNeed) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
 	if err := a.checkSecrets(c); err != nil {
@@ -83,7 +101,8 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 	if err := a.unfit(c.Address, client.Reach(ctx)); err != nil {
 		return "", err
 	}
-	for topic, must := range topics {
+	result := "topics exist on " + c.Address
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		there, near, err := client.Exists(ctx, topic)
 		if err := a.unfit(c.Address, err); err != nil {
 			return "", err
@@ -91,11 +110,13 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 		switch {
 		case err != nil:
 			return fmt.Sprintf("broker %s is unavailable: a new job waits for it, and a running job keeps its current version", c.Address), nil
-		case !there && must:
+		case !there && topics[topic] == topicOptional:
+			result += fmt.Sprintf(" (default egress topic %q is missing, so records sent to it will fail)", topic)
+		case !there && topics[topic] == topicRequired:
 			return "", missingTopic(c.Address, topic, near)
 		}
 	}
-	return "topics exist on " + c.Address, nil
+	return result, nil
 }
 
 // clusterID returns the ID of the Kafka cluster that a job names.

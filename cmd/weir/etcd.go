@@ -86,7 +86,7 @@ func openEtcdElector(w *wiring, process string) (election.Elector, error) {
 		return nil, err
 	}
 	return etcd.NewElector(etcd.Config{
-		Endpoints: c.etcdMembers(), Name: c.electionName(), Process: process, TLS: c.etcd.tls(), Username: c.etcd.username, Password: c.etcd.password,
+		Endpoints: c.etcdMembers(), Name: c.electionKey(), Process: process, TLS: c.etcd.tls(), Username: c.etcd.username, Password: c.etcd.password,
 		Secrets: w.Secrets, Log: w.Log,
 	})
 }

@@ -12,9 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
 // onBroker runs a command against an embedded broker, and returns its answer without what differs from run to run.
@@ -127,5 +130,27 @@ func TestWithoutAKafkaFlagTheServerNamesTheBroker(t *testing.T) {
 	}
 	if want := "error: the server has no default Kafka cluster\n  pass --kafka host:port\n"; stderr.String() != want {
 		t.Errorf("stderr %q", &stderr)
+	}
+}
+
+func TestAServerAppliesItsKafkaPrefixAndAllowsAMissingDefaultTopic(t *testing.T) {
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Close)
+	dir := t.TempDir()
+	write(t, dir, "control.wasm", string(small(t, "control")))
+	write(t, dir, "module.yaml", spreadDocument+"---\nkind: io.statefun.kafka.v1/egress\nspec: {id: demo/orders, address: embedded}\n")
+	t.Setenv("WEIR_KAFKA", broker.ListenAddrs()[0])
+	t.Setenv("WEIR_KAFKA_PREFIX", "team.")
+	to, end := serving(t, dir)
+	defer end()
+	if out, code := outcome(t, dir, "deploy", to); code != usererr.ExitOK || !strings.Contains(out, `default egress topic "orders" is missing`) {
+		t.Fatalf("exit %d: %s", code, out)
+	}
+	inState(t, dir, "spread", to, jobmanager.Running)
+	if out, _ := outcome(t, dir, "topics"); !strings.Contains(out, "\nteam.weir-markers") || strings.Count(out, "\nteam.") != strings.Count(out, "\n")-1 {
+		t.Errorf("want only prefixed topics:\n%s", out)
 	}
 }

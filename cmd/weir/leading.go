@@ -84,7 +84,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 		return nil, err
 	}
 	return kafkaio.NewElector(kafkaio.ElectorConfig{
-		Cluster: w.Broker, Name: c.electionName(), Process: process, ID: id, Secrets: w.Secrets, Log: w.Log,
+		Cluster: w.Broker, Name: w.Config.electionName(), Process: process, ID: id, Secrets: w.Secrets, Log: w.Log,
 	}), nil
 }
 
@@ -161,7 +161,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
-		Superseded: reign.superseded, Resources: l.Config.member.resourceEndpoint(),
+		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.member.resourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.tracing,
 	})
 	api, err := l.serve(jobs)

@@ -254,7 +254,10 @@ func (m *membership) haKnown() bool {
 }
 
 // electionName is what the processes have in common of which one is chosen.
-func (m *membership) electionName() string { return "weir-" + m.id + "-" + roleJobManager }
+func (c *Config) electionName() string { return c.KafkaPrefix + c.member.electionKey() }
+
+// electionKey names the election in etcd, where the Kafka prefix does not apply.
+func (m *membership) electionKey() string { return "weir-" + m.id + "-" + roleJobManager }
 
 // addTo adds the settings to those that are printed.
 func (m *membership) addTo(values map[string]any) {

@@ -195,3 +195,12 @@ func openTopic(ctx context.Context, w *wiring, topic string) (checkpoint.Storage
 	}
 	return storage, journal.Close, nil
 }
+
+// ownTopics returns the server's topics, which patterns and unrestricted egresses must not use.
+func (c *Config) ownTopics() []string {
+	own := []string{c.electionName()}
+	if topic, ok := c.checkpoints.topic(); ok {
+		own = append(own, topic)
+	}
+	return own
+}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/router/kafkaio"
 )
 
 const (
@@ -28,6 +29,7 @@ func processMetrics() []telemetry.Metric {
 		{Name: "go.goroutine.count", Kind: telemetry.Gauge, Unit: "{goroutine}", Help: "Goroutines.", Known: semanticGo},
 		{Name: "go.memory.used", Kind: telemetry.Gauge, Unit: "By", Help: "Memory held by the Go runtime, excluding state and WASM instances.", Known: semanticGo},
 		{Name: "go.memory.allocated", Kind: telemetry.Counter, Unit: "By", Help: "Bytes allocated on the Go heap.", Known: semanticGo},
+		{Name: "weir.kafka.throttle.time", Kind: telemetry.Counter, Unit: "s", Help: "Time for which Kafka quotas throttled this process, summed over connections."},
 	}
 }
 
@@ -37,7 +39,9 @@ func observeProcess(meter metric.Meter) {
 	resident, files, goroutines, held := set.Gauge("process.memory.usage"), set.Gauge("process.unix.file_descriptor.count"),
 		set.Gauge("go.goroutine.count"), set.Gauge("go.memory.used")
 	cpu, allocated := set.Sum("process.cpu.time"), set.Count("go.memory.allocated")
+	throttled := set.Sum("weir.kafka.throttle.time")
 	set.Observe(func(o metric.Observer) {
+		o.ObserveFloat64(throttled, kafkaio.ThrottleTime().Seconds())
 		samples := []metrics.Sample{
 			{Name: "/sched/goroutines:goroutines"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 			{Name: "/gc/heap/allocs:bytes"},

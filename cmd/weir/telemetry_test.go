@@ -210,7 +210,8 @@ func TestAServerIsScraped(t *testing.T) {
 		`weir_job_numRestarts_total{job_name="job"} 0`,
 		`weir_checkpoint_numberOfFailedCheckpoints_total{job_name="job"} 0`,
 		`http_server_request_duration_seconds_count{http_request_method="POST",http_response_status_code="200",http_route="/in/{namespace}/{name}/{key}"} 1`,
-		"# HELP weir_task_busyTimeMsPerSecond Milliseconds per second", "# TYPE weir_task_busyTimeMsPerSecond gauge", "go_goroutine_count ", "process_cpu_time_seconds_total{",
+		"# HELP weir_task_busyTimeMsPerSecond Milliseconds per second", "# TYPE weir_task_busyTimeMsPerSecond gauge", "go_goroutine_count ",
+		"weir_kafka_throttle_time_seconds_total ", "process_cpu_time_seconds_total{",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is not in\n%s", want, text)

@@ -77,7 +77,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Forget: a.forget, Dispatch: tasks.Dispatch, Letters: a.letters, Log: w.Log,
-		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
 	})
 	return &node{
 		Run: func(ctx context.Context) error {
@@ -213,12 +213,8 @@ func (a *adapters) ingress(r *taskmanager.IngressRequest) (router.Ingress, error
 	if spec.Cluster, _, err = a.cluster(spec.Cluster); err != nil {
 		return nil, err
 	}
-	own := []string{a.Config.member.electionName()}
-	if topic, ok := a.Config.checkpoints.topic(); ok {
-		own = append(own, topic)
-	}
 	return kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: own, Secrets: a.secrets(spec.Cluster), Log: r.Log,
+		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: a.Config.ownTopics(), Secrets: a.secrets(spec.Cluster), Log: r.Log,
 		Library: a.Config.KafkaRecords == libraryRecords,
 	})
 }
@@ -231,6 +227,7 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	config := kafkaio.EgressConfig{
 		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
 		Library: a.Config.KafkaRecords == libraryRecords, Shared: r.Tasks > 1,
+		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.ownTopics(),
 	}
 	for topic, create := range r.Topics {
 		config.Topics = append(config.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
