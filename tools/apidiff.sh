@@ -20,10 +20,14 @@ if [ ! -s "$baseline" ]; then
 	mv "$dir/api" "$baseline"
 fi
 
-if ! "$apidiff" -m -incompatible "$baseline" "$module" >"$dir/changes" 2>"$dir/log"; then
+if ! "$apidiff" -m -incompatible "$baseline" "$module" >"$dir/all" 2>"$dir/log"; then
 	cat "$dir/log" >&2
 	exit 1
 fi
+# A type that moved to an internal package and stayed as an alias is source compatible, but apidiff
+# reports it. Drop the changes whose two sides differ only in such a package's name.
+sed -E "s#$module/([a-z]+/)*internal/[a-z/]+\.##g" "$dir/all" |
+	sed '/: changed from \(.*\) to \1$/d' >"$dir/changes"
 if [ -s "$dir/changes" ]; then
 	echo "apidiff: incompatible changes since $release:" >&2
 	cat "$dir/changes" >&2
