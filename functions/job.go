@@ -177,29 +177,6 @@ type Egress struct {
 	AnyTopic bool `json:"anyTopic,omitempty"`
 }
 
-// Cluster is one Kafka cluster and how to reach it. Two with equal fields share connections and lanes.
-type Cluster struct {
-	Address string `json:"address"` // host:port, comma separated; "embedded" is the broker of weir dev
-	TLS     *TLS   `json:"tls,omitempty"`
-	SASL    *SASL  `json:"sasl,omitempty"`
-}
-
-// TLS holds file names, never contents.
-type TLS struct {
-	CA         string `json:"ca,omitempty"`
-	Cert       string `json:"cert,omitempty"`
-	Key        string `json:"key,omitempty"`
-	ServerName string `json:"serverName,omitempty"`
-}
-
-// SASL holds credentials as references: Username and Password may be ${env:NAME} or ${file:PATH}, and are resolved only
-// when a connection is made, so that they are never stored and never printed.
-type SASL struct {
-	Mechanism string `json:"mechanism"` // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512
-	Username  string `json:"username"`
-	Password  string `json:"password"`
-}
-
 // Description is what a module says of itself (the JSON document that weir_describe returns).
 type Description struct {
 	ABI       int            `json:"abi"`

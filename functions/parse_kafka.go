@@ -93,8 +93,8 @@ func (p *parsing) ingressTopic(o *object) IngressTopic {
 
 // partitions reads create: a number of partitions, true for the default, or false.
 func partitions(v value) int {
-	if yes, ok := v.node.(*ast.BoolNode); ok {
-		if yes.Value {
+	if yes, ok := v.boolean(); ok {
+		if yes {
 			return createdPartitions
 		}
 		return 0
@@ -236,72 +236,6 @@ func (e *Egress) fillTopics() {
 		}
 	}
 	e.Topics = append([]string{e.Topic}, e.Topics...)
-}
-
-// cluster reads how to reach Kafka: our own fields, then Kafka's client properties for what they do not say.
-func (p *parsing) cluster(o *object) (Cluster, clientProperties) {
-	properties := p.clientProperties(o.field("properties"))
-	address := o.field("address")
-	c := Cluster{Address: address.text(properties.servers), TLS: p.tls(o.field("tls")), SASL: p.sasl(o.field("sasl"))}
-	if c.Address == "" {
-		address.problem("name the brokers as host:port, comma separated, or the one of weir dev as embedded", "address is missing")
-	}
-	if c.TLS == nil {
-		c.TLS = properties.tls
-	}
-	if c.SASL == nil {
-		c.SASL = properties.sasl
-	}
-	return c, properties
-}
-
-func (p *parsing) tls(v value) *TLS {
-	if yes, ok := v.node.(*ast.BoolNode); ok {
-		if yes.Value {
-			return &TLS{}
-		}
-		return nil
-	}
-	if !v.present() {
-		return nil
-	}
-	o := v.object()
-	t := &TLS{
-		CA:         o.field("ca").text(""),
-		Cert:       o.field("cert").text(""),
-		Key:        o.field("key").text(""),
-		ServerName: o.field("serverName").text(""),
-	}
-	o.done()
-	return t
-}
-
-func (p *parsing) sasl(v value) *SASL {
-	if !v.present() {
-		return nil
-	}
-	o := v.object()
-	s := &SASL{Mechanism: o.required("mechanism", "say one of "+strings.Join(saslMechanisms, ", "))}
-	s.Username = p.credential(o.field("username"))
-	password := o.field("password")
-	s.Password = p.credential(password)
-	if literal(s.Password) {
-		p.warnLiteral(password)
-	}
-	o.done()
-	return s
-}
-
-func (p *parsing) credential(v value) string {
-	text := v.secret()
-	if text == "" {
-		v.problem("write ${env:"+SecretPrefix+"NAME} or ${file:PATH}, so that it stands nowhere in clear", "%s is missing", v.name)
-	}
-	return text
-}
-
-func (p *parsing) warnLiteral(v value) {
-	p.warn(v, "the password stands here in clear; write ${env:"+SecretPrefix+"NAME} or ${file:PATH} instead")
 }
 
 func (p *parsing) warn(v value, format string, args ...any) {

@@ -110,6 +110,12 @@ func (v value) secret() string {
 	return text
 }
 
+// boolean returns the value if it is true or false.
+func (v value) boolean() (yes, ok bool) {
+	n, ok := v.node.(*ast.BoolNode)
+	return ok && n.Value, ok
+}
+
 func (v value) integer(fallback int) int {
 	return convert(v, fallback, func(text string) (int, error) {
 		n, err := strconv.Atoi(text)

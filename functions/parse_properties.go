@@ -1,13 +1,13 @@
 package functions
 
 import (
-	"regexp"
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
-
-var saslMechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}
 
 // clientProperties is what Kafka's own client properties say, as far as Weir has a word for it.
 type clientProperties struct {
@@ -16,8 +16,11 @@ type clientProperties struct {
 	reset       string
 	compression string
 	txnTimeout  time.Duration
-	tls         *TLS
-	sasl        *SASL
+	protocol    string
+	tls         TLS
+	sasl        SASL
+	jaas        value
+	at          place // of the properties field
 }
 
 // withoutEffect are client properties that tune Kafka's Java client. They are taken with a warning, so that a module.yaml
@@ -33,14 +36,11 @@ var withoutEffect = setOf(
 	"request.timeout.ms", "retries", "retry.backoff.max.ms", "retry.backoff.ms", "send.buffer.bytes",
 	"session.timeout.ms", "socket.connection.setup.timeout.max.ms", "socket.connection.setup.timeout.ms",
 	"ssl.enabled.protocols", "ssl.protocol", "value.deserializer", "value.serializer",
+	"sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.refresh.buffer.seconds",
+	"sasl.login.refresh.min.period.seconds", "sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
+	"sasl.login.retry.backoff.max.ms", "sasl.login.retry.backoff.ms", "sasl.oauthbearer.header.urlencode",
+	"sasl.oauthbearer.scope.claim.name", "sasl.oauthbearer.sub.claim.name",
 )
-
-// understood are the client properties that become part of the Job.
-var understood = []string{
-	"auto.offset.reset", "bootstrap.servers", "compression.type", "group.id", "isolation.level", "sasl.jaas.config",
-	"sasl.mechanism", "security.protocol", "ssl.endpoint.identification.algorithm", "ssl.keystore.location",
-	"ssl.keystore.type", "ssl.truststore.location", "ssl.truststore.type", "transaction.timeout.ms",
-}
 
 func setOf(names ...string) map[string]bool {
 	set := make(map[string]bool, len(names))
@@ -50,66 +50,79 @@ func setOf(names ...string) map[string]bool {
 	return set
 }
 
-// clientProperties reads properties: a list of one-pair mappings as StateFun writes it, or one mapping.
-func (p *parsing) clientProperties(v value) clientProperties {
-	var c clientProperties
-	var tls TLS
-	var sasl SASL
-	var wantTLS, wantSASL bool
+// clientProperties reads a list of one-pair mappings, as StateFun writes it, or one mapping.
+func (p *parsing) clientProperties(v value) *clientProperties {
+	c := &clientProperties{at: v.at}
+	readers := c.readers(p)
 	for _, property := range p.pairs(v) {
-		v := property.value
-		if !v.present() {
-			continue
-		}
-		switch property.name {
-		case "bootstrap.servers":
-			c.servers = v.text("")
-		case "group.id":
-			c.group = v.text("")
-		case "auto.offset.reset":
-			c.reset = v.text("")
-		case "compression.type":
-			c.compression = v.text("")
-		case "transaction.timeout.ms":
-			c.txnTimeout = convert(v, 0, parseMillis)
-		case "isolation.level":
-			expect(v, "Weir reads committed records only", "read_committed")
-		case "security.protocol":
-			protocol := expect(v, "", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
-			wantTLS = strings.HasSuffix(protocol, "SSL")
-			wantSASL = strings.HasPrefix(protocol, "SASL")
-		case "sasl.mechanism":
-			sasl.Mechanism = expect(v, "", saslMechanisms...)
-		case "sasl.jaas.config":
-			p.jaas(v, &sasl)
-		case "ssl.truststore.location":
-			tls.CA = v.text("")
-		case "ssl.keystore.location":
-			tls.Cert = v.text("")
-			tls.Key = tls.Cert
-		case "ssl.truststore.type", "ssl.keystore.type":
-			expect(v, "convert the store to PEM, and name its file with the location property", "PEM")
-		case "ssl.endpoint.identification.algorithm":
-			expect(v, "Weir always checks the broker's name; set tls.serverName when it differs", "https")
+		switch read, v := readers[property.name], property.value; {
+		case read != nil:
+			read(v)
+		case withoutEffect[property.name]:
+			p.warn(v, "property %s has no effect here", property.name)
 		default:
-			p.otherProperty(property)
+			v.problem(didYouMean(property.name, slices.Sorted(maps.Keys(readers))), "property %s is not supported", property.name)
 		}
 	}
-	if wantTLS {
-		c.tls = &tls
+	c.tls.Key = c.tls.Cert
+	p.jaas(c.jaas, &c.sasl)
+	if c.tls != (TLS{}) && !strings.HasSuffix(c.protocol, "SSL") {
+		p.warn(v, "ssl.* properties are ignored unless security.protocol is SSL or SASL_SSL")
 	}
-	if wantSASL {
-		c.sasl = &sasl
+	if (c.sasl != SASL{} || c.jaas.present()) && !strings.HasPrefix(c.protocol, "SASL") {
+		p.warn(v, "sasl.* properties are ignored unless security.protocol is SASL_SSL or SASL_PLAINTEXT")
 	}
 	return c
 }
 
-func (p *parsing) otherProperty(property pair) {
-	if withoutEffect[property.name] {
-		p.warn(property.value, "property %s has no effect here", property.name)
-		return
+// readers returns a function for each supported property that stores its value in c.
+func (c *clientProperties) readers(p *parsing) map[string]func(value) {
+	text := func(field *string) func(value) { return func(v value) { *field = v.text("") } }
+	secret := func(field *string) func(value) { return func(v value) { *field = v.secret() } }
+	storeType := func(v value) { expect(v, "", "PEM", "JKS", "PKCS12") }
+	return map[string]func(value){
+		"bootstrap.servers":      text(&c.servers),
+		"group.id":               text(&c.group),
+		"auto.offset.reset":      text(&c.reset),
+		"compression.type":       text(&c.compression),
+		"transaction.timeout.ms": func(v value) { c.txnTimeout = convert(v, 0, parseMillis) },
+		"isolation.level":        func(v value) { expect(v, "Weir reads committed records only", "read_committed") },
+		"security.protocol":      func(v value) { c.protocol = expect(v, "", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL") },
+
+		"sasl.mechanism":   func(v value) { c.sasl.Mechanism = expect(v, "", saslMechanisms...) },
+		"sasl.jaas.config": func(v value) { c.jaas = v },
+
+		"sasl.login.callback.handler.class":                 standardClass,
+		"sasl.client.callback.handler.class":                standardClass,
+		"sasl.oauthbearer.jwt.retriever.class":              standardClass,
+		"sasl.oauthbearer.token.endpoint.url":               text(&c.sasl.TokenEndpoint),
+		"sasl.oauthbearer.client.credentials.client.id":     secret(&c.sasl.ClientID),
+		"sasl.oauthbearer.client.credentials.client.secret": secret(&c.sasl.ClientSecret),
+		"sasl.oauthbearer.scope":                            secret(&c.sasl.Scope),
+
+		"ssl.truststore.location": text(&c.tls.CA),
+		"ssl.truststore.password": func(v value) { c.tls.TruststorePassword = p.password(v) },
+		"ssl.truststore.type":     storeType,
+		"ssl.keystore.location":   text(&c.tls.Cert),
+		"ssl.keystore.password":   secret(&c.tls.KeystorePassword),
+		"ssl.keystore.type":       storeType,
+		"ssl.key.password":        secret(&c.tls.KeyPassword),
+		"ssl.endpoint.identification.algorithm": func(v value) {
+			expect(v, "Weir always verifies the broker's host name; set tls.serverName if it differs", "https")
+		},
 	}
-	property.value.problem(didYouMean(property.name, understood), "property %s is not understood", property.name)
+}
+
+// standardClass accepts the Java classes whose work Weir does itself.
+func standardClass(v value) {
+	standard := []string{
+		"OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler", "IAMClientCallbackHandler",
+		"DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever",
+	}
+	if class, ok := v.scalar(); ok && !slices.Contains(standard, simpleClassName(class)) {
+		v.problem("use client credentials, a token file or AWS_MSK_IAM; see docs/kafka.md#authentication",
+			"Weir cannot run the Java class %q", class)
+	}
 }
 
 // expect reads text that must be one of allowed, without regard to case, and returns the allowed spelling.
@@ -124,7 +137,7 @@ func expect(v value, fix string, allowed ...string) string {
 		}
 	}
 	if fix == "" {
-		fix = "say " + strings.Join(allowed, ", ")
+		fix = "use one of " + strings.Join(allowed, ", ")
 	}
 	v.problem(fix, "%q is not supported", text)
 	return ""
@@ -132,37 +145,8 @@ func expect(v value, fix string, allowed ...string) string {
 
 func parseMillis(text string) (time.Duration, error) {
 	n, err := strconv.ParseUint(text, 10, 31) // Kafka's own type is a 32-bit integer
-	return time.Duration(n) * time.Millisecond, err
-}
-
-// jaasConfig is one login module of a JAAS configuration, jaasOption one of its quoted options.
-var (
-	jaasConfig = regexp.MustCompile(`^\s*org\.apache\.kafka\.common\.security\.(?:plain\.Plain|scram\.Scram)LoginModule\s+required\s+([^;]*);?\s*$`)
-	jaasOption = regexp.MustCompile(`(\w+)\s*=\s*"((?:[^"\\]|\\.)*)"`)
-)
-
-// jaas takes user name and password from sasl.jaas.config, references kept. Its text is never part of an error.
-func (p *parsing) jaas(v value, sasl *SASL) {
-	text := v.secret()
-	if text == "" {
-		return
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a number of milliseconds", text)
 	}
-	module := jaasConfig.FindStringSubmatch(text)
-	if module == nil {
-		v.problem(`write org.apache.kafka.common.security.scram.ScramLoginModule required username="…" password="…";`,
-			"sasl.jaas.config is not one PlainLoginModule or ScramLoginModule")
-		return
-	}
-	unescape := strings.NewReplacer(`\"`, `"`, `\\`, `\`)
-	for _, option := range jaasOption.FindAllStringSubmatch(module[1], -1) {
-		switch option[1] {
-		case "username":
-			sasl.Username = unescape.Replace(option[2])
-		case "password":
-			sasl.Password = unescape.Replace(option[2])
-		}
-	}
-	if literal(sasl.Password) {
-		p.warnLiteral(v)
-	}
+	return time.Duration(n) * time.Millisecond, nil
 }

@@ -3,10 +3,8 @@ package functions
 import (
 	"fmt"
 	"math/bits"
-	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -284,34 +282,6 @@ func checkEgress(f *findings, path string, out *Egress) {
 	if out.TxnTimeout < time.Second || out.TxnTimeout > maxTxnTimeout {
 		f.add(path+".transactionTimeout", "Kafka's own limit is transaction.max.timeout.ms of the broker",
 			"transactionTimeout %v is not between 1s and %v", out.TxnTimeout, maxTxnTimeout)
-	}
-}
-
-// EmbeddedCluster is the address of the broker inside weir dev.
-const EmbeddedCluster = "embedded"
-
-func checkCluster(f *findings, path string, c *Cluster) {
-	if len(c.Address) > maxAddress {
-		f.add(path+".address", "", "address has %d bytes; at most %d fit", len(c.Address), maxAddress)
-		return
-	}
-	if c.Address != EmbeddedCluster {
-		for seed := range strings.SplitSeq(c.Address, ",") {
-			host, port, err := net.SplitHostPort(strings.TrimSpace(seed))
-			n, portErr := strconv.ParseUint(port, 10, 16)
-			if err != nil || portErr != nil || host == "" || n == 0 {
-				f.add(path+".address", "write host:port, comma separated, or embedded", "address %q is not host:port", seed)
-			}
-		}
-	}
-	if c.TLS != nil && (c.TLS.Cert == "") != (c.TLS.Key == "") {
-		f.add(path+".tls", "set both, or neither", "tls has one of cert and key")
-	}
-	if c.SASL != nil {
-		oneOf(f, path+".sasl.mechanism", c.SASL.Mechanism, saslMechanisms...)
-		if c.SASL.Username == "" || c.SASL.Password == "" {
-			f.add(path+".sasl", "set both as ${env:"+SecretPrefix+"NAME} or ${file:PATH}", "sasl needs a user name and a password")
-		}
 	}
 }
 

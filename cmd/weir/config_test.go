@@ -57,7 +57,7 @@ func TestAMembershipThatCannotWorkIsRefused(t *testing.T) {
 	}{
 		"no checkpoints":        {[]string{"jobmanager", token}, "configuration: checkpoint-storage is missing"},
 		"no secret":             {[]string{"jobmanager", "--checkpoint-storage=c"}, "configuration: join-token is missing"},
-		"a secret in clear":     {[]string{"jobmanager", "--checkpoint-storage=c", "--join-token=hunter2"}, "join-token stands in clear"},
+		"a secret in clear":     {[]string{"jobmanager", "--checkpoint-storage=c", "--join-token=hunter2"}, "join-token must be a reference"},
 		"half a certificate":    {[]string{"jobmanager", "--checkpoint-storage=c", "--cluster-ca=ca.pem", "--cluster-cert=c.pem"}, "one of cluster-ca, cluster-cert and cluster-key is missing"},
 		"no id":                 {[]string{"jobmanager", "--checkpoint-storage=c", token, "--cluster="}, "configuration: cluster is empty"},
 		"no port":               {[]string{"jobmanager", "--checkpoint-storage=c", token, "--rpc=localhost"}, `rpc is "localhost"; want host:port`},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,17 +12,13 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// access is how the brokers of --kafka are reached, as it was written: references are kept. Names are those of Kafka's
-// client properties with '-' for '.', after "kafka-".
+// access holds the TLS and SASL settings for --kafka, with references unresolved. Their names
+// follow Kafka's client properties, with "kafka-" in front and '-' for '.'.
 type access struct {
-	protocol   string // in effect: of protocols, also when nothing names one
-	mechanism  string
-	username   string
-	password   string
-	ca         string
-	cert       string
-	key        string
-	serverName string
+	protocol             string // never empty: accessOf fills in the default
+	tls                  functions.TLS
+	sasl                 functions.SASL
+	truststore, keystore string
 }
 
 // The settings of access.
@@ -33,6 +30,8 @@ const (
 	keyCA         = "kafka-ssl-ca-location"
 	keyCert       = "kafka-ssl-certificate-location"
 	keyKey        = "kafka-ssl-key-location"
+	keyTruststore = "kafka-ssl-truststore-location"
+	keyKeystore   = "kafka-ssl-keystore-location"
 	keyServerName = "kafka-ssl-server-name"
 )
 
@@ -48,71 +47,104 @@ func protocols() []string {
 	return []string{protocolPlain, protocolTLS, protocolSASL, protocolSASLOnTLS}
 }
 
-func mechanisms() []string { return []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} }
+// accessSetting ties a flag to a field of access.
+type accessSetting struct {
+	key    string
+	value  *string
+	field  string // its name in the errors of SASL.Check
+	secret bool   // it must be a reference
+	usage  string
+}
+
+func (a *access) settings() []accessSetting {
+	const oauth = "kafka-sasl-oauthbearer-"
+	t, s := &a.tls, &a.sasl
+	return []accessSetting{
+		{keyProtocol, &a.protocol, "", false, alternatives(protocols()) + " (default SASL_SSL with credentials, SSL with certificates, otherwise PLAINTEXT)"},
+		{keyMechanism, &s.Mechanism, "mechanism", false, "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM"},
+		{keyUsername, &s.Username, "username", false, "user name for PLAIN or SCRAM"},
+		{keyPassword, &s.Password, "password", true, "password for PLAIN or SCRAM"},
+		{"kafka-sasl-jaas-config", &s.JAAS, "jaas", true, "JAAS line of a Java client"},
+		{oauth + "token", &s.Token, "token", true, "OAuth access token"},
+		{oauth + "token-endpoint-url", &s.TokenEndpoint, "tokenEndpoint", false, "URL that issues OAuth tokens for client credentials"},
+		{oauth + "ca-location", &s.TokenEndpointCA, "tokenEndpointCA", false, "PEM file of the token endpoint's CA (default: the system's CAs)"},
+		{oauth + "client-id", &s.ClientID, "clientId", false, "OAuth client ID"},
+		{oauth + "client-secret", &s.ClientSecret, "clientSecret", true, "OAuth client secret"},
+		{oauth + "scope", &s.Scope, "scope", false, "OAuth scopes, separated by spaces"},
+		{oauth + "extensions", &s.Extensions, "extensions", false, "SASL extensions, as name=value,name=value"},
+		{keyCA, &t.CA, "", false, "PEM file of the brokers' CA (default: the system's CAs)"},
+		{keyCert, &t.Cert, "", false, "PEM file of the client certificate"},
+		{keyKey, &t.Key, "", false, "PEM file of the unencrypted client key"},
+		{keyServerName, &t.ServerName, "", false, "host name in the brokers' certificates, if it differs from their address"},
+		{keyTruststore, &a.truststore, "", false, "JKS or PKCS#12 file of the brokers' CA"},
+		{"kafka-ssl-truststore-password", &t.TruststorePassword, "", true, "truststore password"},
+		{keyKeystore, &a.keystore, "", false, "JKS or PKCS#12 file of the client certificate and key"},
+		{"kafka-ssl-keystore-password", &t.KeystorePassword, "", true, "keystore password"},
+		{"kafka-ssl-key-password", &t.KeyPassword, "", true, "password of the key in a JKS keystore, if it differs"},
+	}
+}
 
 // accessFlags declares the flags of access.
 func accessFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
-	flags.String(keyProtocol, "", strings.Join(protocols(), ", ")+"; SASL_SSL with credentials, SSL with certificates, else PLAINTEXT")
-	flags.String(keyMechanism, "", strings.Join(mechanisms(), ", "))
-	flags.String(keyUsername, "", "user of SASL, best as ${env:NAME} or ${file:PATH}")
-	flags.String(keyPassword, "", "password of SASL as ${env:NAME} or ${file:PATH}")
-	flags.String(keyCA, "", "PEM file of the authorities that brokers' certificates come from; those of the system by default")
-	flags.String(keyCert, "", "PEM file of the client certificate")
-	flags.String(keyKey, "", "PEM file of the client certificate's key, not encrypted")
-	flags.String(keyServerName, "", "name in the brokers' certificates, where it is not the host that is connected to")
+	for _, setting := range new(access).settings() {
+		if setting.secret {
+			setting.usage += ", as ${env:NAME} or ${file:PATH}"
+		}
+		flags.String(setting.key, "", setting.usage)
+	}
 	return flags
 }
 
-// accessOf reads settings and finds what is wrong with them. What is not said of the protocol is taken to be safe: nothing
-// but its name sends credentials without TLS.
+// accessOf reads and checks the settings. Credentials are sent without TLS only if the protocol
+// is explicitly SASL_PLAINTEXT.
 func accessOf(value func(key string) string) (access, error) {
-	a := access{
-		protocol: strings.ToUpper(value(keyProtocol)), mechanism: strings.ToUpper(value(keyMechanism)),
-		username: value(keyUsername), password: value(keyPassword),
-		ca: value(keyCA), cert: value(keyCert), key: value(keyKey), serverName: value(keyServerName),
-	}
-	sasl, tls := a.mechanism+a.username+a.password != "", a.ca+a.cert+a.key+a.serverName != ""
-	if a.protocol == "" {
-		switch {
-		case sasl:
-			a.protocol = protocolSASLOnTLS
-		case tls:
-			a.protocol = protocolTLS
-		default:
-			a.protocol = protocolPlain
+	var a access
+	keys := map[string]string{}
+	for _, setting := range a.settings() {
+		*setting.value, keys[setting.field] = value(setting.key), setting.key
+		if setting.secret && *setting.value != "" && !refers(*setting.value) {
+			return a, inClear(setting.key)
 		}
+	}
+	a.sasl.Mechanism = strings.ToUpper(a.sasl.Mechanism)
+	sasl, tls := a.sasl != functions.SASL{}, a.tls != functions.TLS{} || a.truststore+a.keystore != ""
+	switch {
+	case a.protocol != "":
+		a.protocol = strings.ToUpper(a.protocol)
+	case sasl:
+		a.protocol = protocolSASLOnTLS
+	case tls:
+		a.protocol = protocolTLS
+	default:
+		a.protocol = protocolPlain
 	}
 	switch {
 	case !slices.Contains(protocols(), a.protocol):
-		return a, failed(fmt.Sprintf("configuration: %s is %q; want %s", keyProtocol, a.protocol, alternatives(protocols())))
-	case tls && !a.encrypted():
-		return a, failed(fmt.Sprintf("configuration: %s is %s, but there are settings of TLS", keyProtocol, a.protocol),
-			"remove kafka-ssl-..., or say "+protocolTLS+" or "+protocolSASLOnTLS)
-	case sasl && !a.identified():
-		return a, failed(fmt.Sprintf("configuration: %s is %s, but there are credentials", keyProtocol, a.protocol),
-			"remove kafka-sasl-..., or say "+protocolSASLOnTLS)
-	case (a.cert == "") != (a.key == ""):
+		return a, failed(fmt.Sprintf("configuration: %s is %q; use %s", keyProtocol, a.protocol, alternatives(protocols())))
+	case tls && !a.usesTLS():
+		return a, failed(fmt.Sprintf("configuration: %s is %s, but TLS settings are present", keyProtocol, a.protocol),
+			"remove kafka-ssl-..., or use "+protocolTLS+" or "+protocolSASLOnTLS)
+	case sasl && !a.usesSASL():
+		return a, failed(fmt.Sprintf("configuration: %s is %s, but SASL settings are present", keyProtocol, a.protocol),
+			"remove kafka-sasl-..., or use "+protocolSASLOnTLS)
+	case (a.tls.Cert == "") != (a.tls.Key == ""):
 		return a, failed("configuration: one of "+keyCert+" and "+keyKey+" is missing", "set both, or neither")
+	case a.truststore != "" && a.tls.CA != "":
+		return a, failed("configuration: "+keyTruststore+" and "+keyCA+" are both set", "remove one of them")
+	case a.keystore != "" && a.tls.Cert != "":
+		return a, failed("configuration: "+keyKeystore+" and "+keyCert+" are both set", "remove one of them")
+	case !a.usesSASL():
+		return a, nil
 	}
-	return a, a.checkCredentials()
-}
-
-func (a *access) checkCredentials() error {
-	if !a.identified() {
-		return nil
+	a.sasl.Trusted = true
+	if strings.Contains(a.sasl.TokenEndpoint, "${") {
+		return a, nil // checked by cluster, once the URL is known
 	}
-	switch {
-	case !slices.Contains(mechanisms(), a.mechanism):
-		return failed(fmt.Sprintf("configuration: %s is %q; want %s", keyMechanism, a.mechanism, alternatives(mechanisms())))
-	case a.username == "":
-		return failed("configuration: " + keyUsername + " is missing")
-	case a.password == "":
-		return failed("configuration: "+keyPassword+" is missing", "write ${env:NAME} or ${file:PATH}, or set "+variable(keyPassword))
-	case !refers(a.password):
-		return inClear(keyPassword)
+	if err := a.sasl.Check(func(field string) string { return keys[field] }); err != nil {
+		return a, failed("configuration: "+err.Error(), "see docs/kafka.md#authentication")
 	}
-	return nil
+	return a, nil
 }
 
 // alternatives is a list for people.
@@ -132,7 +164,7 @@ func refers(value string) bool {
 
 // inClear refuses a secret that is no reference.
 func inClear(key string) error {
-	return failed("configuration: "+key+" stands in clear, where others can read it", "write ${env:NAME} or ${file:PATH}, or set "+variable(key))
+	return failed("configuration: "+key+" must be a reference, because others can read flags and files", "use ${env:NAME} or ${file:PATH}, or set "+variable(key))
 }
 
 // lookUp says whether references can be looked up: that is found out at the start, and not by the first connection.
@@ -148,52 +180,56 @@ func lookUp(secrets func(string) (string, error), references ...string) error {
 // fromEnvironment is the value of a setting as a variable gives it. Credentials become references to their variable, so
 // that they are looked up when a connection is made, and are in nothing that may be stored or printed.
 func fromEnvironment(key, value string) string {
-	secrets := []string{keyPassword, keyUsername, keyJoinToken, keyEtcdPassword, keyEtcdUsername, keyRedisPassword, keyRedisUsername}
+	secrets := []string{keyUsername, keyJoinToken, keyEtcdPassword, keyEtcdUsername, keyRedisPassword, keyRedisUsername}
+	for _, setting := range new(access).settings() {
+		if setting.secret {
+			secrets = append(secrets, setting.key)
+		}
+	}
 	if slices.Contains(secrets, key) && value != "" && !refers(value) {
 		return "${env:" + variable(key) + "}"
 	}
 	return value
 }
 
-func (a *access) encrypted() bool  { return strings.HasSuffix(a.protocol, protocolTLS) }
-func (a *access) identified() bool { return strings.HasPrefix(a.protocol, "SASL") }
+func (a *access) usesTLS() bool  { return strings.HasSuffix(a.protocol, protocolTLS) }
+func (a *access) usesSASL() bool { return strings.HasPrefix(a.protocol, "SASL") }
 
-// addTo adds the settings that were made to those that are printed.
+// addTo adds the non-empty settings to values.
 func (a *access) addTo(values map[string]any) {
-	for key, value := range map[string]string{
-		keyProtocol: a.protocol, keyMechanism: a.mechanism, keyUsername: a.username, keyPassword: a.password,
-		keyCA: a.ca, keyCert: a.cert, keyKey: a.key, keyServerName: a.serverName,
-	} {
-		if value != "" {
-			values[key] = value
+	for _, setting := range a.settings() {
+		if *setting.value != "" {
+			values[setting.key] = *setting.value
 		}
 	}
 }
 
-// cluster is the brokers at address with this access. References in file names are replaced, credentials stay
-// references that were looked up once.
+// cluster combines an address with a. It resolves references in names. Credentials stay
+// references, but are looked up once so that a mistake shows at startup.
 func (s *shell) cluster(address string, a access) (functions.Cluster, error) {
-	c := functions.Cluster{Address: address}
-	for _, field := range []*string{&a.ca, &a.cert, &a.key, &a.serverName} {
+	c, t := functions.Cluster{Address: address}, &a.tls
+	t.CA, t.Cert, t.Key = cmp.Or(t.CA, a.truststore), cmp.Or(t.Cert, a.keystore), cmp.Or(t.Key, a.keystore)
+	files := []*string{&t.CA, &t.Cert, &t.Key, &a.sasl.TokenEndpointCA}
+	for _, field := range append(files, &t.ServerName, &a.sasl.TokenEndpoint) {
 		value, err := s.secret(*field)
 		if err != nil {
 			return c, fmt.Errorf("configuration: %w", err)
 		}
 		*field = value
 	}
-	for _, file := range []*string{&a.ca, &a.cert, &a.key} {
+	for _, file := range files {
 		if *file != "" {
 			*file = s.path(*file)
 		}
 	}
-	if a.encrypted() {
-		c.TLS = &functions.TLS{CA: a.ca, Cert: a.cert, Key: a.key, ServerName: a.serverName}
+	if a.usesTLS() {
+		c.TLS = t
 	}
-	if a.identified() {
-		if err := lookUp(s.secret, a.username, a.password); err != nil {
-			return c, err
+	if a.usesSASL() {
+		if _, err := a.sasl.Resolve(s.secret); err != nil {
+			return c, fmt.Errorf("configuration: %w", err)
 		}
-		c.SASL = &functions.SASL{Mechanism: a.mechanism, Username: a.username, Password: a.password}
+		c.SASL = &a.sasl
 	}
 	return c, nil
 }
@@ -212,27 +248,29 @@ func (s *shell) secret(ref string) (string, error) {
 	})
 }
 
-// remedy is what to do about a broker that does not fit, in the words of settings: those of the command line by default.
+// remedy returns the hint that a command prints for a connection error.
 func remedy(m kafkaio.Misfit) string {
 	switch m {
 	case kafkaio.Untrusted:
-		return "--" + keyCA + " names the PEM file of the authority that the broker's certificate comes from"
+		return "pass the broker's CA with --" + keyCA + " or --" + keyTruststore
 	case kafkaio.WrongName:
-		return "connect to a name that is in the certificate, or give that name with --" + keyServerName
+		return "connect to a name that is in the certificate, or pass that name with --" + keyServerName
 	case kafkaio.NotValid:
-		return "renew the broker's certificate, and look at the clocks of both machines"
+		return "renew the broker's certificate, and check the clocks of both machines"
 	case kafkaio.NoTLS, kafkaio.Silent:
-		return "connect to the broker's TLS port, or say --" + keyProtocol + " " + protocolPlain + " (" + protocolSASL + " with credentials)"
+		return "connect to the broker's TLS port, or use --" + keyProtocol + " " + protocolPlain + " (" + protocolSASL + " with credentials)"
 	case kafkaio.ClientRefused:
-		return "--" + keyCert + " and --" + keyKey + " name a certificate of an authority that the broker trusts"
+		return "pass a client certificate with --" + keyCert + " and --" + keyKey + ", or with --" + keyKeystore
 	case kafkaio.WantsTLS:
-		return "say --" + keyProtocol + " " + protocolTLS + " (" + protocolSASLOnTLS + " with credentials), and --" + keyCA
+		return "use --" + keyProtocol + " " + protocolTLS + " (" + protocolSASLOnTLS + " with credentials) and --" + keyCA
 	case kafkaio.WantsSASL:
-		return "give --" + keyMechanism + ", --" + keyUsername + " and --" + keyPassword
+		return "set --" + keyMechanism + " and its credentials, such as --" + keyUsername + " and --" + keyPassword
 	case kafkaio.WrongPassword:
-		return "look at --" + keyMechanism + ", and at what --" + keyUsername + " and --" + keyPassword + " stand for"
+		return "check --" + keyMechanism + " and the credentials, such as --" + keyUsername + " and --" + keyPassword
 	case kafkaio.NoMechanism:
-		return "choose another --" + keyMechanism + ", or a port of the broker with SASL"
+		return "choose another --" + keyMechanism + ", or connect to the broker's SASL port"
+	case kafkaio.NoCredentials:
+		return "check the --kafka-sasl-... settings and the identity provider; for AWS_MSK_IAM, the AWS credentials and AWS_REGION"
 	}
-	panic(fmt.Sprintf("weir: no such misfit: %d", m))
+	panic(fmt.Sprintf("weir: unknown misfit %d", m))
 }

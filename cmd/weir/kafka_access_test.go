@@ -30,6 +30,7 @@ func TestCommandsReachABrokerWithCredentials(t *testing.T) {
 		environment, args []string
 	}{
 		"of the environment": {[]string{"WEIR_KAFKA_SASL_PASSWORD=hush"}, nil},
+		"of a JAAS line":     {[]string{"WEIR_KAFKA_SASL_JAAS_CONFIG=PlainLoginModule required password='hush';"}, nil},
 		"of a file":          {nil, []string{"--kafka-sasl-password", "${file:password}"}},
 		"of a flag first":    {[]string{"WEIR_KAFKA_SASL_PASSWORD=wrong"}, []string{"--kafka-sasl-password", "${file:password}"}},
 	} {
@@ -70,6 +71,24 @@ func TestTheEmbeddedBrokerIsKnownByEveryAddress(t *testing.T) {
 			if _, got, err := a.cluster(functions.Cluster{Address: address}); err != nil || got != (want && dev) {
 				t.Errorf("%s in dev %t: embedded %t, %v", address, dev, got, err)
 			}
+		}
+	}
+}
+
+func TestKafkaSecretsAreOnlyEverReferences(t *testing.T) {
+	for _, key := range []string{
+		"kafka-sasl-jaas-config", "kafka-sasl-oauthbearer-token", "kafka-sasl-oauthbearer-client-secret",
+		"kafka-ssl-truststore-password", "kafka-ssl-keystore-password", "kafka-ssl-key-password",
+	} {
+		var out bytes.Buffer
+		s := &shell{out: &out, err: &out, dir: t.TempDir(), environ: []string{
+			"WEIR_KAFKA_SASL_MECHANISM=oauthbearer", "WEIR_KAFKA_SASL_OAUTHBEARER_TOKEN=hush", variable(key) + "=hush",
+		}}
+		s.run(t.Context(), []string{"server", "--print-config"})
+		s.run(t.Context(), []string{"server", "--print-config", "--" + key, "hush"})
+		got := out.String()
+		if strings.Contains(got, "hush") || !strings.Contains(got, key+": ${env:") || !strings.Contains(got, key+" must be a reference") {
+			t.Errorf("%s: %s", key, got)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -15,25 +16,28 @@ func (s *shell) jobSecrets(dir string) kafkaio.Secrets {
 	return func(ref string) (string, error) { return functions.ResolveSecret(ref, lookup) }
 }
 
-// secrets resolves the credentials of a cluster as adapters.cluster has returned it. The server's own may be anywhere on this machine: who
-// started it has named them.
+// secrets returns the resolver for a cluster that adapters.cluster has returned. TLS and SASL may
+// each come from the server or from the job. A reference is unrestricted only if the server's
+// settings contain it and the job's do not.
 func (a *adapters) secrets(c functions.Cluster) kafkaio.Secrets {
-	if c.SASL == a.Broker.SASL {
-		return a.Secrets
+	return func(ref string) (string, error) {
+		inTLS, inSASL := slices.Contains(c.TLS.References(), ref), slices.Contains(c.SASL.References(), ref)
+		fromJob := inTLS && c.TLS != a.Broker.TLS || inSASL && c.SASL != a.Broker.SASL
+		if (inTLS || inSASL) && !fromJob {
+			return a.Secrets(ref)
+		}
+		return a.JobSecrets(ref)
 	}
-	return a.JobSecrets
 }
 
-// checkSecrets looks the credentials of a cluster up, so that a job learns what is wrong before anybody connects.
+// checkSecrets resolves a cluster's credentials, so that a deployment fails before it connects.
 func (a *adapters) checkSecrets(c functions.Cluster) error {
 	if c.SASL == nil {
 		return nil
 	}
-	for _, ref := range []string{c.SASL.Username, c.SASL.Password} {
-		if _, err := a.secrets(c)(ref); err != nil {
-			return &router.Problem{Type: "kafka-credentials", Title: "the credentials cannot be looked up", Status: http.StatusUnprocessableEntity,
-				Detail: fmt.Sprintf("%s: %v", c.Address, err), Docs: "docs/errors.md#kafka-credentials"}
-		}
+	if _, err := c.SASL.Resolve(a.secrets(c)); err != nil {
+		return &router.Problem{Type: "kafka-credentials", Title: "cannot resolve the Kafka credentials", Status: http.StatusUnprocessableEntity,
+			Detail: fmt.Sprintf("%s: %v", c.Address, err), Docs: "docs/errors.md#kafka-credentials"}
 	}
 	return nil
 }

@@ -47,3 +47,26 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestJobCannotBorrowServerSecretsThroughMixedSettings(t *testing.T) {
+	const store, token = "${env:STORE}", "${env:TOKEN}"
+	s := &shell{dir: t.TempDir(), environ: []string{"STORE=a", "TOKEN=b"}}
+	a := &adapters{wiring: wiring{Secrets: s.secret, JobSecrets: s.jobSecrets(""), Broker: functions.Cluster{
+		TLS: &functions.TLS{KeystorePassword: store}, SASL: &functions.SASL{Token: token},
+	}}}
+	for name, c := range map[string]struct {
+		cluster functions.Cluster
+		ref     string
+		allowed bool
+	}{
+		"server keystore, job login":      {functions.Cluster{TLS: a.Broker.TLS, SASL: &functions.SASL{}}, store, true},
+		"server login, job keystore":      {functions.Cluster{TLS: &functions.TLS{}, SASL: a.Broker.SASL}, token, true},
+		"store password as client secret": {functions.Cluster{TLS: a.Broker.TLS, SASL: &functions.SASL{ClientSecret: store}}, store, false},
+		"store password in job keystore":  {functions.Cluster{TLS: &functions.TLS{KeystorePassword: store}, SASL: a.Broker.SASL}, store, false},
+		"unlisted reference":              {functions.Cluster{}, token, false},
+	} {
+		if _, err := a.secrets(c.cluster)(c.ref); (err == nil) != c.allowed {
+			t.Errorf("%s: got error %v, want allowed=%t", name, err, c.allowed)
+		}
+	}
+}

@@ -1,13 +1,13 @@
-// Package certs reads certificates from files, for connections whose both ends may have to show one.
+// Package certs loads TLS certificates from PEM files and from JKS and PKCS#12 stores.
 //
-// It hides when files are read. Its invariant: every connection is made with what the files hold at that moment, so that
-// renewed files need no restart; and files that cannot be used are no reason to lose a peer, because they may be half
-// renewed: the last good ones are used, and a warning says so. It owns no connection, and knows no protocol on top of TLS.
+// Files are read for every connection, so renewed certificates need no restart. If they are
+// unusable, for example halfway through a renewal, the last good ones are used with a warning.
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
-	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -23,53 +23,77 @@ const maxFileBytes = 1 << 20
 
 // Files are the certificates that one set of files holds.
 type Files struct {
-	spec functions.TLS
-	log  *slog.Logger
+	spec    functions.TLS
+	secrets func(ref string) (string, error)
+	log     *slog.Logger
 
 	mu   sync.Mutex // guards last
 	last *tls.Config
 }
 
-// Open reads certificates for the first time, and refuses those that cannot be used.
+// Open reads the files and returns an error if they are unusable.
 func Open(spec *functions.TLS, log *slog.Logger) (*Files, error) {
-	f := &Files{spec: *spec, log: log}
+	return OpenWithSecrets(spec, nil, log)
+}
+
+// OpenWithSecrets is like Open, and resolves store passwords with secrets unless that is nil.
+func OpenWithSecrets(spec *functions.TLS, secrets func(ref string) (string, error), log *slog.Logger) (*Files, error) {
+	f := &Files{spec: *spec, secrets: secrets, log: log}
 	var err error
 	f.last, err = f.read()
 	return f, err
 }
 
-func (f *Files) read() (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.spec.ServerName}
-	if f.spec.CA != "" {
-		pem, err := readFile(f.spec.CA)
+func (f *Files) read() (conf *tls.Config, err error) {
+	spec := f.spec
+	for _, password := range []*string{&spec.TruststorePassword, &spec.KeystorePassword, &spec.KeyPassword} {
+		if *password != "" && f.secrets != nil {
+			if *password, err = f.secrets(*password); err != nil {
+				return nil, fmt.Errorf("resolve store password: %w", err)
+			}
+		}
+	}
+	conf = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: spec.ServerName}
+	if spec.CA != "" {
+		data, err := readFile(spec.CA)
 		if err != nil {
 			return nil, fmt.Errorf("read certificate authority: %w", err)
 		}
-		conf.RootCAs = x509.NewCertPool()
-		if !conf.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("read certificate authority %s: no PEM certificate in it", f.spec.CA)
+		if conf.RootCAs, err = decodeTrusted(data, spec.TruststorePassword); err != nil {
+			return nil, fmt.Errorf("read certificate authority %s: %w", spec.CA, err)
 		}
 	}
-	if f.spec.Cert != "" || f.spec.Key != "" {
-		pair, err := readPair(f.spec.Cert, f.spec.Key)
-		if err != nil {
-			return nil, fmt.Errorf("read certificate %s and key %s: %w", f.spec.Cert, f.spec.Key, err)
-		}
-		conf.Certificates = []tls.Certificate{pair}
+	if spec.Cert == "" && spec.Key == "" {
+		return conf, nil
 	}
-	return conf, nil
+	switch conf.Certificates, err = readKeys(&spec); {
+	case err == nil:
+		return conf, nil
+	case spec.Cert == spec.Key:
+		return nil, fmt.Errorf("read keystore %s: %w", spec.Cert, err)
+	}
+	return nil, fmt.Errorf("read certificate %s and key %s: %w", spec.Cert, spec.Key, err)
 }
 
-func readPair(cert, key string) (tls.Certificate, error) {
-	certPEM, err := readFile(cert)
-	if err != nil {
-		return tls.Certificate{}, err
+func readKeys(spec *functions.TLS) ([]tls.Certificate, error) {
+	cert, err := readFile(spec.Cert)
+	switch {
+	case err != nil:
+		return nil, err
+	case isJKS(cert):
+		return keysInJKS(cert, spec.KeystorePassword, spec.KeyPassword)
+	case isPKCS12(cert):
+		return keyInPKCS12(cert, spec.KeystorePassword)
 	}
-	keyPEM, err := readFile(key)
+	key, err := readFile(spec.Key)
 	if err != nil {
-		return tls.Certificate{}, err
+		return nil, err
 	}
-	return tls.X509KeyPair(certPEM, keyPEM)
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
+		err = errors.New("encrypted PEM keys are not supported; decrypt the key or use a PKCS#12 keystore")
+	}
+	return []tls.Certificate{pair}, err
 }
 
 // readFile reads a file that a job may have named, and so whoever may deploy: a device may have no end, and a pipe nobody who
@@ -104,7 +128,7 @@ func (f *Files) Client() *tls.Config {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		f.log.Warn("certificates cannot be read, using those read before", "err", err)
+		f.log.Warn("cannot reload certificates; using the previous ones", "err", err)
 		return f.last
 	}
 	f.last = conf

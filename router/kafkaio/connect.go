@@ -12,12 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/auth"
 )
 
 const (
@@ -68,14 +66,14 @@ func options(c functions.Cluster, secrets Secrets, clientID string, w *watch, di
 		kgo.SeedBrokers(seeds...), kgo.ClientID(clientID), kgo.WithHooks(w),
 		kgo.RetryBackoffFn(backoff), kgo.DisableClientMetrics(),
 	}
-	dial, err := dialer(c, dial, w.log)
+	dial, err := dialer(c, secrets, dial, w.log)
 	if err != nil {
 		return nil, err
 	}
 	live := newLiveness(dial)
 	opts = append(opts, kgo.Dialer(live.dial), kgo.WithHooks(live))
 	if c.SASL != nil {
-		m, err := mechanism(c.SASL, secrets)
+		m, err := auth.New(c.SASL, secrets)
 		if err != nil {
 			return nil, err
 		}
@@ -94,49 +92,15 @@ func seedsOf(c functions.Cluster) (seeds []string) {
 }
 
 // dialer is how the brokers of a cluster are connected: over TLS when it says so, else by dial, and without that by TCP.
-func dialer(c functions.Cluster, dial Dial, log *slog.Logger) (Dial, error) {
+func dialer(c functions.Cluster, secrets Secrets, dial Dial, log *slog.Logger) (Dial, error) {
 	switch {
 	case c.TLS != nil:
-		keys, err := openKeys(c.TLS, log)
+		keys, err := openKeys(c.TLS, secrets, log)
 		return keys.dial, err
 	case dial != nil:
 		return dial, nil
 	}
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext, nil
-}
-
-func mechanism(s *functions.SASL, secrets Secrets) (sasl.Mechanism, error) {
-	resolve := func() (user, pass string, err error) {
-		user, pass = s.Username, s.Password
-		if secrets != nil {
-			if user, err = secrets(s.Username); err != nil {
-				return "", "", fmt.Errorf("%w: resolve username: %w", router.ErrAuth, err)
-			}
-			if pass, err = secrets(s.Password); err != nil {
-				return "", "", fmt.Errorf("%w: resolve password: %w", router.ErrAuth, err)
-			}
-		}
-		if user == "" || pass == "" {
-			return "", "", fmt.Errorf("%w: username or password is empty", router.ErrAuth)
-		}
-		return user, pass, nil
-	}
-	scramAuth := func(context.Context) (scram.Auth, error) {
-		user, pass, err := resolve()
-		return scram.Auth{User: user, Pass: pass}, err
-	}
-	switch s.Mechanism {
-	case "PLAIN":
-		return plain.Plain(func(context.Context) (plain.Auth, error) {
-			user, pass, err := resolve()
-			return plain.Auth{User: user, Pass: pass}, err
-		}), nil
-	case "SCRAM-SHA-256":
-		return scram.Sha256(scramAuth), nil
-	case "SCRAM-SHA-512":
-		return scram.Sha512(scramAuth), nil
-	}
-	return nil, fmt.Errorf("sasl mechanism %q is none of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512", s.Mechanism)
 }
 
 // reach is what is known of a broker.

@@ -112,7 +112,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 // client makes one whose answers to fetches pass it by, above TLS, and that decompresses into the reader's room.
 func (i *Ingress) client() (*kgo.Client, error) {
 	cluster := i.cfg.Ingress.Cluster
-	dial, err := dialer(cluster, i.cfg.Dial, i.cfg.Log)
+	dial, err := dialer(cluster, i.cfg.Secrets, i.cfg.Dial, i.cfg.Log)
 	if err != nil {
 		return nil, err
 	}

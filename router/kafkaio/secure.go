@@ -15,53 +15,57 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/certs"
+	"github.com/weir-run/weir/router/kafkaio/internal/auth"
 )
 
 // dialTimeout bounds connecting together with the handshake: both take milliseconds, unless a packet filter is silent.
 const dialTimeout = 10 * time.Second
 
-// Misfit is what keeps a broker and the settings of its cluster from working together.
+// Misfit classifies a mismatch between a broker and the settings used to connect to it.
 type Misfit uint8
 
-// The misfits, in the words of the one who has to mend them.
+// The kinds of mismatch.
 const (
-	Untrusted     Misfit = iota + 1 // the broker's certificate is of no authority that is trusted
-	WrongName                       // the broker's certificate is for another name
-	NotValid                        // the broker's certificate has expired, or cannot be used for another reason
-	NoTLS                           // the broker's listener speaks no TLS
-	Silent                          // it takes the connection, and does not answer a handshake
-	ClientRefused                   // the broker refuses the client certificate, or misses it
-	WantsTLS                        // the broker's listener speaks TLS only
-	WantsSASL                       // the broker answers nobody without credentials
-	WrongPassword                   // the broker refuses user name and password
-	NoMechanism                     // the broker's listener has no SASL, or another mechanism
+	Untrusted     Misfit = iota + 1 // no trusted CA signed the broker's certificate
+	WrongName                       // the broker's certificate is for another host name
+	NotValid                        // the broker's certificate has expired or is otherwise invalid
+	NoTLS                           // the listener does not use TLS
+	Silent                          // the broker accepts the connection, but the handshake times out
+	ClientRefused                   // the client certificate is missing or was rejected
+	WantsTLS                        // the listener requires TLS
+	WantsSASL                       // the listener requires SASL
+	WrongPassword                   // the broker rejected the password, token or signature
+	NoMechanism                     // the listener does not offer the SASL mechanism
+	NoCredentials                   // a secret, OAuth token or AWS identity could not be obtained
 )
 
-// String goes on after the name of the broker.
+// String returns a phrase that follows the broker's address.
 func (m Misfit) String() string {
 	switch m {
 	case Untrusted:
-		return "shows a certificate that is not trusted"
+		return "has an untrusted certificate"
 	case WrongName:
-		return "shows a certificate for another name"
+		return "has a certificate for another host name"
 	case NotValid:
-		return "shows a certificate that is not valid"
+		return "has an invalid certificate"
 	case NoTLS:
-		return "speaks no TLS"
+		return "does not use TLS on this port"
 	case Silent:
-		return "does not answer a TLS handshake: it speaks no TLS, or hangs"
+		return "did not respond to the TLS handshake (it is frozen or does not use TLS)"
 	case ClientRefused:
-		return "refuses the client certificate, or misses it"
+		return "requires a client certificate that it trusts"
 	case WantsTLS:
-		return "ends a connection without TLS: it wants TLS, or is no Kafka broker"
+		return "closed the connection (it requires TLS or is not a Kafka broker)"
 	case WantsSASL:
-		return "ends the connection at the first request: it wants SASL"
+		return "closed the connection (it requires SASL)"
 	case WrongPassword:
-		return "refuses user name and password"
+		return "rejected the credentials"
 	case NoMechanism:
-		return "has no SASL of this mechanism here"
+		return "does not offer this SASL mechanism on this port"
+	case NoCredentials:
+		return "requires credentials, which could not be obtained"
 	}
-	panic(fmt.Sprintf("kafkaio: no such misfit: %d", m))
+	panic(fmt.Sprintf("kafkaio: unknown misfit %d", m))
 }
 
 // ConnectionError says why a broker that was reached cannot be used with the settings of its cluster. It heals when
@@ -83,8 +87,8 @@ func (e *ConnectionError) Unwrap() error { return e.Err }
 type keys struct{ *certs.Files }
 
 // openKeys reads certificates for the first time, and refuses those that cannot be used.
-func openKeys(spec *functions.TLS, log *slog.Logger) (keys, error) {
-	files, err := certs.Open(spec, log)
+func openKeys(spec *functions.TLS, secrets Secrets, log *slog.Logger) (keys, error) {
+	files, err := certs.OpenWithSecrets(spec, secrets, log)
 	return keys{files}, err
 }
 
@@ -153,6 +157,9 @@ func misfit(address string, conn net.Conn, err error) *ConnectionError {
 	var known *ConnectionError
 	if errors.As(err, &known) {
 		return known
+	}
+	if failed, ok := errors.AsType[*auth.CredentialsError](err); ok {
+		return &ConnectionError{address, NoCredentials, failed}
 	}
 	if bypassed, ok := conn.(*bypassedConn); ok {
 		conn = bypassed.Conn
