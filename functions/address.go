@@ -18,7 +18,7 @@ const maxNameBytes = 255
 func ParseTypeName(s string) (TypeName, error) {
 	namespace, name, ok := strings.Cut(s, "/")
 	if !ok {
-		return TypeName{}, fmt.Errorf("type name %q: want namespace/name", s)
+		return TypeName{}, fmt.Errorf("type name %q: expected namespace/name", s)
 	}
 	for _, part := range []string{namespace, name} {
 		if err := checkName(part); err != nil {
@@ -30,12 +30,12 @@ func ParseTypeName(s string) (TypeName, error) {
 
 func checkName(part string) error {
 	if part == "" {
-		return fmt.Errorf("a part is empty")
+		return fmt.Errorf("a name cannot be empty")
 	}
 	if len(part) > maxNameBytes {
-		return fmt.Errorf("a part is longer than %d bytes", maxNameBytes)
+		return fmt.Errorf("a name cannot be longer than %d bytes", maxNameBytes)
 	}
-	for _, c := range []byte(part) {
+	for _, c := range part {
 		switch {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
 		default:

@@ -5,24 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
-	"github.com/goccy/go-yaml/parser"
-	"github.com/goccy/go-yaml/token"
-)
-
-const (
-	// maxSourceBytes bounds module.yaml: the largest one met had 40 KiB.
-	maxSourceBytes = 256 << 10
-	// maxDocuments bounds the documents of module.yaml: one job, its modules, ingresses and egresses.
-	maxDocuments = 512
-	// maxTokens and maxNesting bound one document before it is parsed: the YAML parser takes time and memory that grow
-	// with the square of the nesting, and 200 000 open brackets fill any memory.
-	maxTokens  = 20_000
-	maxNesting = 32
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // The kinds of documents in module.yaml.
@@ -51,8 +35,6 @@ type parsing struct {
 	lookup   Lookup
 	found    findings
 	warnings []Problem
-	offset   int // lines before the document being read
-	lines    int // of that document
 	job      *Job
 }
 
@@ -61,12 +43,14 @@ type parsing struct {
 // the source in errors. References in values are resolved with env, those in credentials are kept (ResolveSecret); with a
 // nil env a reference is refused. The error is a *ParseError.
 func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
-	p := &parsing{lookup: env, found: findings{source: newSource(file)}, job: &Job{}}
+	p := &parsing{lookup: limited(env), found: findings{source: newSource(file)}, job: &Job{}}
 	p.job.source = p.found.source
-	documents := p.documents(source)
+	documents, err := yamlfile.Parse(source)
+	if bad, ok := errors.AsType[*yamlfile.Error](err); ok {
+		p.found.addAt(placeOf(bad.Position), "", bad.Hint, "%s", bad.Message)
+	}
 	var jobDocuments int
 	for _, d := range documents {
-		p.offset, p.lines = d.offset, strings.Count(d.text, "\n")+1
 		jobDocuments += p.document(d)
 	}
 	if jobDocuments == 0 {
@@ -88,53 +72,9 @@ func newSource(file string) *source {
 	return &source{file: file, places: map[string]place{"": {line: 1, column: 1}}}
 }
 
-// document is the text of one document and the number of lines before it.
-type document struct {
-	text   string
-	offset int
-}
-
-// documents splits the source at its lines "---". The YAML parser is given one document at a time: it ends silently at
-// a document that holds only comments.
-func (p *parsing) documents(source []byte) []document {
-	text := strings.TrimPrefix(string(source), "\uFEFF")
-	switch {
-	case len(source) > maxSourceBytes:
-		p.found.add("", "", "the file has %d bytes; at most %d are read", len(source), maxSourceBytes)
-		return nil
-	case !utf8.ValidString(text):
-		p.found.add("", "save the file as UTF-8", "the file is not UTF-8 text")
-		return nil
-	}
-	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
-	var documents []document
-	start := 0
-	for i, line := range lines {
-		rest, separator := strings.CutPrefix(line, "---")
-		if !separator || rest != "" && rest[0] != ' ' && rest[0] != '\t' {
-			continue
-		}
-		if rest = strings.TrimSpace(rest); rest != "" && rest[0] != '#' {
-			p.found.addAt(place{i + 1, 1}, "", "write the document on the lines below it", "text follows --- on its line")
-		}
-		documents = append(documents, document{strings.Join(lines[start:i], "\n"), start})
-		start = i + 1
-	}
-	documents = append(documents, document{strings.Join(lines[start:], "\n"), start})
-	if len(documents) > maxDocuments {
-		p.found.add("", "", "the file has %d documents; at most %d are read", len(documents), maxDocuments)
-		return nil
-	}
-	return documents
-}
-
-// document reads one document into the job; it returns 1 when that was the job itself.
-func (p *parsing) document(d document) int {
-	body := p.parseYAML(d)
-	if body == nil {
-		return 0
-	}
-	root := p.value(body, "", place{d.offset + 1, 1}).called("the document").object()
+// document reads one document into the job. It returns 1 for the job's own document, else 0.
+func (p *parsing) document(body *yamlfile.Node) int {
+	root := p.value(body, "", place{}).called("the document").object()
 	if len(root.order) == 0 {
 		return 0
 	}
@@ -182,101 +122,13 @@ func (p *parsing) jobDocument(spec value, at place) {
 	p.parseJobSpec(p.value(spec.node, "", spec.at).object())
 }
 
-// parseYAML is the body of a document, or nil when it is empty or cannot be read.
-func (p *parsing) parseYAML(d document) ast.Node {
-	tokens := lexer.Tokenize(d.text)
-	if !p.acceptTokens(tokens) {
-		return nil
-	}
-	file, err := parser.Parse(tokens, 0)
-	if err != nil {
-		p.syntaxError(err)
-		return nil
-	}
-	for _, doc := range file.Docs {
-		if doc.Body != nil {
-			return doc.Body
-		}
-	}
-	return nil
-}
+func placeOf(at yamlfile.Position) place { return place{at.Line, at.Column} }
 
-func (p *parsing) syntaxError(err error) {
-	var at yaml.Error
-	if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
-		where := at.GetToken().Position
-		p.found.addAt(p.place(where.Line, where.Column), "", "", "not valid YAML: %s", at.GetMessage())
-		return
-	}
-	p.found.addAt(place{p.offset + 1, 1}, "", "", "not valid YAML: %v", err)
-}
-
-// acceptTokens refuses what the parser must not see: nesting without end, and YAML that configuration does not need.
-func (p *parsing) acceptTokens(tokens token.Tokens) bool {
-	flow, dashes := 0, 0
-	for i, t := range tokens {
-		where := place{p.offset + 1, 1}
-		if t.Position != nil {
-			where = p.place(t.Position.Line, t.Position.Column)
-		}
-		reason := ""
-		switch t.Type {
-		case token.SequenceStartType, token.MappingStartType:
-			flow++
-		case token.SequenceEndType, token.MappingEndType:
-			flow--
-		case token.AnchorType, token.AliasType, token.MergeKeyType:
-			reason = "anchors and aliases (& * <<) are not read; write the value out"
-		case token.TagType:
-			reason = "tags (!) are not read; put the text in quotes"
-		case token.MappingKeyType:
-			reason = "keys that begin with ? are not read; write key: value"
-		case token.DirectiveType, token.DocumentEndType, token.DocumentHeaderType:
-			reason = fmt.Sprintf("%q is not read here; separate documents by a line ---", strings.TrimSpace(t.Value))
-		}
-		if t.Type == token.SequenceEntryType {
-			dashes++
-		} else {
-			dashes = 0
-		}
-		switch {
-		case flow > maxNesting || dashes > maxNesting:
-			reason = fmt.Sprintf("nested deeper than %d levels", maxNesting)
-		case i >= maxTokens:
-			reason = fmt.Sprintf("the document has more than %d tokens", maxTokens)
-		}
-		if reason != "" {
-			p.found.addAt(where, "", "", "%s", reason)
-			return false
-		}
-	}
-	return true
-}
-
-// place is a position of the YAML parser in the whole source. The parser counts past the end of some damaged documents.
-func (p *parsing) place(line, column int) place {
-	return place{line: min(max(line, 1), p.lines) + p.offset, column: max(column, 1)}
-}
-
-// value is a node with its place, which is that of its first token; key is the place of what names it. Of two nodes with
-// one path, as a module and its limits, the first gives the path its place.
-func (p *parsing) value(node ast.Node, path string, key place) value {
-	at := key
-	switch n := node.(type) {
-	case nil, *ast.NullNode:
-	case *ast.MappingNode:
-		if len(n.Values) > 0 && !n.IsFlowStyle {
-			node := n.Values[0].Key.GetToken()
-			at = p.place(node.Position.Line, node.Position.Column)
-			break
-		}
-		at = p.place(n.GetToken().Position.Line, n.GetToken().Position.Column)
-	case *ast.MappingValueNode:
-		at = p.place(n.Key.GetToken().Position.Line, n.Key.GetToken().Position.Column)
-	default:
-		if t := n.GetToken(); t != nil && t.Position != nil {
-			at = p.place(t.Position.Line, t.Position.Column)
-		}
+// value wraps a node and records the place of its path; an absent node is placed at at. If two
+// nodes have the same path, as a module and its limits do, the first one counts.
+func (p *parsing) value(node *yamlfile.Node, path string, at place) value {
+	if node != nil {
+		at = placeOf(node.Position)
 	}
 	if _, known := p.found.source.places[path]; !known {
 		p.found.source.places[path] = at

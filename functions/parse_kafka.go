@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 const (
@@ -176,7 +176,7 @@ type pair struct {
 // pairs reads a mapping, or a list of mappings, whose keys are the user's own.
 func (p *parsing) pairs(v value) []pair {
 	objects := []*object{}
-	if _, isList := v.node.(*ast.SequenceNode); isList {
+	if v.kind() == yamlfile.List {
 		for _, element := range v.list() {
 			objects = append(objects, element.object())
 		}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // jobPaths translates a field of module.yaml to its path in Job, where the two differ; "" means the part around it.
@@ -24,7 +24,7 @@ var jobPaths = map[string]string{
 // gives the fallback, so that defaults stand beside the fields.
 type value struct {
 	p    *parsing
-	node ast.Node
+	node *yamlfile.Node
 	at   place
 	path string // in the Job
 	name string // in the source, as errors call it
@@ -43,31 +43,22 @@ func (v value) problem(fix, format string, args ...any) {
 
 // raw is the text of a scalar as written, references kept.
 func (v value) raw() (string, bool) {
-	switch n := v.node.(type) {
-	case *ast.StringNode:
-		return n.Value, true
-	case *ast.IntegerNode, *ast.FloatNode:
-		return v.node.GetToken().Value, true
-	case *ast.LiteralNode:
-		return n.Value.Value, true
-	case *ast.BoolNode:
-		v.problem("put it in quotes", "%s is %s, where text is expected", v.name, n.GetToken().Value)
+	switch v.kind() {
+	case yamlfile.Scalar:
+		return v.node.Text, true
+	case yamlfile.Bool:
+		v.problem("put it in quotes", "%s must be text, but is %s", v.name, v.node.Text)
 	default:
-		v.problem("", "%s is %s, where a single value is expected", v.name, shape(v.node))
+		v.problem("", "%s must be a single value, but is %s", v.name, v.kind())
 	}
 	return "", false
 }
 
-func shape(n ast.Node) string {
-	switch n.(type) {
-	case *ast.MappingNode, *ast.MappingValueNode:
-		return "a mapping"
-	case *ast.SequenceNode:
-		return "a list"
-	case *ast.NullNode:
-		return "empty"
+func (v value) kind() yamlfile.Kind {
+	if v.node == nil {
+		return yamlfile.Null
 	}
-	return "a single value"
+	return v.node.Kind
 }
 
 // scalar is the text with its references resolved.
@@ -112,8 +103,11 @@ func (v value) secret() string {
 
 // boolean returns the value if it is true or false.
 func (v value) boolean() (yes, ok bool) {
-	n, ok := v.node.(*ast.BoolNode)
-	return ok && n.Value, ok
+	if !v.present() {
+		return false, false
+	}
+	text, _ := expand(v.node.Text, v.p.lookup) // the caller goes on to read it as another type, and reports that
+	return yamlfile.ParseBool(text)
 }
 
 func (v value) integer(fallback int) int {
@@ -165,17 +159,17 @@ func convert[T any](v value, fallback T, parse func(string) (T, error)) T {
 
 // list is the elements of a sequence; an absent or empty value has none.
 func (v value) list() []value {
-	switch n := v.node.(type) {
-	case nil, *ast.NullNode:
+	switch v.kind() {
+	case yamlfile.Null:
 		return nil
-	case *ast.SequenceNode:
-		elements := make([]value, 0, len(n.Values))
-		for i, node := range n.Values {
+	case yamlfile.List:
+		elements := make([]value, 0, len(v.node.Items))
+		for i, node := range v.node.Items {
 			elements = append(elements, v.p.value(node, fmt.Sprintf("%s[%d]", v.path, i), v.at).called(v.name))
 		}
 		return elements
 	}
-	v.problem("write it as [a, b], or one element a line after \"- \"", "%s is %s, where a list is expected", v.name, shape(v.node))
+	v.problem("write it as [a, b], or one item per line after \"- \"", "%s must be a list, but is %s", v.name, v.kind())
 	return nil
 }
 
@@ -193,16 +187,15 @@ func (v value) texts() []string {
 // object is the fields of a mapping; an absent or empty value has none. The caller ends with done.
 func (v value) object() *object {
 	o := &object{value: v, fields: make(map[string]field)}
-	switch n := v.node.(type) {
-	case nil, *ast.NullNode:
-	case *ast.MappingNode:
-		for _, entry := range n.Values {
-			o.add(entry)
+	switch v.kind() {
+	case yamlfile.Null:
+	case yamlfile.Mapping:
+		for _, f := range v.node.Fields {
+			o.order = append(o.order, f.Key)
+			o.fields[f.Key] = field{at: placeOf(f.Position), node: f.Value}
 		}
-	case *ast.MappingValueNode:
-		o.add(n)
 	default:
-		v.problem("", "%s is %s, where a mapping is expected", v.name, shape(v.node))
+		v.problem("", "%s must be a mapping, but is %s", v.name, v.kind())
 	}
 	return o
 }
@@ -217,13 +210,7 @@ type object struct {
 
 type field struct {
 	at   place // of the key
-	node ast.Node
-}
-
-func (o *object) add(entry *ast.MappingValueNode) {
-	token := entry.Key.GetToken()
-	o.order = append(o.order, token.Value)
-	o.fields[token.Value] = field{at: o.p.place(token.Position.Line, token.Position.Column), node: entry.Value}
+	node *yamlfile.Node
 }
 
 // field takes the field with this name; it is absent when it is not written, or empty.
@@ -235,7 +222,7 @@ func (o *object) field(name string) value {
 		return value{p: o.p, at: o.at, path: path, name: name}
 	}
 	v := o.p.value(written.node, path, written.at).called(name)
-	if _, empty := v.node.(*ast.NullNode); empty {
+	if v.kind() == yamlfile.Null {
 		v.node = nil
 	}
 	return v

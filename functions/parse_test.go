@@ -319,7 +319,7 @@ func FuzzParseJob(f *testing.F) {
 		case !errors.As(err, &bad) || len(bad.Problems) == 0:
 			t.Errorf("error %T %v", err, err)
 		default:
-			lines := strings.Count(string(source), "\n") + 1
+			lines := strings.Count(string(source), "\n") + strings.Count(string(source), "\r") + 1
 			for _, problem := range bad.Problems {
 				if problem.Line < 1 || problem.Line > lines || problem.Column < 1 {
 					t.Errorf("%s stands outside of the %d lines", problem.Error(), lines)

@@ -3,6 +3,7 @@ package functions
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,17 +85,31 @@ func prefix(text string, match func(byte) bool) string {
 	return text[:n]
 }
 
-var sizeUnits = map[string]int64{
-	"": 1, "B": 1,
-	"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
-	"kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9,
+// decimalUnits are the SI and Kubernetes spellings. They are case-sensitive.
+var decimalUnits = map[string]int64{
+	"kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "K": 1e3, "M": 1e6, "G": 1e9, "T": 1e12,
 }
 
-// ParseSize reads 64MiB, 1.5 GB or a plain number of bytes.
+// sizeUnit returns the bytes in a unit. Other than decimalUnits, all are binary, as in Flink.
+func sizeUnit(word string) (bytes int64, known bool) {
+	if bytes, known = decimalUnits[word]; known {
+		return bytes, true
+	}
+	word = strings.ToLower(word)
+	for i, name := range []string{"kibibytes", "mebibytes", "gibibytes", "tebibytes"} {
+		if rest, ok := strings.CutPrefix(word, name[:1]); ok {
+			return 1 << (10 * (i + 1)), slices.Contains([]string{"", "b", "i", "ib", name[1:]}, rest)
+		}
+	}
+	return 1, word == "" || word == "b" || word == "bytes"
+}
+
+// ParseSize reads a number of bytes with an optional unit. 64MiB, Kubernetes' 64Mi and Flink's 64m
+// and 64mb are powers of 1024; 64MB and Kubernetes' 64M are powers of 1000.
 func ParseSize(text string) (int64, error) {
 	rest := strings.TrimSpace(text)
-	digits := prefix(rest, func(c byte) bool { return '0' <= c && c <= '9' || c == '.' })
-	unit, known := sizeUnits[strings.TrimLeft(rest[len(digits):], " ")]
+	digits := prefix(rest, func(c byte) bool { return strings.IndexByte("0123456789.eE+", c) >= 0 })
+	unit, known := sizeUnit(strings.TrimSpace(rest[len(digits):]))
 	number, err := strconv.ParseFloat(digits, 64)
 	if !known || err != nil || number*float64(unit) >= math.MaxInt64 {
 		return 0, fmt.Errorf("%q is not a size; write a number with a unit, such as 64MiB, 512KiB or 1GB", text)

@@ -23,8 +23,8 @@ func TestWhereTasksRunIsRead(t *testing.T) {
 func TestAPlacementThatCannotBeIsRefused(t *testing.T) {
 	refused(t, map[string]replacement{
 		"unknown field":      {"parallelism: 2", "placement: {label: {zone: a}}", "3:38: unknown field \"label\"\n  did you mean \"labels\"?"},
-		"labels as text":     {"parallelism: 2", "placement: {labels: zone=a}", "3:46: labels is a single value, where a mapping is expected"},
-		"label without text": {"parallelism: 2", "placement: {labels: {zone: true}}", "3:53: zone is true, where text is expected\n  put it in quotes"},
+		"labels as text":     {"parallelism: 2", "placement: {labels: zone=a}", "3:46: labels must be a mapping, but is a single value"},
+		"label without text": {"parallelism: 2", "placement: {labels: {zone: true}}", "3:53: zone must be text, but is true\n  put it in quotes"},
 		"bad label": {"parallelism: 2", "placement: {labels: {zone: a b}}", `3:46: placement: label "zone=a b": character ' ' is not allowed; use letters, digits, '.', '_' and '-'
   write them as TaskManagers have them, such as labels: {zone: a}`},
 		"unknown strategy":         {"parallelism: 2", "placement: {strategy: spred}", "3:48: strategy \"spred\" is not known\n  did you mean \"spread\"?"},
@@ -50,10 +50,10 @@ func TestLabelsAreReadAsTheyAreWritten(t *testing.T) {
 		"zone":                          `label "zone" is not name=value`,
 		"zone=a,":                       `label "" is not name=value`,
 		"zone=a,zone=b":                 `label "zone" is there twice`,
-		"zone=":                         `label "zone=": a part is empty`,
-		"=a":                            `label "=a": a part is empty`,
+		"zone=":                         `label "zone=": a name cannot be empty`,
+		"=a":                            `label "=a": a name cannot be empty`,
 		"z=a=b":                         `label "z=a=b": character '=' is not allowed`,
-		strings.Repeat("a", 256) + "=b": "a part is longer than 255 bytes",
+		strings.Repeat("a", 256) + "=b": "a name cannot be longer than 255 bytes",
 	} {
 		if _, err := functions.ParseLabels(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)

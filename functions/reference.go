@@ -92,7 +92,26 @@ func readReferenced(f *os.File) (string, error) {
 
 // ResolveSecret replaces the references in a value that a Job keeps unresolved, such as SASL.Password. The result is
 // for the connection being made: it is never stored, logged or put into an error. $${ stands for a literal ${.
-func ResolveSecret(ref string, lookup Lookup) (string, error) { return expand(ref, lookup) }
+func ResolveSecret(ref string, lookup Lookup) (string, error) { return expand(ref, limited(lookup)) }
+
+// maxResolvedBytes limits the values of all references in one file or secret.
+const maxResolvedBytes = 1 << 20
+
+// limited returns a Lookup that fails after it has returned maxResolvedBytes.
+func limited(lookup Lookup) Lookup {
+	if lookup == nil {
+		return nil
+	}
+	total := 0
+	return func(scheme, name string) (string, error) {
+		if total > maxResolvedBytes {
+			return "", fmt.Errorf("references expand to more than %d bytes", maxResolvedBytes)
+		}
+		value, err := lookup(scheme, name)
+		total += len(value)
+		return value, err
+	}
+}
 
 // errNoLookup reports a reference where there is nothing to look it up in.
 var errNoLookup = errors.New("references are not resolved here; write the value itself")

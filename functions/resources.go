@@ -82,8 +82,8 @@ func CheckMemory(bytes int64) error {
 // FormatSize writes what ParseSize reads, in the largest unit that leaves nothing over.
 func FormatSize(bytes int64) string {
 	for _, unit := range []string{"GiB", "GB", "MiB", "MB", "KiB", "kB"} {
-		if bytes%sizeUnits[unit] == 0 {
-			return strconv.FormatInt(bytes/sizeUnits[unit], 10) + unit
+		if size, _ := sizeUnit(unit); bytes%size == 0 {
+			return strconv.FormatInt(bytes/size, 10) + unit
 		}
 	}
 	return strconv.FormatInt(bytes, 10) + "B"

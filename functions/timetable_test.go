@@ -184,7 +184,7 @@ func TestBadSchedulesAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"\"@daily\"\n  missed: never":           `8:11: missed "never" is not known`,
 		"\"@daily\"\n  maxMissed: 1001":         `8:14: maxMissed 1001 is not between 1 and 1000`,
 		"\"@daily\"\n  overlap: skipp":          "8:12: overlap \"skipp\" is not known\n  did you mean \"skip\"?",
-		"\"@daily\"\n  valueType: long":         `8:14: valueType: type name "long": want namespace/name`,
+		"\"@daily\"\n  valueType: long":         `8:14: valueType: type name "long": expected namespace/name`,
 		"\"@daily\"\n  zone: UTC":               `8:3: unknown field "zone"`,
 	} {
 		_, err := functions.ParseJob(fmt.Appendf(nil, nightly, written), "module.yaml", nil)

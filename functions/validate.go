@@ -70,7 +70,7 @@ func (j *Job) check(f *findings) {
 	for i := range j.Ingresses {
 		path := fmt.Sprintf("ingresses[%d]", i)
 		unique(f, seen, path+".id", "ingress", j.Ingresses[i].ID)
-		checkIngress(f, path, &j.Ingresses[i])
+		j.checkIngress(f, path, &j.Ingresses[i])
 	}
 	j.checkSchedules(f, seen)
 	clear(seen)
@@ -158,7 +158,7 @@ func (j *Job) checkModule(f *findings, i int) {
 	if m.Time < time.Microsecond || m.Time > maxTime {
 		f.add(path+".time", "", "limits.time %v is not between 1us and %v", m.Time, maxTime)
 	}
-	checkTopic(f, path+".deadLetter", m.DeadLetter)
+	j.checkDeadLetter(f, path+".deadLetter", m.DeadLetter)
 	checkRetry(f, path+".retry", m.Retry)
 	for name, retry := range m.Overrides {
 		at := fmt.Sprintf("%s.overrides[%s]", path, name)
@@ -179,7 +179,7 @@ func checkRetry(f *findings, path string, r Retry) {
 	}
 }
 
-func checkIngress(f *findings, path string, in *Ingress) {
+func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 	checkID(f, path+".id", "ingress", in.ID)
 	checkCluster(f, path+".cluster", &in.Cluster)
 	if in.Group == "" || len(in.Group) > maxNameBytes {
@@ -203,7 +203,7 @@ func checkIngress(f *findings, path string, in *Ingress) {
 	oneOf(f, path+".invalid.noKey", string(in.Invalid.NoKey), policies...)
 	oneOf(f, path+".invalid.oversize", string(in.Invalid.Oversize), policies...)
 	oneOf(f, path+".invalid.tombstone", string(in.Invalid.Tombstone), append(policies, string(InvalidDeliver))...)
-	checkTopic(f, path+".invalid.deadLetter", in.Invalid.DeadLetter)
+	j.checkDeadLetter(f, path+".invalid.deadLetter", in.Invalid.DeadLetter)
 	within(f, path+".invalid.maxBytes", int64(in.Invalid.MaxBytes), 1, maxRecordBytes)
 }
 
@@ -266,13 +266,18 @@ func checkType(f *findings, path string, t TypeName) bool {
 }
 
 func checkEgress(f *findings, path string, out *Egress) {
+	before := len(f.problems)
 	checkID(f, path+".id", "egress", out.ID)
 	checkCluster(f, path+".cluster", &out.Cluster)
 	oneOf(f, path+".delivery", string(out.Delivery), string(ExactlyOnce), string(AtLeastOnce))
-	checkTopic(f, path+".topic", out.Topic)
+	if !out.AnyTopic || len(f.problems) == before { // the default topic comes from the id
+		checkTopic(f, path+".topic", out.Topic)
+	}
 	tooMany(f, path+".topics", len(out.Topics))
 	for i, topic := range out.Topics {
-		checkTopic(f, fmt.Sprintf("%s.topics[%d]", path, i), topic)
+		if topic != out.Topic {
+			checkTopic(f, fmt.Sprintf("%s.topics[%d]", path, i), topic)
+		}
 	}
 	if !slices.Contains(out.Topics, out.Topic) {
 		f.add(path+".topics", "add it to topics", "topics does not hold the default topic %q", out.Topic)
@@ -293,6 +298,13 @@ func checkID(f *findings, path, kind, id string) {
 	}
 	if err != nil {
 		f.add(path, "write name or namespace/name", "%s id %q: %v", kind, id, err)
+	}
+}
+
+// checkDeadLetter skips the default topic, whose only possible problems are those of the job name.
+func (j *Job) checkDeadLetter(f *findings, path, topic string) {
+	if topic != j.Name+deadLetterSuffix {
+		checkTopic(f, path, topic)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/knadh/koanf/providers/env/v2"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/flagfile"
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // Config is what a server process is told. A key of the file is the name of the flag; its environment variable is
@@ -50,8 +50,6 @@ type Config struct {
 
 const (
 	envPrefix = "WEIR_"
-	// maxConfigBytes bounds the file: it has a dozen keys.
-	maxConfigBytes = 64 << 10
 	// maxSlots bounds one process: a task is a goroutine with its own WASM instances, and a thousand idle ones are small.
 	maxSlots = 4096
 	// defaultSlots runs a few jobs on any machine.
@@ -111,10 +109,14 @@ func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error)
 		TransformFunc: func(name, value string) (string, any) {
 			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")
 			if known(key) {
-				if want, ok := parses(flags.Lookup(key), value); !ok && wrong == nil && !flags.Changed(key) {
-					wrong = failed(fmt.Sprintf("configuration: environment variable %s is %q; want %s", name, value, want))
+				typed, err := flagfile.Convert(flags.Lookup(key), fromEnvironment(key, value))
+				if err == nil {
+					return key, typed
 				}
-				return key, fromEnvironment(key, value)
+				if value != "" && wrong == nil && !flags.Changed(key) {
+					wrong = failed(fmt.Sprintf("configuration: environment variable %s is %q; %v", name, value, err))
+				}
+				return "", nil // an empty number or boolean counts as unset
 			}
 			if !slices.Contains([]string{"server", "config", "failpoint"}, key) && !strings.HasPrefix(name, functions.SecretPrefix) {
 				set.ignored = append(set.ignored, name)
@@ -131,6 +133,9 @@ func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error)
 	if err := merged.Load(posflag.Provider(flags, ".", merged), nil); err != nil {
 		return nil, fmt.Errorf("read flags: %w", err)
 	}
+	if err := s.resolveEarly(merged); err != nil {
+		return nil, err
+	}
 	if err := merged.UnmarshalWithConf("", &set.Config, koanf.UnmarshalConf{}); err != nil {
 		reason := strings.Join(strings.Fields(err.Error()), " ")
 		return nil, failed("configuration: "+reason, "see weir server --help for keys and their types")
@@ -145,6 +150,26 @@ func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error)
 	return set, set.check()
 }
 
+// resolveEarly replaces references in text settings that are checked at once and are never secret.
+func (s *shell) resolveEarly(merged *koanf.Koanf) error {
+	for _, key := range []string{
+		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
+		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
+		keyDriver, keyTaskManagers, keyIdle,
+	} {
+		if text := merged.String(key); strings.Contains(text, "${") {
+			value, err := s.secret(text)
+			if err == nil {
+				err = merged.Set(key, value)
+			}
+			if err != nil {
+				return fmt.Errorf("configuration: %s: %w", key, err)
+			}
+		}
+	}
+	return nil
+}
+
 func (s *shell) loadConfigFile(into *koanf.Koanf, file string, flags *pflag.FlagSet) error {
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(s.dir, file)
@@ -154,14 +179,11 @@ func (s *shell) loadConfigFile(into *koanf.Koanf, file string, flags *pflag.Flag
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	defer f.Close() // it was only read
-	text, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
+	text, err := io.ReadAll(io.LimitReader(f, yamlfile.MaxBytes+1))
 	if err != nil {
 		return fmt.Errorf("read configuration %s: %w", file, err)
 	}
-	if len(text) > maxConfigBytes {
-		return failed(fmt.Sprintf("%s is larger than %d bytes", file, maxConfigBytes), "is it the right file?")
-	}
-	err = into.Load(rawbytes.Provider(text), flagfile.File{Name: filepath.Base(file), Flags: flags})
+	err = into.Load(rawbytes.Provider(text), flagfile.File{Name: filepath.Base(file), Flags: flags, Resolve: s.secret})
 	var bad *flagfile.Error
 	if errors.As(err, &bad) {
 		return failed(bad.What, bad.Todo...)
@@ -269,21 +291,4 @@ func (set *settings) logger(w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
-}
-
-// parses says whether text has the type of a flag, and names that type. An empty variable is one that is not set.
-func parses(flag *pflag.Flag, text string) (want string, ok bool) {
-	var err error
-	switch flag.Value.Type() {
-	case "bool":
-		want = "true or false"
-		_, err = strconv.ParseBool(text)
-	case "float64":
-		want = "a number"
-		_, err = strconv.ParseFloat(text, 64)
-	case "int":
-		want = "a whole number"
-		_, err = strconv.ParseInt(text, 0, 0)
-	}
-	return want, err == nil || text == ""
 }

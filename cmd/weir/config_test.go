@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"net"
+	"os"
 	"strings"
 	"testing"
 )
@@ -30,10 +31,10 @@ func TestCredentialsOfTheEnvironmentArePrintedAsReferencesToIt(t *testing.T) {
 
 func TestAVariableThatCannotBeReadIsNamed(t *testing.T) {
 	for entry, want := range map[string]string{
-		"WEIR_SLOTS=x":         "error: configuration: environment variable WEIR_SLOTS is \"x\"; want a whole number\n",
-		"WEIR_METRICS=perhaps": "error: configuration: environment variable WEIR_METRICS is \"perhaps\"; want true or false\n",
-		"WEIR_TRACE_RATIO=all": "error: configuration: environment variable WEIR_TRACE_RATIO is \"all\"; want a number\n",
-		"WEIR_SLOST=3":         "warning: environment variable WEIR_SLOST is not known\n",
+		"WEIR_SLOTS=x":         "error: configuration: environment variable WEIR_SLOTS is \"x\"; expected a whole number\n",
+		"WEIR_METRICS=perhaps": "error: configuration: environment variable WEIR_METRICS is \"perhaps\"; expected true or false\n",
+		"WEIR_TRACE_RATIO=all": "error: configuration: environment variable WEIR_TRACE_RATIO is \"all\"; expected a number\n",
+		"WEIR_SLOST=3":         "warning: ignoring unknown environment variable WEIR_SLOST\n",
 		"WEIR_SLOTS=0x10":      "",
 	} {
 		var complaint bytes.Buffer
@@ -63,8 +64,8 @@ func TestAMembershipThatCannotWorkIsRefused(t *testing.T) {
 		"no port":               {[]string{"jobmanager", "--checkpoint-storage=c", token, "--rpc=localhost"}, `rpc is "localhost"; want host:port`},
 		"no port to be reached": {[]string{"taskmanager", "--checkpoint-storage=c", token, "--rpc-address=tm1"}, `rpc-address is "tm1"; want host:port`},
 		"no jobmanager":         {[]string{"taskmanager", "--checkpoint-storage=c", token, "--jobmanager=a:1,,b:2"}, `jobmanager is ""; want host:port`},
-		"a role's name":         {[]string{"taskmanager", "--checkpoint-storage=c", token, "--name=resourcemanager"}, `name is "resourcemanager", which is a role`},
-		"a leader's name":       {[]string{"taskmanager", "--checkpoint-storage=c", token, "--name=jobmanager-7"}, `name is "jobmanager-7", which is a role`},
+		"a role's name":         {[]string{"taskmanager", "--checkpoint-storage=c", token, "--name=resourcemanager"}, `name is "resourcemanager", which is reserved for another role`},
+		"a leader's name":       {[]string{"taskmanager", "--checkpoint-storage=c", token, "--name=jobmanager-7"}, `name is "jobmanager-7", which is reserved for another role`},
 		"an unknown election":   {[]string{"jobmanager", "--checkpoint-storage=c", token, "--high-availability=dice"}, `high-availability is "dice"`},
 		"a lock without a file": {[]string{"jobmanager", "--checkpoint-storage=c", token, "--high-availability=file:"}, `high-availability is "file:"`},
 		"a server's":            {[]string{"server", "--rpc=c:1"}, "unknown flag: --rpc"},
@@ -111,6 +112,33 @@ func TestTheLogIsTextOrJSON(t *testing.T) {
 		log.Info("it runs")
 		if log.Warn("it waits", "job", "a"); !strings.HasSuffix(out.String(), want+"\n") || strings.Count(out.String(), "\n") != 1 {
 			t.Errorf("%s: %s, want one line that ends with %s", format, &out, want)
+		}
+	}
+}
+
+func TestConfigFileForms(t *testing.T) {
+	for text, want := range map[string]string{
+		"---\n# comment\n---\nslots: 3\n":        "slots: 3\n",
+		"\ufeffslots: 3\n---\n":                  "slots: 3\n",
+		"slots: '3'":                             "slots: 3\n",
+		"slots: ${env:N}":                        "slots: 7\n",
+		"state-memory: ${env:N}Gi":               "state-memory: 7Gi\n",
+		"state-memory: 1048576":                  `state-memory: "1048576"`,
+		"metrics: off":                           "metrics: false\n",
+		"data: &d here\nsecrets-dir: *d":         "secrets-dir: here\n",
+		"slots: ${env:ABSENT}":                   "weir.yaml:1:8: slots: ${env:ABSENT}: environment variable ABSENT is not set",
+		"slots: 3\n---\n#\n---\ndata: x":         "weir.yaml:5:1: the file has more than one document",
+		"slots=3":                                "weir.yaml:1:1: expected settings",
+		"data:":                                  "weir.yaml:1:1: data: the value is missing",
+		"data:\n" + strings.Repeat("- ", 30_000): "nested deeper than 32 levels",
+	} {
+		var out bytes.Buffer
+		s := &shell{out: &out, err: &out, dir: t.TempDir(), environ: []string{"N=7", "WEIR_SLOTS="}}
+		if err := os.WriteFile(s.path("weir.yaml"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if s.run(t.Context(), []string{"server", "--config", "weir.yaml", "--print-config"}); !strings.Contains(out.String(), want) {
+			t.Errorf("%.40q: got %s, want %q", text, &out, want)
 		}
 	}
 }
