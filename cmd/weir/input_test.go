@@ -9,7 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goccy/go-yaml"
+
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -136,4 +139,18 @@ func TestProduceReadsLinesAndConsumeOutput(t *testing.T) {
 	dump := run("", "consume first --to-end -o json", `"headers":{"h":{"base64":"/w=="}}`)
 	run(dump, "produce second --stdin", "5 002 records to second, including 1 tombstone")
 	run("", "consume second --to-end -o json", strings.ReplaceAll(dump, "first", "second"))
+}
+
+func TestYAMLOutputEscapesControlCharacters(t *testing.T) {
+	for _, text := range []string{"\x1b[31mRED", "\x1b[31mRED\nqty", "\x00\x01", "a\tb", " a\r", "a: \u009b", "plain"} {
+		var out bytes.Buffer
+		var got map[string]string
+		err := (&shell{out: &out, output: "yaml"}).show(map[string]string{text: text}, nil)
+		if err == nil {
+			err = yaml.Unmarshal(out.Bytes(), &got)
+		}
+		if err != nil || got[text] != text || !recordtext.Printable(strings.TrimSpace(out.String())) {
+			t.Errorf("%q is printed as %q: %v", text, &out, err)
+		}
+	}
 }
