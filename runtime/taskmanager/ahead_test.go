@@ -6,17 +6,18 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
 // roomy is afar with room for all that was ever read.
-type roomy struct{ *afar }
+type roomy struct{ *tasktest.Remote }
 
 func (r roomy) Write(entries []statestore.Entry) error { return r.Backend.Write(entries) }
 
 // unseenKeys is a counting task whose first fetches have no key twice. With a message queued, records go through the mailbox.
-func unseenKeys(t *testing.T, queued bool) *task {
+func unseenKeys(t *testing.T, queued bool) *testTask {
 	source := newDrawn(shape{keys: 16 * pollRecords, value: benchValue, fetch: pollRecords})
 	task := benchTaskOf(t, functions.AtLeastOnce, source, countingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "n"}}},
@@ -28,7 +29,7 @@ func unseenKeys(t *testing.T, queued bool) *task {
 }
 
 // runRecords has a task take two fetches and run them, and returns all of its state.
-func runRecords(t *testing.T, task *task) map[entryName]string {
+func runRecords(t *testing.T, task *testTask) map[tasktest.EntryName]string {
 	t.Helper()
 	for range 2 {
 		if err := task.poll(&task.ingresses[0]); err != nil {
@@ -60,24 +61,24 @@ func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			want, far := runRecords(t, unseenKeys(t, c.queued)), unseenKeys(t, c.queued)
 			state := moveAfar(far)
-			far.state.Backend, state.largest = roomy{state}, c.largest
+			far.state.Backend, state.LargestBytes = roomy{state}, c.largest
 			if c.cached {
 				for name := range want {
-					state.cached[name] = true
+					state.Cache[name] = true
 				}
 			}
 			if got := runRecords(t, far); !maps.Equal(got, want) {
 				t.Errorf("the state differs from that in memory: %d entries and %d", len(got), len(want))
 			}
-			if state.trips != c.trips || state.read != c.read {
-				t.Errorf("%d round trips and %d entries read, want %d and %d", state.trips, state.read, c.trips, c.read)
+			if state.Trips != c.trips || state.Reads != c.read {
+				t.Errorf("%d round trips and %d entries read, want %d and %d", state.Trips, state.Reads, c.trips, c.read)
 			}
 		})
 	}
 }
 
 // cramped is afar that keeps nothing of what it reads.
-type cramped struct{ *afar }
+type cramped struct{ *tasktest.Remote }
 
 func (cramped) Cached(*statestore.Entry) bool { return false }
 
@@ -90,8 +91,8 @@ func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
 		read    int
 	}{{0, pollRecords}, {0, pollRecords}, {1, 2 * pollRecords}} {
 		task.scope.Trigger = fetch.trigger
-		if err := task.readAheadOfRecords(in, in.source.Poll(pollRecords)); err != nil || state.read != fetch.read {
-			t.Errorf("fetch %d: %d entries read by then, %v; want %d", i, state.read, err, fetch.read)
+		if err := task.readAheadOfRecords(in, in.source.Poll(pollRecords)); err != nil || state.Reads != fetch.read {
+			t.Errorf("fetch %d: %d entries read by then, %v; want %d", i, state.Reads, err, fetch.read)
 		}
 	}
 }
@@ -107,7 +108,7 @@ func TestNothingIsReadAheadForOtherTasks(t *testing.T) {
 			own++
 		}
 	}
-	if err := task.readAheadOfRecords(in, fetch); err != nil || state.read != own {
-		t.Errorf("%d entries read, %v; want the %d of this task", state.read, err, own)
+	if err := task.readAheadOfRecords(in, fetch); err != nil || state.Reads != own {
+		t.Errorf("%d entries read, %v; want the %d of this task", state.Reads, err, own)
 	}
 }

@@ -4,21 +4,15 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
-
-func TestACallIsBoundedAsInstancesAre(t *testing.T) {
-	if maxCallBytes != wasm.MaxInputBytes {
-		t.Errorf("calls have up to %d bytes, and instances take %d", maxCallBytes, wasm.MaxInputBytes)
-	}
-}
 
 func TestATaskStaysAwakeWhileMessagesForAFunctionThatIsGoneWait(t *testing.T) {
 	task := benchTask(t, functions.ExactlyOnce)
 	gone := uint16(len(task.scope.Plan.Functions))
 	task.scope.Plan.Functions = append(task.scope.Plan.Functions, plan.Function{Module: -1})
-	for range 3 * scanMessages {
+	for range 12 * batch.MaxMessages {
 		task.queue.Append(&functions.Message{Target: gone, Sender: functions.NoSender, Key: []byte("ann")})
 	}
 	for task.queue.Bytes() > 0 {

@@ -48,7 +48,7 @@ func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 }
 
 // keepWaiting makes one turn with at least n messages in the mailbox.
-func keepWaiting(t *testing.T, task *task, n int) {
+func keepWaiting(t *testing.T, task *testTask, n int) {
 	t.Helper()
 	m := functions.Message{Target: task.scope.Plan.IDs[benchCounter.String()], Sender: functions.NoSender, Kind: functions.KindSend, Key: []byte("key"), Value: []byte("1")}
 	for task.queue.Bytes() < n*m.Size() {

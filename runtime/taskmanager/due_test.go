@@ -104,10 +104,10 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
 	k := kept{groups: from.scope.Groups, width: 1, states: map[int]*left{0: {Backend: from.state.Backend, timers: from.timers}}}
-	if !k.give(0, to) {
+	if !k.give(0, to.task) {
 		t.Error("a key group is not given to a backend with tags")
 	}
-	if to.timers = timers.New(0, to.scope.Groups, untagged{to.state}); k.give(1, to) {
+	if to.timers = timers.New(0, to.scope.Groups, untagged{to.state}); k.give(1, to.task) {
 		t.Error("a key group is given to a backend that would never find its timers")
 	}
 }
@@ -135,7 +135,7 @@ func TestATaskAtRestGivesBackWhatItsTimersHaveLeft(t *testing.T) {
 }
 
 // forcePrune adds enough stale alarms to start a pruning pass, and completes the pass.
-func forcePrune(t *testing.T, task *task) {
+func forcePrune(t *testing.T, task *testTask) {
 	t.Helper()
 	live := task.timers.Len()
 	task.timers.Requeue(slices.Repeat([]timers.Alarm{{Due: abi.MaxDelay, Name: []byte("stale")}}, timers.PruneThreshold))

@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -40,7 +41,7 @@ func (r *relaying) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 	return r.out[:r.writer.Finish()], r.reader.Err()
 }
 
-func relayTask(t testing.TB) *task {
+func relayTask(t testing.TB) *testTask {
 	return benchTaskOf(t, functions.ExactlyOnce, &endless{}, relayingModule{}, &functions.Description{
 		ABI: abi.Version, Functions: []functions.FunctionSpec{{Type: benchCounter}},
 	})
@@ -66,7 +67,7 @@ func TestATypeOfASentMessageIsNoAllocation(t *testing.T) {
 
 // shortKeys is an egress that takes keys of up to 3 bytes, and counts how often it is asked.
 type shortKeys struct {
-	sink
+	tasktest.Sink
 	asked int
 }
 

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -80,7 +79,7 @@ func (t *task) poll(in *ingress) error {
 	t.scope.Changed()
 	straight := t.queue.Bytes() == 0
 	if straight {
-		t.resetBatches()
+		t.executor.Reset()
 		if err := t.readAheadOfRecords(in, fetch); err != nil {
 			return err
 		}
@@ -90,7 +89,7 @@ func (t *task) poll(in *ingress) error {
 		return err
 	}
 	if straight {
-		if err := t.callAll(); err != nil {
+		if err := t.executor.Flush(); err != nil {
 			return err
 		}
 	}
@@ -117,12 +116,12 @@ func (t *task) take(in *ingress, fetch *router.Fetch, straight bool) error {
 	for records := fetch.Records; len(records) > 0; {
 		n := 0
 		if module >= 0 && t.queue.ParkedBytes() == 0 && usual(&records[0]) {
-			n = t.takeUsual(in, fetch, records[:t.tracer.Unsampled(len(records))], &t.batches[module])
+			n = t.takeUsual(in, fetch, records[:t.tracer.Unsampled(len(records))], t.executor.Batch(module))
 		}
 		var err error
 		if n > 0 {
 			t.tracer.Pass(n)
-			err = t.callFull(module)
+			err = t.executor.RunIfFull(module)
 		} else {
 			n, err = 1, t.takeAny(in, fetch, &records[0], straight)
 		}
@@ -141,7 +140,7 @@ func usual(r *router.Record) bool {
 
 // takeUsual is takeAny for the usual ones at the head of records, until their batch is full, and says how many these were. They have one target, nothing
 // holds them back, and none is sampled. It takes a fifteenth of the instructions off BenchmarkEngine.
-func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *invocation) (n int) {
+func (t *task) takeUsual(in *ingress, fetch *router.Fetch, records []router.Record, b *batch.Batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := t.scope.Range()
 	spent := 0
@@ -198,36 +197,12 @@ func (t *task) takeAny(in *ingress, fetch *router.Fetch, record *router.Record, 
 		case !straight:
 			t.queue.Append(&message)
 		default:
-			if err := t.place(&message, hash); err != nil {
+			if err := t.executor.Add(&message, hash); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// place puts a record's message into its batch, and runs the batch when it is full.
-func (t *task) place(m *functions.Message, hash uint64) error {
-	if t.queue.ParkIfBlocked(m) {
-		return nil
-	}
-	module := t.scope.Plan.Functions[m.Target].Module
-	if module < 0 {
-		return t.fail(m, plan.NoModule)
-	}
-	t.batches[module].Add(m, hash)
-	return t.callFull(module)
-}
-
-// callFull runs the batch of a module if it is full.
-func (t *task) callFull(module int) error {
-	b := &t.batches[module]
-	if !b.Full() {
-		return nil
-	}
-	err := t.callModule(module)
-	b.Reset()
-	return err
 }
 
 // admit finds a record's key, or says what is wrong with the record and what its ingress does about that.
@@ -256,7 +231,7 @@ func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (k
 
 // reject applies the policy of an ingress to a record that cannot become a message.
 func (t *task) reject(in *ingress, fetch *router.Fetch, record *router.Record, bad string, policy functions.InvalidPolicy) error {
-	where := coordinates(fetch.Partition.Topic, fetch.Partition.ID, record.Offset)
+	where := output.Coordinates(fetch.Partition.Topic, fetch.Partition.ID, record.Offset)
 	switch policy {
 	case functions.InvalidSkip:
 		t.scope.Stats.Skipped.Add(1)
@@ -269,10 +244,6 @@ func (t *task) reject(in *ingress, fetch *router.Fetch, record *router.Record, b
 		letter.Ext = functions.AppendHeader(letter.Ext, []byte(h.Key), h.Value)
 	}
 	return t.output.DeadLetter(&letter)
-}
-
-func coordinates(topic string, partition int32, offset int64) string {
-	return topic + "[" + strconv.Itoa(int(partition)) + "]@" + strconv.FormatInt(offset, 10)
 }
 
 // appendOrigin appends what travels with every record of a partition: value type, and coordinates with an offset of 0.
@@ -312,19 +283,4 @@ func appendRecordExt(b, origin []byte, topic int, record *router.Record) []byte 
 		b = append(b, h.Value...)
 	}
 	return b
-}
-
-// origin reads a TagCoordinates extension as text, or "" when the message came from no record.
-func origin(ext []byte) string {
-	v := functions.Ext(ext, functions.TagCoordinates)
-	if len(v) < 12 {
-		return ""
-	}
-	le := binary.LittleEndian
-	return coordinates(originTopic(ext), int32(le.Uint32(v)), int64(le.Uint64(v[4:])))
-}
-
-func originTopic(ext []byte) string {
-	v := functions.Ext(ext, functions.TagCoordinates)
-	return string(v[min(12, len(v)):])
 }

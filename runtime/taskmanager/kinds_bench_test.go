@@ -8,15 +8,16 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
 // ServeMaps sets who keeps the maps of the guest.
-func (c called) ServeMaps(m *Maps) { c.Instance.ServeMaps(m) }
+func (c called) ServeMaps(m *executor.Maps) { c.Instance.ServeMaps(m) }
 
 // kindOf is a task whose records go to one of the functions of testdata/kinds.
-func kindOf(b testing.TB, module loaded, kind string, keys int) *task {
+func kindOf(b testing.TB, module loaded, kind string, keys int) *testTask {
 	description := module.Description
 	description.Functions = slices.Clone(description.Functions)
 	for i := range description.Functions {
@@ -33,7 +34,7 @@ func BenchmarkKinds(b *testing.B) {
 	module := loadGuest(b, guesttest.Build(b, "./testdata/kinds"))
 	const keys = 4 * pollRecords
 	kinds := []string{"value", "ttl", "map", "list", "sum"}
-	tasks, spent := make([]*task, len(kinds)), make([]time.Duration, len(kinds))
+	tasks, spent := make([]*testTask, len(kinds)), make([]time.Duration, len(kinds))
 	fetches := 0
 	round := func() {
 		fetches++

@@ -67,7 +67,7 @@ func randomKey(int) []byte {
 }
 
 // writeDelayed ends a batch that has delayed messages.
-func writeDelayed(b testing.TB, t *task) {
+func writeDelayed(b testing.TB, t *testTask) {
 	if err := t.state.Write(t.writes); err != nil {
 		b.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func writeDelayed(b testing.TB, t *task) {
 const epochMessages = 64 * pollRecords
 
 // delayAll has each key delay a message to itself, by up to an hour.
-func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int) []byte) {
+func delayAll(b *testing.B, t *testTask, messages int, token string, keyOf func(int) []byte) {
 	value := []byte("1")
 	for i := range messages {
 		key := keyOf(i)
@@ -96,16 +96,15 @@ func delayAll(b *testing.B, t *task, messages int, token string, keyOf func(int)
 }
 
 // sendAll has all delayed messages be due, and takes them away as they come.
-func sendAll(b *testing.B, t *task) {
+func sendAll(b *testing.B, t *testTask) {
 	t.scope.Now += abi.MaxDelay
 	for sealed := t.timers.Len(); t.timers.Len() > 0; {
-		t.resetBatches()
+		t.executor.Reset()
 		if err := t.sendDue(); err != nil {
 			b.Fatal(err)
 		}
 		drain(b, t)
-		t.queue.Recycle()
-		t.timerBytes.recycle()
+		t.executor.Recycle()
 		if sealed-t.timers.Len() >= epochMessages {
 			sealed = t.timers.Len()
 			t.state.Seal().Release()
@@ -114,7 +113,7 @@ func sendAll(b *testing.B, t *task) {
 }
 
 // drain takes all messages off the mailbox.
-func drain(b *testing.B, t *task) {
+func drain(b *testing.B, t *testTask) {
 	var m functions.Message
 	for {
 		if more, err := t.queue.Next(&m); err != nil {

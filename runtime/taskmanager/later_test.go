@@ -134,14 +134,14 @@ func TestTimersThatAreLateDoNotFillTheMailbox(t *testing.T) {
 }
 
 // turnDue is the part of a turn that sends what is due, and what it sent: timers, and then what is in the mailbox.
-func turnDue(t testing.TB, task *task) (sent []functions.Message) {
+func turnDue(t testing.TB, task *testTask) (sent []functions.Message) {
 	t.Helper()
-	task.resetBatches()
+	task.executor.Reset()
 	if err := task.sendDue(); err != nil {
 		t.Fatal(err)
 	}
-	for i := range task.batches {
-		b := &task.batches[i]
+	for i := range task.scope.Plan.Modules {
+		b := task.executor.Batch(i)
 		sent = append(sent, b.Messages[:b.Len]...)
 	}
 	for {

@@ -59,7 +59,7 @@ func TestAResultThatLiesCostsItsOwnMessageAlone(t *testing.T) {
 			if err := task.take(&task.ingresses[0], fetch, true); err != nil {
 				t.Fatal(err)
 			}
-			if err := task.callAll(); err != nil {
+			if err := task.executor.Flush(); err != nil {
 				t.Fatal(err)
 			}
 			var got []string

@@ -1,6 +1,9 @@
 package taskmanager
 
-import "github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+import (
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+)
 
 // Invoker runs batches on one instance of a module. It is an extension point, used by one
 // goroutine:
@@ -21,3 +24,7 @@ type Invoker = plan.Invoker
 // log receives the guest's output and must not block. Close is called after all instances have been
 // closed.
 type Module = plan.Module
+
+// Maps implements abi.Maps, the host calls through which a running guest accesses maps, lists and
+// aggregates. An Invoker that has the method ServeMaps(*Maps) receives it before each Call.
+type Maps = executor.Maps

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -19,11 +20,10 @@ const reachLimit = 10 * time.Second
 // It runs beside the worker's loop, which takes what it made.
 func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.config.Modules)
-	ready := make([]*prepared, len(w.local))
+	ready := make([]*executor.Instances, len(w.local))
 	for i := range ready {
 		if err == nil {
-			ready[i] = &prepared{program: p}
-			ready[i].invokers, err = instances(p, w.guestLog(w.local[i].scope.ID))
+			ready[i], err = executor.NewInstances(p, w.guestLog(w.local[i].scope.ID))
 		}
 	}
 	w.events.Put(func() error {
@@ -31,7 +31,7 @@ func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 		w.linked = append(w.linked, p)
 		if w.closing {
 			for _, r := range ready {
-				r.close()
+				r.Close()
 			}
 			return nil
 		}
@@ -52,7 +52,7 @@ func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
 			case err == nil:
 				t.commands.Put(command{ready: ready[i]})
 			case ready[i] != nil:
-				ready[i].close()
+				ready[i].Close()
 			}
 		}
 		w.send(answer)

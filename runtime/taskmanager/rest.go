@@ -1,11 +1,6 @@
 package taskmanager
 
-import (
-	"fmt"
-	"sync/atomic"
-
-	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
-)
+import "sync/atomic"
 
 // restBeats is how many heartbeats lie between two looks for tasks at rest, which are those without a batch from one to the
 // next. Making an instance again takes 0.3 ms, so even a task that is called every ten seconds pays nothing worth saving.
@@ -77,35 +72,14 @@ func (m *Manager) makeRoom() {
 	}
 }
 
-// rest gives instances and the buffers of batches back.
+// rest releases an idle task's instances and buffers.
 func (t *task) rest() {
 	if t.queue.Bytes() > 0 {
-		return // it has got something to do since
+		return // work has arrived since the Manager looked
 	}
-	t.closeInstances()
-	clear(t.invokers)
-	clear(t.batches)
+	t.executor.Release()
 	t.queue.Shrink()
 	t.timers.Shrink()
-	t.yielder.close()
-	t.timerBytes = nil
 	t.state.Shrink()
-	t.fired, t.writes, t.effects, t.ext, t.maps = nil, nil, nil, nil, Maps{}
-	t.scope.Stats.Warm.Store(false)
-}
-
-// invoker is the task's instance of a module, made when it has none.
-func (t *task) invoker(module int) (Invoker, error) {
-	if t.invokers[module] == nil {
-		fresh, err := t.scope.Plan.Modules[module].NewInvoker(t.worker.guestLog(t.scope.ID))
-		if err != nil {
-			return nil, fmt.Errorf("instance of module %s: %w", t.scope.Plan.Job.Modules[module].File, err)
-		}
-		if guest, ok := fresh.(metered); ok { // a function that always fails begins anew for each message
-			t.account.Charge(quota.Fuel, guest.Fuel())
-		}
-		t.invokers[module] = fresh
-		t.scope.Stats.Warm.Store(true)
-	}
-	return t.invokers[module], nil
+	t.yielder.close()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -161,7 +162,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.last.number, w.began)),
-			timers: timers.New(int(request.From), int(request.To), state), batches: make([]invocation, len(w.program.Modules)),
+			timers:  timers.New(int(request.From), int(request.To), state),
 			account: quota.NewAccount(w.tenant),
 		}
 		t.meter, t.tracer = monitor.NewMeter(w.manager.instruments, t.scope), monitor.NewTracer(w.config.Tracing, t.scope)
@@ -174,12 +175,14 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t.inspector = inspect.New(t.scope, t.state, t.output, t.history, pollRecords)
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
-		invokers, err := instances(w.program, w.guestLog(id))
-		if err != nil {
+		t.executor = executor.New(executor.Config{
+			Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
+			Timers: t.timers, Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
+			Seed: w.seed, LocalTasks: len(d.Tasks), GuestLog: w.guestLog(id),
+		})
+		if err := t.executor.Start(); err != nil {
 			return err
 		}
-		t.invokers = invokers
-		t.scope.Stats.Warm.Store(true)
 	}
 	for _, t := range w.local {
 		for i, inbox := range w.inboxes {

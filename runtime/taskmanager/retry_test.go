@@ -10,7 +10,9 @@ import (
 func TestAClockThatIsSetBackHoldsNoFailedMessageUp(t *testing.T) {
 	task := relayTask(t)
 	task.scope.Plan.Functions[0].Retry = functions.Retry{Attempts: 2, Backoff: time.Second, MaxBackoff: time.Second}
-	if err := task.fail(&functions.Message{Key: []byte("ann")}, "busy"); err != nil {
+	task.scope.Plan.Functions[0].Module = -1 // every message fails
+	task.queue.Append(&functions.Message{Key: []byte("ann")})
+	if err := task.process(); err != nil {
 		t.Fatal(err)
 	}
 	task.scope.Now -= time.Hour.Milliseconds()

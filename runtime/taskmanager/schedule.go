@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 )
 
 // openSchedules opens the schedules that a task reads: those whose address it owns. So one task has each, however many there
@@ -49,7 +50,7 @@ func waits(in *ingress, key []byte, queued [][]byte) bool {
 				return false // who takes it out says so
 			}
 			// A topic may have the schedule's name.
-			if m.Kind == functions.KindIngress && m.Target == in.routes[0].Targets[0] && bytes.Equal(m.Key, key) && originTopic(m.Ext) == in.spec.ID {
+			if m.Kind == functions.KindIngress && m.Target == in.routes[0].Targets[0] && bytes.Equal(m.Key, key) && output.OriginTopic(m.Ext) == in.spec.ID {
 				return true
 			}
 			chunk = chunk[n:]

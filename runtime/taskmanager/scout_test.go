@@ -8,66 +8,20 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/statestore"
 )
 
 const afarKeys, fetchBatches = 2 * batch.MaxMessages, pollRecords / batch.MaxMessages
 
-// afar is a remote backend that has at hand what was read since the last Write, and counts its round trips.
-type afar struct {
-	statestore.Backend
-	cached  map[entryName]bool
-	trips   int
-	read    int   // entries
-	forgets bool  // it has nothing at hand
-	mean    int64 // bytes of an entry, as it tells them; 0: as they are
-	largest int
-}
-
-type entryName struct {
-	state uint16
-	key   string
-}
-
-func (a *afar) Cached(e *statestore.Entry) bool {
-	return !a.forgets && a.cached[entryName{e.State, string(e.Key)}]
-}
-
-func (a *afar) Largest(uint16) int { return a.largest }
-
-func (a *afar) State(state uint16) statestore.Kept {
-	if a.mean > 0 {
-		return statestore.Kept{Keys: 1, Bytes: a.mean}
-	}
-	return a.Backend.State(state)
-}
-
-func (a *afar) Read(now int64, entries []statestore.Entry) error {
-	before := len(a.cached)
-	a.read += len(entries)
-	for i := range entries {
-		a.cached[entryName{entries[i].State, string(entries[i].Key)}] = true
-	}
-	if len(a.cached) > before {
-		a.trips++
-	}
-	return a.Backend.Read(now, entries)
-}
-
-func (a *afar) Write(entries []statestore.Entry) error {
-	clear(a.cached)
-	return a.Backend.Write(entries)
-}
-
-func moveAfar(t *task) *afar {
-	a := &afar{Backend: t.state.Backend, cached: map[entryName]bool{}}
+func moveAfar(t *testTask) *tasktest.Remote {
+	a := tasktest.NewRemote(t.state.Backend)
 	t.state.Backend = a
 	return a
 }
 
 // runFetches has a task run so many fetches, and returns all of its state.
-func runFetches(t *testing.T, task *task, n int) map[entryName]string {
+func runFetches(t *testing.T, task *testTask, n int) map[tasktest.EntryName]string {
 	t.Helper()
 	for range n {
 		if err := task.turn(); err != nil {
@@ -79,10 +33,10 @@ func runFetches(t *testing.T, task *task, n int) map[entryName]string {
 			}
 		}
 	}
-	all := map[entryName]string{}
+	all := map[tasktest.EntryName]string{}
 	for group := range task.scope.Groups {
 		err := task.state.Each(functions.KeyGroup(group), task.scope.Now, func(e statestore.Entry) bool {
-			all[entryName{e.State, string(e.Key)}] = string(e.Value)
+			all[tasktest.EntryName{State: e.State, Key: string(e.Key)}] = string(e.Value)
 			return true
 		})
 		if err != nil {
@@ -133,12 +87,12 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 			near, far := kindOf(t, module, kind, afarKeys), kindOf(t, module, kind, afarKeys)
 			state := moveAfar(far)
 			runFetches(t, far, 1)
-			state.trips = 0
+			state.Trips = 0
 			if got, want := runFetches(t, far, 2), runFetches(t, near, 3); !maps.Equal(got, want) {
 				t.Errorf("the state differs from that without a scout: %d entries and %d", len(got), len(want))
 			}
-			if most := 2 * fetchBatches * tripsEach; state.trips > most {
-				t.Errorf("%d round trips for %d batches, want %d at most", state.trips, 2*fetchBatches, most)
+			if most := 2 * fetchBatches * tripsEach; state.Trips > most {
+				t.Errorf("%d round trips for %d batches, want %d at most", state.Trips, 2*fetchBatches, most)
 			}
 			if got, want := far.scope.Stats.Out.Load(), uint64(3*pollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
 				t.Errorf("%d records of output, want %d; %d failures", got, want, far.scope.Stats.Failures.Load())
@@ -147,23 +101,6 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 	}
 	t.Run("a scout that fails", func(t *testing.T) { failScouts(t, module) })
 	t.Run("a task at rest", func(t *testing.T) { restWithScout(t, module) })
-	t.Run("a walk of a map", func(t *testing.T) { walkAfar(t, kindOf(t, module, "map", 1)) })
-	t.Run("a walk of a list", func(t *testing.T) { walkAfar(t, kindOf(t, module, "list", 1)) })
-}
-
-func TestAScoutThatCostsMoreThanItSparesIsLeftOutForAWhile(t *testing.T) {
-	var s scout
-	const cheap, dear, batch = 1000, 100 * tripFuel, 1000
-	for i, step := range []struct {
-		entries       int
-		scouted       int64
-		paused, pause int
-	}{{64, cheap, 0, 0}, {64, dear, scoutPause, scoutPause}, {64, dear, 2 * scoutPause, 2 * scoutPause}, {0, cheap, 0, 2 * scoutPause}, {64, cheap, 0, scoutPause}} {
-		s.paused = 0
-		if s.judge(step.entries, step.scouted, batch); s.paused != step.paused || s.pause != step.pause {
-			t.Errorf("step %d: left out for %d batches, and for %d the last time", i, s.paused, s.pause)
-		}
-	}
 }
 
 func failScouts(t *testing.T, module loaded) {
@@ -171,6 +108,7 @@ func failScouts(t *testing.T, module loaded) {
 	moveAfar(far)
 	scouts := &counted{Module: module, broken: true}
 	far.scope.Plan.Modules[0] = scouts
+	const scoutPause = 64 // batches, as in package executor
 	const fetches = 2 * scoutPause / fetchBatches
 	if got, want := runFetches(t, far, fetches), runFetches(t, near, fetches); !maps.Equal(got, want) || far.scope.Stats.Failures.Load() > 0 {
 		t.Errorf("the state differs from that without a scout, or %d messages have failed", far.scope.Stats.Failures.Load())
@@ -191,39 +129,5 @@ func restWithScout(t *testing.T, module loaded) {
 	}
 	if far.rest(); scouts.made != 1 || scouts.open != 0 {
 		t.Errorf("%d scouts were made and %d are open, want one that is closed", scouts.made, scouts.open)
-	}
-}
-
-// walkAfar has a task give its one key a hundred entries, and walks them.
-func walkAfar(t *testing.T, task *task) {
-	runFetches(t, task, 1)
-	var b invocation
-	m := functions.Message{Target: task.scope.Plan.IDs[benchCounter.String()], Key: make([]byte, drawnKeyBytes)}
-	putKey(m.Key, 0)
-	b.Add(&m, functions.Hash(m.Key))
-	walk := func() string {
-		page := make([]byte, 4<<10)
-		task.maps.serve(task, &b, nil)
-		n, _ := task.maps.MapNext(0, 0, nil, false, page)
-		return string(page[:n])
-	}
-	want := walk()
-	state := moveAfar(task)
-	if got := walk(); len(got) != 100*24 || got != want || state.trips != 3 {
-		t.Errorf("%d bytes, and %d from memory, in %d round trips: want one for the keys and two for a hundred entries", len(got), len(want), state.trips)
-	}
-	clear(state.cached)
-	state.trips, state.mean = 0, aheadBytes/9
-	if got := walk(); got != want || state.trips != 1+10 {
-		t.Errorf("%d round trips for large entries, want ten in each", state.trips)
-	}
-	clear(state.cached)
-	state.trips, state.mean, state.largest = 0, 0, keyed.MaxPrefetchBytes/11
-	if got := walk(); got != want || state.trips != 1+10 {
-		t.Errorf("%d round trips for entries of which some may be very large, want ten in each", state.trips)
-	}
-	state.read, state.largest, state.forgets = 0, 0, true
-	if got := walk(); got != want || state.read > 1+batch.MaxMessages+100 {
-		t.Errorf("%d entries were read from a backend that keeps none, want one look ahead", state.read)
 	}
 }

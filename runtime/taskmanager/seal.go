@@ -1,6 +1,7 @@
 package taskmanager
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -93,4 +94,17 @@ func (t *task) submitWhenComplete() {
 func (t *task) submit() {
 	t.worker.snapshots.Put(t.sealed)
 	t.sealed = nil
+}
+
+// switchModules activates a prepared version after a barrier. The new version processes the
+// messages in the snapshot, as it would after a recovery from that snapshot.
+func (t *task) switchModules(version int) {
+	switch {
+	case t.scope.Plan.Version == version: // an aborted epoch has already switched
+	case t.upcoming == nil || t.upcoming.Plan.Version != version:
+		t.worker.fail(fmt.Errorf("cannot switch to version %d: it was not prepared", version))
+	default:
+		t.executor.Switch(t.upcoming)
+		t.upcoming = nil
+	}
 }

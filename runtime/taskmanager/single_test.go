@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
@@ -27,10 +28,10 @@ func (drawingModule) NewInvoker(func(int, []byte)) (Invoker, error) {
 
 type drawing struct {
 	counting
-	maps *Maps
+	maps *executor.Maps
 }
 
-func (d *drawing) ServeMaps(m *Maps) { d.maps = m }
+func (d *drawing) ServeMaps(m *executor.Maps) { d.maps = m }
 
 func (d *drawing) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 	if err := d.reader.Open(in); err != nil {
@@ -97,7 +98,7 @@ func drawnRecords() []router.Record {
 }
 
 // done is all that a task has made of its records.
-func done(t *testing.T, task *task) map[string]any {
+func done(t *testing.T, task *testTask) map[string]any {
 	var state []string
 	for group := range functions.KeyGroup(task.scope.Groups) {
 		err := task.state.Each(group, task.scope.Now, func(e statestore.Entry) bool {
@@ -136,25 +137,26 @@ func done(t *testing.T, task *task) map[string]any {
 }
 
 // made is what a task with three functions that draw has done, when it was given something. The last two have one value each.
-func made(t *testing.T, give func(*task, *ingress) error) map[string]any {
+func made(t *testing.T, give func(*testTask, *ingress) error) map[string]any {
 	entries := functions.StateSpec{Name: "c", Type: "map[string]bytes"}
 	task := benchTaskOf(t, functions.ExactlyOnce, &endless{}, drawingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "a"}, {Name: "b", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 5000}}, entries}},
 		{Type: functions.TypeName{Namespace: "bench", Name: "x"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 	}})
-	task.scope.Tasks, task.exchange = 2, exchange.New(exchange.Config{Tasks: 2, Groups: task.scope.Groups, Queue: task.queue, Store: task.spill}) // without credit
+	task.scope.Tasks = 2
+	*task.exchange = *exchange.New(exchange.Config{Tasks: 2, Groups: task.scope.Groups, Queue: task.queue, Store: task.spill}) // without credit
 	task.scope.Now, task.scope.Plan.Clusters[0].Egress = 1e6, &shortKeys{}
-	if err := errors.Join(give(task, &task.ingresses[0]), task.callAll()); err != nil {
+	if err := errors.Join(give(task, &task.ingresses[0]), task.executor.Flush()); err != nil {
 		t.Fatal(err)
 	}
 	return done(t, task)
 }
 
 // alone runs the batch at hand, so that the next message has one of its own: the first op of a call is checked in full.
-func alone(task *task) error {
-	defer task.resetBatches()
-	return task.callAll()
+func alone(task *testTask) error {
+	defer task.executor.Reset()
+	return task.executor.Flush()
 }
 
 func compareDone(t *testing.T, got, want map[string]any, unused ...string) {
@@ -168,8 +170,8 @@ func compareDone(t *testing.T, got, want map[string]any, unused ...string) {
 
 func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 	fetch := &router.Fetch{Partition: router.Partition{Ingress: "in", Topic: "in", ID: 3}, Records: drawnRecords()}
-	got := made(t, func(task *task, in *ingress) error { return task.take(in, fetch, true) })
-	want := made(t, func(task *task, in *ingress) (err error) {
+	got := made(t, func(task *testTask, in *ingress) error { return task.take(in, fetch, true) })
+	want := made(t, func(task *testTask, in *ingress) (err error) {
 		in.origin = appendOrigin(nil, &in.routes[0], &fetch.Partition)
 		for i := range fetch.Records {
 			err = errors.Join(err, task.takeAny(in, fetch, &fetch.Records[i], true), alone(task))
@@ -180,8 +182,8 @@ func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 }
 
 func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
-	give := func(behind func(*task) error) func(*task, *ingress) error {
-		return func(task *task, _ *ingress) (err error) {
+	give := func(behind func(*testTask) error) func(*testTask, *ingress) error {
+		return func(task *testTask, _ *ingress) (err error) {
 			random := rand.New(rand.NewPCG(1, 2))
 			for i := range 4000 {
 				m := functions.Message{Sender: functions.NoSender, Kind: functions.KindSend, Time: int64(i), Key: fmt.Append(nil, "key ", i%200), Value: []byte("v")}
@@ -189,11 +191,11 @@ func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
 					if m.Target = uint16(min(random.IntN(5), 2)); i%3 == 0 {
 						m.Ext = functions.AppendExt(nil, functions.TagType, fmt.Append(nil, "type ", i))
 					}
-					err = errors.Join(err, task.place(&m, hash), behind(task))
+					err = errors.Join(err, task.executor.Add(&m, hash), behind(task))
 				}
 			}
 			return err
 		}
 	}
-	compareDone(t, made(t, give(func(*task) error { return nil })), made(t, give(alone)), "records of the other task", "ingress bytes")
+	compareDone(t, made(t, give(func(*testTask) error { return nil })), made(t, give(alone)), "records of the other task", "ingress bytes")
 }

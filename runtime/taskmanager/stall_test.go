@@ -5,11 +5,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 )
 
 // throttled is an egress that acknowledges nothing until the test does.
 type throttled struct {
-	sink
+	tasktest.Sink
 	pending []func(error)
 }
 

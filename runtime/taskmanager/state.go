@@ -60,29 +60,28 @@ func (w *worker) queryState(q *wire.Query, answer *wire.Answer) {
 	}
 }
 
-// serveReads answers linearizable state reads: after every invocation that came before them, at the next commit point.
-func (t *task) serveReads() error {
-	for i := range t.reads {
-		m := &t.reads[i]
-		if m.Kind == functions.KindChange {
-			if err := t.broadcast.Receive(m); err != nil {
-				return err
-			}
-			continue
+// serveControl handles the state reads and broadcast changes that were dequeued with a batch.
+func (t *task) serveControl(messages []functions.Message) error {
+	if len(messages) == 0 {
+		return nil
+	}
+	served := false
+	for i := range messages {
+		var err error
+		if m := &messages[i]; m.Kind == functions.KindChange {
+			err = t.broadcast.Receive(m)
+		} else {
+			served, err = true, t.inspector.Serve(m)
 		}
-		if err := t.inspector.Serve(m); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	if slices.ContainsFunc(t.reads, func(m functions.Message) bool { return m.Kind == functions.KindRead }) {
+	if served {
 		t.yielder.handOver()
 	}
-	if len(t.reads) > 0 {
-		if err := t.state.Trim(); err != nil {
-			return err
-		}
+	if err := t.state.Trim(); err != nil {
+		return err
 	}
-	clear(t.reads)
-	t.reads = t.reads[:0]
 	return t.broadcast.Flush()
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -17,7 +18,6 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
-	"github.com/weir-run/weir/statestore"
 )
 
 const (
@@ -51,32 +51,15 @@ type task struct {
 	frames   [][]byte
 	orders   []command
 
-	state      *keyed.Store
-	broadcast  *keyed.Broadcaster
-	invokers   []Invoker // per module of program; nil while the task rests
-	prefetched int
-	scouts     []scout      // per module of program, once a batch has had a remote backend
-	upcoming   *prepared    // made ready for a switch
-	batches    []invocation // per module
-	part       *invocation  // see callParts
-	single     *invocation
-	leftovers  []functions.Message
-	reads      []functions.Message
-	glances    []*wire.Query
-	writes     []statestore.Entry
-	effects    []effect // of the group that is applied
-	named      named
-	maps       Maps
-	ext        []byte // of the message that is being sent
-	timers     *timers.Index
-	fired      []statestore.Entry
-	timerBytes scratch // see ring; empty between batches
-	sequence   uint64
-	share      int64 // fuel that each message of the last guest call spent, in the mean
+	state     *keyed.Store
+	broadcast *keyed.Broadcaster
+	executor  *executor.Executor
+	upcoming  *executor.Instances
+	glances   []*wire.Query
+	timers    *timers.Index
 
 	ingresses []ingress
 	output    *output.Buffer
-	record    router.EgressRecord // the one being checked or sent: a local would be allocated for each
 
 	history    *inspect.History
 	inspector  *inspect.Server
@@ -96,14 +79,14 @@ type task struct {
 
 // command is an order of the worker to a task.
 type command struct {
-	barrier wire.Barrier       // seal when Trigger is not 0
-	message *functions.Message // enqueue
-	acked   *output.Batch      // at-least-once output that the broker has
-	ready   *prepared          // modules for an upcoming switch
-	spilled *queue.Event       // a segment was written or read
-	rest    bool               // give back what the next batch makes again
-	crowds  bool               // give up memory for state that others need
-	glance  *wire.Query        // for what is committed
+	barrier wire.Barrier        // seal when Trigger is not 0
+	message *functions.Message  // enqueue
+	acked   *output.Batch       // at-least-once output that the broker has
+	ready   *executor.Instances // modules for an upcoming switch
+	spilled *queue.Event        // a segment was written or read
+	rest    bool                // give back what the next batch makes again
+	crowds  bool                // give up memory for state that others need
+	glance  *wire.Query         // for what is committed
 }
 
 // run is the task's loop. It returns nil after a final barrier, or when ctx is done.
@@ -259,7 +242,7 @@ func (t *task) obey() {
 		case c.acked != nil:
 			t.output.Acknowledge(c.acked)
 		case c.ready != nil:
-			t.upcoming.close() // one that was prepared and not switched to
+			t.upcoming.Close() // one that was prepared and not switched to
 			t.upcoming = c.ready
 		case c.spilled != nil:
 			t.spill.Handle(c.spilled)
@@ -309,13 +292,6 @@ func (t *task) positions() (all []router.Position, unsettled, settled []string) 
 		}
 	}
 	return all, unsettled, settled
-}
-
-// deliver routes a message to the task that owns its key.
-func (t *task) deliver(m *functions.Message) {
-	if t.exchange.Route(m) {
-		t.scope.Expose() // the receiver may make it visible outside
-	}
 }
 
 // fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps

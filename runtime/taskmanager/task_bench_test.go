@@ -16,6 +16,8 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -42,7 +44,7 @@ func BenchmarkLoopWithTTL(b *testing.B) {
 	}}))
 }
 
-func benchLoop(b *testing.B, t *task) {
+func benchLoop(b *testing.B, t *testTask) {
 	b.ReportAllocs()
 	began := processor.Time()
 	for done := 0; b.Loop(); done++ {
@@ -67,7 +69,7 @@ func benchLoop(b *testing.B, t *task) {
 }
 
 // benchTask is a task that reads endless records and counts them per key.
-func benchTask(b testing.TB, delivery functions.Delivery) *task {
+func benchTask(b testing.TB, delivery functions.Delivery) *testTask {
 	return benchTaskOf(b, delivery, newEndless(), countingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "n"}}},
 	}})
@@ -76,7 +78,7 @@ func benchTask(b testing.TB, delivery functions.Delivery) *task {
 var benchCounter = functions.TypeName{Namespace: "bench", Name: "count"}
 
 // benchTaskOf is a task whose records go to function bench/count of a module.
-func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingress, module Module, description *functions.Description) *task {
+func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingress, module Module, description *functions.Description) *testTask {
 	cluster := functions.Cluster{Address: "memory"}
 	job := functions.Job{
 		Name: "bench", KeyGroups: functions.DefaultKeyGroups, Parallelism: 1,
@@ -99,12 +101,12 @@ func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingres
 		b.Fatal(err)
 	}
 	for _, c := range w.program.Clusters {
-		c.Egress = sink{}
+		c.Egress = tasktest.Sink{}
 	}
 	if err := errors.Join(w.makeTasks(b.Context(), new(errgroup.Group), d), w.openIngresses(d, nil)); err != nil {
 		b.Fatal(err)
 	}
-	t := w.local[0]
+	t := &testTask{task: w.local[0]}
 	t.wanted, t.urgent = true, true // nobody is told
 	b.Cleanup(func() {
 		if err := t.state.Close(); err != nil {
@@ -147,12 +149,6 @@ func (e *endless) Poll(limit int) *router.Fetch {
 	return &e.fetch
 }
 
-// sink is an egress without a broker.
-type sink struct{ router.Egress }
-
-func (sink) Check(*router.EgressRecord) error { return nil }
-func (sink) Send(_ []byte, done func(error))  { done(nil) }
-
 // countingModule counts per key, natively: what is measured is the task.
 type countingModule struct{}
 
@@ -192,4 +188,19 @@ func (c *counting) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 		c.writer.State(0, c.value[:], false)
 	}
 	return c.out[:c.writer.Finish()], c.reader.Err()
+}
+
+// testTask is a task to which tests can add delayed messages without running a guest.
+type testTask struct {
+	*task
+	writes []statestore.Entry // see writeDelayed
+}
+
+func (t *testTask) delay(m *functions.Message, op *abi.Op) {
+	d := timers.Delayed{Message: *m, Due: t.scope.Now + op.Delay, Token: op.Topic}
+	t.writes = append(t.writes, t.timers.Schedule(t.scope.GroupOf(m.SenderKey), &d))
+}
+
+func (t *testTask) cancelDelayed(function uint16, key, token []byte) {
+	t.writes = append(t.writes, t.timers.Cancel(t.scope.GroupOf(key), function, key, token))
 }

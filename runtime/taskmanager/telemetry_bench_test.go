@@ -22,7 +22,7 @@ type observedTask struct {
 	name    string
 	meter   metric.Meter
 	tracing *telemetry.Tracing
-	task    *task
+	task    *testTask
 	spent   []time.Duration // CPU time of the process, by round
 }
 

@@ -422,10 +422,10 @@ func (w *worker) close(ctx context.Context) {
 				_ = t.ingresses[i].source.Run(ctx) // the attempt ended before it ran: it only gives its connections back
 			}
 		}
-		t.closeInstances()
-		t.upcoming.close()
+		t.executor.Release()
+		t.upcoming.Close()
 		for _, c := range t.commands.Take(nil) {
-			c.ready.close()
+			c.ready.Close()
 			if c.acked != nil {
 				t.output.Acknowledge(c.acked)
 			}

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strconv"
@@ -106,4 +107,25 @@ func Headers(ext []byte) []byte {
 		}
 	}
 	return headers
+}
+
+// Coordinates formats the location of a record.
+func Coordinates(topic string, partition int32, offset int64) string {
+	return topic + "[" + strconv.Itoa(int(partition)) + "]@" + strconv.FormatInt(offset, 10)
+}
+
+// Origin returns the Coordinates in a message's extensions, or "" if it did not come from a record.
+func Origin(ext []byte) string {
+	v := functions.Ext(ext, functions.TagCoordinates)
+	if len(v) < 12 {
+		return ""
+	}
+	le := binary.LittleEndian
+	return Coordinates(OriginTopic(ext), int32(le.Uint32(v)), int64(le.Uint64(v[4:])))
+}
+
+// OriginTopic returns the source topic in a message's extensions, or "".
+func OriginTopic(ext []byte) string {
+	v := functions.Ext(ext, functions.TagCoordinates)
+	return string(v[min(12, len(v)):])
 }

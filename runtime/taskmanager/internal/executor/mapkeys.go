@@ -1,4 +1,4 @@
-package taskmanager
+package executor
 
 import (
 	"bytes"
@@ -9,29 +9,30 @@ import (
 )
 
 const (
-	// listedKey and listedWrite are what making the list of a map's keys takes for each, in units of fuel.
+	// listedKey and listedWrite are the fuel charged per key and per buffered write for listing a
+	// map.
 	listedKey, listedWrite = 20, 400
-	// movedKeys is how many keys may make room for another one: 12 KB, which takes no longer than the write itself.
+	// movedKeys is the number of keys, 12 KB, that an insertion may shift free of charge.
 	movedKeys = 512
 )
 
-// mapKeys are the keys of one map: all that the running message may find there, and some that it has deleted.
+// mapKeys caches the sorted keys of one map. It may include keys that the batch has deleted.
 type mapKeys struct {
 	group  int
 	state  uint16
 	valid  bool
-	spare  int64 // how many keys may yet make room for others: each takes no longer than a unit of fuel, and making the list has cost so many
+	spare  int64 // keys that insertions may still shift, paid for by the fuel for listing
 	sorted [][]byte
-	made   [][]byte // see list
+	made   [][]byte // scratch for list
 }
 
-// of says whether the keys are those of that map.
+// of reports whether the cache holds the given map.
 func (k *mapKeys) of(group int, state uint16) bool {
 	return k.valid && k.group == group && k.state == state
 }
 
-// add notes that a write has made an entry. Once those in front of many others have moved as much as the list has cost, it is made again when it
-// is next asked for, and paid for again.
+// add inserts a written key. Once insertions have used up spare, the cache is dropped, and the
+// guest pays to rebuild it.
 func (k *mapKeys) add(w *mapWrite) {
 	if !w.listed || !w.present || !k.of(w.group, w.state&^functions.MapEntries) {
 		return
@@ -87,7 +88,8 @@ func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (
 	return n, work
 }
 
-// list makes the list of a map's keys: those in the state, which are in order, and what the group has done to them.
+// list fills the key cache from a map's index and the group's buffered writes, and returns the
+// fuel.
 func (m *Maps) list(group int, state uint16) (work int64) {
 	made, sorted := m.keys.made[:0], m.keys.sorted[:0]
 	for i := range m.writes {
@@ -98,7 +100,7 @@ func (m *Maps) list(group int, state uint16) (work int64) {
 	}
 	slices.SortFunc(made, bytes.Compare)
 	m.keys = mapKeys{group: group, state: state, valid: true, made: made}
-	address := m.task.state.Home(m.address(group), state)
+	address := m.state.Home(m.address(group), state)
 	index, _ := m.read(group, state, functions.Hash(address), address)
 	for more := true; more; {
 		var key []byte

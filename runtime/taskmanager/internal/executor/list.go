@@ -1,4 +1,4 @@
-package taskmanager
+package executor
 
 import (
 	"encoding/binary"
@@ -9,34 +9,35 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// A list is a map whose keys are numbers in a row: in place of a list of them, the state has the first and how many there are, which waits among the writes
-// as entries do.
+// A list is stored as a map with consecutive numbers as keys. Instead of an index, it has a span
+// entry with the first number and the length.
 
-// listRoom is more than each of the two writes takes that change a list, beside the address and the entry: it makes both, or none.
+// listRoom bounds the overhead of each of the two writes that change a list, so that both fit or
+// neither.
 const listRoom = writeRoom + 32
 
-// listLimit is how many entries a list has at most, so that one call can take all away: each writes the address.
+// listLimit returns the maximum length of a list, chosen so that one call can remove all entries.
 func listLimit(address []byte) int64 {
 	return min(functions.MaxList, maxMapWrites/int64(len(address)+listRoom)-2)
 }
 
-// living is from which number on entries of a list have not expired: that holds for the whole batch.
+// living caches the first unexpired number of one list for the duration of a batch.
 type living struct {
 	group int
 	state uint16
 	from  int64
 }
 
-// home is the address at which a group finds a list, with its hash: its own, or the one that its key group shares.
+// home returns the address under which a group's list is stored, and its hash.
 func (m *Maps) home(group int, s *plan.Collection) (address []byte, hash uint64) {
-	if address, hash = m.address(group), m.batch.Groups[group].Hash; m.task.scope.Plan.Shared(s.State) {
-		address = m.task.state.Home(address, s.State)
+	if address, hash = m.address(group), m.batch.Groups[group].Hash; m.scope.Plan.Shared(s.State) {
+		address = m.state.Home(address, s.State)
 		hash = functions.Hash(address)
 	}
 	return address, hash
 }
 
-// span is where a list is, as the running message sees it.
+// span returns the unexpired range of a list as the running message sees it.
 func (m *Maps) span(group int, s *plan.Collection) (first, length int64) {
 	address, hash := m.home(group, s)
 	value, _ := m.look(group, s.State, hash, address)
@@ -44,10 +45,10 @@ func (m *Maps) span(group int, s *plan.Collection) (first, length int64) {
 	if s.Millis == 0 || length == 0 {
 		return first, length
 	}
-	if a := m.alive; a.group == group && a.state == s.State && first >= a.from { // one call may take all away
+	if a := m.alive; a.group == group && a.state == s.State && first >= a.from {
 		return first, length
 	}
-	// Entries go in the order in which they came, and where the list is with the last one.
+	// Entries expire in order, and the span entry expires with the last.
 	gone := func(n int) bool {
 		number := functions.MapNumber(first + int64(n))
 		_, present := m.get(group, s.State, number[:])
@@ -61,7 +62,8 @@ func (m *Maps) span(group int, s *plan.Collection) (first, length int64) {
 	return first + int64(n), length - int64(n)
 }
 
-// listExpires is when the last entry of a list goes, which may be one that is appended: not ahead of those in front of it, also when their time to live was longer.
+// listExpires returns the expiry time of a list's last entry. An appended entry never expires
+// before its predecessors, even if their TTL was longer.
 func (m *Maps) listExpires(group int, s *plan.Collection, appends bool) int64 {
 	if s.Millis == 0 {
 		return 0
@@ -74,12 +76,12 @@ func (m *Maps) listExpires(group int, s *plan.Collection, appends bool) int64 {
 		expires = m.reads[group].Expires
 	}
 	if appends {
-		expires = max(expires, s.Expiry(m.task.scope.Now))
+		expires = max(expires, s.Expiry(m.scope.Now))
 	}
 	return expires
 }
 
-// getListed is an entry by its place, or the length of a list, without a key.
+// getListed returns the entry at a position, or the list's length if key is empty.
 func (m *Maps) getListed(group int, s *plan.Collection, key []byte) (value []byte, present bool) {
 	first, length := m.span(group, s)
 	if len(key) == 0 {
@@ -94,7 +96,7 @@ func (m *Maps) getListed(group int, s *plan.Collection, key []byte) (value []byt
 	return m.get(group, s.State, number[:])
 }
 
-// writeList appends an entry to a list, or takes the first one away.
+// writeList appends an entry or removes the first one.
 func (m *Maps) writeList(group, message int, s *plan.Collection, key, value []byte, appends bool) int {
 	address, hash := m.home(group, s)
 	first, length := m.span(group, s)
@@ -143,7 +145,7 @@ func (m *Maps) nextListed(group int, s *plan.Collection, from []byte, behind boo
 		work += listedWrite
 		number, place := functions.MapNumber(first+at), functions.MapNumber(at)
 		value, present := m.get(group, s.State, number[:])
-		if !present { // a clock was set back, and others behind it are gone
+		if !present { // possible after the clock was set back
 			continue
 		}
 		size := abi.PutEntry(out[n:], place[:], value)
@@ -158,7 +160,8 @@ func (m *Maps) nextListed(group int, s *plan.Collection, from []byte, behind boo
 	return n, work
 }
 
-// numbersFrom gives the keys of a list's entries from one on, each until the next is asked for.
+// numbersFrom returns a function that yields the key of the nth entry after first. Each key is
+// valid until the next call.
 func numbersFrom(first int64) func(int) []byte {
 	var key [8]byte
 	return func(n int) []byte {

@@ -1,0 +1,169 @@
+package executor
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// invocation is a batch with everything that lives from prepare to apply.
+type invocation struct {
+	batch.Batch
+	entries  []statestore.Entry // the states that were read, group by group
+	states   int                // total size of their values
+	renewals renewals
+	encoder  abi.Batch
+	result   abi.Result
+	run      [batch.MaxMessages]abi.Single // scratch for applyRun
+}
+
+// request is the input of a guest call. Its bytes belong to the invocation.
+type request struct {
+	module int
+	input  []byte
+	now    int64
+	seed   uint64
+}
+
+// response is the outcome of a guest call.
+type response struct {
+	output []byte // valid until the instance is called again or closed
+	fuel   int64
+	err    error // the guest trapped; this fails messages, not the task
+}
+
+// callModule runs all messages in a module's batch.
+func (x *Executor) callModule(i int) error {
+	x.scope.Worked = true
+	b := &x.batches[i]
+	var err error
+	switch {
+	case b.Isolated:
+		x.leaveAll(b)
+	case x.meter.WantsSplit(&b.Batch):
+		err = x.callPerFunction(i, b)
+	default:
+		err = x.call(i, b)
+	}
+	if err != nil {
+		return err
+	}
+	return x.runLeftovers(i)
+}
+
+// call prepares, invokes and applies one batch. Messages that must run again go to leftovers.
+func (x *Executor) call(module int, b *invocation) error {
+	req, ready, err := x.prepare(module, b)
+	if !ready {
+		return err
+	}
+	if x.tracer != nil {
+		x.tracer.Begin(&b.Batch)
+		defer x.tracer.End()
+	}
+	x.scope.Stats.Invocations.Add(uint64(b.Len))
+	res, err := x.runner.invoke(&b.Batch, req)
+	if err != nil {
+		return err
+	}
+	return x.apply(module, b, res)
+}
+
+// leaveAll sets all messages of a batch aside, to run one by one.
+func (x *Executor) leaveAll(b *invocation) {
+	for i := range b.NumGroups {
+		x.leave(b, b.Groups[i].First)
+	}
+}
+
+// leave sets a message and the rest of its group aside, to run one by one.
+func (x *Executor) leave(b *invocation, first int16) {
+	for i := first; i >= 0; i = b.Next[i] {
+		x.tracer.Failed(&b.Messages[i], "another message in the batch failed; retrying this one separately")
+		x.leftovers = append(x.leftovers, b.Messages[i])
+	}
+}
+
+// runLeftovers runs the leftovers one by one, so that only the message at fault fails.
+func (x *Executor) runLeftovers(module int) error {
+	b := &x.batches[module]
+	for i := 0; i < len(x.leftovers); i++ {
+		m := x.leftovers[i]
+		if x.queue.ParkIfBlocked(&m) {
+			continue
+		}
+		b.Reset()
+		b.Add(&m, functions.Hash(m.Key))
+		if err := x.call(module, b); err != nil {
+			return err
+		}
+	}
+	clear(x.leftovers)
+	x.leftovers = x.leftovers[:0]
+	return nil
+}
+
+// refuse abandons a batch. A single message fails; several run again one by one.
+func (x *Executor) refuse(b *invocation, cause string) error {
+	if b.Len == 1 {
+		return x.fail(&b.Messages[0], cause)
+	}
+	x.leaveAll(b)
+	return nil
+}
+
+// fail parks a failed message for a retry, or dead-letters it after its last attempt.
+func (x *Executor) fail(m *functions.Message, cause string) error {
+	x.scope.Stats.Failures.Add(1)
+	x.meter.Failed(m.Target)
+	x.tracer.Failed(m, cause)
+	function := &x.scope.Plan.Functions[m.Target]
+	if m.Kind == functions.KindMigrate { // the values are unchanged, and the caller checks for remaining ones
+		x.output.LogFailure("state migration failed", "address", output.Truncate(function.Name.String()+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
+		x.scope.Changed()
+		return nil
+	}
+	m.Attempts++
+	if int(m.Attempts) < function.Retry.Attempts {
+		wait := function.Retry.Backoff << (m.Attempts - 1)
+		if wait > function.Retry.MaxBackoff || wait <= 0 {
+			wait = function.Retry.MaxBackoff
+		}
+		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
+		return nil
+	}
+	if m.Kind == functions.KindRequest {
+		answer := failureAnswer(function.Name.String(), m.Attempts, cause)
+		answer.Fuel = x.applier.fuel
+		if err := x.applier.answer(m, answer); err != nil {
+			return err
+		}
+	}
+	letter := output.Letter{
+		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: m.Key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
+		Function: function.Name.String(), Address: string(m.Key), Attempts: int(m.Attempts),
+		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
+	}
+	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
+		letter.Value = nil // an encoded message has an empty value instead
+	}
+	return x.output.DeadLetter(&letter)
+}
+
+// failureAnswer is the response to a failed request. The cause is truncated because the response
+// may be stored.
+func failureAnswer(function string, attempts uint8, cause string) router.Answer {
+	cause = stacktrace.Strip(cause)
+	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
+		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
+		Detail: fmt.Sprintf("%s failed after %d attempts, and none of its effects were applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
+		Docs:   "docs/errors.md#invocation-failed",
+	}}
+}

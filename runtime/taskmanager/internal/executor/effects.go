@@ -1,0 +1,164 @@
+package executor
+
+import (
+	"encoding/binary"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// applier validates and carries out the effects in a guest's response.
+type applier struct {
+	scope    *scope.Scope
+	state    *keyed.Store
+	exchange *exchange.Exchange
+	timers   *timers.Index
+	output   *output.Buffer
+	tracer   *monitor.Tracer
+
+	writes  []statestore.Entry // state writes of the current call
+	effects []effect           // validated ops of the current group
+	targets targetCache
+	fuel    int64               // mean fuel per message of the current call
+	ext     []byte              // scratch for a sent message
+	record  router.EgressRecord // scratch; a local variable would escape to the heap
+}
+
+// effect is a validated op with its resolved target.
+type effect struct {
+	abi.Op
+	target uint16       // of Send and Later
+	egress *plan.Egress // of Egress
+}
+
+// applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
+func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err error) {
+	at, n := g.First, 0
+	for i := range a.effects {
+		op := &a.effects[i]
+		for ; n < op.Message; n++ {
+			at = b.Next[at]
+		}
+		m := &b.Messages[at]
+		switch op.Kind {
+		case abi.Send, abi.Later:
+			out := functions.Message{
+				Target: op.target, Sender: g.Target, Kind: functions.KindSend, Time: m.Time,
+				Key: op.Key, SenderKey: m.Key, Value: op.Value,
+			}
+			if len(op.Ext)+len(op.Type) > 0 {
+				a.ext = appendSentExt(a.ext[:0], &op.Op)
+				out.Ext = a.ext
+			}
+			if a.tracer != nil {
+				out.Ext = a.tracer.Sent(m, out.Ext)
+			}
+			if op.Kind == abi.Later {
+				a.delay(&out, &op.Op)
+				continue
+			}
+			a.deliver(&out)
+		case abi.Cancel:
+			a.cancelDelayed(g.Target, m.Key, op.Topic)
+		case abi.Egress:
+			egress := op.egress
+			fillRecord(egress, &a.record, &op.Op)
+			a.record.Time = recordTime(op.Ext, a.scope.Now)
+			if a.tracer != nil {
+				a.tracer.Emitted(m, egress.Delivery, &a.record, a.scope.Plan.Clusters[egress.Cluster].Egress)
+			}
+			a.output.Emit(egress.Cluster, egress.Delivery, &a.record)
+		case abi.Reply:
+			if m.Kind == functions.KindRequest {
+				answered |= 1 << at
+				if err := a.answer(m, router.Answer{Status: http.StatusOK, Body: append([]byte(nil), op.Value...), Fuel: a.fuel}); err != nil {
+					return answered, err
+				}
+			}
+		}
+	}
+	return answered, nil
+}
+
+// deliver routes a message to the task that owns its key.
+func (a *applier) deliver(m *functions.Message) {
+	if a.exchange.Route(m) {
+		a.scope.Expose() // the receiver may make it visible outside
+	}
+}
+
+// delay stores a message in its sender's key group until it is due.
+func (a *applier) delay(m *functions.Message, op *abi.Op) {
+	d := timers.Delayed{Message: *m, Due: a.scope.Now + op.Delay, Token: op.Topic}
+	if planted.Is(planted.DelayFromEventTime) {
+		d.Due = m.Time + op.Delay
+	}
+	a.writes = append(a.writes, a.timers.Schedule(a.scope.GroupOf(m.SenderKey), &d))
+}
+
+// cancelDelayed deletes an address's delayed message with the given token, if there is one.
+func (a *applier) cancelDelayed(function uint16, key, token []byte) {
+	a.writes = append(a.writes, a.timers.Cancel(a.scope.GroupOf(key), function, key, token))
+}
+
+// answer responds to a request at the next commit, and stores the response if the request has an
+// Idempotency-Key.
+func (a *applier) answer(m *functions.Message, answer router.Answer) error {
+	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil && !planted.Is(planted.IdempotencyOutsideTheEpoch) {
+		if err := a.state.SaveAnswer(m, key, &answer); err != nil {
+			return err
+		}
+	}
+	a.output.Reply(m, answer)
+	return nil
+}
+
+// fillRecord sets all fields of r except its timestamp.
+func fillRecord(e *plan.Egress, r *router.EgressRecord, op *abi.Op) {
+	r.Topic, r.Key, r.Value, r.Ext = op.Topic, op.Key, op.Value, op.Ext
+	if len(r.Topic) == 0 {
+		r.Topic = e.Topic
+	}
+	if op.NoKey {
+		r.Key = nil
+	}
+	if op.NoValue {
+		r.Value = nil
+	}
+}
+
+// recordTime returns the timestamp that the guest set on an egress record, or now if it set none.
+func recordTime(ext []byte, now int64) int64 {
+	for tag, value := range functions.Exts(ext) {
+		if tag == functions.TagTimestamp && len(value) == 8 {
+			now = int64(binary.LittleEndian.Uint64(value))
+		}
+	}
+	return now
+}
+
+// appendSentExt appends the extensions that a guest may set on a message. It skips the platform's
+// own, which a guest may have copied from its input.
+func appendSentExt(ext []byte, op *abi.Op) []byte {
+	for tag, value := range functions.Exts(op.Ext) {
+		if tag == functions.TagType || tag == functions.TagHeader || tag == functions.TagCoordinates {
+			ext = functions.AppendExt(ext, tag, value)
+		}
+	}
+	if len(op.Type) > 0 {
+		ext = functions.AppendExt(ext, functions.TagType, op.Type)
+	}
+	return ext
+}

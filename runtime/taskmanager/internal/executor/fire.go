@@ -1,0 +1,102 @@
+package executor
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/statestore"
+)
+
+// dueBytes is the size of the late messages that a full queue accepts at once.
+const dueBytes = batch.MaxBytes / 2
+
+// Fire delivers the delayed messages of alarms and deletes their entries, in the same epoch. It
+// requeues the alarms for which there is no room, and reports whether it added a timer to a batch.
+//
+// A timer never joins a batch after another message for its address, which might cancel it.
+func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
+	found, err := x.timers.Find(x.state, x.scope.Now, alarms)
+	if err != nil {
+		return false, err
+	}
+	sent, room := x.fired[:0], max(queue.IngressLimit, x.queue.Bytes()+dueBytes)
+	last, earlier := int64(0), 0 // the previous due time, and where its entries start in sent
+	var d timers.Delayed
+	for _, f := range found {
+		e := f.Entry
+		if err := d.Parse(e.Key, e.Value); err != nil {
+			return false, fmt.Errorf("key group %d: %w", e.Group, err)
+		}
+		if d.Due != alarms[f.Alarm].Due {
+			continue
+		}
+		if d.Due != last {
+			last, earlier = d.Due, len(sent)
+		}
+		if contains(sent[earlier:], e) {
+			continue
+		}
+		b, hash := x.timerBatch(&d), functions.Hash(d.Message.Key)
+		if b != nil && (b.Full() || b.Has(&d.Message, hash)) || b == nil && x.queue.Bytes() >= room {
+			x.timers.Requeue(alarms[f.Alarm:])
+			break
+		}
+		if b == nil {
+			x.applier.deliver(&d.Message)
+		} else {
+			x.addTimer(b, &d.Message, hash)
+		}
+		batched = batched || b != nil
+		e.Present, e.Value = false, nil
+		sent = append(sent, *e)
+	}
+	if x.fired = sent; len(sent) == 0 {
+		return batched, nil
+	}
+	x.scope.Worked = true
+	x.scope.Changed()
+	if planted.Is(planted.SentTimerStays) {
+		return batched, nil
+	}
+	return batched, x.state.Write(sent)
+}
+
+// timerBatch returns the batch for a timer, or nil for a message that must go through a queue.
+func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
+	m := &d.Message
+	if !d.IsTimer() || int(m.Target) >= len(x.scope.Plan.Functions) {
+		return nil
+	}
+	module := x.scope.Plan.Functions[m.Target].Module
+	if module < 0 {
+		return nil // collect fails such messages
+	}
+	return &x.batches[module]
+}
+
+// addTimer adds a timer to a batch, bypassing the queue, so that any message that ran earlier could
+// still have cancelled it. If its address is parked, the timer is parked too.
+func (x *Executor) addTimer(b *invocation, m *functions.Message, hash uint64) {
+	if x.queue.ParkIfBlocked(m) {
+		return
+	}
+	m.Key, m.Value, m.Ext = x.timerBytes.keep(m.Key), x.timerBytes.keep(m.Value), x.timerBytes.keep(m.Ext) // the entry is about to be deleted
+	m.SenderKey = m.Key
+	x.scope.Expose()
+	b.Add(m, hash)
+}
+
+// contains reports whether e was already sent. A message scheduled twice for one time has two
+// alarms.
+func contains(sent []statestore.Entry, e *statestore.Entry) bool {
+	for i := range sent {
+		if sent[i].Hash == e.Hash && sent[i].Group == e.Group && string(sent[i].Key) == string(e.Key) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,339 @@
+package executor
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math/bits"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// maxMapWrites limits the bytes that a batch writes to collections, like the size of a result.
+	maxMapWrites = 32 << 20
+	// writeRoom is the overhead per write: a mapWrite and its slot in latest.
+	writeRoom = 128
+	// usualBits sizes latest for two writes per message, at half load.
+	usualBits = 8
+	// keptWrites is the size above which the buffers, up to 200 MB, are freed instead of reused.
+	keptWrites = 4 << 20
+)
+
+// Maps implements abi.Maps, the host calls through which a running guest accesses maps, lists and
+// aggregates. Writes are buffered, tagged with their message, until the response says which
+// messages succeeded.
+type Maps struct {
+	scope  *scope.Scope
+	state  *keyed.Store
+	seed   uint64
+	staged *[]statestore.Entry // receives the writes of successful messages
+	batch  *batch.Batch
+	err    error // a backend failure, which ends the attempt
+
+	writes  []mapWrite // in group order
+	latest  []int32    // hash table of index+1 into writes; a Go map costs 10% of BenchmarkKinds
+	shift   uint8      // see bucket
+	memory  scratch    // backs names and values
+	size    int        // total size of the writes
+	full    bool       // a write was refused, so the messages must run one by one
+	settled int        // number of writes that stage has handled
+	used    uint64     // a bit for each group whose reads renewed an entry
+	shared  broadcastWrites
+
+	reads   []statestore.Entry // each group's last read, which its next write usually targets
+	readers uint64             // a bit for each valid element of reads
+	keys    mapKeys
+	alive   living
+
+	remote   statestore.Remote // nil for a local backend
+	prefetch prefetchState
+
+	// Scratch buffers.
+	name    []byte
+	measure []byte // an aggregate, or a list's length or span
+	unknown []statestore.Entry
+	finals  []statestore.Entry
+	existed []bool // parallel to finals
+	changes keyed.Indexer
+}
+
+// shrink frees all buffers.
+func (m *Maps) shrink() { *m = Maps{scope: m.scope, state: m.state, seed: m.seed, staged: m.staged} }
+
+// mapWrite is a message's last write to an entry.
+type mapWrite struct {
+	group, message int
+	state          uint16 // as in statestore.Entry
+	listed         bool   // the entry belongs to a map, whose index may change
+	present        bool
+	known, existed bool  // whether the entry existed before the batch, if known
+	before         int32 // previous write in the same bucket, as in latest
+	hash           uint64
+	expires        int64 // as in statestore.Entry
+	name, value    []byte
+}
+
+// mapping is an Invoker whose guest may access collections.
+type mapping interface{ ServeMaps(*Maps) }
+
+// Begin discards the buffered writes, because the guest starts the batch from its beginning.
+func (m *Maps) Begin() {
+	if m.size > keptWrites {
+		*m.staged = nil // it refers to the buffers
+		old := *m
+		m.shrink()
+		m.batch, m.remote, m.err = old.batch, old.remote, old.err
+		m.prefetch = prefetchState{scouting: old.prefetch.scouting, missed: old.prefetch.missed, missedBytes: old.prefetch.missedBytes}
+	}
+	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
+	m.rehash(usualBits)
+	m.full, m.used, m.shared = false, 0, broadcastWrites{}
+	m.alive = living{group: -1}
+	for ; m.readers != 0; m.readers &= m.readers - 1 {
+		m.reads[bits.TrailingZeros64(m.readers)].Value = nil
+	}
+}
+
+// serve connects a guest to the collections of a batch.
+func (m *Maps) serve(b *batch.Batch, invoker plan.Invoker) {
+	m.batch, m.prefetch.reads, m.prefetch.trips, m.prefetch.evicted = b, 0, 0, false
+	m.remote, _ = m.state.Backend.(statestore.Remote)
+	m.Begin()
+	if guest, ok := invoker.(mapping); ok {
+		guest.ServeMaps(m)
+	}
+}
+
+// find resolves a guest's reference to a collection.
+func (m *Maps) find(group, index int) (s *plan.Collection, ok bool) {
+	if group < 0 || group >= m.batch.NumGroups {
+		return nil, false
+	}
+	called := m.scope.Plan.Functions[m.batch.Groups[group].Target].Collections
+	if index < 0 || index >= len(called) {
+		return nil, false
+	}
+	return &called[index], true
+}
+
+// address is the key of a group.
+func (m *Maps) address(group int) []byte { return m.batch.Messages[m.batch.Groups[group].First].Key }
+
+func (m *Maps) keyGroup(group int) functions.KeyGroup {
+	return functions.GroupOf(m.batch.Groups[group].Hash, m.scope.Groups)
+}
+
+// bucket returns the slot in latest for a hash. The random factor defeats chosen collisions.
+func (m *Maps) bucket(hash uint64) *int32 {
+	return &m.latest[hash*(m.seed*2+0x9e3779b97f4a7c15)>>(m.shift&63)]
+}
+
+// rehash rebuilds latest with 1<<bits buckets.
+func (m *Maps) rehash(bits uint8) {
+	m.latest, m.shift = slices.Grow(m.latest[:0], 1<<bits)[:1<<bits], 64-bits
+	clear(m.latest)
+	for i := range m.writes {
+		last := m.bucket(m.writes[i].hash)
+		m.writes[i].before, *last = *last, int32(i+1)
+	}
+}
+
+// written returns the last buffered write to an entry, or nil.
+func (m *Maps) written(state uint16, hash uint64, name []byte) *mapWrite {
+	for at := *m.bucket(hash); at > 0; at = m.writes[at-1].before {
+		if w := &m.writes[at-1]; w.hash == hash && w.state == state && bytes.Equal(w.name, name) {
+			return w
+		}
+	}
+	return nil
+}
+
+// get returns a map entry as the running message sees it, without copying.
+func (m *Maps) get(group int, state uint16, key []byte) (value []byte, present bool) {
+	m.name = functions.AppendMapEntry(m.name[:0], m.state.Home(m.address(group), state), key)
+	return m.look(group, state|functions.MapEntries, functions.Hash(m.name), m.name)
+}
+
+// look is get for a full backend key.
+func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
+	if w := m.written(state, hash, name); w != nil {
+		return w.value, w.present
+	}
+	return m.read(group, state, hash, name)
+}
+
+// read reads an entry from the backend, ignoring buffered writes.
+func (m *Maps) read(group int, state uint16, hash uint64, name []byte) (value []byte, present bool) {
+	for len(m.reads) <= group {
+		m.reads = append(m.reads, statestore.Entry{})
+	}
+	e := &m.reads[group]
+	e.Group, e.State, e.Hash, e.Key = m.keyGroup(group), state, hash, append(e.Key[:0], name...)
+	m.readers |= 1 << group
+	if m.remote != nil && !m.mayRead(e) || !m.readAll(m.reads[group:group+1]) {
+		e.Value, e.Present, e.Expires = nil, false, 0
+	}
+	return e.Value, e.Present
+}
+
+// lastRead returns a group's last read in this batch, if it was of the given state.
+func (m *Maps) lastRead(group int, state uint16) *statestore.Entry {
+	if m.readers&(1<<group) == 0 || m.reads[group].State != state {
+		return nil
+	}
+	return &m.reads[group]
+}
+
+// readAll reads entries. If the backend fails, it records the error and returns false.
+func (m *Maps) readAll(entries []statestore.Entry) bool {
+	err := m.state.Read(m.scope.Now, entries)
+	if err != nil {
+		m.err = errors.Join(m.err, err)
+	}
+	return err == nil
+}
+
+// MapGet reads an entry.
+func (m *Maps) MapGet(group, index int, key, out []byte) int {
+	s, ok := m.find(group, index)
+	if !ok {
+		return abi.MapUnknown
+	}
+	if len(key) > functions.MaxMapKey {
+		return abi.MapKey
+	}
+	var value []byte
+	present := false
+	switch {
+	case s.List:
+		value, present = m.getListed(group, s, key)
+	case s.Aggregate != "":
+		value, present = m.look(group, s.State, m.batch.Groups[group].Hash, m.address(group))
+	default:
+		if value, present = m.get(group, s.State, key); present && s.AfterUse {
+			if refused := m.use(group, index, s, key); refused != 0 {
+				return refused
+			}
+		}
+	}
+	if !present {
+		return abi.MapAbsent
+	}
+	if len(value) <= len(out) {
+		copy(out, value)
+	}
+	return len(value)
+}
+
+// MapSet writes an entry.
+func (m *Maps) MapSet(group, message, index int, key, value []byte) int {
+	return m.write(group, message, index, key, value, true)
+}
+
+// MapDelete deletes an entry.
+func (m *Maps) MapDelete(group, message, index int, key []byte) int {
+	return m.write(group, message, index, key, nil, false)
+}
+
+func (m *Maps) write(group, message, index int, key, value []byte, present bool) int {
+	s, ok := m.find(group, index)
+	if !ok || message < 0 || message >= int(m.batch.Groups[group].Count) || len(m.writes) > 0 && group < m.writes[len(m.writes)-1].group {
+		return abi.MapUnknown
+	}
+	if len(key) > functions.MaxMapKey {
+		return abi.MapKey
+	}
+	if s.List {
+		return m.writeList(group, message, s, key, value, present)
+	}
+	if s.Aggregate != "" {
+		return m.writeAggregate(group, message, s, value, present)
+	}
+	if m.scope.Plan.Shared(s.State) {
+		return m.writeBroadcast(group, message, s.State, key, value, present)
+	}
+	var w mapWrite // field by field, as in Batch.Add
+	w.group, w.message, w.state, w.listed = group, message, s.State|functions.MapEntries, true
+	w.present, w.expires, w.value = present, s.Expiry(m.scope.Now), value
+	w.name, w.hash = m.nameOf(group, w.state, key)
+	return m.put(&w)
+}
+
+// writeAggregate adds a number to an aggregate, or deletes the aggregate.
+func (m *Maps) writeAggregate(group, message int, s *plan.Collection, value []byte, present bool) int {
+	w := mapWrite{group: group, message: message, state: s.State, present: present, hash: m.batch.Groups[group].Hash, name: m.address(group)}
+	if present {
+		if len(value) != 8 {
+			return abi.MapValue
+		}
+		n := int64(binary.LittleEndian.Uint64(value))
+		old, _ := m.look(group, s.State, w.hash, w.name)
+		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(abi.Aggregate(s.Aggregate, old, n)))
+		function := &m.scope.Plan.Functions[m.batch.Groups[group].Target]
+		w.value, w.expires = m.measure, function.Lifetimes.Expiry(function.Inline+s.At, m.scope.Now)
+	}
+	return m.put(&w)
+}
+
+// nameOf returns the backend key and hash of an entry in a group's own map.
+func (m *Maps) nameOf(group int, state uint16, key []byte) (name []byte, hash uint64) {
+	if e := m.lastRead(group, state); e != nil {
+		if _, read, _ := functions.SplitMapEntry(e.Key); bytes.Equal(read, key) {
+			return e.Key, e.Hash
+		}
+	}
+	m.name = functions.AppendMapEntry(m.name[:0], m.address(group), key)
+	return m.name, functions.Hash(m.name)
+}
+
+// put buffers a copy of a write.
+func (m *Maps) put(w *mapWrite) int {
+	if !w.present {
+		w.expires = 0
+	}
+	last, size := m.written(w.state, w.hash, w.name), len(w.value)
+	again := last != nil && last.message == w.message
+	if !again {
+		size += len(w.name) + writeRoom
+	}
+	switch {
+	case len(w.value) > statestore.MaxValueBytes:
+		return abi.MapValue
+	case m.size+size > maxMapWrites:
+		return m.overflow()
+	default:
+		m.size += size
+	}
+	if again {
+		last.value, last.present, last.expires = m.memory.keep(w.value), w.present, w.expires
+		m.keys.add(last)
+		return 0
+	}
+	if e := m.lastRead(w.group, w.state); e != nil && e.Hash == w.hash && bytes.Equal(e.Key, w.name) {
+		w.known, w.existed = true, e.Present
+	}
+	bucket := m.bucket(w.hash)
+	to := extend(&m.writes) // field by field, as in Batch.Add
+	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
+	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.memory.keep(w.name), m.memory.keep(w.value)
+	*bucket = int32(len(m.writes))
+	if 2*len(m.writes) > len(m.latest) {
+		m.rehash(64 - m.shift + 2)
+	}
+	m.keys.add(to)
+	return 0
+}
+
+// overflow refuses a write because the batch's buffer is full.
+func (m *Maps) overflow() int {
+	m.full = true
+	return abi.MapFull
+}

@@ -1,0 +1,77 @@
+package executor
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/statestore"
+)
+
+// renewals are the values in a batch whose TTL restarts if their invocation succeeds.
+type renewals struct {
+	list   []renewal
+	values []byte
+}
+
+type renewal struct {
+	group int
+	entry statestore.Entry
+}
+
+// findRenewals copies the values that need renewing, because they cannot be read after the call.
+func (b *invocation) findRenewals(p *plan.Plan, now int64) {
+	b.renewals.values = b.renewals.values[:0]
+	entries := b.entries
+	for i := range b.NumGroups {
+		g := &b.Groups[i]
+		function := &p.Functions[g.Target]
+		used := g.Count > 1 || b.Messages[g.First].Kind != functions.KindMigrate
+		for state, l := range function.Lifetimes {
+			if !l.AfterUse || !used {
+				continue
+			}
+			e := &entries[state]
+			if !e.Present || l.Covers(e.Expires, now) {
+				continue
+			}
+			from := len(b.renewals.values)
+			b.renewals.values = append(b.renewals.values, e.Value...)
+			again := *e
+			again.Value, again.Expires = b.renewals.values[from:], l.Expiry(now)
+			b.renewals.list = append(b.renewals.list, renewal{group: i, entry: again})
+		}
+		entries = entries[len(function.Reads):]
+	}
+}
+
+// renew rewrites the values that a group did not write itself, if any of its messages succeeded.
+// The group's writes start at index first.
+func (a *applier) renew(b *invocation, group, first int) {
+	for i := range b.renewals.list {
+		r := &b.renewals.list[i]
+		if r.group == group && b.result.Done() > 0 && !wrote(a.writes[first:], r.entry.State) {
+			a.writes = append(a.writes, r.entry)
+		}
+	}
+}
+
+// wrote reports whether writes include the given state.
+func wrote(writes []statestore.Entry, state uint16) bool {
+	return slices.ContainsFunc(writes, func(w statestore.Entry) bool { return w.State == state })
+}
+
+// use renews a map entry that get has just found, and returns an abi.Maps result. Reads do not
+// identify their message, so the write is attributed to the group's first.
+func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
+	e := &m.reads[group]
+	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.scope.Now) {
+		return 0
+	}
+	m.used |= 1 << group
+	return m.write(group, 0, index, key, e.Value, true)
+}
+
+// errRenewal makes a partly failed group run one by one, so that the failed message renews nothing.
+var errRenewal = errors.New("cannot tell which message used a map entry")

@@ -1,0 +1,111 @@
+package executor
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// maxCallBytes is the largest input that functions/wasm accepts.
+	maxCallBytes = 32 << 20
+	// partBytes is the state size at which a batch with several addresses is split. At this size
+	// copying dominates the cost of a call.
+	partBytes = 4 << 20
+	// maxStateBytes limits the value states of one address, leaving room in a call for the largest
+	// message with its keys and headers.
+	maxStateBytes = maxCallBytes - maxSentBytes - 1<<20
+)
+
+func valueBytes(entries []statestore.Entry) (sum int) {
+	for i := range entries {
+		sum += len(entries[i].Value)
+	}
+	return sum
+}
+
+// sharesLists reports whether several addresses in a batch use the same operator list. They need
+// separate calls, because one address's writes may still be rolled back.
+func (x *Executor) sharesLists(b *invocation) bool {
+	for i := 1; i < b.NumGroups; i++ {
+		if x.sharesList(b.Groups[:i], &b.Groups[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// sharesList reports whether g uses the same operator list as one of others.
+func (x *Executor) sharesList(others []batch.Group, g *batch.Group) bool {
+	if !x.scope.Plan.Functions[g.Target].HasOperatorLists {
+		return false
+	}
+	at := functions.GroupOf(g.Hash, x.scope.Groups)
+	return slices.ContainsFunc(others, func(o batch.Group) bool {
+		return functions.GroupOf(o.Hash, x.scope.Groups) == at && x.scope.Plan.Functions[o.Target].HasOperatorLists
+	})
+}
+
+// callParts splits a batch whose states are too large or whose addresses share an operator list.
+// Each part reads its states again, because the previous part's writes invalidate them.
+func (x *Executor) callParts(module int, b *invocation) error {
+	part := x.part
+	if part == nil || part == b { // b is itself a part, whose states have grown
+		part = new(invocation)
+		x.part = part
+	}
+	part.Reset()
+	part.encoder = b.encoder
+	entries, states := b.entries, 0
+	for i := range b.NumGroups {
+		g := &b.Groups[i]
+		reads := len(x.scope.Plan.Functions[g.Target].Reads)
+		size := valueBytes(entries[:reads])
+		entries = entries[reads:]
+		if part.Len > 0 && states+size > partBytes || x.sharesList(part.Groups[:part.NumGroups], g) {
+			if err := x.call(module, part); err != nil {
+				return err
+			}
+			part.Reset()
+			states = 0
+		}
+		states += size
+		for at := g.First; at >= 0; at = b.Next[at] {
+			part.Add(&b.Messages[at], g.Hash)
+		}
+	}
+	err := x.call(module, part)
+	b.encoder = part.encoder
+	return err
+}
+
+// callPerFunction splits a batch by function, so that the meter can attribute fuel.
+func (x *Executor) callPerFunction(module int, b *invocation) error {
+	if x.single == nil {
+		x.single = new(invocation)
+	}
+	one := x.single
+	var called [batch.MaxMessages]bool
+	for i := range b.NumGroups {
+		if called[i] {
+			continue
+		}
+		one.Reset()
+		for j := i; j < b.NumGroups; j++ {
+			g := &b.Groups[j]
+			if g.Target != b.Groups[i].Target {
+				continue
+			}
+			called[j] = true
+			for at := g.First; at >= 0; at = b.Next[at] {
+				one.Add(&b.Messages[at], g.Hash)
+			}
+		}
+		if err := x.call(module, one); err != nil {
+			return err
+		}
+	}
+	return nil
+}
