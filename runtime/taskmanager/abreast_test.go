@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 )
@@ -15,7 +16,7 @@ func TestATaskIsAbreastWhenNothingElseIsQueued(t *testing.T) {
 	for _, step := range []struct {
 		lag  int64
 		want bool
-	}{{0, true}, {pollRecords, true}, {pollRecords + 1, false}, {3, true}} {
+	}{{0, true}, {ingress.PollRecords, true}, {ingress.PollRecords + 1, false}, {3, true}} {
 		task.scope.Stats.Lag.Store(step.lag)
 		if got := task.abreast(); got != step.want {
 			t.Errorf("%d records behind: abreast %v", step.lag, got)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/sdk/abi"
@@ -18,7 +19,7 @@ func (r roomy) Write(entries []statestore.Entry) error { return r.Backend.Write(
 
 // unseenKeys is a counting task whose first fetches have no key twice. With a message queued, records go through the mailbox.
 func unseenKeys(t *testing.T, queued bool) *testTask {
-	source := newDrawn(shape{keys: 16 * pollRecords, value: benchValue, fetch: pollRecords})
+	source := newDrawn(shape{keys: 16 * ingress.PollRecords, value: benchValue, fetch: ingress.PollRecords})
 	task := benchTaskOf(t, functions.AtLeastOnce, source, countingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "n"}}},
 	}})
@@ -32,7 +33,7 @@ func unseenKeys(t *testing.T, queued bool) *testTask {
 func runRecords(t *testing.T, task *testTask) map[tasktest.EntryName]string {
 	t.Helper()
 	for range 2 {
-		if err := task.poll(&task.ingresses[0]); err != nil {
+		if err := task.ingress.Poll(true); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,7 +46,7 @@ func runRecords(t *testing.T, task *testTask) map[tasktest.EntryName]string {
 }
 
 func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
-	const records = 2 * pollRecords
+	const records = 2 * ingress.PollRecords
 	for _, c := range []struct {
 		name           string
 		queued, cached bool
@@ -56,7 +57,7 @@ func TestStatesOfManyBatchesComeFromAfarTogether(t *testing.T) {
 		{name: "messages", queued: true, trips: 3, read: 2*records + 1},
 		{name: "records whose states are at hand", cached: true, read: records},
 		{name: "messages whose states are at hand", queued: true, cached: true, read: records + 1},
-		{name: "large values", largest: keyed.MaxPrefetchBytes/(pollRecords/2) - drawnKeyBytes, trips: 2 * (1 + fetchBatches/2), read: records + pollRecords},
+		{name: "large values", largest: keyed.MaxPrefetchBytes/(ingress.PollRecords/2) - drawnKeyBytes, trips: 2 * (1 + fetchBatches/2), read: records + ingress.PollRecords},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			want, far := runRecords(t, unseenKeys(t, c.queued)), unseenKeys(t, c.queued)
@@ -84,14 +85,14 @@ func (cramped) Cached(*statestore.Entry) bool { return false }
 
 func TestABackendWithoutRoomIsReadAheadOnceInAnEpoch(t *testing.T) {
 	task := unseenKeys(t, false)
-	state, in := moveAfar(task), &task.ingresses[0]
+	state, in := moveAfar(task), &task.ingress.Sources[0]
 	task.state.Backend = cramped{state}
 	for i, fetch := range []struct {
 		trigger uint64
 		read    int
-	}{{0, pollRecords}, {0, pollRecords}, {1, 2 * pollRecords}} {
+	}{{0, ingress.PollRecords}, {0, ingress.PollRecords}, {1, 2 * ingress.PollRecords}} {
 		task.scope.Trigger = fetch.trigger
-		if err := task.readAheadOfRecords(in, in.source.Poll(pollRecords)); err != nil || state.Reads != fetch.read {
+		if err := task.ingress.Prefetch(in, in.Ingress.Poll(ingress.PollRecords)); err != nil || state.Reads != fetch.read {
 			t.Errorf("fetch %d: %d entries read by then, %v; want %d", i, state.Reads, err, fetch.read)
 		}
 	}
@@ -101,14 +102,14 @@ func TestNothingIsReadAheadForOtherTasks(t *testing.T) {
 	task := unseenKeys(t, false)
 	state := moveAfar(task)
 	task.scope.Tasks = 2
-	in, own := &task.ingresses[0], 0
-	fetch := in.source.Poll(pollRecords)
+	in, own := &task.ingress.Sources[0], 0
+	fetch := in.Ingress.Poll(ingress.PollRecords)
 	for _, r := range fetch.Records {
 		if int(task.scope.GroupOf(r.Key)) < task.scope.Groups/2 {
 			own++
 		}
 	}
-	if err := task.readAheadOfRecords(in, fetch); err != nil || state.Reads != own {
+	if err := task.ingress.Prefetch(in, fetch); err != nil || state.Reads != own {
 		t.Errorf("%d entries read, %v; want the %d of this task", state.Reads, err, own)
 	}
 }

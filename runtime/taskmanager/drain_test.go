@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 )
 
 // TestCallsSendNoLoadThroughTheMailbox holds for calls, and reads of state, beside more records than the task can run.
@@ -17,8 +18,8 @@ func TestCallsSendNoLoadThroughTheMailbox(t *testing.T) {
 	if task.queue.Bytes() > 0 {
 		t.Errorf("%d bytes wait in the mailbox behind the last call", task.queue.Bytes())
 	}
-	if in := task.scope.Stats.In.Load(); in != rounds*pollRecords {
-		t.Errorf("%d records came beside %d calls, want %d", in, rounds, rounds*pollRecords)
+	if in := task.scope.Stats.In.Load(); in != rounds*ingress.PollRecords {
+		t.Errorf("%d records came beside %d calls, want %d", in, rounds, rounds*ingress.PollRecords)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
 func TestATaskAtRestGivesBackWhatItsTimersHaveLeft(t *testing.T) {
 	const count = 200_000
 	task := benchTask(t, functions.ExactlyOnce)
-	task.ingresses = nil
+	task.ingress.Sources = nil
 	for _, cancel := range []bool{false, true} {
 		for i := range count {
 			if key := numberedKey(i); cancel {

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 )
 
 func TestMain(m *testing.M) { guesttest.Main(m) }
@@ -28,7 +29,7 @@ func BenchmarkEngine(b *testing.B) {
 	}{{"guest in C", guestInC}, {"Go guest", guestInGo}} {
 		for _, keys := range []int{1_000_000, 10_000_000} {
 			b.Run(fmt.Sprintf("%s/%d keys", guest.name, keys), func(b *testing.B) {
-				benchEngine(b, loadGuest(b, guest.read(b)), shape{keys: keys, value: benchValue, fetch: pollRecords})
+				benchEngine(b, loadGuest(b, guest.read(b)), shape{keys: keys, value: benchValue, fetch: ingress.PollRecords})
 			})
 		}
 	}

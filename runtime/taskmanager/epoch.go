@@ -361,7 +361,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	for _, s := range e.snapshots {
 		w.unresolved = max(w.unresolved, s.unresolved)
 		w.final = w.final || s.final
-		w.commitPositions(s)
+		w.taskAt(s.task).ingress.Committed(s.positions)
 	}
 	if w.upcoming != nil && w.switched == w.upcoming.Version {
 		w.linked = slices.DeleteFunc(w.linked, func(p *plan.Plan) bool { return p == w.program })
@@ -374,25 +374,6 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	}
 	w.reportFinished()
 	return nil
-}
-
-func (w *worker) commitPositions(s *snapshot) {
-	for _, t := range w.local {
-		if t.scope.ID != s.task {
-			continue
-		}
-		for i := range t.ingresses {
-			var own []router.Position
-			for _, p := range s.positions {
-				if p.Ingress == t.ingresses[i].spec.ID {
-					own = append(own, p)
-				}
-			}
-			if len(own) > 0 {
-				t.ingresses[i].source.Committed(own)
-			}
-		}
-	}
 }
 
 // forgetThrough drops the epochs up to a decided trigger.

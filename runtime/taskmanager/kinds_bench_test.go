@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
@@ -25,14 +26,14 @@ func kindOf(b testing.TB, module loaded, kind string, keys int) *testTask {
 			f.Type = benchCounter
 		}
 	}
-	return benchTaskOf(b, functions.AtLeastOnce, newDrawn(shape{keys: keys, value: benchValue, fetch: pollRecords}), module, &description)
+	return benchTaskOf(b, functions.AtLeastOnce, newDrawn(shape{keys: keys, value: benchValue, fetch: ingress.PollRecords}), module, &description)
 }
 
 // BenchmarkKinds compares what a Go guest counts in per second of the processor: a value, one that expires, one of the hundred entries of a map, the end of a list, and a sum.
 // They take turns, so that other work of the machine slows all of them. The goals are 0.9 times as many records as with a value, and 0.6 times.
 func BenchmarkKinds(b *testing.B) {
 	module := loadGuest(b, guesttest.Build(b, "./testdata/kinds"))
-	const keys = 4 * pollRecords
+	const keys = 4 * ingress.PollRecords
 	kinds := []string{"value", "ttl", "map", "list", "sum"}
 	tasks, spent := make([]*testTask, len(kinds)), make([]time.Duration, len(kinds))
 	fetches := 0
@@ -59,7 +60,7 @@ func BenchmarkKinds(b *testing.B) {
 	for i, kind := range kinds {
 		tasks[i] = kindOf(b, module, kind, keys)
 	}
-	for range 2 * keys / pollRecords {
+	for range 2 * keys / ingress.PollRecords {
 		round()
 	}
 	clear(spent)
@@ -67,7 +68,7 @@ func BenchmarkKinds(b *testing.B) {
 		round()
 	}
 	for i, kind := range kinds {
-		b.ReportMetric(float64(b.N*pollRecords)/spent[i].Seconds(), kind+"/cpu-s")
+		b.ReportMetric(float64(b.N*ingress.PollRecords)/spent[i].Seconds(), kind+"/cpu-s")
 		b.ReportMetric(spent[0].Seconds()/spent[i].Seconds(), kind+"/value")
 		if failures := tasks[i].scope.Stats.Failures.Load(); failures > 0 {
 			b.Errorf("%s: %d invocations failed", kind, failures)
@@ -76,7 +77,7 @@ func BenchmarkKinds(b *testing.B) {
 }
 
 func TestAModuleHasMapsListsAndSums(t *testing.T) {
-	const keys = pollRecords
+	const keys = ingress.PollRecords
 	module := loadGuest(t, guesttest.Build(t, "./testdata/kinds"))
 	for kind, want := range map[string]int{"map": 100*keys + 4*keys, "list": 5 * keys, "sum": 5 * keys} {
 		task := kindOf(t, module, kind, keys)

@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 )
@@ -21,7 +22,7 @@ func (t *task) sendDue() error {
 	if t.queue.Released() > 0 {
 		return nil
 	}
-	for range pollRecords / timers.Burst {
+	for range ingress.PollRecords / timers.Burst {
 		if t.timers.Due() > t.scope.Now || !t.takesMessages() && !t.takesLate() {
 			break
 		}

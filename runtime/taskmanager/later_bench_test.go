@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -76,7 +77,7 @@ func writeDelayed(b testing.TB, t *testTask) {
 }
 
 // epochMessages are delayed or sent in one epoch.
-const epochMessages = 64 * pollRecords
+const epochMessages = 64 * ingress.PollRecords
 
 // delayAll has each key delay a message to itself, by up to an hour.
 func delayAll(b *testing.B, t *testTask, messages int, token string, keyOf func(int) []byte) {

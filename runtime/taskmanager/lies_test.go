@@ -56,7 +56,7 @@ func TestAResultThatLiesCostsItsOwnMessageAlone(t *testing.T) {
 			for _, key := range []string{"ann", "bob", "liar", "ann", "cid"} {
 				fetch.Records = append(fetch.Records, router.Record{Key: []byte(key), Value: []byte("1")})
 			}
-			if err := task.take(&task.ingresses[0], fetch, true); err != nil {
+			if err := task.ingress.Route(&task.ingress.Sources[0], fetch, true); err != nil {
 				t.Fatal(err)
 			}
 			if err := task.executor.Flush(); err != nil {

@@ -148,9 +148,7 @@ func (t *task) observe() {
 	t.scope.Stats.Keys.Store(s.Keys)
 	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
 	t.meter.MeasureState(t.state)
-	for i := range t.ingresses {
-		t.meter.MeasureLag(t.ingresses[i].spec.ID, t.ingresses[i].lag)
-	}
+	t.ingress.MeasureLag()
 	t.planReclaim()
 }
 

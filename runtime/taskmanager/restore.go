@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -172,13 +173,17 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})
 		t.state = keyed.New(t.scope, state)
 		t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
-		t.inspector = inspect.New(t.scope, t.state, t.output, t.history, pollRecords)
+		t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
 		w.local = append(w.local, t)
 		w.inboxes[id] = t.inbox
 		t.executor = executor.New(executor.Config{
 			Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 			Timers: t.timers, Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 			Seed: w.seed, LocalTasks: len(d.Tasks), GuestLog: w.guestLog(id),
+		})
+		t.ingress = ingress.New(ingress.Config{
+			Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
+			Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 		})
 		if err := t.executor.Start(); err != nil {
 			return err
@@ -418,14 +423,9 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 			if err != nil {
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)
 			}
-			t.ingresses = append(t.ingresses, ingress{
-				spec: spec, source: source, started: started, routes: w.program.Routes(spec), cluster: w.program.ClusterIndex(spec.Cluster),
-				consumed: map[router.Partition]router.Position{}, lag: map[router.Partition]int64{},
-			})
-			if t.ingresses[i].timeDependent() {
-				w.unresolved = spec.ID
-			}
+			t.ingress.Add(spec, source, started)
 		}
+		w.unresolved = t.ingress.TimeDependent()
 		if err := w.openSchedules(t, byIngress); err != nil {
 			return err
 		}

@@ -8,11 +8,12 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/statestore"
 )
 
-const afarKeys, fetchBatches = 2 * batch.MaxMessages, pollRecords / batch.MaxMessages
+const afarKeys, fetchBatches = 2 * batch.MaxMessages, ingress.PollRecords / batch.MaxMessages
 
 func moveAfar(t *testTask) *tasktest.Remote {
 	a := tasktest.NewRemote(t.state.Backend)
@@ -94,7 +95,7 @@ func TestABatchGetsItsEntriesFromAfarTogether(t *testing.T) {
 			if most := 2 * fetchBatches * tripsEach; state.Trips > most {
 				t.Errorf("%d round trips for %d batches, want %d at most", state.Trips, 2*fetchBatches, most)
 			}
-			if got, want := far.scope.Stats.Out.Load(), uint64(3*pollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
+			if got, want := far.scope.Stats.Out.Load(), uint64(3*ingress.PollRecords); got != want || far.scope.Stats.Failures.Load() > 0 {
 				t.Errorf("%d records of output, want %d; %d failures", got, want, far.scope.Stats.Failures.Load())
 			}
 		})

@@ -46,10 +46,10 @@ func (t *task) seal(barrier wire.Barrier) {
 	if barrier.Final {
 		t.output.Flush(t.transmit) // there is no later turn
 	}
-	positions, unsettled, settled := t.positions()
+	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot{
-		began: started, task: t.scope.ID, trigger: barrier.Trigger, final: barrier.Final, done: t.ingressesDone(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
-		unresolved: t.unresolved(),
+		began: started, task: t.scope.ID, trigger: barrier.Trigger, final: barrier.Final, done: t.ingress.Done(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
+		unresolved: t.ingress.Unresolved(),
 		delta:      t.state.Seal(),
 		mailbox:    t.queue.Capture(),
 		queued:     t.exchange.Capture(),

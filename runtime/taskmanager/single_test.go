@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/sdk/abi"
@@ -77,7 +78,7 @@ func (d *drawing) draw(group int) {
 
 // drawnRecords have keys of their own; some have a header, or lack what a record has to have.
 func drawnRecords() []router.Record {
-	records := make([]router.Record, 4*pollRecords)
+	records := make([]router.Record, 4*ingress.PollRecords)
 	for i := range records {
 		r := &records[i]
 		r.Key, r.Value, r.Time, r.Offset = fmt.Append(nil, "key ", i), fmt.Append(nil, i), int64(1000+i), int64(2*i)
@@ -137,7 +138,7 @@ func done(t *testing.T, task *testTask) map[string]any {
 }
 
 // made is what a task with three functions that draw has done, when it was given something. The last two have one value each.
-func made(t *testing.T, give func(*testTask, *ingress) error) map[string]any {
+func made(t *testing.T, give func(*testTask, *ingress.Source) error) map[string]any {
 	entries := functions.StateSpec{Name: "c", Type: "map[string]bytes"}
 	task := benchTaskOf(t, functions.ExactlyOnce, &endless{}, drawingModule{}, &functions.Description{ABI: abi.Version, Functions: []functions.FunctionSpec{
 		{Type: benchCounter, States: []functions.StateSpec{{Name: "a"}, {Name: "b", Expires: &functions.Expiry{After: functions.AfterWrite, Millis: 5000}}, entries}},
@@ -147,7 +148,7 @@ func made(t *testing.T, give func(*testTask, *ingress) error) map[string]any {
 	task.scope.Tasks = 2
 	*task.exchange = *exchange.New(exchange.Config{Tasks: 2, Groups: task.scope.Groups, Queue: task.queue, Store: task.spill}) // without credit
 	task.scope.Now, task.scope.Plan.Clusters[0].Egress = 1e6, &shortKeys{}
-	if err := errors.Join(give(task, &task.ingresses[0]), task.executor.Flush()); err != nil {
+	if err := errors.Join(give(task, &task.ingress.Sources[0]), task.executor.Flush()); err != nil {
 		t.Fatal(err)
 	}
 	return done(t, task)
@@ -170,11 +171,11 @@ func compareDone(t *testing.T, got, want map[string]any, unused ...string) {
 
 func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 	fetch := &router.Fetch{Partition: router.Partition{Ingress: "in", Topic: "in", ID: 3}, Records: drawnRecords()}
-	got := made(t, func(task *testTask, in *ingress) error { return task.take(in, fetch, true) })
-	want := made(t, func(task *testTask, in *ingress) (err error) {
-		in.origin = appendOrigin(nil, &in.routes[0], &fetch.Partition)
+	got := made(t, func(task *testTask, in *ingress.Source) error { return task.ingress.Route(in, fetch, true) })
+	want := made(t, func(task *testTask, in *ingress.Source) (err error) {
+		task.queue.Park(&functions.Message{Key: []byte("unrelated")}, 1) // disables the fast path
 		for i := range fetch.Records {
-			err = errors.Join(err, task.takeAny(in, fetch, &fetch.Records[i], true), alone(task))
+			err = errors.Join(err, task.ingress.Route(in, &router.Fetch{Partition: fetch.Partition, Records: fetch.Records[i : i+1]}, true), alone(task))
 		}
 		return err
 	})
@@ -182,8 +183,8 @@ func TestUsualRecordsAndSingleEffectsComeToWhatAllOthersDo(t *testing.T) {
 }
 
 func TestFunctionsThatShareABatchKeepTheirOwnStatesAndNames(t *testing.T) {
-	give := func(behind func(*testTask) error) func(*testTask, *ingress) error {
-		return func(task *testTask, _ *ingress) (err error) {
+	give := func(behind func(*testTask) error) func(*testTask, *ingress.Source) error {
+		return func(task *testTask, _ *ingress.Source) (err error) {
 			random := rand.New(rand.NewPCG(1, 2))
 			for i := range 4000 {
 				m := functions.Message{Sender: functions.NoSender, Kind: functions.KindSend, Time: int64(i), Key: fmt.Append(nil, "key ", i%200), Value: []byte("v")}

@@ -25,8 +25,8 @@ func (w *worker) delays() (causes []string) {
 		add(c.Egress)
 	}
 	for _, t := range w.local {
-		for i := range t.ingresses {
-			add(t.ingresses[i].source)
+		for i := range t.ingress.Sources {
+			add(t.ingress.Sources[i].Ingress)
 		}
 	}
 	return causes

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 )
 
 const (
@@ -28,13 +29,13 @@ func BenchmarkSweep(b *testing.B) {
 		})
 	}
 	sweep("keys", guestInC, func(keys int) shape {
-		return shape{keys: keys, value: benchValue, fetch: pollRecords}
+		return shape{keys: keys, value: benchValue, fetch: ingress.PollRecords}
 	}, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000)
 	sweep("batch", guestInC, func(fetch int) shape {
 		return shape{keys: sweepKeys, value: benchValue, fetch: fetch}
 	}, 1, 4, 16, 64, 512)
 	guest := func(b *testing.B) []byte { return guesttest.Build(b, benchGuest+"/sweep") }
 	sweep("value", guest, func(value int) shape {
-		return shape{keys: sweepValueKeys, value: value, fetch: min(pollRecords, sweepFetchBytes/value)}
+		return shape{keys: sweepValueKeys, value: value, fetch: min(ingress.PollRecords, sweepFetchBytes/value)}
 	}, 8, 64, 512, 4<<10, 16<<10, 64<<10)
 }

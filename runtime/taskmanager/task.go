@@ -5,11 +5,10 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
@@ -21,16 +20,12 @@ import (
 )
 
 const (
-	// turnoverMillis is how long records wait for what is in the mailbox: functions may be slow, and other tasks live on these records.
-	turnoverMillis = 100
 	// outputLimit is how much output may wait, for the commit point or for a broker, before the ingress is held back: an
 	// outage of the broker then fills no memory.
 	outputLimit = 32 << 20
 	// callLimit is how much a task may hold before requests are turned away: above everything that holds ingresses back, so
 	// that these yield first.
 	callLimit = 64 << 20
-	// pollRecords bounds one poll, so that barriers and replies wait for no more than a few hundred records.
-	pollRecords = 512
 )
 
 // task is the loop that owns one range of key groups. All fields belong to its goroutine but for what stats says.
@@ -46,7 +41,6 @@ type task struct {
 	queue    *queue.Queue
 	spill    *queue.Store
 	exchange *exchange.Exchange
-	turnover turnover
 	lap      int // place in the mailbox that was its end when delayed messages were sent last, see sendDue
 	frames   [][]byte
 	orders   []command
@@ -58,8 +52,8 @@ type task struct {
 	glances   []*wire.Query
 	timers    *timers.Index
 
-	ingresses []ingress
-	output    *output.Buffer
+	ingress *ingress.Reader
+	output  *output.Buffer
 
 	history    *inspect.History
 	inspector  *inspect.Server
@@ -69,7 +63,6 @@ type task struct {
 	pressing   bool      // and that this is an answer
 	account    *quota.Account
 	reclaiming reclaiming
-	done       bool // the ingresses are done, and an epoch will say so
 	stopped    bool // a final barrier has passed
 	broken     bool // its loop has ended in the middle of something
 	yielder    yielder
@@ -154,8 +147,10 @@ func (t *task) turn() error {
 	if t.stopped {
 		return nil
 	}
-	t.settle()
-	t.noticeEnd()
+	if t.ingress.CheckStarts() {
+		t.worker.want(wire.Want{Now: true})
+	}
+	t.ingress.CheckEnd()
 	if err := t.reclaim(); err != nil {
 		return err
 	}
@@ -165,13 +160,8 @@ func (t *task) turn() error {
 	}
 	t.tell() // of what the records that follow change, the next turn tells: then their messages have run
 	if t.hasRoom() {
-		waits := t.drainsFirst()
-		for i := range t.ingresses {
-			if in := &t.ingresses[i]; in.timed || !waits {
-				if err := t.poll(in); err != nil {
-					return err
-				}
-			}
+		if err := t.ingress.Poll(t.held()); err != nil {
+			return err
 		}
 	}
 	t.output.UpdateStats()
@@ -186,30 +176,6 @@ func (t *task) turn() error {
 		t.tell()
 	}
 	return nil
-}
-
-// turnover is a time in which records wait until what was in the mailbox has run, or one behind it in which they are put behind what is there.
-type turnover struct {
-	begun, filling bool
-	end            int   // place in the mailbox that it goes to
-	since          int64 // by task.steady
-}
-
-// drainsFirst says that records wait for what more than one batch has left in the mailbox. Those that find it empty pass it by, which costs
-// a fourth less: else one moment with many calls would send the load behind it through the mailbox, for as long as it lasts (scenario
-// reads). Where functions keep it from becoming empty, records fill it between two turnovers.
-func (t *task) drainsFirst() bool {
-	switch m := t.queue; {
-	case m.Ready() == 0 || t.held(): // what is on its way back from disk is not waited for
-		t.turnover = turnover{}
-		return false
-	case t.turnover.filling && m.Position() < t.turnover.end+queue.IngressLimit:
-		return false
-	case t.turnover.filling || !t.turnover.begun:
-		t.turnover = turnover{begun: true, end: m.End(), since: t.scope.Steady}
-	}
-	t.turnover.filling = t.queue.Position() >= t.turnover.end || t.scope.Steady-t.turnover.since > turnoverMillis
-	return !t.turnover.filling
 }
 
 // hasRoom tells that the ingress is not to be held back. What lifts it makes another turn.
@@ -272,35 +238,8 @@ func (t *task) tell() {
 }
 
 // abreast says that nothing else is queued: neither here nor, beyond what the next turn takes, where records come from.
-func (t *task) abreast() bool { return t.queue.Bytes() == 0 && t.scope.Stats.Lag.Load() <= pollRecords }
-
-// positions are where each partition resumes: what this task has consumed, else where it started. unsettled are the
-// ingresses of which some partition's start is not known yet, and settled those that have no partition here.
-func (t *task) positions() (all []router.Position, unsettled, settled []string) {
-	for i := range t.ingresses {
-		started, whole := t.ingresses[i].source.Positions()
-		if whole = whole || t.ingresses[i].started; !whole {
-			unsettled = append(unsettled, t.ingresses[i].spec.ID)
-		} else if len(started) == 0 {
-			settled = append(settled, t.ingresses[i].spec.ID)
-		}
-		for _, p := range started {
-			if consumed, ok := t.ingresses[i].consumed[p.Partition]; ok {
-				p = consumed
-			}
-			all = append(all, p)
-		}
-	}
-	return all, unsettled, settled
-}
-
-// fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
-// the overdraft small.
-func (t *task) fetchLimit() int {
-	if t.account.Limited() {
-		return batch.MaxMessages
-	}
-	return pollRecords
+func (t *task) abreast() bool {
+	return t.queue.Bytes() == 0 && t.scope.Stats.Lag.Load() <= ingress.PollRecords
 }
 
 // receive handles the frames that other tasks have sent.

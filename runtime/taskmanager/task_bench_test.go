@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -48,10 +49,10 @@ func benchLoop(b *testing.B, t *testTask) {
 	b.ReportAllocs()
 	began := processor.Time()
 	for done := 0; b.Loop(); done++ {
-		if done%pollRecords != 0 {
+		if done%ingress.PollRecords != 0 {
 			continue
 		}
-		if done%(64*pollRecords) == 0 { // an epoch
+		if done%(64*ingress.PollRecords) == 0 { // an epoch
 			t.scope.Now++
 			t.output.Seal()
 			t.state.Seal().Release()

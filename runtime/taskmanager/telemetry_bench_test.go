@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 )
 
@@ -85,7 +86,7 @@ func BenchmarkTelemetry(b *testing.B) {
 		for _, d := range sorted {
 			sum += d
 		}
-		return float64(sum) / float64(len(sorted)*turns*pollRecords)
+		return float64(sum) / float64(len(sorted)*turns*ingress.PollRecords)
 	}
 	off := mean(all[0])
 	b.ReportMetric(off, "off-ns/record")
@@ -107,7 +108,7 @@ func TestTelemetryAllocatesNothingPerRecord(t *testing.T) {
 			}
 		}
 	})
-	if perRecord := float64(result.AllocsPerOp()) / (3 * turns * pollRecords); perRecord > .05 {
+	if perRecord := float64(result.AllocsPerOp()) / (3 * turns * ingress.PollRecords); perRecord > .05 {
 		t.Errorf("%.3f allocations per record", perRecord)
 	}
 }

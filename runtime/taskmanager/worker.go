@@ -248,8 +248,8 @@ func (w *worker) switchTo(version int) {
 func (w *worker) start(ctx context.Context, group *errgroup.Group) {
 	w.started = time.Now()
 	for _, t := range w.local {
-		for i := range t.ingresses {
-			source := t.ingresses[i].source
+		for i := range t.ingress.Sources {
+			source := t.ingress.Sources[i].Ingress
 			group.Go(func() error { return w.report(source.Run(ctx)) })
 			group.Go(func() error { forward(ctx, source.Ready(), t.wake); return nil })
 		}
@@ -417,9 +417,9 @@ func (w *worker) close(ctx context.Context) {
 	}
 	w.sent = w.restored
 	for _, t := range w.local {
-		for i := range t.ingresses {
+		for i := range t.ingress.Sources {
 			if w.started.IsZero() {
-				_ = t.ingresses[i].source.Run(ctx) // the attempt ended before it ran: it only gives its connections back
+				_ = t.ingress.Sources[i].Ingress.Run(ctx) // the attempt ended before it ran: it only gives its connections back
 			}
 		}
 		t.executor.Release()

@@ -1,0 +1,201 @@
+// Package ingress turns the records of a task's ingresses and schedules into messages, and tracks
+// how far each partition has been consumed.
+//
+// A partition belongs to one task, and all its messages for one address take the same route, so
+// their order is preserved.
+package ingress
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+)
+
+// PollRecords limits one poll, so that barriers and replies never wait for more records than this.
+const PollRecords = 512
+
+// Config connects a Reader to the other components of its task.
+type Config struct {
+	Scope    *scope.Scope
+	State    *keyed.Store
+	Queue    *queue.Queue
+	Exchange *exchange.Exchange
+	Executor *executor.Executor
+	Output   *output.Buffer
+	Account  *quota.Account
+	Meter    *monitor.Meter  // optional
+	Tracer   *monitor.Tracer // optional
+}
+
+// Reader polls the sources of one task. It belongs to the task's goroutine, except for Committed.
+type Reader struct {
+	Sources []Source // fixed once the task runs
+
+	scope    *scope.Scope
+	state    *keyed.Store
+	queue    *queue.Queue
+	exchange *exchange.Exchange
+	executor *executor.Executor
+	output   *output.Buffer
+	account  *quota.Account
+	meter    *monitor.Meter
+	tracer   *monitor.Tracer
+
+	turnover turnover
+	done     bool // CheckEnd has seen the end of all sources
+}
+
+// New returns a Reader without sources.
+func New(c Config) *Reader {
+	return &Reader{
+		scope: c.Scope, state: c.State, queue: c.Queue, exchange: c.Exchange, executor: c.Executor,
+		output: c.Output, account: c.Account, meter: c.Meter, tracer: c.Tracer,
+	}
+}
+
+// Source is one task's share of an ingress, or a schedule.
+type Source struct {
+	spec        *functions.Ingress
+	Ingress     router.Ingress
+	routes      []plan.Route                         // by topic of spec
+	consumed    map[router.Partition]router.Position // position after the last record read
+	lag         map[router.Partition]int64
+	cluster     int // receives dead letters; index into Plan.Clusters
+	ext         []byte
+	origin      []byte // the extensions common to all records of the current fetch
+	origins     []byte // one copy of origin per batch slot, for takeUsual
+	scheduled   bool   // runs do not wait for the queue to drain
+	skipOverlap bool   // skip a run while the previous one is pending
+	started     bool   // an earlier attempt resolved the start offsets
+	resolved    bool   // the start offsets are known and part of this or an earlier epoch
+	missed      bool   // a snapshot was taken before its offsets were resolved
+}
+
+func (rd *Reader) add(in Source) {
+	in.routes = rd.scope.Plan.Routes(in.spec)
+	in.consumed, in.lag = map[router.Partition]router.Position{}, map[router.Partition]int64{}
+	rd.Sources = append(rd.Sources, in)
+}
+
+// Add adds an ingress. started says whether an earlier attempt resolved its start offsets.
+func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bool) {
+	rd.add(Source{spec: spec, Ingress: source, started: started, cluster: rd.scope.Plan.ClusterIndex(spec.Cluster)})
+}
+
+// Poll takes one fetch from each source, unless the queue should drain first. blocked says that the
+// task cannot run queued messages at present, so waiting for them is pointless.
+func (rd *Reader) Poll(blocked bool) error {
+	wait := rd.drainsFirst(blocked)
+	for i := range rd.Sources {
+		if in := &rd.Sources[i]; in.scheduled || !wait {
+			if err := rd.poll(in); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// poll handles one fetch. If the queue is empty, local messages bypass it: they enter the batches
+// without being copied and have all run when poll returns.
+func (rd *Reader) poll(in *Source) error {
+	fetch := in.Ingress.Poll(rd.fetchLimit())
+	if fetch == nil {
+		return nil
+	}
+	rd.scope.Worked = true
+	rd.scope.Changed()
+	direct := rd.queue.Bytes() == 0
+	if direct {
+		rd.executor.Reset()
+		if err := rd.Prefetch(in, fetch); err != nil {
+			return err
+		}
+	}
+	in.ext = in.ext[:0]
+	if err := rd.Route(in, fetch, direct); err != nil {
+		return err
+	}
+	if direct {
+		if err := rd.executor.Flush(); err != nil {
+			return err
+		}
+	}
+	if n := len(fetch.Records); n > 0 {
+		rd.output.Sample(fetch.Records[n-1].Time)
+	}
+	in.consumed[fetch.Partition] = fetch.Next
+	rd.scope.Stats.In.Add(uint64(len(fetch.Records)))
+	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
+	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
+	rd.meter.Fetched(in.spec.ID, in.lag, fetch)
+	return nil
+}
+
+// fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
+// the overdraft small.
+func (rd *Reader) fetchLimit() int {
+	if rd.account.Limited() {
+		return batch.MaxMessages
+	}
+	return PollRecords
+}
+
+// Prefetch loads the states for a fetch that bypasses the queue.
+func (rd *Reader) Prefetch(in *Source, fetch *router.Fetch) error {
+	route := &in.routes[fetch.Topic]
+	return rd.state.Prefetch(func(yield func(uint16, []byte) bool) {
+		for i := range fetch.Records {
+			key, bad, _ := admit(in.spec, route, &fetch.Records[i])
+			for _, target := range route.Targets {
+				if bad == "" && !yield(target, key) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// MeasureLag reports the lag of every source to the meter, including those without records yet.
+func (rd *Reader) MeasureLag() {
+	for i := range rd.Sources {
+		rd.meter.MeasureLag(rd.Sources[i].spec.ID, rd.Sources[i].lag)
+	}
+}
+
+// turnoverMillis limits how long records wait for the queue to drain, because functions may be slow
+// and other tasks need these records too.
+const turnoverMillis = 100
+
+// turnover is one cycle of first draining the queue and then, if it never empties, filling it.
+type turnover struct {
+	begun, filling bool
+	end            int   // queue position at which draining ends
+	since          int64 // start of the cycle, by Scope.Steady
+}
+
+// drainsFirst reports whether records should wait for the queue to empty. Bypassing the queue is
+// 25% cheaper, and without this wait one burst of requests would send all later records through it
+// (benchmark scenario "reads").
+func (rd *Reader) drainsFirst(blocked bool) bool {
+	switch m := rd.queue; {
+	case m.Ready() == 0 || blocked: // do not wait for spilled messages
+		rd.turnover = turnover{}
+		return false
+	case rd.turnover.filling && m.Position() < rd.turnover.end+queue.IngressLimit:
+		return false
+	case rd.turnover.filling || !rd.turnover.begun:
+		rd.turnover = turnover{begun: true, end: m.End(), since: rd.scope.Steady}
+	}
+	rd.turnover.filling = rd.queue.Position() >= rd.turnover.end || rd.scope.Steady-rd.turnover.since > turnoverMillis
+	return !rd.turnover.filling
+}

@@ -1,0 +1,199 @@
+package ingress
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+)
+
+// Route converts a fetch to messages and sends each to its task. If direct is set, local messages
+// go to the executor, which the caller must flush; otherwise they are queued.
+func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
+	route := &in.routes[fetch.Topic]
+	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
+	module := -1 // the target's module, if the fast path applies
+	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 {
+		module = rd.scope.Plan.Functions[route.Targets[0]].Module
+		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
+	}
+	for records := fetch.Records; len(records) > 0; {
+		n := 0
+		if module >= 0 && rd.queue.ParkedBytes() == 0 && usual(&records[0]) {
+			n = rd.takeUsual(in, fetch, records[:rd.tracer.Unsampled(len(records))], rd.executor.Batch(module))
+		}
+		var err error
+		if n > 0 {
+			rd.tracer.Pass(n)
+			err = rd.executor.RunIfFull(module)
+		} else {
+			n, err = 1, rd.takeAny(in, fetch, &records[0], direct)
+		}
+		if err != nil {
+			return err
+		}
+		records = records[n:]
+	}
+	return nil
+}
+
+// usual reports whether a record is valid and has no headers.
+func usual(r *router.Record) bool {
+	return len(r.Headers) == 0 && !r.Oversized && len(r.Key) > 0 && len(r.Key) <= keyed.MaxKeyBytes && r.Value != nil
+}
+
+// takeUsual is the fast path of takeAny, for unsampled records with one target while no address is
+// parked. It takes the leading usual records until the batch is full and returns their number. It
+// saves 7% of BenchmarkEngine's instructions.
+func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Record, b *batch.Batch) (n int) {
+	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
+	first, last := rd.scope.Range()
+	spent := 0
+	for ; n < len(records) && usual(&records[n]) && !b.Full(); n++ {
+		r, m := &records[n], &b.Messages[b.Len]
+		ext := in.origins[b.Len*size:][:size:size]
+		binary.LittleEndian.PutUint64(ext[offset:offset+8:offset+8], uint64(r.Offset))
+		m.Target, m.Sender, m.Kind, m.Attempts, m.Time = target, functions.NoSender, functions.KindIngress, 0, r.Time
+		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
+		spent += len(r.Key) + len(r.Value)
+		hash := functions.Hash(r.Key)
+		if group := functions.GroupOf(hash, rd.scope.Groups); int(group) < first || int(group) >= last {
+			rd.exchange.Send(functions.Owner(group, rd.scope.Groups, rd.scope.Tasks), m)
+			continue
+		}
+		b.Link(hash)
+	}
+	rd.account.Charge(quota.IngressBytes, int64(spent))
+	return n
+}
+
+// takeAny converts a record to one message per target.
+func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record, direct bool) error {
+	if in.skipOverlap && rd.overlaps(in, record) {
+		rd.scope.Stats.Skipped.Add(1)
+		return nil
+	}
+	rd.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
+	route := &in.routes[fetch.Topic]
+	key, bad, policy := admit(in.spec, route, record)
+	if bad != "" {
+		return rd.reject(in, fetch, record, bad, policy)
+	}
+	from := len(in.ext) // earlier messages keep their slices if ext grows
+	if rd.tracer != nil {
+		in.ext = rd.tracer.Sample(in.ext, record)
+	}
+	in.ext = appendRecordExt(in.ext, in.origin, len(fetch.Partition.Topic), record)
+	var message functions.Message // filled field by field, as in Batch.Add
+	message.Sender, message.Kind, message.Time = functions.NoSender, functions.KindIngress, record.Time
+	message.Key, message.Value, message.Ext = key, record.Value, in.ext[from:len(in.ext):len(in.ext)]
+	// Each header takes 10 bytes here that the ingress's size limit does not count.
+	if len(record.Headers) > 0 && message.Size() > functions.MaxMessageBytes {
+		bad := fmt.Sprintf("record with its headers needs a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
+		return rd.reject(in, fetch, record, bad, in.spec.Invalid.Oversize)
+	}
+	hash := functions.Hash(key)
+	owner := functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
+	for _, target := range route.Targets {
+		message.Target = target
+		switch {
+		case owner != rd.scope.ID:
+			rd.exchange.Send(owner, &message)
+		case !direct:
+			rd.queue.Append(&message)
+		default:
+			if err := rd.executor.Add(&message, hash); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// admit returns a record's key, or why the record is invalid and the policy for that case.
+func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (key []byte, bad string, policy functions.InvalidPolicy) {
+	key = record.Key
+	if route.KeyHeader != "" {
+		key = nil
+		for _, h := range record.Headers {
+			if h.Key == route.KeyHeader {
+				key = h.Value
+			}
+		}
+	}
+	switch {
+	case len(key) > keyed.MaxKeyBytes:
+		return nil, fmt.Sprintf("record key has %d bytes; the limit for keys is %d", len(key), keyed.MaxKeyBytes), spec.Invalid.Oversize
+	case record.Oversized:
+		return nil, fmt.Sprintf("record of %d bytes is larger than the limit of %d (invalid.maxBytes of ingress %s)", len(record.Key)+len(record.Value), spec.Invalid.MaxBytes, spec.ID), spec.Invalid.Oversize
+	case len(key) == 0:
+		return nil, "record has no key", spec.Invalid.NoKey
+	case record.Value == nil && spec.Invalid.Tombstone != functions.InvalidDeliver:
+		return nil, "record has no value (a tombstone)", spec.Invalid.Tombstone
+	}
+	return key, "", ""
+}
+
+// reject applies a policy to an invalid record.
+func (rd *Reader) reject(in *Source, fetch *router.Fetch, record *router.Record, bad string, policy functions.InvalidPolicy) error {
+	where := output.Coordinates(fetch.Partition.Topic, fetch.Partition.ID, record.Offset)
+	switch policy {
+	case functions.InvalidSkip:
+		rd.scope.Stats.Skipped.Add(1)
+		return nil
+	case functions.InvalidFail:
+		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; the ingress's policy for such records is fail", in.spec.ID, where, bad))
+	}
+	letter := output.Letter{Topic: in.spec.Invalid.DeadLetter, Cluster: in.cluster, Key: record.Key, Value: record.Value, Cause: bad, Where: where}
+	for _, h := range record.Headers {
+		letter.Ext = functions.AppendHeader(letter.Ext, []byte(h.Key), h.Value)
+	}
+	return rd.output.DeadLetter(&letter)
+}
+
+// appendOrigin appends the extensions common to a partition's records: the value type, and
+// coordinates with offset 0.
+func appendOrigin(b []byte, route *plan.Route, from *router.Partition) []byte {
+	b = append(b, route.TypeExt...)
+	b = append(b, byte(functions.TagCoordinates), 0, 0, 0)
+	b = binary.LittleEndian.AppendUint32(b, uint32(12+len(from.Topic)))
+	b = binary.LittleEndian.AppendUint32(b, uint32(from.ID))
+	b = binary.LittleEndian.AppendUint64(b, 0)
+	return append(b, from.Topic...)
+}
+
+// offsetIn returns the position of the offset in an origin whose topic has the given length.
+func offsetIn(origin []byte, topic int) int { return len(origin) - topic - 8 }
+
+// repeat is bytes.Repeat into the memory of b.
+func repeat(b, part []byte, n int) []byte {
+	b = slices.Grow(b[:0], n*len(part))[:n*len(part)]
+	for at := copy(b, part); at < len(b); {
+		at += copy(b[at:], b[:at])
+	}
+	return b
+}
+
+// appendRecordExt appends a record's extensions. topic is the length of the topic name in origin.
+func appendRecordExt(b, origin []byte, topic int, record *router.Record) []byte {
+	b = append(b, origin...)
+	binary.LittleEndian.PutUint64(b[offsetIn(b, topic):], uint64(record.Offset))
+	if record.Value == nil {
+		b = functions.AppendExt(b, functions.TagTombstone, nil)
+	}
+	for _, h := range record.Headers {
+		b = append(b, byte(functions.TagHeader), 0, 0, 0)
+		b = binary.LittleEndian.AppendUint32(b, uint32(2+len(h.Key)+len(h.Value)))
+		b = binary.LittleEndian.AppendUint16(b, uint16(len(h.Key)))
+		b = append(b, h.Key...)
+		b = append(b, h.Value...)
+	}
+	return b
+}
