@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -23,29 +24,14 @@ const keepLimit = 10 * time.Second
 // kept is the state that an attempt's tasks have left here. The next attempt would read it from the storage as of one of the cuts:
 // the last epoch that was committed, or a later one whose manifest nobody has told of yet.
 type kept struct {
-	cuts   []cut  // the newest first
-	by     uint64 // the attempt that has left it
-	groups int    // key groups of the job
-	width  int    // its parallelism then
+	cuts   []snapshot.Cut // the newest first
+	by     uint64         // the attempt that has left it
+	groups int            // key groups of the job
+	width  int            // its parallelism then
 	states map[int]*left
 	lanes  lanes // by id: of these tasks, and of such as the next attempt may have
 	until  time.Time
 	log    *slog.Logger
-}
-
-// cut names an epoch of one worker. The file's name holds term, attempt, trigger and TaskManager.
-type cut struct {
-	file    string
-	number  uint64 // of the manifest
-	trigger uint64 // 0: that of an attempt before
-}
-
-// cutOf is where an attempt begins. One file of an epoch names it as well as another.
-func cutOf(m *checkpoint.Manifest) cut {
-	if len(m.Snapshots) == 0 {
-		return cut{}
-	}
-	return cut{file: m.Snapshots[0].Name, number: m.Snapshots[0].Number}
 }
 
 // left is the state of one task, and what has changed in it since the last epoch that was committed.
@@ -62,10 +48,7 @@ type change struct {
 
 // leaveState hands state and lanes of the tasks on, and closes what no attempt can go on with.
 func (w *worker) leaveState() {
-	k := &kept{cuts: []cut{w.last}, by: w.attempt.Attempt, groups: w.groups, width: w.width, states: map[int]*left{}, lanes: w.ready, until: time.Now().Add(keepLimit), log: w.log}
-	for _, e := range w.epochs {
-		k.cuts = slices.Insert(k.cuts, 0, cut{e.file, e.number, e.trigger})
-	}
+	k := &kept{cuts: w.epochs.Cuts(), by: w.attempt.Attempt, groups: w.groups, width: w.width, states: map[int]*left{}, lanes: w.ready, until: time.Now().Add(keepLimit), log: w.log}
 	for _, p := range w.publishers {
 		k.lanes[p.id] = p.lane
 	}
@@ -76,15 +59,15 @@ func (w *worker) leaveState() {
 	for _, t := range w.local {
 		k.states[t.scope.ID] = &left{Backend: t.state.Backend, timers: t.timers}
 	}
-	undecided := append(w.undecided(), w.snapshots.Take(nil)...)
+	undecided := append(w.epochs.Uncommitted(), w.snapshots.Take(nil)...)
 	for _, t := range w.local {
 		if t.sealed != nil {
 			undecided = append(undecided, t.sealed)
 		}
 	}
 	for _, s := range undecided {
-		of := k.states[s.task]
-		of.changes = append(of.changes, change{s.delta, s.trigger})
+		of := k.states[s.Task]
+		of.changes = append(of.changes, change{s.Delta, s.Trigger})
 	}
 	for _, t := range w.local {
 		if !w.loaded || t.broken || !k.states[t.scope.ID].bound() {
@@ -153,14 +136,14 @@ func (k *kept) close() {
 
 // in finds the cut that a manifest begins from. Entries that repeat an epoch's name the same snapshots, and the next epoch has others.
 // A fold that came with the epoch changed files, and not what they hold.
-func (k *kept) in(m *checkpoint.Manifest) (cut, bool) {
-	at := slices.IndexFunc(k.cuts, func(c cut) bool {
+func (k *kept) in(m *checkpoint.Manifest) (snapshot.Cut, bool) {
+	at := slices.IndexFunc(k.cuts, func(c snapshot.Cut) bool {
 		return planted.Is(planted.KeptStateOfAnotherEpoch) || slices.ContainsFunc(m.Snapshots, func(ref checkpoint.FileRef) bool {
-			return ref.Name == c.file && ref.Number == c.number
+			return ref.Name == c.File && ref.Number == c.Number
 		})
 	})
 	if at < 0 {
-		return cut{}, false
+		return snapshot.Cut{}, false
 	}
 	return k.cuts[at], true
 }
@@ -172,7 +155,7 @@ func (k *kept) back(m *checkpoint.Manifest) bool {
 		return false
 	}
 	for task, s := range k.states {
-		if err := s.back(from.trigger); err != nil {
+		if err := s.back(from.Trigger); err != nil {
 			k.log.Warn("state is read from the storage, since it cannot be taken back", "task", task, "err", err)
 			k.drop(task)
 		}

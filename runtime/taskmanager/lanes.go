@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -146,18 +147,9 @@ func (w *worker) pendingOutboxes(ctx context.Context, d *wire.Deploy, r *laneRec
 		if outbox.Number < d.Manifest.Number && planted.Is(planted.OlderOutboxSkipped) {
 			continue
 		}
-		file, err := checkpoint.OpenSnapshot(ctx, d.Manifest.Over(w.config.Storage), outbox.File)
-		if err != nil {
-			return nil, err
-		}
 		next := router.Pending{Number: outbox.Number}
-		err = snapshots{file}.each(checkpoint.KindOutbox, func(section checkpoint.Section, body []byte) error {
-			if section.Name == r.id {
-				next.Outbox = append(next.Outbox, body)
-			}
-			return nil
-		})
-		_ = file.Close() // opened for reading
+		var err error
+		next.Outbox, err = snapshot.ReadOutbox(ctx, d.Manifest.Over(w.config.Storage), outbox.File, r.id)
 		if err != nil {
 			return nil, err
 		}

@@ -133,7 +133,7 @@ func (m *Manager) orphan() {
 type introduction struct{}
 
 func (w *worker) introduce() {
-	r := &wire.Running{Attempt: w.attempt, Address: w.config.Address, Trigger: w.lastTrigger, Steady: w.steady()}
+	r := &wire.Running{Attempt: w.attempt, Address: w.config.Address, Trigger: w.epochs.LastTrigger, Steady: w.steady()}
 	for _, t := range w.local {
 		r.Tasks = append(r.Tasks, t.scope.ID)
 	}
@@ -145,40 +145,33 @@ func (w *worker) introduce() {
 
 // steady says that another JobManager could take the tasks over: they run, and neither end nor are about to change their version.
 func (w *worker) steady() bool {
-	for _, e := range w.epochs {
-		if e.final {
-			return false
-		}
-	}
-	return !w.closing && !w.started.IsZero() && !w.final && w.preparing == 0 && w.upcoming == nil
+	return !w.closing && !w.started.IsZero() && !w.epochs.Ending() && w.preparing == 0 && w.upcoming == nil
 }
 
 // adopt lets another JobManager take the tasks over: it knows which of the epochs that are undecided here are committed. For
 // the others it is as if they had failed; every task seals for the last of them, so that all have sealed for the same.
 func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
-	if c.Number < w.last.number {
-		return fmt.Errorf("checkpoint %d was committed, and the log ends with %d: it has been put back", w.last.number, c.Number)
+	if c.Number < w.epochs.Last.Number {
+		return fmt.Errorf("checkpoint %d was committed, and the log ends with %d: it has been put back", w.epochs.Last.Number, c.Number)
 	}
 	w.term.Store(c.Term)
-	for _, e := range append([]*epoch(nil), w.epochs...) {
+	for _, e := range w.epochs.Live() {
 		switch {
-		case e.aborted:
-		case e.number != 0 && e.number <= c.Number:
-			w.heard(e.trigger, e.number)
-			if err := w.complete(ctx, &wire.Complete{Attempt: w.attempt, Trigger: e.trigger, Number: e.number}); err != nil {
+		case e.Number != 0 && e.Number <= c.Number:
+			w.heard(e.Trigger, e.Number)
+			if err := w.complete(ctx, &wire.Complete{Attempt: w.attempt, Trigger: e.Trigger, Number: e.Number}); err != nil {
 				return err
 			}
 		default:
-			w.abort(e.trigger)
+			w.abort(e.Trigger)
 		}
 	}
-	if c.Trigger > w.lastTrigger {
-		w.lastTrigger = c.Trigger
-		w.epochs = append(w.epochs, &epoch{trigger: c.Trigger, ordered: true})
+	if c.Trigger > w.epochs.LastTrigger {
+		w.epochs.Trigger(&wire.Trigger{Trigger: c.Trigger}, nil)
 		w.seal(wire.Barrier{Trigger: c.Trigger})
 		w.abort(c.Trigger)
 	}
-	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.unresolved, Published: map[string]uint64{}}
+	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.epochs.Unresolved, Published: map[string]uint64{}}
 	for _, p := range w.publishers {
 		answer.Published[p.id] = p.through()
 	}

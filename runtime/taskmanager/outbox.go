@@ -5,9 +5,8 @@ import (
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
-	"github.com/weir-run/weir/statestore/checkpoint"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
 const (
@@ -21,8 +20,8 @@ const (
 
 // chooseLanes decides whether the output of an epoch shares the lanes of the first task, and what the next epoch is to wait for. Lanes do not wait for
 // one another, so a task's output changes its lane only while none owes anything: its order rests on that alone, whatever the JobManager makes of the answer.
-func (w *worker) chooseLanes(e *epoch) wire.Drain {
-	size := e.outputBytes()
+func (w *worker) chooseLanes(e *snapshot.Epoch) wire.Drain {
+	size := e.OutputBytes()
 	if size == 0 {
 		return wire.DrainNot
 	}
@@ -30,7 +29,9 @@ func (w *worker) chooseLanes(e *epoch) wire.Drain {
 	if w.unpublished == 0 || planted.Is(planted.LaneChangedWhileOwing) {
 		w.shares = little
 	}
-	e.shared = w.shares
+	if w.shares {
+		e.ShareLanes(w.local[0].scope.ID)
+	}
 	switch {
 	case little != w.shares && len(w.local) > 1:
 		return wire.DrainFirst
@@ -45,30 +46,7 @@ func (w *worker) drainsLittle(p *plan.Plan) bool {
 	return p.Job.Checkpoints.Interval == 0 && w.config.LittleBytes > 0
 }
 
-// apart says that an epoch's changes and its output are not to share a file.
-func (w *worker) apart(e *epoch) bool {
-	return w.config.LittleBytes > 0 && e.outputBytes() > apartShare*w.config.LittleBytes && e.changes()
-}
-
-// outputBytes is the size of an epoch's exactly-once output.
-func (e *epoch) outputBytes() (size int) {
-	for s := range e.all {
-		for _, chunks := range s.output.Outboxes {
-			size += output.Size(chunks)
-		}
-	}
-	return size
-}
-
-// carrier is the task whose lanes take the output of a snapshot in an epoch.
-func (w *worker) carrier(e *epoch, s *snapshot) int {
-	if e.shared {
-		return w.local[0].scope.ID
-	}
-	return s.task
-}
-
-func (w *worker) laneOutputs(e *epoch) []wire.LaneOutput {
+func (w *worker) laneOutputs(e *snapshot.Epoch) []wire.LaneOutput {
 	outputs := make([]wire.LaneOutput, 0, len(w.publishers))
 	for _, p := range w.publishers {
 		published := p.through() // before the cookie, which may then know of more outboxes but not of fewer
@@ -80,13 +58,13 @@ func (w *worker) laneOutputs(e *epoch) []wire.LaneOutput {
 }
 
 // outbox is what an epoch holds for a lane, failed epochs before it included, in the order in which writeOutboxes has it.
-func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
+func (w *worker) outbox(e *snapshot.Epoch, p *publisher) [][]byte {
 	var outbox [][]byte
-	for s := range e.all {
-		if w.carrier(e, s) != p.task {
+	for s := range e.All {
+		if e.Carrier(s) != p.task {
 			continue
 		}
-		for cluster, chunks := range s.output.Outboxes {
+		for cluster, chunks := range s.Output.Outboxes {
 			if w.program.Clusters[cluster] == p.cluster {
 				outbox = append(outbox, chunks...)
 			}
@@ -95,26 +73,11 @@ func (w *worker) outbox(e *epoch, p *publisher) [][]byte {
 	return outbox
 }
 
-func (w *worker) writeOutboxes(file *checkpoint.Writer, e *epoch) error {
-	for s := range e.all {
-		for cluster, chunks := range s.output.Outboxes {
-			if len(chunks) == 0 {
-				continue
-			}
-			task := w.carrier(e, s)
-			if err := file.Section(checkpoint.KindOutbox, task, 0, w.program.Clusters[cluster].LaneID(task), chunks...); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // links are the sampled invocations that wrote to an epoch's outbox for a lane.
-func (w *worker) links(e *epoch, p *publisher) (links []functions.Trace) {
-	for s := range e.all {
-		if w.carrier(e, s) == p.task {
-			links = append(links, s.links...)
+func (w *worker) links(e *snapshot.Epoch, p *publisher) (links []functions.Trace) {
+	for s := range e.All {
+		if e.Carrier(s) == p.task {
+			links = append(links, s.Links...)
 		}
 	}
 	return links[:min(len(links), monitor.MaxLinks)]

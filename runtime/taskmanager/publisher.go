@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
 const (
@@ -66,8 +67,8 @@ const (
 )
 
 // prepare gives the lane the outbox of an epoch that is not decided.
-func (p *publisher) prepare(e *epoch, outbox [][]byte) {
-	p.inbox.Put(publication{todo: prepare, epoch: e.trigger, number: e.number, outbox: outbox})
+func (p *publisher) prepare(e *snapshot.Epoch, outbox [][]byte) {
+	p.inbox.Put(publication{todo: prepare, epoch: e.Trigger, number: e.Number, outbox: outbox})
 }
 
 // discard tells that an epoch failed: its outbox joins the next.

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"strings"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
@@ -25,6 +24,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -41,6 +41,10 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 		return nil, err
 	}
 	w.callable.Store(w.program)
+	w.writer = snapshot.Writer{
+		Job: w.job, Storage: w.config.Storage, Name: func(id string) string { return w.fileName("data", id) }, Send: w.send,
+		Tracing: w.config.Tracing, Clusters: w.program.Clusters, SplitBytes: apartShare * w.config.LittleBytes,
+	}
 	w.spiller = w.newSpiller(ctx)
 	group.Go(func() error { return w.spiller.RunWrites(ctx) })
 	group.Go(func() error { return w.report(w.spiller.RunReads(ctx)) })
@@ -54,11 +58,11 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 		return nil, err
 	}
 	w.takeLanes(group, d.Manifest)
-	files, err := w.openSnapshots(ctx, d.Manifest)
+	files, err := snapshot.Open(ctx, w.config.Storage, d.Manifest)
 	if err != nil {
 		return nil, err
 	}
-	defer files.close()
+	defer files.Close()
 	restoring, stop := context.WithCancel(ctx)
 	defer stop()
 	recovery, rctx := errgroup.WithContext(restoring)
@@ -162,7 +166,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		}
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
-			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.last.number, w.began)),
+			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.epochs.Last.Number, w.began)),
 			timers:  timers.New(int(request.From), int(request.To), state),
 			account: quota.NewAccount(w.tenant),
 		}
@@ -223,149 +227,40 @@ func (w *worker) connect(ctx context.Context, group *errgroup.Group, local int) 
 	return nil
 }
 
-// snapshots are the open snapshot files of a manifest's epoch.
-type snapshots []*checkpoint.Snapshot
-
-func (w *worker) openSnapshots(ctx context.Context, m *checkpoint.Manifest) (snapshots, error) {
-	var files snapshots
-	storage := m.Over(w.config.Storage)
-	for _, ref := range m.Snapshots {
-		file, err := checkpoint.OpenSnapshot(ctx, storage, ref)
-		if err != nil {
-			files.close()
-			return nil, err
-		}
-		files = append(files, file)
-	}
-	return files, nil
-}
-
-func (s snapshots) close() {
-	for _, file := range s {
-		_ = file.Close() // opened for reading
-	}
-}
-
-// each calls do with every section of a kind.
-func (s snapshots) each(kind checkpoint.SectionKind, do func(section checkpoint.Section, body []byte) error) error {
-	return s.every(func(section *checkpoint.Section) bool { return section.Kind == kind },
-		func(_ *checkpoint.Snapshot, section checkpoint.Section, body []byte) error { return do(section, body) })
-}
-
-// every calls do with every section that is wanted, in the order of the files.
-func (s snapshots) every(wanted func(*checkpoint.Section) bool,
-	do func(file *checkpoint.Snapshot, section checkpoint.Section, body []byte) error) error {
-	for _, file := range s {
-		for _, section := range file.Sections() {
-			if !wanted(&section) {
-				continue
-			}
-			body, err := file.Read(section)
-			if err != nil {
-				return err
-			}
-			if err := do(file, section, body); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// restoreMessages puts the checkpoint's messages into the mailboxes of the tasks that own their keys: mailboxes first, then
-// what was in flight, then what had not been sent, which keeps the order of every sender. Segments stay where they are
-// until it is their turn: each task whose keys they may hold reads them then. count is of messages outside of segments.
-func (w *worker) restoreMessages(files snapshots) (count int64, err error) {
-	for _, kind := range []checkpoint.SectionKind{checkpoint.KindMailbox, checkpoint.KindRecorded, checkpoint.KindQueued} {
-		err := files.every(func(s *checkpoint.Section) bool {
-			return s.Kind == kind || s.Kind == checkpoint.KindReferences && s.Name == kind.String()
-		}, func(file *checkpoint.Snapshot, section checkpoint.Section, body []byte) error {
-			if section.Kind == checkpoint.KindReferences {
-				return w.restoreSegments(file, body)
-			}
-			n, err := w.restoreRun(&section, body)
-			count += n
-			return err
-		})
-		if err != nil {
-			return count, err
-		}
-	}
-	return count, nil
-}
-
-// restoreRun queues the messages of a section, and counts them. Parked ones are at its head, each address's behind one that has
-// failed: they count as come back, and what follows with them, since nothing says where they end. When the failed one has succeeded
-// meanwhile, nothing tells them from others: so whatever an address has sent to itself counts too, as all timers are.
-func (w *worker) restoreRun(section *checkpoint.Section, body []byte) (count int64, err error) {
-	var m functions.Message
-	parked := false
-	for len(body) > 0 {
-		n, err := functions.ParseMessage(body, &m)
-		if err != nil {
-			return count, fmt.Errorf("section of task %d: %w", section.Task, err)
-		}
-		body = body[n:]
-		if m.Kind == functions.KindRead {
-			continue // who asked is gone
-		}
-		queue.ForgetCaller(&m)
-		if t := w.owner(m.Key); t != nil {
-			parked = parked || m.Attempts > 0
-			own := m.Kind == functions.KindSend && m.Sender == m.Target && string(m.SenderKey) == string(m.Key)
-			t.queue.Restore(&m, parked || own)
-			t.scope.Changed()
-			count++
-		}
-	}
-	return count, nil
-}
-
-func (w *worker) restoreSegments(file *checkpoint.Snapshot, body []byte) error {
-	segments, err := file.Segments(body)
-	if err != nil {
-		return err
-	}
-	for _, place := range segments {
+// restoreMessages queues the checkpoint's messages in the tasks that now own their keys, and
+// returns their number, excluding spilled ones.
+func (w *worker) restoreMessages(files snapshot.Files) (count int64, err error) {
+	local := func(key []byte) bool { return w.owner(key) != nil }
+	err = files.Messages(local, func(m *functions.Message, parked bool) {
+		t := w.owner(m.Key)
+		t.queue.Restore(m, parked)
+		t.scope.Changed()
+		count++
+	}, func(segment checkpoint.Segment) {
 		for _, t := range w.local {
-			if t.queue.Adopt(place) {
+			if t.queue.Adopt(segment) {
 				t.scope.Changed()
 			}
 		}
-	}
-	return nil
+	})
+	return count, err
 }
 
-// restoreUnsent queues the at-least-once output that the snapshots hold.
-func (w *worker) restoreUnsent(files snapshots) error {
-	return files.each(checkpoint.KindOutbox, func(section checkpoint.Section, body []byte) error {
-		key, unacked := strings.CutPrefix(section.Name, wire.SendSection)
-		t := w.taskAt(int(section.Task) % w.width)
-		if !unacked || t == nil {
+// restoreUnsent queues the checkpoint's unacknowledged at-least-once output for the tasks' first
+// turn.
+func (w *worker) restoreUnsent(files snapshot.Files) error {
+	return files.Unacked(func(task int, key string, records []byte) error {
+		t := w.taskAt(task % w.width)
+		if t == nil || len(records) == 0 {
 			return nil
 		}
-		return w.resend(t, key, body)
+		cluster := slices.IndexFunc(w.program.Clusters, func(c *plan.Cluster) bool { return c.Key == key })
+		if cluster < 0 {
+			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a Kafka cluster that version %d no longer names; roll back, wait until it is sent, and deploy again",
+				t.scope.ID, w.program.Version))
+		}
+		return t.output.Resend(cluster, records)
 	})
-}
-
-// resend queues at-least-once output that had not been acknowledged; it goes out in the task's first turn. A version that
-// no longer names its cluster is refused, as with a lane that owes output.
-func (w *worker) resend(t *task, key string, body []byte) error {
-	known := false
-	for cluster, c := range w.program.Clusters {
-		if c.Key != key {
-			continue
-		}
-		known = true
-		if err := t.output.Resend(cluster, body); err != nil {
-			return err
-		}
-	}
-	if !known && len(body) > 0 {
-		return plan.Fatal(fmt.Errorf("task %d owes at-least-once output to a Kafka cluster that version %d no longer names: roll back, let it be sent, deploy again",
-			t.scope.ID, w.program.Version))
-	}
-	return nil
 }
 
 func (w *worker) owner(key []byte) *task {
@@ -382,41 +277,22 @@ func (w *worker) taskAt(id int) *task {
 	return nil
 }
 
-func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
-	var live, retired []router.Position
-	read := func(into *[]router.Position, body []byte) error {
-		var positions []router.Position
-		if err := json.Unmarshal(body, &positions); err != nil {
-			return fmt.Errorf("positions in checkpoint %d: %w", d.Manifest.Number, err)
-		}
-		*into = append(*into, positions...)
-		return nil
-	}
-	err := files.each(checkpoint.KindPositions, func(_ checkpoint.Section, body []byte) error { return read(&live, body) })
+func (w *worker) openIngresses(d *wire.Deploy, files snapshot.Files) error {
+	stored, err := files.Positions()
 	if err != nil {
-		return err
+		return fmt.Errorf("read the positions in checkpoint %d: %w", d.Manifest.Number, err)
 	}
-	says := map[string]bool{} // by section
-	err = files.each(checkpoint.KindMeta, func(section checkpoint.Section, body []byte) error {
-		if says[section.Name] = true; section.Name == retiredSection {
-			return read(&retired, body)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	restored := d.Version.Offsets.Restore(w.program.Job, live, retired)
+	restored := d.Version.Offsets.Restore(w.program.Job, stored.Live, stored.Retired)
 	byIngress := restored.Positions
 	if len(restored.Retired) > 0 {
-		if w.retired, err = json.Marshal(restored.Retired); err != nil {
+		if w.writer.Retired, err = json.Marshal(restored.Retired); err != nil {
 			return err
 		}
 	}
 	for _, t := range w.local {
 		for i := range w.program.Job.Ingresses {
 			spec := &w.program.Job.Ingresses[i]
-			started := (len(byIngress[spec.ID]) > 0 || says[settledSection+spec.ID]) && !says[unsettledSection+spec.ID] && !restored.Partial[spec.ID]
+			started := stored.Started(spec.ID, byIngress[spec.ID]) && !restored.Partial[spec.ID]
 			source, err := w.config.Ingress(&IngressRequest{
 				Job: w.job, Spec: spec, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: byIngress[spec.ID], Started: started, Log: t.scope.Log,
 			})
@@ -425,7 +301,7 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshots) error {
 			}
 			t.ingress.Add(spec, source, started)
 		}
-		w.unresolved = t.ingress.TimeDependent()
+		w.epochs.Unresolved = t.ingress.TimeDependent()
 		if err := w.openSchedules(t, byIngress); err != nil {
 			return err
 		}

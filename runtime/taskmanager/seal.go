@@ -6,33 +6,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/failpoint"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
-	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
-
-// snapshot is what one task has at a barrier. The task fills it and hands it to the worker; from then on it is immutable.
-type snapshot struct {
-	task       int
-	trigger    uint64
-	final      bool
-	done       bool // the ingresses are done
-	delayed    bool // messages wait until they are due
-	positions  []router.Position
-	unsettled  []string // ingresses some of whose starts are not known
-	settled    []string // ingresses that have started, though no partition of theirs is here
-	unresolved string   // see task.unresolved
-	delta      statestore.Sealed
-	mailbox    []queue.Part
-	recorded   [][]byte     // messages in flight to this task
-	queued     []queue.Part // messages that this task could not send yet
-	output     output.Sealed
-	links      []functions.Trace // sampled invocations that wrote to the outboxes
-	began      time.Time         // of the seal
-	sealing    time.Duration     // how long it took
-}
 
 // seal ends the epoch of this task: it captures everything that belongs to it, then sends the barrier on every channel,
 // ahead of queued output. Buffers are swapped, nothing is copied (Chandy and Lamport, 1985: the state is recorded before
@@ -47,16 +23,16 @@ func (t *task) seal(barrier wire.Barrier) {
 		t.output.Flush(t.transmit) // there is no later turn
 	}
 	positions, unsettled, settled := t.ingress.Positions()
-	t.sealed = &snapshot{
-		began: started, task: t.scope.ID, trigger: barrier.Trigger, final: barrier.Final, done: t.ingress.Done(), delayed: t.state.State(functions.DelayedState).Keys > 0, positions: positions, unsettled: unsettled, settled: settled,
-		unresolved: t.ingress.Unresolved(),
-		delta:      t.state.Seal(),
-		mailbox:    t.queue.Capture(),
-		queued:     t.exchange.Capture(),
-		output:     t.output.Seal(),
-		links:      t.tracer.TakeLinks(),
+	t.sealed = &snapshot.Snapshot{
+		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Done: t.ingress.Done(), Delayed: t.state.State(functions.DelayedState).Keys > 0, Positions: positions, Unsettled: unsettled, Settled: settled,
+		Unresolved: t.ingress.Unresolved(),
+		Delta:      t.state.Seal(),
+		Mailbox:    t.queue.Capture(),
+		Queued:     t.exchange.Capture(),
+		Output:     t.output.Seal(),
+		Links:      t.tracer.TakeLinks(),
 	}
-	t.history.Add(barrier.Trigger, &t.sealed.delta)
+	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
 	t.wanted, t.urgent, t.pressing, t.scope.Dirty = false, false, false, false
@@ -65,7 +41,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		t.switchModules(barrier.Switch)
 	}
 	t.stopped = t.stopped || barrier.Final
-	t.sealed.sealing = time.Since(started)
+	t.sealed.Sealing = time.Since(started)
 	failpoint.Hit("sealed")
 	t.submitWhenComplete()
 }
@@ -81,7 +57,7 @@ func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
 	if barrier.Trigger < t.scope.Trigger || t.sealed == nil {
 		return // of an epoch that was aborted before it came
 	}
-	t.sealed.recorded = append(t.sealed.recorded, t.exchange.StopRecording(from)...)
+	t.sealed.Recorded = append(t.sealed.Recorded, t.exchange.StopRecording(from)...)
 	t.submitWhenComplete()
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 )
 
@@ -57,10 +58,10 @@ type task struct {
 
 	history    *inspect.History
 	inspector  *inspect.Server
-	sealed     *snapshot // waits for barriers
-	wanted     bool      // the JobManager knows that something changed
-	urgent     bool      // and that something waits
-	pressing   bool      // and that this is an answer
+	sealed     *snapshot.Snapshot // waits for barriers
+	wanted     bool               // the JobManager knows that something changed
+	urgent     bool               // and that something waits
+	pressing   bool               // and that this is an answer
 	account    *quota.Account
 	reclaiming reclaiming
 	stopped    bool // a final barrier has passed

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -48,7 +48,7 @@ type worker struct {
 
 	wake      chan struct{} // control, snapshots and events signal it
 	control   *wire.Inbox[wire.Message]
-	snapshots *wire.Inbox[*snapshot]
+	snapshots *wire.Inbox[*snapshot.Snapshot]
 	events    *wire.Inbox[func() error] // from goroutines of this worker, to be run in its loop
 	failure   chan error                // capacity 1: the first error ends the attempt
 
@@ -72,19 +72,13 @@ type worker struct {
 	latency    latency
 	started    time.Time
 
-	epochs      []*epoch // not yet decided, in the order of triggers; at most one is live
-	unresolved  string   // task.unresolved of the last committed epoch, or of the attempt's start
-	retired     []byte   // body of retiredSection; nil if there is none
-	lastTrigger uint64   // that the JobManager, or a barrier ahead of it, has told of
-	carried     []*snapshot
-	awaiting    *epoch // all its snapshots are here, and some segment that they name is not durable yet
+	epochs      *snapshot.Tracker
+	writer      snapshot.Writer
 	spiller     *queue.Spiller
 	limits      queue.Limits
 	tenant      *quota.Tenant
 	unpublished int
 	shares      bool        // the last output went through the lanes of the first task, see chooseLanes
-	final       bool        // the final epoch is committed
-	last        cut         // the last epoch that is known to be committed
 	loaded      bool        // the tasks have their state
 	inherited   *kept       // what the attempt before has left here; nil once tasks have it
 	standby     *standby    // has read ahead for this attempt; nil: nobody
@@ -103,8 +97,8 @@ func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
 		config: m.config, manager: m, attempt: d.Attempt, job: d.Version.Job.Name, prefix: d.Prefix, seed: rand.Uint64(),
 		slots: len(d.Tasks), group: d.Version.Job.Placement.Group(), width: d.Version.Job.Parallelism, groups: d.Version.Job.KeyGroups, places: d.Places, needs: wire.Clusters(&d.Version.Job), cancel: cancel, wake: wake,
 		log:     m.log.With("job", d.Version.Job.Name, "attempt", d.Attempt.Attempt),
-		control: wire.NewInbox[wire.Message](wake), snapshots: wire.NewInbox[*snapshot](wake), events: wire.NewInbox[func() error](wake),
-		ready: lanes{}, began: d.Manifest.Number, last: cutOf(d.Manifest), failure: make(chan error, 1), logs: newLogRing(), limits: queue.NewLimits(m.config.Spill.Memory, m.config.Spill.Disk), tenant: m.tenant(d.Version.Job.Namespace),
+		control: wire.NewInbox[wire.Message](wake), snapshots: wire.NewInbox[*snapshot.Snapshot](wake), events: wire.NewInbox[func() error](wake),
+		ready: lanes{}, began: d.Manifest.Number, epochs: snapshot.NewTracker(len(d.Tasks), snapshot.CutOf(d.Manifest)), failure: make(chan error, 1), logs: newLogRing(), limits: queue.NewLimits(m.config.Spill.Memory, m.config.Spill.Disk), tenant: m.tenant(d.Version.Job.Namespace),
 	}
 	w.storage.Storage, w.config.Storage = m.config.Storage, &w.storage
 	w.term.Store(d.Term)
@@ -167,15 +161,8 @@ func (w *worker) turn(ctx context.Context, group *errgroup.Group) error {
 			return err
 		}
 	}
-	return w.collectAll(ctx)
-}
-
-// collectAll takes what tasks have sealed.
-func (w *worker) collectAll(ctx context.Context) error {
 	for _, s := range w.snapshots.Take(nil) {
-		if err := w.collect(ctx, s); err != nil {
-			return err
-		}
+		w.persist(ctx, w.epochs.Add(s))
 	}
 	return nil
 }
@@ -203,19 +190,11 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.asked = c.ID
 		group.Go(func() error { w.prepare(ctx, c); return nil })
 	case *wire.Trigger:
-		e := w.epoch(c.Trigger)
-		if e == nil {
-			e = &epoch{trigger: c.Trigger}
-			w.epochs = append(w.epochs, e)
-		}
-		e.trace = w.traceOf(c.Trace)
-		e.ordered, e.number, e.inline, e.final = true, c.Number, c.Inline, c.Final
-		w.lastTrigger = max(w.lastTrigger, c.Trigger)
 		w.seal(wire.Barrier{Trigger: c.Trigger, Switch: c.Switch, Final: c.Final})
 		if c.Switch != 0 {
 			w.switchTo(c.Switch)
 		}
-		return w.acknowledge(ctx, e)
+		w.persist(ctx, w.epochs.Trigger(c, w.traceOf(c.Trace)))
 	case *wire.Complete:
 		return w.complete(ctx, c)
 	case *wire.Abort:
@@ -446,18 +425,6 @@ func (w *worker) close(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// undecided are the snapshots, of those that were collected, of epochs that nobody has told to be committed.
-func (w *worker) undecided() []*snapshot {
-	left := slices.Clone(w.carried)
-	for _, e := range w.epochs {
-		left = append(left, e.carried...)
-		if !e.aborted { // else they are carried
-			left = append(left, e.snapshots...)
-		}
-	}
-	return left
 }
 
 func (w *worker) inboxClose() {
