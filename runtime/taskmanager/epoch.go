@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
@@ -16,13 +17,7 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 		return
 	}
 	ack := &wire.Acknowledge{Attempt: w.attempt}
-	ack.Drain = w.chooseLanes(e)
-	ack.Lanes = w.laneOutputs(e)
-	for _, p := range w.publishers {
-		if outbox := w.outbox(e, p); len(outbox) > 0 {
-			p.prepare(e, outbox)
-		}
-	}
+	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.program.Job)
 	w.writer.Write(ctx, e, ack)
 }
 
@@ -43,12 +38,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			s.Delta.Committed(c.Number)
 		}
 	}
-	for _, p := range w.publishers {
-		if outbox := w.outbox(e, p); len(outbox) > 0 {
-			w.unpublished++
-			p.put(&publication{epoch: e.Trigger, number: c.Number, outbox: outbox, trace: e.Trace, links: w.links(e, p)})
-		}
-	}
+	w.lanes.Publish(e, c.Number)
 	for s := range e.All {
 		for i := range s.Output.Replies {
 			s.Output.Replies[i].Answer.Epoch = c.Number
@@ -77,19 +67,17 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 // abort gives up an epoch. Its changes and output join the next one.
 func (w *worker) abort(trigger uint64) {
 	if w.epochs.Abort(trigger) {
-		for _, p := range w.publishers {
-			p.discard(trigger)
-		}
+		w.lanes.Discard(trigger)
 	}
 }
 
 // published is run in the worker's loop after a lane has published an epoch.
-func (w *worker) published(p *publisher, number uint64) error {
+func (w *worker) published(p *publisher.Publisher, number uint64) error {
 	if w.closing {
 		return nil // recovery finds it by its marker
 	}
-	w.unpublished--
-	w.send(&wire.Published{Attempt: w.attempt, Lane: p.id, Number: number})
+	w.lanes.Published()
+	w.send(&wire.Published{Attempt: w.attempt, Lane: p.ID, Number: number})
 	w.reportFinished()
 	return nil
 }
@@ -97,7 +85,7 @@ func (w *worker) published(p *publisher, number uint64) error {
 // reportFinished tells that the final epoch is committed and everything of it is out.
 func (w *worker) reportFinished() {
 	w.ending.Store(w.epochs.Final) // before unsent is read: whoever sends the last batch sees one or the other
-	if w.epochs.Final && w.unpublished == 0 && w.unsent.empty() && !w.reported {
+	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && !w.reported {
 		w.reported = true
 		w.send(&wire.Finished{Attempt: w.attempt, Stats: w.stats()})
 	}

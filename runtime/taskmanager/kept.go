@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
@@ -29,7 +30,7 @@ type kept struct {
 	groups int            // key groups of the job
 	width  int            // its parallelism then
 	states map[int]*left
-	lanes  lanes // by id: of these tasks, and of such as the next attempt may have
+	lanes  publisher.Lanes // by id: of these tasks, and of such as the next attempt may have
 	until  time.Time
 	log    *slog.Logger
 }
@@ -48,12 +49,9 @@ type change struct {
 
 // leaveState hands state and lanes of the tasks on, and closes what no attempt can go on with.
 func (w *worker) leaveState() {
-	k := &kept{cuts: w.epochs.Cuts(), by: w.attempt.Attempt, groups: w.groups, width: w.width, states: map[int]*left{}, lanes: w.ready, until: time.Now().Add(keepLimit), log: w.log}
-	for _, p := range w.publishers {
-		k.lanes[p.id] = p.lane
-	}
+	k := &kept{cuts: w.epochs.Cuts(), by: w.attempt.Attempt, groups: w.groups, width: w.width, states: map[int]*left{}, lanes: w.lanes.Release(), until: time.Now().Add(keepLimit), log: w.log}
 	if !w.reported { // something of the last epoch may not be out
-		k.lanes.close(w.log)
+		k.lanes.Close(w.log)
 		k.lanes = nil
 	}
 	for _, t := range w.local {
@@ -131,7 +129,7 @@ func (k *kept) close() {
 	for task := range k.states {
 		k.drop(task)
 	}
-	k.lanes.close(k.log)
+	k.lanes.Close(k.log)
 }
 
 // in finds the cut that a manifest begins from. Entries that repeat an epoch's name the same snapshots, and the next epoch has others.
@@ -275,4 +273,16 @@ func (m *Manager) closeKept() {
 	for _, k := range m.kept {
 		k.close()
 	}
+}
+
+// takeLanes removes and returns the lanes if the given attempt directly follows theirs and starts
+// from one of its epochs. Otherwise another producer may have used them. k may be nil.
+func (k *kept) takeLanes(attempt uint64, m *checkpoint.Manifest) (lanes publisher.Lanes) {
+	if k == nil || k.by+1 != attempt {
+		return nil
+	}
+	if _, known := k.in(m); known {
+		lanes, k.lanes = k.lanes, nil
+	}
+	return lanes
 }

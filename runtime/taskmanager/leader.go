@@ -171,10 +171,7 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 		w.seal(wire.Barrier{Trigger: c.Trigger})
 		w.abort(c.Trigger)
 	}
-	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.epochs.Unresolved, Published: map[string]uint64{}}
-	for _, p := range w.publishers {
-		answer.Published[p.id] = p.through()
-	}
+	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.epochs.Unresolved, Published: w.lanes.Progress()}
 	w.log.Info("attempt goes on under another jobmanager", "term", c.Term)
 	w.send(answer)
 	return nil

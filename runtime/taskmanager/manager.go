@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -369,9 +370,9 @@ func failure(attempt wire.Attempt, err error) *wire.Failed {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
 	}
 	var refused *router.Refused
-	var lane *laneError
+	var lane *publisher.LaneError
 	if errors.As(err, &refused) && errors.As(err, &lane) && refused.Number > 0 {
-		failed.Refused = &wire.Refused{Lane: lane.id, Number: refused.Number, Record: refused.Record, Topic: refused.Topic, Cause: refused.Err.Error(),
+		failed.Refused = &wire.Refused{Lane: lane.Lane, Number: refused.Number, Record: refused.Record, Topic: refused.Topic, Cause: refused.Err.Error(),
 			Large: errors.Is(err, router.ErrTooLarge)}
 	}
 	return failed

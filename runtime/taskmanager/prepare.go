@@ -100,3 +100,17 @@ func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
 	}
 	return group.Wait()
 }
+
+// prepareLanes opens the lanes of tasks that the next attempt will add here, while this one runs.
+func (w *worker) prepareLanes(ctx context.Context, c *wire.Prepare, clusters []*plan.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	spare := w.lanes.OpenSpare(ctx, clusters, c.Tasks)
+	w.events.Put(func() error {
+		w.lanes.AddSpare(spare)
+		if !w.closing {
+			w.send(&wire.Prepared{Attempt: w.attempt, ID: c.ID})
+		}
+		return nil
+	})
+}

@@ -138,7 +138,7 @@ func (w *worker) stats() *wire.Stats {
 		s.StateBytes += t.scope.Stats.StateBytes.Load()
 		s.Lag += t.scope.Stats.Lag.Load()
 	}
-	s.Lanes = w.laneStats()
+	s.Lanes = w.lanes.Stats()
 	return s
 }
 
@@ -150,12 +150,4 @@ func (t *task) observe() {
 	t.meter.MeasureState(t.state)
 	t.ingress.MeasureLag()
 	t.planReclaim()
-}
-
-func (w *worker) laneStats() (lanes []wire.Lane) {
-	for _, p := range w.publishers {
-		oldest, bytes := p.pending()
-		lanes = append(lanes, wire.Lane{ID: p.id, Pending: oldest, Bytes: bytes})
-	}
-	return lanes
 }

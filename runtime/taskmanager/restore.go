@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -57,7 +58,10 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	if err := w.makeTasks(ctx, group, d); err != nil {
 		return nil, err
 	}
-	w.takeLanes(group, d.Manifest)
+	if lanes := w.inherited.takeLanes(w.attempt.Attempt, d.Manifest); lanes != nil {
+		w.lanes.Inherit(lanes, w.program, d.Manifest)
+		group.Go(func() error { lanes.Close(w.log); return nil })
+	}
 	files, err := snapshot.Open(ctx, w.config.Storage, d.Manifest)
 	if err != nil {
 		return nil, err
@@ -84,9 +88,9 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range w.publishers {
+	for _, p := range w.lanes.Publishers() {
 		group.Go(func() error {
-			return w.report(p.run(ctx, func(number uint64) {
+			return w.report(p.Run(ctx, func(number uint64) {
 				w.events.Put(func() error { return w.published(p, number) })
 			}))
 		})
@@ -166,7 +170,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		}
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
-			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.epochs.Last.Number, w.began)),
+			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.epochs.Last.Number, d.Manifest.Number)),
 			timers:  timers.New(int(request.From), int(request.To), state),
 			account: quota.NewAccount(w.tenant),
 		}
@@ -307,4 +311,29 @@ func (w *worker) openIngresses(d *wire.Deploy, files snapshot.Files) error {
 		}
 	}
 	return nil
+}
+
+// waitNotice is how long lane recovery may take before the JobManager is told what the job waits
+// for. A slow broker needs seconds to create the first job's topics.
+const waitNotice = 5 * time.Second
+
+// recoverLanes recovers the lanes and returns the number of outboxes that were pending.
+func (w *worker) recoverLanes(ctx context.Context, d *wire.Deploy) (int, error) {
+	notice := time.AfterFunc(waitNotice, func() { w.send(&wire.Waiting{Attempt: w.attempt, For: w.brokers()}) })
+	defer notice.Stop()
+	return w.lanes.Recover(ctx, w.program, d)
+}
+
+func (w *worker) brokers() string {
+	var addresses []string
+	for _, c := range w.program.Clusters {
+		addresses = append(addresses, addressOf(c.Spec))
+	}
+	text := "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
+	for _, c := range w.program.Clusters {
+		if cause := delayOf(c.Egress); cause != "" {
+			return text + ": " + cause
+		}
+	}
+	return text
 }

@@ -228,7 +228,7 @@ func (t *task) obey() {
 
 // tell lets the JobManager know, at most three times per epoch, that there is something to commit.
 func (t *task) tell() {
-	switch awaited := t.output.HasReplies() && t.worker.drainsLittle(t.scope.Plan); {
+	switch awaited := t.output.HasReplies() && t.worker.lanes.PacesEpochs(t.scope.Plan.Job); {
 	case t.output.AwaitsCommit() && !t.urgent, awaited && !t.pressing:
 		t.urgent, t.wanted, t.pressing = true, true, awaited
 		t.worker.want(wire.Want{Urgent: true, Lone: t.abreast(), Awaited: awaited})

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
@@ -52,43 +53,39 @@ type worker struct {
 	events    *wire.Inbox[func() error] // from goroutines of this worker, to be run in its loop
 	failure   chan error                // capacity 1: the first error ends the attempt
 
-	program    *plan.Plan
-	callable   atomic.Pointer[plan.Plan] // that calls are for, for the front
-	running    atomic.Pointer[[]*task]   // all tasks by number, for the front; nil before Start
-	local      []*task
-	inboxes    []*wire.Inbox[[]byte] // by task number; nil of tasks elsewhere
-	exchange   *wire.Exchange        // with tasks in other processes; nil without
-	publishers []*publisher
-	ready      lanes  // of no task yet
-	began      uint64 // the manifest that the attempt began from
-	upcoming   *plan.Plan
-	preparing  int          // versions that are being prepared
-	asked      uint64       // which of them is to take over: the last
-	linked     []*plan.Plan // all whose modules are held
-	switched   int          // version that a trigger has switched the tasks to
-	settled    int          // version that has a commit of this attempt
-	logs       *logRing
-	letters    output.LogLimiter
-	latency    latency
-	started    time.Time
+	program   *plan.Plan
+	callable  atomic.Pointer[plan.Plan] // that calls are for, for the front
+	running   atomic.Pointer[[]*task]   // all tasks by number, for the front; nil before Start
+	local     []*task
+	inboxes   []*wire.Inbox[[]byte] // by task number; nil of tasks elsewhere
+	exchange  *wire.Exchange        // with tasks in other processes; nil without
+	lanes     *publisher.Set
+	upcoming  *plan.Plan
+	preparing int          // versions that are being prepared
+	asked     uint64       // which of them is to take over: the last
+	linked    []*plan.Plan // all whose modules are held
+	switched  int          // version that a trigger has switched the tasks to
+	settled   int          // version that has a commit of this attempt
+	logs      *logRing
+	letters   output.LogLimiter
+	latency   latency
+	started   time.Time
 
-	epochs      *snapshot.Tracker
-	writer      snapshot.Writer
-	spiller     *queue.Spiller
-	limits      queue.Limits
-	tenant      *quota.Tenant
-	unpublished int
-	shares      bool        // the last output went through the lanes of the first task, see chooseLanes
-	loaded      bool        // the tasks have their state
-	inherited   *kept       // what the attempt before has left here; nil once tasks have it
-	standby     *standby    // has read ahead for this attempt; nil: nobody
-	kept        *kept       // at the end: for the next attempt
-	ending      atomic.Bool // the same, for the egress's goroutines
-	unsent      inFlight    // batches of at-least-once output that no broker has yet; of any goroutine
-	reported    bool
-	restored    bool // everything that the manifest holds for these tasks is in them
-	sent        bool // at the end: no snapshot holds at-least-once output of theirs that is not acknowledged
-	closing     bool // what events bring is only to be closed
+	epochs    *snapshot.Tracker
+	writer    snapshot.Writer
+	spiller   *queue.Spiller
+	limits    queue.Limits
+	tenant    *quota.Tenant
+	loaded    bool        // the tasks have their state
+	inherited *kept       // what the attempt before has left here; nil once tasks have it
+	standby   *standby    // has read ahead for this attempt; nil: nobody
+	kept      *kept       // at the end: for the next attempt
+	ending    atomic.Bool // the same, for the egress's goroutines
+	unsent    inFlight    // batches of at-least-once output that no broker has yet; of any goroutine
+	reported  bool
+	restored  bool // everything that the manifest holds for these tasks is in them
+	sent      bool // at the end: no snapshot holds at-least-once output of theirs that is not acknowledged
+	closing   bool // what events bring is only to be closed
 }
 
 func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
@@ -98,10 +95,14 @@ func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
 		slots: len(d.Tasks), group: d.Version.Job.Placement.Group(), width: d.Version.Job.Parallelism, groups: d.Version.Job.KeyGroups, places: d.Places, needs: wire.Clusters(&d.Version.Job), cancel: cancel, wake: wake,
 		log:     m.log.With("job", d.Version.Job.Name, "attempt", d.Attempt.Attempt),
 		control: wire.NewInbox[wire.Message](wake), snapshots: wire.NewInbox[*snapshot.Snapshot](wake), events: wire.NewInbox[func() error](wake),
-		ready: lanes{}, began: d.Manifest.Number, epochs: snapshot.NewTracker(len(d.Tasks), snapshot.CutOf(d.Manifest)), failure: make(chan error, 1), logs: newLogRing(), limits: queue.NewLimits(m.config.Spill.Memory, m.config.Spill.Disk), tenant: m.tenant(d.Version.Job.Namespace),
+		epochs: snapshot.NewTracker(len(d.Tasks), snapshot.CutOf(d.Manifest)), failure: make(chan error, 1), logs: newLogRing(), limits: queue.NewLimits(m.config.Spill.Memory, m.config.Spill.Disk), tenant: m.tenant(d.Version.Job.Namespace),
 	}
 	w.storage.Storage, w.config.Storage = m.config.Storage, &w.storage
 	w.term.Store(d.Term)
+	w.lanes = publisher.NewSet(publisher.Config{
+		Tasks: d.Tasks, Began: d.Manifest.Number, ShareBytes: m.config.LittleBytes,
+		Storage: &w.storage, Tracing: m.config.Tracing, Log: w.log,
+	})
 	return w
 }
 
@@ -173,12 +174,11 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.start(ctx, group)
 	case *wire.Prepare:
 		if c.Restart {
-			clusters, before := w.program.Clusters, w.ready
-			w.ready = lanes{} // those of a plan that came to nothing may be fenced by now
+			clusters, before := w.program.Clusters, w.lanes.TakeSpare() // lanes from an abandoned plan may be fenced by now
 			group.Go(func() error {
-				before.close(w.log)
+				before.Close(w.log)
 				if len(c.Tasks) > 0 {
-					w.equip(ctx, c, clusters)
+					w.prepareLanes(ctx, c, clusters)
 				} else {
 					w.rehearse(ctx, c)
 				}
@@ -240,7 +240,7 @@ func (w *worker) start(ctx context.Context, group *errgroup.Group) {
 	}
 	tasks := append([]*task(nil), w.local...)
 	w.running.Store(&tasks)
-	observed := monitor.Worker{Job: w.job, Lanes: w.laneStats}
+	observed := monitor.Worker{Job: w.job, Lanes: w.lanes.Stats}
 	for _, t := range w.local {
 		observed.Meters = append(observed.Meters, t.meter)
 	}

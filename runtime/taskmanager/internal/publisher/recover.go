@@ -1,0 +1,172 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// lanesAtOnce lets practically all of a worker's lanes recover concurrently. A lane aborts its
+// predecessor's transaction and then waits for other open transactions in its marker partition, so
+// lanes that took turns would wait for the broker's timeout.
+const lanesAtOnce = 1024
+
+// laneRecovery is a lane to recover: one of this attempt, or of a task that no longer exists.
+type laneRecovery struct {
+	id      string
+	task    int
+	cluster *plan.Cluster
+	known   *checkpoint.Lane // nil if the manifest does not list the lane
+	own     bool
+}
+
+// Recover fences the worker's lanes, publishes their pending outboxes and creates the publishers.
+// It returns the number of outboxes that were pending.
+func (s *Set) Recover(ctx context.Context, p *plan.Plan, d *wire.Deploy) (pending int, err error) {
+	lanes, err := s.toRecover(p, d)
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(lanesAtOnce)
+	for i := range lanes {
+		r := &lanes[i]
+		if lane := s.spare[r.id]; lane != nil && r.own {
+			delete(s.spare, r.id)
+			s.publishers = append(s.publishers, s.newPublisher(p, r, lane))
+			continue
+		}
+		outboxes, lane, err := s.openLane(ctx, p, d, r)
+		if err != nil {
+			cancel()
+			if failed := group.Wait(); failed != nil && errors.Is(err, context.Canceled) {
+				err = failed // an earlier lane caused the cancellation
+			}
+			return 0, err
+		}
+		pending += len(outboxes)
+		if r.own {
+			s.publishers = append(s.publishers, s.newPublisher(p, r, lane))
+		}
+		group.Go(func() error { return recoverLane(ctx, d, r, lane, outboxes) })
+	}
+	return pending, group.Wait()
+}
+
+// newPublisher returns the publisher for one of this attempt's lanes.
+func (s *Set) newPublisher(p *plan.Plan, r *laneRecovery, lane router.Lane) *Publisher {
+	return &Publisher{
+		ID: r.id, task: r.task, cluster: r.cluster, index: slices.Index(p.Clusters, r.cluster),
+		lane: lane, inbox: wire.NewInbox[publication](nil), tracing: s.config.Tracing,
+		published: s.config.Began, // recovery publishes everything up to here
+	}
+}
+
+func (s *Set) openLane(ctx context.Context, p *plan.Plan, d *wire.Deploy, r *laneRecovery) ([]router.Pending, router.Lane, error) {
+	outboxes, err := s.pendingOutboxes(ctx, p, d, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	lane, err := r.cluster.Egress.Lane(r.id)
+	if err != nil {
+		return nil, nil, fmt.Errorf("open lane %s: %w", r.id, err)
+	}
+	return outboxes, lane, nil
+}
+
+func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
+	known := map[string]*checkpoint.Lane{}
+	for i := range d.Manifest.Lanes {
+		known[d.Manifest.Lanes[i].ID] = &d.Manifest.Lanes[i]
+	}
+	var lanes []laneRecovery
+	for _, task := range s.config.Tasks {
+		for _, c := range p.Clusters {
+			id := c.LaneID(task)
+			lanes = append(lanes, laneRecovery{id: id, task: task, cluster: c, known: known[id], own: true})
+		}
+	}
+	// Tasks of a rolled-back rescale may have left transactions open in lanes that no manifest
+	// lists. The worker with task 0 aborts them.
+	for task := d.Version.Job.Parallelism; task < d.Widest && slices.Contains(d.Tasks, 0); task++ {
+		for _, c := range p.Clusters {
+			if id := c.LaneID(task); known[id] == nil {
+				lanes = append(lanes, laneRecovery{id: id, task: task, cluster: c})
+			}
+		}
+	}
+	for i := range d.Orphans {
+		orphan := &d.Orphans[i]
+		found := false
+		for _, c := range p.Clusters {
+			if c.Key == orphan.Cluster {
+				lanes = append(lanes, laneRecovery{id: orphan.ID, task: orphan.Task, cluster: c, known: orphan})
+				found = true
+			}
+		}
+		if !found && len(orphan.Outboxes) > 0 {
+			return nil, plan.Fatal(fmt.Errorf("lane %s has %d unpublished outboxes for a Kafka cluster that version %d no longer names; roll back, wait until they are published, and deploy again",
+				orphan.ID, len(orphan.Outboxes), d.Version.Number))
+		}
+	}
+	return lanes, nil
+}
+
+func (s *Set) pendingOutboxes(ctx context.Context, p *plan.Plan, d *wire.Deploy, r *laneRecovery) ([]router.Pending, error) {
+	if r.known == nil {
+		return nil, nil
+	}
+	var pending []router.Pending
+	for _, outbox := range r.known.Outboxes {
+		if outbox.Number < d.Manifest.Number && planted.Is(planted.OlderOutboxSkipped) {
+			continue
+		}
+		next := router.Pending{Number: outbox.Number}
+		var err error
+		next.Outbox, err = snapshot.ReadOutbox(ctx, d.Manifest.Over(s.config.Storage), outbox.File, r.id)
+		if err != nil {
+			return nil, err
+		}
+		refusals := map[int][]wire.Refused{}
+		for _, refused := range d.Divert {
+			if refused.Lane == r.id && refused.Number == next.Number {
+				refusals[refused.Record] = append(refusals[refused.Record], refused)
+			}
+		}
+		for _, ofOne := range refusals {
+			if next.Outbox, err = output.Divert(p, next.Outbox, ofOne); err != nil {
+				return nil, err
+			}
+		}
+		pending = append(pending, next)
+	}
+	return pending, nil
+}
+
+func recoverLane(ctx context.Context, d *wire.Deploy, r *laneRecovery, lane router.Lane, outboxes []router.Pending) error {
+	var cookie []byte
+	if r.known != nil {
+		cookie = r.known.Cookie
+	}
+	err := lane.Recover(ctx, r.known != nil, d.Manifest.Number, cookie, outboxes)
+	if err != nil {
+		err = fmt.Errorf("recover: %w", &LaneError{r.id, err})
+	}
+	if !r.own {
+		err = errors.Join(err, lane.Close())
+	}
+	return err
+}
