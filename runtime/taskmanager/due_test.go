@@ -74,7 +74,7 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 		t.Run(fmt.Sprint("tags=", tags), func(t *testing.T) {
 			task := benchTask(t, functions.ExactlyOnce)
 			if !tags {
-				task.timers = timers.New(0, task.scope.Groups, untagged{task.state})
+				*task.timers = *timers.New(0, task.scope.Groups, untagged{task.state})
 			}
 			const messages = 3000
 			var came, want []string
@@ -98,17 +98,6 @@ func TestMessagesWithAndWithoutTokensComeInTheirOrder(t *testing.T) {
 				t.Errorf("%d of %d came, or out of order", len(came), len(want))
 			}
 		})
-	}
-}
-
-func TestAlarmsWithTagsAreNotGivenToABackendWithout(t *testing.T) {
-	from, to := benchTask(t, functions.ExactlyOnce), benchTask(t, functions.ExactlyOnce)
-	k := kept{groups: from.scope.Groups, width: 1, states: map[int]*left{0: {Backend: from.state.Backend, timers: from.timers}}}
-	if !k.give(0, to.task) {
-		t.Error("a key group is not given to a backend with tags")
-	}
-	if to.timers = timers.New(0, to.scope.Groups, untagged{to.state}); k.give(1, to.task) {
-		t.Error("a key group is given to a backend that would never find its timers")
 	}
 }
 

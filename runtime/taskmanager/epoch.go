@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
@@ -32,7 +33,9 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	if err != nil {
 		return err
 	}
-	w.tellFolded(c.Folded)
+	for _, t := range w.local {
+		restore.NotifyCompaction(t.state.Backend, c.Folded)
+	}
 	for s := range e.All { // also those of epochs before that failed: this one has committed them
 		if s.Delta.Committed != nil {
 			s.Delta.Committed(c.Number)

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -120,8 +121,8 @@ type Manager struct {
 	stale       atomic.Uint64        // control messages dropped
 	workers     map[wire.Attempt]*worker
 	ended       *wire.Inbox[*worker]
-	kept        map[string]*kept    // by job: state of tasks that have ended, for the next attempt
-	standbys    map[string]*standby // by job
+	kept        map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
+	standbys    map[string]*restore.Standby  // by job
 	resting     resting
 	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
 	lookouts    map[string]*lookout      // by the keys of their clusters
@@ -149,7 +150,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m := &Manager{
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
-		workers: map[wire.Attempt]*worker{}, kept: map[string]*kept{}, standbys: map[string]*standby{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
+		workers: map[wire.Attempt]*worker{}, kept: map[string]*restore.Retained{}, standbys: map[string]*restore.Standby{}, ended: wire.NewInbox[*worker](nil), failures: map[string]*wire.Failed{},
 		tenants: map[string]*quota.Tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
 		leave: make(chan struct{}, 1), left: make(chan struct{}),
 	}
@@ -345,7 +346,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 	ctx, cancel := context.WithCancel(ctx)
 	m.front.expect(d.Attempt.Job, &d.Version.Job)
 	w := newWorker(m, d, cancel)
-	w.inherited, w.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
+	w.retained, w.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
 	delete(m.kept, d.Attempt.Job)
 	m.workers[d.Attempt] = w
 	ctx = pprof.WithLabels(ctx, pprof.Labels("job", d.Version.Job.Name))

@@ -24,6 +24,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -58,7 +59,7 @@ func (w *worker) restore(ctx context.Context, group *errgroup.Group, d *wire.Dep
 	if err := w.makeTasks(ctx, group, d); err != nil {
 		return nil, err
 	}
-	if lanes := w.inherited.takeLanes(w.attempt.Attempt, d.Manifest); lanes != nil {
+	if lanes := w.retained.TakeLanes(w.attempt.Attempt, d.Manifest); lanes != nil {
 		w.lanes.Inherit(lanes, w.program, d.Manifest)
 		group.Go(func() error { lanes.Close(w.log); return nil })
 	}
@@ -164,14 +165,14 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		request := w.config.stateRequest(w.attempt.Job, &d.Version, id, log)
 		request.Attempt = w.attempt.Attempt
 		request.Go = func(run func(context.Context) error) { group.Go(func() error { return w.report(run(ctx)) }) }
-		state, err := w.config.State(ctx, request)
+		state, err := w.config.openState(ctx, id, request)
 		if err != nil {
-			return fmt.Errorf("open state of task %d: %w", id, err)
+			return err
 		}
 		t := &task{
 			scope: &scope.Scope{Job: w.job, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: w.program}, worker: w,
 			wake: wake, inbox: wire.NewInbox[[]byte](wake), commands: wire.NewInbox[command](wake), history: inspect.NewHistory(max(w.epochs.Last.Number, d.Manifest.Number)),
-			timers:  timers.New(int(request.From), int(request.To), state),
+			timers:  state.Timers,
 			account: quota.NewAccount(w.tenant),
 		}
 		t.meter, t.tracer = monitor.NewMeter(w.manager.instruments, t.scope), monitor.NewTracer(w.config.Tracing, t.scope)
@@ -179,7 +180,7 @@ func (w *worker) makeTasks(ctx context.Context, group *errgroup.Group, d *wire.D
 		t.output = output.New(t.scope, t.account, &w.letters, w.manager.front.answer)
 		t.queue = queue.New(t.spill)
 		t.exchange = exchange.New(exchange.Config{Task: id, Tasks: t.scope.Tasks, Groups: t.scope.Groups, Attempt: w.attempt.Attempt, Queue: t.queue, Store: t.spill})
-		t.state = keyed.New(t.scope, state)
+		t.state = keyed.New(t.scope, state.Backend)
 		t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
 		t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
 		w.local = append(w.local, t)
@@ -336,4 +337,13 @@ func (w *worker) brokers() string {
 		}
 	}
 	return text
+}
+
+// openState opens an empty backend and timer index for a task.
+func (c *Config) openState(ctx context.Context, task int, r *StateRequest) (*restore.State, error) {
+	backend, err := c.State(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("open state of task %d: %w", task, err)
+	}
+	return &restore.State{Task: task, Backend: backend, Timers: timers.New(int(r.From), int(r.To), backend)}, nil
 }

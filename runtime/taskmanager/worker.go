@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -71,21 +72,20 @@ type worker struct {
 	latency   latency
 	started   time.Time
 
-	epochs    *snapshot.Tracker
-	writer    snapshot.Writer
-	spiller   *queue.Spiller
-	limits    queue.Limits
-	tenant    *quota.Tenant
-	loaded    bool        // the tasks have their state
-	inherited *kept       // what the attempt before has left here; nil once tasks have it
-	standby   *standby    // has read ahead for this attempt; nil: nobody
-	kept      *kept       // at the end: for the next attempt
-	ending    atomic.Bool // the same, for the egress's goroutines
-	unsent    inFlight    // batches of at-least-once output that no broker has yet; of any goroutine
-	reported  bool
-	restored  bool // everything that the manifest holds for these tasks is in them
-	sent      bool // at the end: no snapshot holds at-least-once output of theirs that is not acknowledged
-	closing   bool // what events bring is only to be closed
+	epochs   *snapshot.Tracker
+	writer   snapshot.Writer
+	spiller  *queue.Spiller
+	limits   queue.Limits
+	tenant   *quota.Tenant
+	loaded   bool             // the tasks have their state
+	standby  *restore.Standby // has read ahead for this attempt; nil: nobody
+	retained *restore.Retained
+	ending   atomic.Bool // the same, for the egress's goroutines
+	unsent   inFlight    // batches of at-least-once output that no broker has yet; of any goroutine
+	reported bool
+	restored bool // everything that the manifest holds for these tasks is in them
+	sent     bool // at the end: no snapshot holds at-least-once output of theirs that is not acknowledged
+	closing  bool // what events bring is only to be closed
 }
 
 func newWorker(m *Manager, d *wire.Deploy, cancel context.CancelFunc) *worker {
@@ -385,7 +385,7 @@ func (w *worker) close(ctx context.Context) {
 	w.manager.instruments.Remove(w.attempt)
 	w.inboxClose()
 	if w.standby != nil {
-		w.standby.cancel()
+		w.standby.Cancel()
 	}
 	if w.exchange != nil {
 		w.exchange.Close()
@@ -411,7 +411,7 @@ func (w *worker) close(ctx context.Context) {
 		}
 		w.sent = w.sent && !t.output.UnackedInSnapshot()
 	}
-	w.leaveState()
+	w.retainState()
 	for _, p := range w.linked {
 		p.Close()
 	}

@@ -1,0 +1,152 @@
+// Package restore gives a worker's tasks their keyed state as of a checkpoint.
+//
+// Each key group comes from the cheapest source that has it: the previous attempt's memory
+// (Retained), a preloaded copy (Standby), the backend's image on this host, or checkpoint storage.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Request describes the state to restore.
+type Request struct {
+	UID      string
+	Job      *functions.Job
+	Manifest *checkpoint.Manifest
+	Storage  checkpoint.Storage
+	Tasks    []*State  // empty states, which Run fills
+	Retained *Retained // optional; Run closes it
+	Standby  *Standby  // optional; Run cancels it
+	Log      *slog.Logger
+}
+
+// Run restores the state and timers of all tasks.
+func (r *Request) Run(ctx context.Context) error {
+	m := r.Manifest
+	for _, t := range r.Tasks {
+		if backend, ok := t.Backend.(resumer); ok && len(m.Origins) > 0 {
+			backend.Follow(r.UID, m.Origins[len(m.Origins)-1].ID)
+		}
+		NotifyCompaction(t.Backend, checkpoint.Latest(m.Bases))
+	}
+	missing := r.adoptRetained(m)
+	preloaded := r.adoptPreloaded(ctx, m, missing)
+	for i, t := range r.Tasks {
+		if err := r.read(ctx, t, missing[i], preloaded); err != nil {
+			return fmt.Errorf("restore state of task %d: %w", t.Task, err)
+		}
+		t.Timers.Start()
+	}
+	return nil
+}
+
+// adoptRetained moves retained key groups to their tasks and returns the ranges that each still
+// lacks.
+func (r *Request) adoptRetained(m *checkpoint.Manifest) [][]groupRange {
+	k := r.Retained
+	defer k.Close() // frees memory before the rest is read
+	usable := k != nil && k.rollBack(m)
+	missing := make([][]groupRange, len(r.Tasks))
+	for i, t := range r.Tasks {
+		from, to := functions.Range(t.Task, r.Job.KeyGroups, r.Job.Parallelism)
+		for at := from; at < to; at++ {
+			if group := functions.KeyGroup(at); !usable || !k.give(group, t) {
+				missing[i] = withGroup(missing[i], group)
+			}
+		}
+	}
+	return missing
+}
+
+// adoptPreloaded moves missing key groups from the standby to their tasks, and returns for each the
+// first manifest whose changes it lacks. It waits for a read in progress, unless that is the first
+// one and the backend may have images.
+func (r *Request) adoptPreloaded(ctx context.Context, m *checkpoint.Manifest, missing [][]groupRange) (since map[functions.KeyGroup]uint64) {
+	s := r.Standby
+	if s == nil {
+		return nil
+	}
+	defer s.Cancel()
+	takers := map[functions.KeyGroup]*State{}
+	for _, group := range s.groups {
+		if i := slices.IndexFunc(missing, func(lacks []groupRange) bool { return hasGroup(lacks, group) }); i >= 0 {
+			takers[group] = r.Tasks[i]
+		}
+	}
+	if _, resumes := r.Tasks[0].Backend.(resumer); len(takers) == 0 || resumes && !s.whole.Load() {
+		return nil
+	}
+	var state *warm
+	select {
+	case state = <-s.offer:
+	case <-ctx.Done():
+	}
+	if state == nil {
+		return nil
+	}
+	defer state.Close()
+	if !state.leadsTo(m) {
+		return nil
+	}
+	since = map[functions.KeyGroup]uint64{}
+	for _, group := range s.groups {
+		if t := takers[group]; t != nil && state.give(group, t) {
+			since[group] = state.since
+		}
+	}
+	r.Log.Info("using preloaded state", "key_groups", len(since))
+	return since
+}
+
+// read loads a task's missing key groups from storage. For those that were preloaded or have an
+// image, it loads only the later changes.
+func (r *Request) read(ctx context.Context, t *State, missing []groupRange, preloaded map[functions.KeyGroup]uint64) error {
+	var resumed atomic.Int64
+	since := func(group functions.KeyGroup) (uint64, error) {
+		if number, read := preloaded[group]; read {
+			return number, nil
+		}
+		number, err := t.resume(group, r.Manifest)
+		if number > 0 {
+			resumed.Add(1)
+		}
+		return number, err
+	}
+	load := t.load
+	if planted.Is(planted.AlarmsNotRestored) {
+		load = t.Load
+	}
+	for _, groups := range missing {
+		if err := checkpoint.Resume(ctx, r.Storage, r.Manifest, groups.from, groups.to, since, load); err != nil {
+			return err
+		}
+	}
+	if n := resumed.Load(); n > 0 {
+		r.Log.Info("state resumed from this host's disk", "task", t.Task, "key_groups", n)
+	}
+	return nil
+}
+
+// groupRange is a half-open range of key groups.
+type groupRange struct{ from, to functions.KeyGroup }
+
+// withGroup adds a key group that is higher than all in ranges.
+func withGroup(ranges []groupRange, group functions.KeyGroup) []groupRange {
+	if n := len(ranges); n > 0 && ranges[n-1].to == group {
+		ranges[n-1].to++
+		return ranges
+	}
+	return append(ranges, groupRange{group, group + 1})
+}
+
+func hasGroup(ranges []groupRange, group functions.KeyGroup) bool {
+	return slices.ContainsFunc(ranges, func(r groupRange) bool { return r.from <= group && group < r.to })
+}
