@@ -18,12 +18,12 @@ func TestATaskIsAbreastWhenNothingElseIsQueued(t *testing.T) {
 		want bool
 	}{{0, true}, {ingress.PollRecords, true}, {ingress.PollRecords + 1, false}, {3, true}} {
 		task.scope.Stats.Lag.Store(step.lag)
-		if got := task.abreast(); got != step.want {
+		if got := task.caughtUp(); got != step.want {
 			t.Errorf("%d records behind: abreast %v", step.lag, got)
 		}
 	}
 	task.queue.Append(&functions.Message{Key: []byte("k")})
-	if task.abreast() {
+	if task.caughtUp() {
 		t.Error("abreast with a message in the mailbox")
 	}
 }

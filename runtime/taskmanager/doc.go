@@ -1,14 +1,31 @@
-// Package taskmanager is the role that works: it offers slots, and runs in each one task, the loop that owns a range of
-// key groups of a job.
+// Package taskmanager implements the TaskManager role: it offers slots and runs one task in each. A
+// task processes the messages of one range of a job's key groups.
 //
-// It hides how a batch of messages becomes effects. A Manager owns workers, one per attempt of a job; a worker owns its
-// tasks, the publisher of each lane, the writer of snapshots, and the spiller, which moves messages that do not fit into
-// memory to segment files and back. A task runs on one goroutine and owns everything it touches: mailbox, state, guest
-// instances, output buffers; no lock and no channel per message.
+// A Manager has one worker per job attempt, and a worker has one or more tasks. Each task is a
+// single goroutine that composes these internal packages, with no lock or channel operation per
+// message:
 //
-// Invariants: messages of one sender to one address keep their order; an address runs one invocation at a time; the
-// effects of an invocation apply together or not at all; nothing that is to be exactly once leaves before the commit
-// point of its epoch. Any unexpected error ends the attempt (a Failed message to the JobManager), never the process.
+//	ingress   polls sources and turns records into messages
+//	queue     holds waiting messages, parks failed ones and spills to disk
+//	exchange  carries messages and barriers between tasks
+//	timers    finds the delayed messages that are due
+//	executor  prepares, invokes and applies batches
+//	keyed     builds maps, broadcast state and stored responses on the state backend
+//	output    holds records and replies until they may be released
+//	inspect   serves state reads and edits
+//	quota     throttles a namespace
+//	monitor   produces metrics and spans
 //
-// It decides nothing about epochs, restarts or placement: JobManager and ResourceManager do, and it is told in wire messages.
+// The worker composes the rest:
+//
+//	plan       resolves a job version
+//	restore    loads keyed state
+//	snapshot   tracks epochs and writes their files
+//	publisher  writes committed outboxes to Kafka
+//
+// Messages from one sender to one address stay in order. An address runs one invocation at a time.
+// An invocation's effects apply together or not at all. Exactly-once output leaves only after its
+// epoch commits. An unexpected error ends the attempt, never the process.
+//
+// The JobManager and the ResourceManager make all decisions about epochs, restarts and placement.
 package taskmanager

@@ -38,7 +38,7 @@ func TestManyCallsSendTheLoadThroughTheMailboxOnlyOnce(t *testing.T) {
 // little at a time.
 func TestRecordsComeBesideMessagesWithoutEnd(t *testing.T) {
 	task := benchTask(t, functions.AtLeastOnce)
-	task.worker.tenant.SetQuota(0, &functions.Quota{State: 1 << 40})
+	task.worker.gateway.tenant.SetQuota(0, &functions.Quota{State: 1 << 40})
 	const rounds = 1000
 	for range rounds {
 		keepWaiting(t, task, 2*batch.MaxMessages)

@@ -3,40 +3,55 @@ package taskmanager
 import (
 	"context"
 	"fmt"
-	"slices"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
+
+// seal asks every task to end its epoch.
+func (w *worker) seal(barrier wire.Barrier) {
+	for _, t := range w.tasks {
+		t.commands.Put(command{barrier: barrier})
+	}
+}
 
 // persist writes and acknowledges an epoch that the tracker has declared ready. e may be nil.
 func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 	if e == nil {
 		return
 	}
-	ack := &wire.Acknowledge{Attempt: w.attempt}
-	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.program.Job)
+	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics()}
+	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)
 }
 
-// fileName returns a name in a directory of the job's storage that no other worker uses.
-func (w *worker) fileName(dir, id string) string {
-	return fmt.Sprintf("%s%s/%d-%d-%s-%s", w.prefix, dir, w.term.Load(), w.attempt.Attempt, id, w.manager.endpoint.Name())
+// spilled continues the epoch that waits for its segments, or declines it if a write failed.
+func (w *worker) spilled(ctx context.Context, err error) {
+	if err != nil {
+		w.log.Warn("cannot spill messages to checkpoint storage; retrying", "err", err)
+	}
+	switch e := w.epochs.Spilled(err != nil); {
+	case e == nil || w.closing:
+	case err != nil:
+		w.send(&wire.Acknowledge{Attempt: w.attempt, Trigger: e.Trigger, Error: err.Error()})
+	default:
+		w.persist(ctx, e)
+	}
 }
 
-// complete lets the effects of a committed epoch out: replies, outboxes, consumer group offsets.
+// complete releases the effects of a committed epoch: outboxes, replies and consumer group offsets.
 func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	e, err := w.epochs.Commit(c.Trigger, c.Number)
 	if err != nil {
 		return err
 	}
-	for _, t := range w.local {
+	for _, t := range w.tasks {
 		restore.NotifyCompaction(t.state.Backend, c.Folded)
 	}
-	for s := range e.All { // also those of epochs before that failed: this one has committed them
+	for s := range e.All { // including aborted epochs, which this one commits
 		if s.Delta.Committed != nil {
 			s.Delta.Committed(c.Number)
 		}
@@ -48,20 +63,14 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			w.manager.front.answer(s.Output.Replies[i].Correlation, s.Output.Replies[i].Answer)
 		}
 		w.latency.add(s.Output.Samples)
-		w.manager.instruments.Committed(ctx, w.job, s.Output.Samples)
+		w.manager.instruments.Committed(ctx, w.versions.current.Job.Name, s.Output.Samples)
 		s.Delta.Release()
 	}
 	for _, s := range e.Snapshots {
 		w.taskAt(s.Task).ingress.Committed(s.Positions)
 	}
-	if w.upcoming != nil && w.switched == w.upcoming.Version {
-		w.linked = slices.DeleteFunc(w.linked, func(p *plan.Plan) bool { return p == w.program })
-		w.program.Close() // every task has closed its instances, and switched
-		w.program, w.upcoming = w.upcoming, nil
-	}
-	if w.settled != w.program.Version {
-		w.settled = w.program.Version
-		w.manager.front.settle(w)
+	if w.versions.commit() {
+		w.manager.front.settle(w.gateway)
 	}
 	w.reportFinished()
 	return nil
@@ -74,22 +83,36 @@ func (w *worker) abort(trigger uint64) {
 	}
 }
 
-// published is run in the worker's loop after a lane has published an epoch.
-func (w *worker) published(p *publisher.Publisher, number uint64) error {
+// published records that a lane has published an epoch.
+func (w *worker) published(p *publisher.Publisher, number uint64) {
 	if w.closing {
-		return nil // recovery finds it by its marker
+		return // recovery will find its marker
 	}
 	w.lanes.Published()
 	w.send(&wire.Published{Attempt: w.attempt, Lane: p.ID, Number: number})
 	w.reportFinished()
-	return nil
 }
 
-// reportFinished tells that the final epoch is committed and everything of it is out.
+// reportFinished notifies the JobManager once the final epoch is committed and all output is
+// written.
 func (w *worker) reportFinished() {
-	w.ending.Store(w.epochs.Final) // before unsent is read: whoever sends the last batch sees one or the other
-	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && !w.reported {
-		w.reported = true
+	w.gateway.ending.Store(w.epochs.Final) // set before reading unsent, so that the last acknowledgement is not missed
+	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && !w.finished {
+		w.finished = true
 		w.send(&wire.Finished{Attempt: w.attempt, Stats: w.stats()})
 	}
+}
+
+// fileName returns a name in a directory of the job's storage that no other worker uses.
+func (w *worker) fileName(dir, id string) string {
+	return fmt.Sprintf("%s%s/%d-%d-%s-%s", w.prefix, dir, w.term.Load(), w.attempt.Attempt, id, w.manager.endpoint.Name())
+}
+
+// traceOf returns a trigger's trace context, or nil if it is not sampled or tracing is off.
+func (w *worker) traceOf(header string) *functions.Trace {
+	parent, sampled, ok := functions.ParseTraceparent([]byte(header))
+	if !ok || !sampled || w.manager.config.Tracing == nil {
+		return nil
+	}
+	return &parent
 }

@@ -31,7 +31,7 @@ func TestAFoldLeavesOutWhatHasExpiredByBothClocks(t *testing.T) {
 	network := wire.NewNetwork()
 	asks, manager := network.Join("jobmanager"), &Manager{endpoint: network.Join("taskmanager")}
 	manager.leader.Store(&leader{jobManager: asks.Name()})
-	w := &worker{config: Config{Storage: storage}, manager: manager}
+	w := &worker{storage: watchedStorage{Storage: storage}, manager: manager}
 	for name, test := range map[string]struct {
 		jobManager int64
 		want       int

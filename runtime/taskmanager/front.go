@@ -25,7 +25,7 @@ type front struct {
 	over     atomic.Bool    // no answer of another process is read any more
 
 	mu      sync.Mutex // guards what follows; a leaf
-	owners  map[string]*worker
+	owners  map[string]*gateway
 	known   map[string]string // functions of jobs that have been here, by uid, though no task may run now
 	waiters map[uint64]waiter
 	next    uint64
@@ -33,14 +33,14 @@ type front struct {
 
 // waiter is told once: an answer, or that its worker is gone, or the peer that its call went to.
 type waiter struct {
-	worker *worker
-	peer   string // empty for a call that is here
-	tell   func(router.Answer)
+	gateway *gateway
+	peer    string // empty for a call that is here
+	tell    func(router.Answer)
 }
 
 func newFront(endpoint *wire.Endpoint) *front {
 	// A late answer of another TaskManager to this one's life before must find nobody.
-	return &front{endpoint: endpoint, owners: map[string]*worker{}, known: map[string]string{}, waiters: map[uint64]waiter{}, next: rand.Uint64()}
+	return &front{endpoint: endpoint, owners: map[string]*gateway{}, known: map[string]string{}, waiters: map[uint64]waiter{}, next: rand.Uint64()}
 }
 
 func ownerKey(tenant, functionType string) string { return tenant + "\x00" + functionType }
@@ -64,31 +64,31 @@ func (f *front) gone(uid string) {
 }
 
 // open lets calls in for the functions of a worker that has started, or that switches to another version.
-func (f *front) open(w *worker, p *plan.Plan) {
+func (f *front) open(g *gateway, p *plan.Plan) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.disown(w)
+	f.disown(g)
 	for i := range p.Functions {
 		if p.Functions[i].Module >= 0 {
 			key := ownerKey(p.Job.Namespace, p.Functions[i].Name.String())
-			f.owners[key], f.known[key] = w, w.attempt.Job
+			f.owners[key], f.known[key] = g, g.attempt.Job
 		}
 	}
 }
 
 // settle forgets the functions that only other versions of a worker's job had. Before its version has a commit the one before may come back.
-func (f *front) settle(w *worker) {
+func (f *front) settle(g *gateway) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.known, func(key, job string) bool { return job == w.attempt.Job && f.owners[key] != w })
+	maps.DeleteFunc(f.known, func(key, job string) bool { return job == g.attempt.Job && f.owners[key] != g })
 }
 
 // close turns calls away, and tells those who wait that their attempt has ended.
-func (f *front) close(w *worker) {
+func (f *front) close(g *gateway) {
 	f.mu.Lock()
-	f.disown(w)
+	f.disown(g)
 	f.mu.Unlock()
-	f.end(func(waiting *waiter) bool { return waiting.worker == w })
+	f.end(func(waiting *waiter) bool { return waiting.gateway == g })
 }
 
 // lost tells those who wait for another process that it is gone.
@@ -99,7 +99,7 @@ func (f *front) lost(peer string) {
 // stop tells those who wait for a JobManager's answer that nobody reads it. Workers tell the others.
 func (f *front) stop() {
 	f.over.Store(true)
-	f.end(func(waiting *waiter) bool { return waiting.worker == nil })
+	f.end(func(waiting *waiter) bool { return waiting.gateway == nil })
 }
 
 // end tells who waits in vain that it does.
@@ -116,14 +116,14 @@ func (f *front) end(over func(*waiter) bool) {
 	for _, waiting := range left {
 		waiting.tell(router.Answer{Status: http.StatusServiceUnavailable, Problem: &router.Problem{
 			Type: "attempt-ended", Title: "the job is recovering", Status: http.StatusServiceUnavailable,
-			Detail: "the attempt that had this request ended before its effects were committed; they may still take effect: try again with the same Idempotency-Key",
+			Detail: "the job's attempt ended before this request was committed, and the request may still take effect; retry with the same Idempotency-Key",
 		}})
 	}
 }
 
-func (f *front) disown(w *worker) {
+func (f *front) disown(g *gateway) {
 	for key, owner := range f.owners {
-		if owner == w {
+		if owner == g {
 			delete(f.owners, key)
 		}
 	}
@@ -157,21 +157,21 @@ func (f *front) answer(id uint64, answer router.Answer) {
 func (f *front) dispatch(ctx context.Context, call *router.Call) (router.Answer, error) {
 	f.mu.Lock()
 	key := ownerKey(call.Namespace, call.Type)
-	w := f.owners[key]
+	g := f.owners[key]
 	_, known := f.known[key]
 	f.mu.Unlock()
-	if w == nil && f.leader != nil {
+	if g == nil && f.leader != nil {
 		return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return f.pass(call, tell) }, f.forget)
 	}
-	if w == nil && known {
-		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job does not run right now",
-			"the job that has "+call.Type+" is starting, recovering or at rest (weir jobs shows it): try again, with the same Idempotency-Key if you sent one"), nil
+	if g == nil && known {
+		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+			"the job that has "+call.Type+" is starting, recovering or stopped (see weir jobs); retry, with the same Idempotency-Key if you sent one"), nil
 	}
-	if w == nil {
+	if g == nil {
 		return refusal(http.StatusNotFound, "function-not-running", "no running job has this function",
-			fmt.Sprintf("function %s of tenant %s is not deployed, or its job is not running: see weir jobs", call.Type, call.Namespace)), nil
+			fmt.Sprintf("function %s in namespace %s is not deployed, or its job is not running; see weir jobs", call.Type, call.Namespace)), nil
 	}
-	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return f.take(w, call, tell) }, f.forget)
+	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return f.take(g, call, tell) }, f.forget)
 }
 
 // pass sends a call to the JobManager, who knows where its task is.
@@ -184,53 +184,53 @@ func (f *front) pass(call *router.Call, tell func(router.Answer)) uint64 {
 	id := f.wait(who)
 	c := wire.NewCall(call, id, f.endpoint.Name())
 	if l == nil || f.over.Load() || !f.endpoint.TrySend(l.jobManager, c) {
-		f.answer(id, unreachable("the JobManager, who knows where the task is,"))
+		f.answer(id, unreachable("the JobManager"))
 	}
 	return id
 }
 
 // take brings a call to the task that owns its address, here or in another TaskManager, and has tell called once, unless the
 // correlation that it returns is forgotten before.
-func (f *front) take(w *worker, call *router.Call, tell func(router.Answer)) (correlation uint64) {
-	elsewhere := w.elsewhere(call.Key)
-	correlation = f.wait(waiter{worker: w, peer: elsewhere, tell: tell})
+func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (correlation uint64) {
+	elsewhere := g.remoteOwner(call.Key)
+	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell})
 	if elsewhere != "" {
-		c := wire.NewCall(call, correlation, w.manager.endpoint.Name())
-		c.Attempt = w.attempt
-		if !w.manager.endpoint.TrySend(elsewhere, c) {
-			f.answer(correlation, unreachable("the TaskManager with the task of this key"))
+		c := wire.NewCall(call, correlation, f.endpoint.Name())
+		c.Attempt = g.attempt
+		if !f.endpoint.TrySend(elsewhere, c) {
+			f.answer(correlation, unreachable("the TaskManager that owns this key"))
 		}
-		if w.running.Load() == nil { // close may have come before wait
+		if g.running.Load() == nil { // close may have come before wait
 			f.answer(correlation, recovering())
 		}
 		return correlation
 	}
-	if refused := f.enter(w, call, correlation); refused != nil {
+	if refused := f.enter(g, call, correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}
 	return correlation
 }
 
 // enter puts a call into the mailbox of its task, or says why not.
-func (f *front) enter(w *worker, call *router.Call, correlation uint64) *router.Answer {
+func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router.Answer {
 	var refused router.Answer
-	id, runs := w.callee(call.Type)
-	switch over := w.tenant.Exhausted(time.Now().UnixMilli()); {
+	id, runs := g.callee(call.Type)
+	switch over := g.tenant.Exhausted(time.Now().UnixMilli()); {
 	case over != "":
-		refused = refusal(http.StatusTooManyRequests, "quota-used-up", "the namespace has used up its quota",
-			fmt.Sprintf("namespace %s is over its %s (weir quota %s shows it): try again later, or have the quota raised", call.Namespace, over, call.Namespace))
-	case w.overloaded():
-		refused = refusal(http.StatusServiceUnavailable, "overloaded", "the job has more to do than it gets done",
-			"output or messages of the job wait, for a broker or for their turn: try again later")
+		refused = refusal(http.StatusTooManyRequests, "quota-used-up", "the namespace has exceeded its quota",
+			fmt.Sprintf("namespace %s has exceeded its quota of %s (see weir quota %s); retry later or raise the quota", call.Namespace, over, call.Namespace))
+	case g.overloaded():
+		refused = refusal(http.StatusServiceUnavailable, "overloaded", "the job is overloaded",
+			"the job has too many pending messages or too much unpublished output; retry later")
 	case !runs: // whoever sent the call here knows of a version that takes over, or of one that did
-		refused = refusal(http.StatusServiceUnavailable, "job-not-running", "the version with this function does not run right now",
-			"the job that has "+call.Type+" changes its version: try again, with the same Idempotency-Key if you sent one")
+		refused = refusal(http.StatusServiceUnavailable, "job-not-running", "the version with this function is not running",
+			"the job that has "+call.Type+" is switching versions; retry, with the same Idempotency-Key if you sent one")
 	case len(call.Key) == 0 || len(call.Key) > keyed.MaxKeyBytes:
-		refused = refusal(http.StatusBadRequest, "bad-key", "the key does not fit", fmt.Sprintf("key of %d bytes; it must have 1 to %d", len(call.Key), keyed.MaxKeyBytes))
+		refused = refusal(http.StatusBadRequest, "bad-key", "invalid key length", fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(call.Key), keyed.MaxKeyBytes))
 	case len(call.Idempotency) > keyed.MaxIdempotencyBytes:
 		refused = refusal(http.StatusBadRequest, "bad-idempotency-key", "malformed Idempotency-Key",
-			fmt.Sprintf("it has %d bytes; at most %d are taken", len(call.Idempotency), keyed.MaxIdempotencyBytes))
-	case !w.enqueue(callMessage(call, id, correlation)):
+			fmt.Sprintf("the Idempotency-Key has %d bytes; the limit is %d", len(call.Idempotency), keyed.MaxIdempotencyBytes))
+	case !g.enqueue(callMessage(call, id, correlation)):
 		refused = recovering()
 	default:
 		return nil
@@ -240,20 +240,20 @@ func (f *front) enter(w *worker, call *router.Call, correlation uint64) *router.
 
 // serve takes a call that came to another role, which waits for Reply. An answer that finds no room on the way back is made a
 // short one: its effects stand.
-func (f *front) serve(w *worker, c *wire.Call, reply func(*wire.Reply) bool) {
+func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 	tell := func(a router.Answer) {
 		if !reply(wire.NewReply(c.ID, &a)) {
-			lost := refusal(http.StatusServiceUnavailable, "answer-lost", "the answer did not find its way back",
-				"the request was answered and its effects are committed, but too much waits on the way between two processes: ask again with the same Idempotency-Key, which gets the stored answer")
+			lost := refusal(http.StatusServiceUnavailable, "answer-lost", "the response could not be delivered",
+				"the request was committed, but the connection between two Weir processes is congested; retry with the same Idempotency-Key to get the stored response")
 			reply(wire.NewReply(c.ID, &lost)) // who waits has a deadline
 		}
 	}
-	if w == nil {
+	if g == nil {
 		tell(recovering())
 		return
 	}
-	correlation := f.wait(waiter{worker: w, tell: tell})
-	if refused := f.enter(w, c.Call(), correlation); refused != nil {
+	correlation := f.wait(waiter{gateway: g, tell: tell})
+	if refused := f.enter(g, c.Call(), correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}
 }
@@ -261,11 +261,11 @@ func (f *front) serve(w *worker, c *wire.Call, reply func(*wire.Reply) bool) {
 // unreachable turns a call away that was not sent.
 func unreachable(who string) router.Answer {
 	return refusal(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now",
-		who+" cannot be reached, or has more to take than it gets through; the request was not sent: try again")
+		who+" is unreachable or overloaded, so the request was not sent; retry")
 }
 
 func recovering() router.Answer {
-	return refusal(http.StatusServiceUnavailable, "attempt-ended", "the job is recovering", "try again with the same Idempotency-Key")
+	return refusal(http.StatusServiceUnavailable, "attempt-ended", "the job is recovering", "retry with the same Idempotency-Key")
 }
 
 func refusal(status int, kind, title, detail string) router.Answer {

@@ -16,15 +16,15 @@ const hungAfter = 3 * time.Minute
 // endHung ends the process when an attempt hangs. Its job cannot go on before, since what hangs may still write. What takes long and
 // ends by itself, such as a guest, is no reason: other jobs have tasks here.
 func (m *Manager) endHung() {
-	for _, w := range m.workers {
-		if !w.over.Load() || w.storage.calls.Load() == 0 {
-			w.hung = 0
+	for _, dep := range m.deployments {
+		if !dep.worker.storage.cancelled.Load() || dep.worker.storage.calls.Load() == 0 {
+			dep.hung = 0
 			continue
 		}
-		if w.hung++; w.hung != int(hungAfter/heartbeat) {
+		if dep.hung++; dep.hung != int(hungAfter/heartbeat) {
 			continue
 		}
-		w.log.Error("attempt cannot end: the disk or mount of checkpoints does not answer; its job goes on when this process has ended", "limit", hungAfter)
+		dep.worker.log.Error("cannot stop the attempt because checkpoint storage is not responding; the job will resume after this process exits", "limit", hungAfter)
 		if m.config.Hung != nil {
 			m.config.Hung()
 		}
@@ -53,7 +53,8 @@ func (m *Manager) join() {
 // watchedStorage counts the calls that have not returned.
 type watchedStorage struct {
 	checkpoint.Storage
-	calls atomic.Int64
+	calls     atomic.Int64
+	cancelled atomic.Bool // the attempt is ending
 }
 
 func (s *watchedStorage) Create(ctx context.Context, name string, write func(io.Writer) error) error {

@@ -2,8 +2,6 @@ package taskmanager
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -60,7 +58,7 @@ func (m *Manager) here(endpoint string) {
 	current := m.leader.Load()
 	switch {
 	case role == jobManager && current != nil && number < current.number:
-		m.log.Warn("jobmanager is not followed: another one has led after it", "leadership", number, "followed", current.number)
+		m.log.Warn("ignoring a JobManager that a newer leader has replaced", "leadership", number, "followed", current.number)
 	case current != nil && endpoint == current.resourceManager:
 		m.offer()
 	case role == jobManager && (current == nil || number >= current.number):
@@ -72,20 +70,20 @@ func (m *Manager) here(endpoint string) {
 func (m *Manager) follow(number uint64) {
 	if current := m.leader.Load(); current == nil || current.number != number {
 		m.leader.Store(m.newLeader(number))
-		m.log.Info("jobmanager leads", "leadership", number)
+		m.log.Info("following a new JobManager leader", "leadership", number)
 		for job := range m.standbys { // it knows of none
 			m.dropStandby(job)
 		}
 	}
 	m.leaderless, m.freed = time.Time{}, 0
 	m.offer()
-	for attempt, w := range m.workers {
+	for attempt, dep := range m.deployments {
 		switch {
-		case w.halting, w.orphaned:
-		case w.running.Load() == nil: // it restores, and would be heard only then
+		case dep.halting, dep.orphaned:
+		case dep.worker.gateway.running.Load() == nil: // it restores, and would be heard only then
 			m.toJobManager(&wire.Running{Attempt: attempt})
 		default:
-			w.control.Put(introduction{}) // behind what the leader before has said
+			dep.worker.control.Put(introduction{}) // behind what the leader before has said
 		}
 	}
 	m.sayLeave()
@@ -108,7 +106,7 @@ func (m *Manager) gone(endpoint, cause string) {
 		m.orphan()
 		return
 	}
-	m.log.Warn("jobmanager is lost: tasks go on without checkpoints until one leads", "err", cause, "limit", leaderGrace)
+	m.log.Warn("lost the JobManager; tasks continue without checkpoints until a leader is available", "err", cause, "limit", leaderGrace)
 }
 
 // endGrace ends all attempts when there was no JobManager for too long.
@@ -120,66 +118,11 @@ func (m *Manager) endGrace(now time.Time) {
 
 // orphan ends all attempts: whatever comes next of the JobManager begins attempts of its own.
 func (m *Manager) orphan() {
-	for _, w := range m.workers {
-		if !w.orphaned {
-			w.log.Warn("attempt ended: the jobmanager is lost", "err", m.lossOf)
-			w.orphaned = true
-			w.cancel()
+	for _, dep := range m.deployments {
+		if !dep.orphaned {
+			dep.worker.log.Warn("attempt ended because the JobManager is unreachable", "err", m.lossOf)
+			dep.orphaned = true
+			dep.cancel()
 		}
-	}
-}
-
-// introduction has a worker tell the JobManager that leads of its tasks.
-type introduction struct{}
-
-func (w *worker) introduce() {
-	r := &wire.Running{Attempt: w.attempt, Address: w.config.Address, Trigger: w.epochs.LastTrigger, Steady: w.steady()}
-	for _, t := range w.local {
-		r.Tasks = append(r.Tasks, t.scope.ID)
-	}
-	if w.program != nil {
-		r.Version = w.program.Version
-	}
-	w.send(r)
-}
-
-// steady says that another JobManager could take the tasks over: they run, and neither end nor are about to change their version.
-func (w *worker) steady() bool {
-	return !w.closing && !w.started.IsZero() && !w.epochs.Ending() && w.preparing == 0 && w.upcoming == nil
-}
-
-// adopt lets another JobManager take the tasks over: it knows which of the epochs that are undecided here are committed. For
-// the others it is as if they had failed; every task seals for the last of them, so that all have sealed for the same.
-func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
-	if c.Number < w.epochs.Last.Number {
-		return fmt.Errorf("checkpoint %d was committed, and the log ends with %d: it has been put back", w.epochs.Last.Number, c.Number)
-	}
-	w.term.Store(c.Term)
-	for _, e := range w.epochs.Live() {
-		switch {
-		case e.Number != 0 && e.Number <= c.Number:
-			w.heard(e.Trigger, e.Number)
-			if err := w.complete(ctx, &wire.Complete{Attempt: w.attempt, Trigger: e.Trigger, Number: e.Number}); err != nil {
-				return err
-			}
-		default:
-			w.abort(e.Trigger)
-		}
-	}
-	if c.Trigger > w.epochs.LastTrigger {
-		w.epochs.Trigger(&wire.Trigger{Trigger: c.Trigger}, nil)
-		w.seal(wire.Barrier{Trigger: c.Trigger})
-		w.abort(c.Trigger)
-	}
-	answer := &wire.Adopted{Attempt: w.attempt, Unresolved: w.epochs.Unresolved, Published: w.lanes.Progress()}
-	w.log.Info("attempt goes on under another jobmanager", "term", c.Term)
-	w.send(answer)
-	return nil
-}
-
-// seal has every task here end its epoch.
-func (w *worker) seal(barrier wire.Barrier) {
-	for _, t := range w.local {
-		t.commands.Put(command{barrier: barrier})
 	}
 }

@@ -20,7 +20,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 	select {
 	case <-m.left:
 	case <-ctx.Done():
-		m.log.Warn("not every task has moved elsewhere in time; those that are left go on from their last checkpoint, and nothing is lost", "limit", leaveLimit)
+		m.log.Warn("timed out moving tasks to other TaskManagers; the remaining tasks will resume from their last checkpoint without data loss", "limit", leaveLimit)
 	}
 	return nil
 }
@@ -40,10 +40,10 @@ const freedTimes = 2
 
 // sayLeft ends Drain when no task is left, and none will come.
 func (m *Manager) sayLeft() {
-	if len(m.workers) > 0 {
+	if len(m.deployments) > 0 {
 		m.freed = 0
 	}
-	if _, connected := m.Leader(); !m.leaving || len(m.workers) > 0 || connected && m.freed < freedTimes {
+	if _, connected := m.Leader(); !m.leaving || len(m.deployments) > 0 || connected && m.freed < freedTimes {
 		return
 	}
 	select {

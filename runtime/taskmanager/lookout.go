@@ -39,8 +39,8 @@ func (m *Manager) keepLookouts(ctx context.Context, now time.Time) {
 	if m.config.Watch == nil {
 		return
 	}
-	for _, w := range m.workers {
-		for key, cluster := range w.needs {
+	for _, dep := range m.deployments {
+		for key, cluster := range dep.needs {
 			if m.lookouts[key] == nil {
 				m.lookouts[key] = m.post(ctx, key, cluster)
 			}
@@ -77,9 +77,9 @@ func (m *Manager) sighted() {
 			l.missed, why = time.Now(), m.noAnswer(l.cluster, s.err).Error()
 			m.offer()
 		}
-		for _, w := range m.workers {
-			if _, needs := w.needs[l.key]; needs {
-				w.send(&wire.Waiting{Attempt: w.attempt, For: why, Cluster: l.key})
+		for _, dep := range m.deployments {
+			if _, needs := dep.needs[l.key]; needs {
+				dep.worker.send(&wire.Waiting{Attempt: dep.worker.attempt, For: why, Cluster: l.key})
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (m *Manager) unreached(within time.Duration) (keys []string) {
 }
 
 func (m *Manager) noAnswer(c functions.Cluster, cause error) error {
-	return fmt.Errorf("kafka at %s does not answer %s: %w", addressOf(c), m.endpoint.Name(), cause)
+	return fmt.Errorf("kafka at %s is unreachable from %s: %w", addressOf(c), m.endpoint.Name(), cause)
 }
 
 // addressOf is that of a cluster as its user knows it.

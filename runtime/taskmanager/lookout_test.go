@@ -23,9 +23,9 @@ func TestAWayToKafkaThatComesAndGoesIsWatchedWhenTasksHaveLeft(t *testing.T) {
 			tell = nil
 		}})
 		m.group = &errgroup.Group{}
-		m.workers[wire.Attempt{}] = &worker{manager: m, needs: map[string]functions.Cluster{"near": {}}}
+		m.deployments[wire.Attempt{}] = &deployment{worker: &worker{manager: m}, needs: map[string]functions.Cluster{"near": {}}}
 		m.keepLookouts(t.Context(), time.Now())
-		clear(m.workers)
+		clear(m.deployments)
 		synctest.Wait()
 		away := errors.New("away")
 		for i, look := range []struct {

@@ -2,7 +2,6 @@ package taskmanager
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -12,93 +11,65 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
-// reachLimit is how long a Kafka cluster may take to answer before a version that needs it is refused: a broker that restarts is back,
-// or another one leads. Whoever deploys waits for that.
+// reachLimit is how long a Kafka cluster may take to respond before a version that needs it is
+// refused. It covers a broker restart or a leader change.
 const reachLimit = 10 * time.Second
 
-// prepare loads another version's modules and makes every task's instances, so that the switch at the barrier is a swap.
-// It runs beside the worker's loop, which takes what it made.
-func (w *worker) prepare(ctx context.Context, c *wire.Prepare) {
-	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.config.Modules)
-	ready := make([]*executor.Instances, len(w.local))
-	for i := range ready {
-		if err == nil {
-			ready[i], err = executor.NewInstances(p, w.guestLog(w.local[i].scope.ID))
-		}
+// prepare starts preparing for a new version in the background, while the tasks keep running.
+func (w *worker) prepare(ctx context.Context, group *errgroup.Group, c *wire.Prepare) {
+	if !c.Restart {
+		w.versions.begin(c.ID)
+		group.Go(func() error { w.prepareSwitch(ctx, c); return nil })
+		return
 	}
-	w.events.Put(func() error {
-		w.preparing--
-		w.linked = append(w.linked, p)
-		if w.closing {
-			for _, r := range ready {
-				r.Close()
-			}
-			return nil
-		}
-		if err == nil {
-			err = w.program.HandOver(p)
-		}
-		if err == nil && w.asked != c.ID { // it would take the place of a later one
-			err = errors.New("another version was deployed meanwhile")
-		}
-		answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
-		if err != nil {
-			answer.Error = err.Error()
+	clusters, stale := w.versions.current.Clusters, w.lanes.TakeSpare()
+	group.Go(func() error {
+		stale.Close(w.log) // lanes from an abandoned rescale may be fenced by now
+		if len(c.Tasks) > 0 {
+			w.prepareLanes(ctx, c, clusters)
 		} else {
-			w.upcoming = p
+			w.checkVersion(ctx, c)
 		}
-		for i, t := range w.local {
-			switch {
-			case err == nil:
-				t.commands.Put(command{ready: ready[i]})
-			case ready[i] != nil:
-				ready[i].Close()
-			}
-		}
-		w.send(answer)
 		return nil
 	})
 }
 
-// rehearse says whether another attempt could run a version: its modules load, and its brokers answer. It runs beside the worker's
-// loop, and leaves the tasks alone.
-func (w *worker) rehearse(ctx context.Context, c *wire.Prepare) {
-	answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
-	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.config.Modules)
-	if err != nil {
-		answer.Error = err.Error()
-	} else if err := w.reach(ctx, p); err != nil {
-		answer.Away = err.Error()
+// prepareSwitch loads a version and creates every task's instances, so that the switch at the
+// barrier is only a swap.
+func (w *worker) prepareSwitch(ctx context.Context, c *wire.Prepare) {
+	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.manager.config.Modules)
+	instances := make([]*executor.Instances, len(w.tasks))
+	for i, t := range w.tasks {
+		if err == nil {
+			instances[i], err = executor.NewInstances(p, w.guestLog(t.scope.ID))
+		}
 	}
-	switch {
-	case ctx.Err() != nil: // what it has found says nothing
-		p.Close()
-		return
-	case err == nil && answer.Away == "": // the modules stay loaded for that attempt
-		w.events.Put(func() error { w.linked = append(w.linked, p); return nil })
-	default:
-		p.Close()
-	}
-	w.send(answer)
+	w.events.Put(func() {
+		answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
+		if err = w.versions.finish(c.ID, p, err); err != nil {
+			answer.Error = err.Error()
+		}
+		for i, t := range w.tasks {
+			if err != nil || w.closing {
+				instances[i].Close()
+			} else {
+				t.commands.Put(command{upcoming: instances[i]})
+			}
+		}
+		if !w.closing {
+			w.send(answer)
+		}
+	})
 }
 
-// reach returns when every Kafka cluster of a version has answered, or names one that does not.
-func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
-	if w.config.Reach == nil {
-		return nil
+// switchTo accepts calls for a new version's functions right after its barrier, because the client
+// that deployed it may learn of the commit before this worker does. If the epoch is aborted, the
+// tasks keep the version and the next epoch commits it.
+func (w *worker) switchTo(version int) {
+	if p := w.versions.switchTo(version); p != nil {
+		w.gateway.plan.Store(p)
+		w.manager.front.open(w.gateway, p)
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachLimit)
-	defer cancel()
-	group, ctx := errgroup.WithContext(ctx)
-	for _, c := range p.Clusters {
-		group.Go(func() error {
-			if err := w.config.Reach(ctx, c.Spec); err != nil {
-				return w.manager.noAnswer(c.Spec, err)
-			}
-			return nil
-		})
-	}
-	return group.Wait()
 }
 
 // prepareLanes opens the lanes of tasks that the next attempt will add here, while this one runs.
@@ -106,11 +77,51 @@ func (w *worker) prepareLanes(ctx context.Context, c *wire.Prepare, clusters []*
 	ctx, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
 	spare := w.lanes.OpenSpare(ctx, clusters, c.Tasks)
-	w.events.Put(func() error {
+	w.events.Put(func() {
 		w.lanes.AddSpare(spare)
 		if !w.closing {
 			w.send(&wire.Prepared{Attempt: w.attempt, ID: c.ID})
 		}
-		return nil
 	})
+}
+
+// checkVersion tells the JobManager whether a new attempt could run a version: its modules load and
+// its brokers respond.
+func (w *worker) checkVersion(ctx context.Context, c *wire.Prepare) {
+	answer := &wire.Prepared{Attempt: w.attempt, ID: c.ID}
+	p, err := plan.Link(ctx, w.attempt.Job, &c.Version, w.manager.config.Modules)
+	if err != nil {
+		answer.Error = err.Error()
+	} else if err := w.reach(ctx, p); err != nil {
+		answer.Away = err.Error()
+	}
+	switch {
+	case ctx.Err() != nil: // the result is meaningless
+		p.Close()
+		return
+	case err == nil && answer.Away == "": // keep the modules loaded for that attempt
+		w.events.Put(func() { w.versions.hold(p) })
+	default:
+		p.Close()
+	}
+	w.send(answer)
+}
+
+// reach waits until all of a version's Kafka clusters respond, or names one that does not.
+func (w *worker) reach(ctx context.Context, p *plan.Plan) error {
+	if w.manager.config.Reach == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reachLimit)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	for _, c := range p.Clusters {
+		group.Go(func() error {
+			if err := w.manager.config.Reach(ctx, c.Spec); err != nil {
+				return w.manager.noAnswer(c.Spec, err)
+			}
+			return nil
+		})
+	}
+	return group.Wait()
 }

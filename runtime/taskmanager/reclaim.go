@@ -15,7 +15,7 @@ const (
 // reclaiming is when a task next has its backend look for what has expired, which that does by itself only when it is written to. A task
 // that holds nothing with a time to live is never woken for it.
 type reclaiming struct {
-	due   int64 // by task.steady
+	due   int64 // by Scope.Steady
 	pause int64 // before that; 0: no look is planned
 	asked bool  // for memory, by makeRoom or a rest
 }

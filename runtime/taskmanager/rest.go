@@ -20,25 +20,21 @@ func (m *Manager) relieve() {
 		return
 	}
 	quiet := true
-	for _, w := range m.workers {
-		tasks := w.running.Load()
-		if tasks == nil {
-			continue
-		}
-		crowded := w.tenant.StateFull()
-		for _, t := range *tasks {
+	for _, dep := range m.deployments {
+		crowded := dep.worker.gateway.tenant.StateFull()
+		for _, t := range dep.worker.gateway.tasks() {
 			if crowded { // what expires in one that has nothing to do makes room for others
 				t.commands.Put(command{})
 			}
 			invocations := t.scope.Stats.Invocations.Load()
 			if t.scope.Stats.Warm.Load() {
 				quiet = false
-				if invocations == t.looked {
+				if invocations == dep.invocations[t.scope.ID] {
 					t.commands.Put(command{rest: true})
 					m.resting.owed = true
 				}
 			}
-			t.looked = invocations
+			dep.invocations[t.scope.ID] = invocations
 		}
 	}
 	if quiet && m.resting.owed && m.config.Rested != nil && m.resting.told.CompareAndSwap(false, true) {
@@ -59,27 +55,11 @@ type sharer interface {
 
 // makeRoom has tasks give up memory for state that they took while others left it: one with nothing to do would keep it for ever.
 func (m *Manager) makeRoom() {
-	for _, w := range m.workers {
-		tasks := w.running.Load()
-		if tasks == nil {
-			continue
-		}
-		for _, t := range *tasks {
+	for _, dep := range m.deployments {
+		for _, t := range dep.worker.gateway.tasks() {
 			if s, ok := t.state.Backend.(sharer); ok && s.Crowds() {
-				t.commands.Put(command{crowds: true})
+				t.commands.Put(command{reclaim: true})
 			}
 		}
 	}
-}
-
-// rest releases an idle task's instances and buffers.
-func (t *task) rest() {
-	if t.queue.Bytes() > 0 {
-		return // work has arrived since the Manager looked
-	}
-	t.executor.Release()
-	t.queue.Shrink()
-	t.timers.Shrink()
-	t.state.Shrink()
-	t.yielder.close()
 }

@@ -7,16 +7,49 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
-// seal ends the epoch of this task: it captures everything that belongs to it, then sends the barrier on every channel,
-// ahead of queued output. Buffers are swapped, nothing is copied (Chandy and Lamport, 1985: the state is recorded before
-// the marker is sent, and each channel's messages until its marker arrives).
+// urgency is how soon a task needs a checkpoint.
+type urgency uint8
+
+const (
+	unchanged urgency = iota
+	stateChanged
+	outputWaits
+	callerWaits
+)
+
+// requestCheckpoint tells the JobManager whenever the open epoch's urgency rises.
+func (t *task) requestCheckpoint() {
+	level := unchanged
+	switch {
+	case t.output.HasReplies() && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
+		level = callerWaits
+	case t.output.AwaitsCommit():
+		level = outputWaits
+	case t.scope.Dirty:
+		level = stateChanged
+	}
+	if level > t.requested {
+		t.requested = level
+		urgent := level >= outputWaits
+		t.worker.want(wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits})
+	}
+}
+
+// caughtUp reports whether the queue is empty and the ingress lag is at most one poll.
+func (t *task) caughtUp() bool {
+	return t.queue.Bytes() == 0 && t.scope.Stats.Lag.Load() <= ingress.PollRecords
+}
+
+// seal ends the task's epoch. It captures every component without copying, and then sends the
+// barrier on every channel, as in Chandy and Lamport's algorithm.
 func (t *task) seal(barrier wire.Barrier) {
 	started := time.Now()
 	if t.sealed != nil {
-		t.submit() // its epoch was aborted before all barriers came in
+		t.submit() // its epoch was aborted before all barriers arrived
 	}
 	t.exchange.Flush()
 	if barrier.Final {
@@ -24,7 +57,10 @@ func (t *task) seal(barrier wire.Barrier) {
 	}
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
-		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Done: t.ingress.Done(), Delayed: t.state.State(functions.DelayedState).Keys > 0, Positions: positions, Unsettled: unsettled, Settled: settled,
+		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final,
+		Done:      t.ingress.Done(),
+		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
+		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),
@@ -35,7 +71,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
-	t.wanted, t.urgent, t.pressing, t.scope.Dirty = false, false, false, false
+	t.requested, t.scope.Dirty = unchanged, false
 	t.exchange.SendBarrier(barrier)
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)
@@ -46,16 +82,16 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.submitWhenComplete()
 }
 
-// receiveBarrier ends the recording of a channel. The first barrier of a trigger that is not known yet seals.
+// receiveBarrier stops recording a channel. A barrier that overtakes its trigger also seals.
 func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
 	if barrier.Switch != 0 {
-		t.obey() // the barrier may have overtaken the modules that it switches to
+		t.runCommands() // the instances for the switch may still be among the commands
 	}
 	if barrier.Trigger > t.scope.Trigger {
 		t.seal(barrier)
 	}
 	if barrier.Trigger < t.scope.Trigger || t.sealed == nil {
-		return // of an epoch that was aborted before it came
+		return // its epoch was aborted
 	}
 	t.sealed.Recorded = append(t.sealed.Recorded, t.exchange.StopRecording(from)...)
 	t.submitWhenComplete()

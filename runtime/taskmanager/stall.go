@@ -21,10 +21,10 @@ func (w *worker) delays() (causes []string) {
 			causes = append(causes, cause)
 		}
 	}
-	for _, c := range w.program.Clusters {
+	for _, c := range w.versions.current.Clusters {
 		add(c.Egress)
 	}
-	for _, t := range w.local {
+	for _, t := range w.tasks {
 		for i := range t.ingress.Sources {
 			add(t.ingress.Sources[i].Ingress)
 		}

@@ -2,6 +2,8 @@ package taskmanager
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -15,72 +17,65 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 )
 
-const (
-	// outputLimit is how much output may wait, for the commit point or for a broker, before the ingress is held back: an
-	// outage of the broker then fills no memory.
-	outputLimit = 32 << 20
-	// callLimit is how much a task may hold before requests are turned away: above everything that holds ingresses back, so
-	// that these yield first.
-	callLimit = 64 << 20
-)
+// idleWait is how long a task with nothing due sleeps. Events wake it, so any long time will do.
+const idleWait = time.Hour
 
-// task is the loop that owns one range of key groups. All fields belong to its goroutine but for what stats says.
+// task is the loop that drives the components of one range of key groups. Its fields belong to its
+// goroutine. Other goroutines use only inbox, commands, history and scope.Stats, and the methods
+// that the components document as safe.
 type task struct {
-	scope  *scope.Scope
-	looked uint64 // invocations at the Manager's last idle check; belongs to the Manager
 	worker *worker
+	scope  *scope.Scope
 
-	wake     chan struct{} // capacity 1: inbox, commands and ingresses signal it
-	inbox    *wire.Inbox[[]byte]
+	wake     chan struct{}       // capacity 1; signalled by inbox, commands and the ingresses
+	inbox    *wire.Inbox[[]byte] // frames from other tasks
 	commands *wire.Inbox[command]
+	frames   [][]byte  // spare buffer of inbox
+	taken    []command // spare buffer of commands
 
-	queue    *queue.Queue
-	spill    *queue.Store
-	exchange *exchange.Exchange
-	lap      int // place in the mailbox that was its end when delayed messages were sent last, see sendDue
-	frames   [][]byte
-	orders   []command
-
-	state     *keyed.Store
-	broadcast *keyed.Broadcaster
-	executor  *executor.Executor
-	upcoming  *executor.Instances
-	glances   []*wire.Query
-	timers    *timers.Index
-
-	ingress *ingress.Reader
-	output  *output.Buffer
-
-	history    *inspect.History
+	ingress    *ingress.Reader
+	queue      *queue.Queue
+	spill      *queue.Store
+	exchange   *exchange.Exchange
+	timers     *timers.Index
+	executor   *executor.Executor
+	state      *keyed.Store
+	broadcast  *keyed.Broadcaster
+	output     *output.Buffer
 	inspector  *inspect.Server
-	sealed     *snapshot.Snapshot // waits for barriers
-	wanted     bool               // the JobManager knows that something changed
-	urgent     bool               // and that something waits
-	pressing   bool               // and that this is an answer
+	history    *inspect.History
 	account    *quota.Account
+	meter      *monitor.Meter
+	tracer     *monitor.Tracer
 	reclaiming reclaiming
-	stopped    bool // a final barrier has passed
-	broken     bool // its loop has ended in the middle of something
 	yielder    yielder
-	meter      *monitor.Meter  // nil: nothing is measured
-	tracer     *monitor.Tracer // nil: nothing is traced
+
+	upcoming       *executor.Instances // of the version that a barrier will switch to
+	committedReads []*wire.Query
+	lateAfter      int                // queue position to reach before more late messages are sent
+	sealed         *snapshot.Snapshot // waits for the other tasks' barriers
+	requested      urgency            // of the checkpoint requested for the open epoch
+	stopped        bool               // the final barrier has passed
+	broken         bool               // the loop failed, so the state may be inconsistent
 }
 
-// command is an order of the worker to a task.
+// command is a request from another goroutine. At most one field is set; an empty command only
+// causes a turn.
 type command struct {
-	barrier wire.Barrier        // seal when Trigger is not 0
-	message *functions.Message  // enqueue
-	acked   *output.Batch       // at-least-once output that the broker has
-	ready   *executor.Instances // modules for an upcoming switch
-	spilled *queue.Event        // a segment was written or read
-	rest    bool                // give back what the next batch makes again
-	crowds  bool                // give up memory for state that others need
-	glance  *wire.Query         // for what is committed
+	barrier       wire.Barrier        // seal, if Trigger is not 0
+	message       *functions.Message  // enqueue
+	acked         *output.Batch       // the broker has stored this at-least-once output
+	upcoming      *executor.Instances // instances for the next version
+	spilled       *queue.Event        // a segment was written or read
+	rest          bool                // release instances and buffers
+	reclaim       bool                // release state memory that other tasks need
+	committedRead *wire.Query
 }
 
 // run is the task's loop. It returns nil after a final barrier, or when ctx is done.
@@ -120,9 +115,9 @@ func (t *task) run(ctx context.Context) error {
 	return nil
 }
 
-// wait is how long the task may sleep when nothing wakes it.
+// wait returns how long the task may sleep if nothing wakes it.
 func (t *task) wait() time.Duration {
-	if t.stopped || t.held() { // others have to pass the last barrier, or what is due would not run
+	if t.stopped || t.blocked() { // nothing that becomes due could run
 		return idleWait
 	}
 	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
@@ -135,11 +130,10 @@ func (t *task) wait() time.Duration {
 	return wait
 }
 
-// turn is one round of the loop: control, frames of other tasks, delayed messages, due retries, one batch per module, ingress,
-// flush.
+// turn is one round of the loop: commands, frames, queued messages, ingresses, then output.
 func (t *task) turn() error {
-	t.obey()
-	if err := t.takeGlances(); err != nil {
+	t.runCommands()
+	if err := t.serveCommittedReads(); err != nil {
 		return err
 	}
 	if err := t.receive(); err != nil {
@@ -159,9 +153,9 @@ func (t *task) turn() error {
 	if err := t.process(); err != nil {
 		return err
 	}
-	t.tell() // of what the records that follow change, the next turn tells: then their messages have run
+	t.requestCheckpoint() // changes by the records below are reported next turn, after their messages have run
 	if t.hasRoom() {
-		if err := t.ingress.Poll(t.held()); err != nil {
+		if err := t.ingress.Poll(t.blocked()); err != nil {
 			return err
 		}
 	}
@@ -173,34 +167,17 @@ func (t *task) turn() error {
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
 	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes()))
 	t.meter.Publish()
-	if !t.scope.Worked { // else the next turn does
-		t.tell()
+	if !t.scope.Worked { // otherwise the next turn does
+		t.requestCheckpoint()
 	}
 	return nil
 }
 
-// hasRoom tells that the ingress is not to be held back. What lifts it makes another turn.
-func (t *task) hasRoom() bool {
-	return t.takesMessages() && !t.account.IngressPaused() && t.timers.Due() > t.scope.Now-lateMillis
-}
-
-// takesMessages tells that nothing waits in such amounts that more is to stay where it is: in the ingress, or in the state until
-// it is due. A quota holds the ingress only, since what is delayed is in the job already, and may be what takes state away.
-func (t *task) takesMessages() bool { return t.queue.Bytes() < queue.IngressLimit && t.flows() }
-
-// flows tells the same, but for the mailbox.
-func (t *task) flows() bool { return t.queue.ParkedBytes() < queue.ParkedLimit && t.drains() }
-
-// drains tells the same of output alone.
-func (t *task) drains() bool {
-	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit
-}
-
-// obey carries out the worker's orders.
-func (t *task) obey() {
-	t.orders = t.commands.Take(t.orders)
-	for i, c := range t.orders {
-		t.orders[i] = command{}
+// runCommands carries out the pending commands.
+func (t *task) runCommands() {
+	t.taken = t.commands.Take(t.taken)
+	for i, c := range t.taken {
+		t.taken[i] = command{}
 		t.scope.Worked = true
 		switch {
 		case c.message != nil:
@@ -208,39 +185,22 @@ func (t *task) obey() {
 			t.queue.Append(c.message)
 		case c.acked != nil:
 			t.output.Acknowledge(c.acked)
-		case c.ready != nil:
-			t.upcoming.Close() // one that was prepared and not switched to
-			t.upcoming = c.ready
+		case c.upcoming != nil:
+			t.upcoming.Close() // a version that was prepared but never activated
+			t.upcoming = c.upcoming
 		case c.spilled != nil:
 			t.spill.Handle(c.spilled)
 		case c.rest:
 			t.rest()
-			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // timers that have come leave memory behind
-		case c.crowds:
+			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // fired timers leave free memory in the backend
+		case c.reclaim:
 			t.reclaiming.asked = true
-		case c.glance != nil:
-			t.glances = append(t.glances, c.glance)
+		case c.committedRead != nil:
+			t.committedReads = append(t.committedReads, c.committedRead)
 		case c.barrier.Trigger > t.scope.Trigger:
 			t.seal(c.barrier)
 		}
 	}
-}
-
-// tell lets the JobManager know, at most three times per epoch, that there is something to commit.
-func (t *task) tell() {
-	switch awaited := t.output.HasReplies() && t.worker.lanes.PacesEpochs(t.scope.Plan.Job); {
-	case t.output.AwaitsCommit() && !t.urgent, awaited && !t.pressing:
-		t.urgent, t.wanted, t.pressing = true, true, awaited
-		t.worker.want(wire.Want{Urgent: true, Lone: t.abreast(), Awaited: awaited})
-	case t.scope.Dirty && !t.wanted:
-		t.wanted = true
-		t.worker.want(wire.Want{})
-	}
-}
-
-// abreast says that nothing else is queued: neither here nor, beyond what the next turn takes, where records come from.
-func (t *task) abreast() bool {
-	return t.queue.Bytes() == 0 && t.scope.Stats.Lag.Load() <= ingress.PollRecords
 }
 
 // receive handles the frames that other tasks have sent.
@@ -263,4 +223,153 @@ func (t *task) receive() error {
 		t.scope.Worked = true
 	}
 	return nil
+}
+
+// process runs at most one batch per module: timers first, then retries, then the queue.
+func (t *task) process() error {
+	if err := t.checkSpillLimit(); err != nil || t.blocked() {
+		return err
+	}
+	t.executor.Reset()
+	if err := t.sendDue(); err != nil {
+		return err
+	}
+	t.scope.Worked = t.queue.Release(t.scope.Steady) || t.scope.Worked
+	control, err := t.executor.RunQueued()
+	if err != nil {
+		return err
+	}
+	if err := t.serveControl(control); err != nil {
+		return err
+	}
+	t.executor.Recycle()
+	return nil
+}
+
+// sendDue sends due delayed messages, earliest first, while there is room. The batches must be
+// empty.
+//
+// Timers bypass the queue, and retries return to its front. Both wait until the previously released
+// retries have run, and then timers go first. So a timer never overtakes an older, parked timer of
+// its address, and functions that keep failing cannot starve timers.
+func (t *task) sendDue() error {
+	if t.queue.Released() > 0 {
+		return nil
+	}
+	for range ingress.PollRecords / timers.Burst {
+		if t.timers.Due() > t.scope.Now || !t.takesMessages() && !t.takesLate() {
+			break
+		}
+		var room [timers.Burst]timers.Alarm
+		batched, err := t.executor.Fire(t.timers.Next(t.scope.Now, room[:]))
+		if err != nil {
+			return err
+		}
+		t.lateAfter = t.queue.End()
+		if batched { // run the batches before adding more timers
+			break
+		}
+	}
+	return t.timers.Prune(t.state, t.scope.Now)
+}
+
+// serveControl handles the state reads and broadcast changes that were dequeued with a batch.
+func (t *task) serveControl(messages []functions.Message) error {
+	if len(messages) == 0 {
+		return nil
+	}
+	served := false
+	for i := range messages {
+		var err error
+		if m := &messages[i]; m.Kind == functions.KindChange {
+			err = t.broadcast.Receive(m)
+		} else {
+			served, err = true, t.inspector.Serve(m)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if served {
+		t.yielder.handOver()
+	}
+	if err := t.state.Trim(); err != nil {
+		return err
+	}
+	return t.broadcast.Flush()
+}
+
+// serveCommittedReads answers the pending queries for committed state.
+func (t *task) serveCommittedReads() error {
+	if len(t.committedReads) == 0 {
+		return nil
+	}
+	read := false
+	for i, q := range t.committedReads {
+		t.committedReads[i] = nil
+		answer := &wire.Answer{Attempt: t.worker.attempt, ID: q.ID, Problem: "the task does not have the committed state in memory"}
+		known, err := t.inspector.ReadCommitted(q, answer)
+		if err != nil {
+			return err
+		}
+		read = read || known
+		t.worker.send(answer)
+	}
+	t.committedReads = t.committedReads[:0]
+	t.yielder.handOver()
+	if !read {
+		return nil
+	}
+	return t.state.Trim()
+}
+
+// transmit sends a batch of at-least-once output. The egress acknowledges each chunk from its own
+// goroutines.
+func (t *task) transmit(s *output.Batch) {
+	var left atomic.Int64
+	left.Store(int64(len(s.Chunks)))
+	t.worker.unsent.add()
+	published := t.tracer.Publish()
+	for _, chunk := range s.Chunks {
+		t.scope.Plan.Clusters[s.Cluster].Egress.Send(chunk, func(err error) {
+			if err != nil {
+				t.worker.fail(fmt.Errorf("send at-least-once output: %w", err))
+				return
+			}
+			if left.Add(-1) != 0 {
+				return
+			}
+			published()
+			t.commands.Put(command{acked: s})
+			if w := t.worker; w.unsent.done() && w.gateway.ending.Load() {
+				w.events.Put(func() { w.reportFinished() })
+			}
+		})
+	}
+}
+
+// observe publishes the state's size and schedules the removal of expired entries.
+func (t *task) observe() {
+	s := t.state.Stats()
+	t.scope.Stats.Keys.Store(s.Keys)
+	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
+	t.meter.MeasureState(t.state)
+	t.ingress.MeasureLag()
+	t.planReclaim()
+}
+
+// rest releases an idle task's instances and buffers.
+func (t *task) rest() {
+	if t.queue.Bytes() > 0 {
+		return // work has arrived since the Manager looked
+	}
+	t.executor.Release()
+	t.queue.Shrink()
+	t.timers.Shrink()
+	t.state.Shrink()
+	t.yielder.close()
+}
+
+func (t *task) restorable() *restore.State {
+	return &restore.State{Task: t.scope.ID, Backend: t.state.Backend, Timers: t.timers}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
@@ -96,19 +95,19 @@ func benchTaskOf(b testing.TB, delivery functions.Delivery, source router.Ingres
 		Log:     slog.New(slog.DiscardHandler),
 	})
 	d := &wire.Deploy{Version: wire.Version{Job: job, Dictionary: new(functions.Dictionary).Extend(&job)}, Tasks: []int{0}, Manifest: &checkpoint.Manifest{}}
-	w := newWorker(m, d, func() {})
-	var err error
-	if w.program, err = plan.Link(b.Context(), w.attempt.Job, &d.Version, w.config.Modules); err != nil {
+	w := newWorker(m, d)
+	s := newStartup(w, new(errgroup.Group), d)
+	if err := s.link(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	for _, c := range w.program.Clusters {
+	for _, c := range w.versions.current.Clusters {
 		c.Egress = tasktest.Sink{}
 	}
-	if err := errors.Join(w.makeTasks(b.Context(), new(errgroup.Group), d), w.openIngresses(d, nil)); err != nil {
+	if err := errors.Join(s.makeTasks(b.Context()), s.openIngresses(nil)); err != nil {
 		b.Fatal(err)
 	}
-	t := &testTask{task: w.local[0]}
-	t.wanted, t.urgent = true, true // nobody is told
+	t := &testTask{task: w.tasks[0]}
+	t.requested = outputWaits // nobody is told
 	b.Cleanup(func() {
 		if err := t.state.Close(); err != nil {
 			b.Error(err)

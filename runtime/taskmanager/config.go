@@ -1,0 +1,164 @@
+package taskmanager
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Config configures a Manager. Storage, State, Ingress, Egress, Modules and Log are required.
+type Config struct {
+	Slots   int // number of tasks that may run here; 0 means DefaultSlots
+	Storage checkpoint.Storage
+	State   func(context.Context, *StateRequest) (statestore.Backend, error)
+	Ingress func(*IngressRequest) (router.Ingress, error)
+	Egress  func(*EgressRequest) (router.Egress, error)
+	Modules func(context.Context, *functions.Module) (Module, error)
+	// Reach waits until a Kafka cluster responds. If ctx ends first, it returns the cause. If Reach
+	// is nil, every cluster counts as reachable.
+	Reach func(ctx context.Context, cluster functions.Cluster) error
+	// Watch probes a Kafka cluster until ctx ends and passes each result to tell: nil if a broker
+	// responded, otherwise the cause. It may return early if there is nothing to watch.
+	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
+	Log   *slog.Logger
+	// Link overrides the inbox in which task from puts its frames for task to. inbox is the
+	// receiver's own, or nil if it runs elsewhere.
+	//
+	// Deprecated: This field exists only for Weir's own simulation. Leave it unset.
+	Link    func(attempt wire.Attempt, from, to int, inbox *wire.Inbox[[]byte]) *wire.Inbox[[]byte]
+	Meter   metric.Meter       // receives Metrics; nil disables them
+	Tracing *telemetry.Tracing // nil disables tracing
+	Spill   SpillConfig        // limits for queued messages
+	Rested  func()             // called when all tasks have released their instances; may block
+	// LittleBytes is the output size up to which an epoch uses one lane for all tasks. Zero selects
+	// the default, and a negative value disables sharing.
+	//
+	// Deprecated: This field exists only for Weir's own simulation. Leave it unset.
+	LittleBytes int
+	// Hung must end the process at once. It is called if an attempt cannot end because its storage
+	// does not respond. If Hung is nil, the problem is only logged.
+	Hung func()
+	// Host connects this process to the others, and is nil if all tasks run here. With a Host,
+	// calls for jobs without a local task are forwarded to the JobManager.
+	Host    *wire.Host
+	Address string              // where other processes reach Host
+	Labels  functions.Labels    // for jobs' placement constraints
+	Offers  functions.Resources // capacity for jobs that declare their tasks' needs
+	// Resources is the endpoint of a ResourceManager that runs in its own process. By default it
+	// runs with the JobManager.
+	Resources string
+}
+
+const (
+	// shareBytes is the default of publisher.Config.ShareBytes.
+	shareBytes = 512 << 10
+	// splitFactor times that size is snapshot.Writer.SplitBytes.
+	splitFactor = 4
+)
+
+// SpillConfig limits the queued messages that a task keeps in memory and in checkpoint storage.
+type SpillConfig struct {
+	Memory int   // bytes for the task's queue, and again for its output to other tasks; 0 means 32 MiB
+	Disk   int64 // spilled bytes per task at which the job fails; 0 means 16 GiB
+}
+
+// StateRequest asks for an empty state backend for one task, whatever earlier attempts have left.
+type StateRequest struct {
+	Backend  string               // as named by the job
+	Job      string               // the job's UID
+	Attempt  uint64               // increases with each attempt; 0 for state that is only preloaded
+	From, To functions.KeyGroup   // half-open range
+	States   []functions.StateKey // by ID; later versions may add more
+	Undo     bool                 // changes may have to be rolled back; see statestore.Sealed
+	Reserved int64                // bytes of memory reserved for the task, or 0
+	// Go starts background work for the backend. Its context ends with the attempt, and an error
+	// ends the attempt. Go is nil if Attempt is 0.
+	Go  func(run func(context.Context) error)
+	Log *slog.Logger
+}
+
+// stateRequest returns the request for a task's state, without an attempt.
+func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.Logger) *StateRequest {
+	from, to := functions.Range(task, v.Job.KeyGroups, v.Job.Parallelism)
+	if planted.Is(planted.RangesOverlap) {
+		to = min(to+1, v.Job.KeyGroups)
+	}
+	return &StateRequest{
+		Backend: v.Job.State.Kind(), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
+		States: v.Dictionary.States, Undo: c.Host != nil, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,
+	}
+}
+
+// openState opens an empty backend and timer index for a task.
+func (c *Config) openState(ctx context.Context, task int, r *StateRequest) (*restore.State, error) {
+	backend, err := c.State(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("open state of task %d: %w", task, err)
+	}
+	return &restore.State{Task: task, Backend: backend, Timers: timers.New(int(r.From), int(r.To), backend)}, nil
+}
+
+// IngressRequest asks for the part of an ingress that one task reads.
+type IngressRequest struct {
+	Job         string
+	Spec        *functions.Ingress
+	Schedule    *functions.Schedule // if set, the source is this schedule, and Spec routes its runs
+	Task, Tasks int
+	Positions   []router.Position // all checkpointed positions of the ingress; each task picks its own
+	Started     bool              // the ingress has run before: partitions without a position start at 0
+	Log         *slog.Logger
+}
+
+// EgressRequest asks for a job's connection for writing to one Kafka cluster.
+type EgressRequest struct {
+	Job         string
+	Cluster     functions.Cluster
+	Topics      map[string]int    // every topic the job may write, with the partitions to create it with (0: it must exist)
+	Compression map[string]string // by topic
+	TxnTimeout  time.Duration     // 0 is the adapter's default
+	Tasks       int               // number of tasks that share the egress
+	Log         *slog.Logger
+
+	Prefix          string // the job's Kafka prefix
+	AnyTopic        bool   // the job may also write to topics that are not in Topics
+	AnyCompression  string // compression for those topics
+	DeadLettersOnly bool   // the job has no exactly-once egress to this cluster
+}
+
+// egressRequest describes everything that a job writes to one of its clusters.
+func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
+	c := p.Clusters[cluster]
+	r := &EgressRequest{
+		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
+		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true,
+	}
+	for i := range p.Job.Egresses {
+		e := &p.Job.Egresses[i]
+		if wire.ClusterKey(e.Cluster) != c.Key {
+			continue
+		}
+		r.TxnTimeout = max(r.TxnTimeout, e.TxnTimeout)
+		r.DeadLettersOnly = r.DeadLettersOnly && e.Delivery == functions.AtLeastOnce
+		if e.AnyTopic {
+			r.AnyTopic, r.AnyCompression = true, e.Compression
+		}
+		for _, topic := range e.Topics {
+			r.Compression[topic] = e.Compression
+		}
+	}
+	return r
+}

@@ -1,0 +1,109 @@
+package taskmanager
+
+import (
+	"context"
+	"errors"
+	"runtime/pprof"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// deployment is the Manager's record of one attempt. It belongs to the Manager's goroutine.
+type deployment struct {
+	worker      *worker
+	cancel      context.CancelFunc
+	slots       int
+	group       string                       // the job's slot group
+	needs       map[string]functions.Cluster // the job's Kafka clusters, by key
+	invocations map[int]uint64               // by task, at the last idle check
+	hung        int                          // heartbeats for which storage has delayed the attempt's end
+	halting     bool                         // the JobManager asked it to end
+	orphaned    bool                         // it is ending because the JobManager was lost
+	failed      *wire.Failed                 // set by the worker's goroutine just before it ends
+}
+
+// deploy starts an attempt and cancels the job's earlier ones.
+func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
+	if m.deployments[d.Attempt] != nil {
+		return
+	}
+	for attempt, dep := range m.deployments {
+		if attempt.Job == d.Attempt.Job && attempt.Attempt < d.Attempt.Attempt { // the JobManager that should have halted it is gone
+			dep.cancel()
+		}
+	}
+	delete(m.failures, d.Attempt.Job)
+	ctx, cancel := context.WithCancel(ctx)
+	m.front.expect(d.Attempt.Job, &d.Version.Job)
+	dep := &deployment{
+		worker: newWorker(m, d), cancel: cancel, slots: len(d.Tasks), group: d.Version.Job.Placement.Group(),
+		needs: wire.Clusters(&d.Version.Job), invocations: map[int]uint64{},
+	}
+	dep.worker.retained, dep.worker.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
+	delete(m.kept, d.Attempt.Job)
+	m.deployments[d.Attempt] = dep
+	ctx = pprof.WithLabels(ctx, pprof.Labels("job", d.Version.Job.Name))
+	m.group.Go(func() error {
+		defer cancel()
+		pprof.SetGoroutineLabels(ctx)                                      // inherited by the attempt's goroutines
+		if err := dep.worker.run(ctx, d); err != nil && ctx.Err() == nil { // it was not cancelled
+			dep.worker.log.Error("attempt ended", "err", err)
+			dep.failed = failure(d.Attempt, err)
+			m.toJobManager(dep.failed)
+		}
+		m.ended.Put(dep)
+		return nil
+	})
+}
+
+// failure describes an attempt's error for the JobManager, including whether a restart can fix it.
+func failure(attempt wire.Attempt, err error) *wire.Failed {
+	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
+	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrMarker, router.ErrAuth, router.ErrStart,
+		statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
+		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
+	}
+	var refused *router.Refused
+	var lane *publisher.LaneError
+	if errors.As(err, &refused) && errors.As(err, &lane) && refused.Number > 0 {
+		failed.Refused = &wire.Refused{Lane: lane.Lane, Number: refused.Number, Record: refused.Record, Topic: refused.Topic, Cause: refused.Err.Error(),
+			Large: errors.Is(err, router.ErrTooLarge)}
+	}
+	return failed
+}
+
+// halt cancels an attempt. Halted is sent once its tasks have ended.
+func (m *Manager) halt(h *wire.Halt) {
+	delete(m.failures, h.Attempt.Job)
+	dep := m.deployments[h.Attempt]
+	if dep == nil {
+		m.toJobManager(&wire.Halted{Attempt: h.Attempt})
+		return
+	}
+	dep.halting = true
+	dep.cancel()
+}
+
+// reap removes the attempts that have ended.
+func (m *Manager) reap() {
+	for _, dep := range m.ended.Take(nil) {
+		delete(m.deployments, dep.worker.attempt)
+		m.keep(dep.worker)
+		if dep.halting {
+			m.toJobManager(&wire.Halted{Attempt: dep.worker.attempt, Sent: dep.worker.sent})
+		}
+		if dep.failed != nil && !dep.halting {
+			m.failures[dep.worker.attempt.Job] = dep.failed
+		}
+		if dep.orphaned || dep.failed != nil && m.config.Host != nil { // report unreachable peers before the next placement
+			m.offer()
+		}
+	}
+	m.sayLeft()
+}

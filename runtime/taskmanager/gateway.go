@@ -1,0 +1,106 @@
+package taskmanager
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+)
+
+// gateway routes calls and state queries to an attempt's tasks without going through the worker's
+// loop, which may be busy writing a snapshot. It is safe for concurrent use.
+type gateway struct {
+	attempt wire.Attempt
+	width   int          // parallelism of the job
+	groups  int          // key groups of the job
+	places  []wire.Place // by task
+	tenant  *quota.Tenant
+	front   *front
+	send    func(wire.Message) // to the JobManager
+
+	plan    atomic.Pointer[plan.Plan] // the version that receives calls
+	running atomic.Pointer[[]*task]   // nil unless the tasks are running
+	ending  atomic.Bool               // the final epoch is committed
+}
+
+// tasks returns the local tasks if they are running.
+func (g *gateway) tasks() []*task {
+	if tasks := g.running.Load(); tasks != nil {
+		return *tasks
+	}
+	return nil
+}
+
+func (g *gateway) ownerID(key []byte) int {
+	return functions.Owner(functions.GroupOf(functions.Hash(key), g.groups), g.groups, g.width)
+}
+
+// owner returns the running local task that owns a key, or nil.
+func (g *gateway) owner(key []byte) *task {
+	id := g.ownerID(key)
+	for _, t := range g.tasks() {
+		if t.scope.ID == id {
+			return t
+		}
+	}
+	return nil
+}
+
+// overloaded reports whether any task has no room for requests.
+func (g *gateway) overloaded() bool {
+	return slices.ContainsFunc(g.tasks(), func(t *task) bool { return t.scope.Stats.Held.Load() > callLimit })
+}
+
+// remoteOwner returns the endpoint of the TaskManager that owns a key, or "" if it is this one.
+func (g *gateway) remoteOwner(key []byte) string {
+	if len(g.places) < g.width {
+		return ""
+	}
+	place := g.places[g.ownerID(key)]
+	if place.Endpoint == g.front.endpoint.Name() {
+		return ""
+	}
+	return place.Endpoint
+}
+
+// enqueue passes a message to its task, and reports whether that task is running here.
+func (g *gateway) enqueue(m *functions.Message) bool {
+	t := g.owner(m.Key)
+	if t == nil {
+		return false
+	}
+	t.commands.Put(command{message: m})
+	return true
+}
+
+// functionID returns the ID of a function of this or an earlier version.
+func (g *gateway) functionID(name string) (uint16, bool) {
+	p := g.plan.Load()
+	if p == nil {
+		return 0, false
+	}
+	id, ok := p.IDs[name]
+	return id, ok
+}
+
+// callee returns the ID of a function of this version.
+func (g *gateway) callee(name string) (uint16, bool) {
+	p := g.plan.Load()
+	if p == nil {
+		return 0, false
+	}
+	id, known := p.IDs[name]
+	return id, known && p.Functions[id].Module >= 0
+}
+
+// committed tells every task's history of a commit and releases the reads that waited for it.
+func (g *gateway) committed(trigger, number uint64) {
+	for _, t := range g.tasks() {
+		for _, r := range t.history.Commit(trigger, number) {
+			g.front.answer(r.Correlation, r.Answer)
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package taskmanager
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// recover restores the checkpoint into the tasks. State, lanes and messages recover concurrently.
+func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
+	w, manifest := s.worker, s.deploy.Manifest
+	if lanes := w.retained.TakeLanes(w.attempt.Attempt, manifest); lanes != nil {
+		w.lanes.Inherit(lanes, s.plan, manifest)
+		s.group.Go(func() error { lanes.Close(w.log); return nil })
+	}
+	files, err := snapshot.Open(ctx, &w.storage, manifest)
+	if err != nil {
+		return nil, err
+	}
+	defer files.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result := &wire.Deployed{Attempt: w.attempt}
+	recovery, ctx := errgroup.WithContext(ctx)
+	recovery.Go(func() error { return s.restoreState(ctx, manifest) })
+	recovery.Go(func() (err error) { result.Outboxes, err = s.recoverLanes(ctx); return err })
+	result.Messages, err = s.restoreMessages(files)
+	if err == nil && !manifest.Sent {
+		err = s.restoreUnsent(files)
+	}
+	if err == nil {
+		err = s.openIngresses(files)
+	}
+	if err != nil {
+		cancel() // lanes may be waiting for a broker
+	}
+	return result, cmp.Or(err, recovery.Wait())
+}
+
+// restoreState loads the keyed state of all tasks.
+func (s *startup) restoreState(ctx context.Context, m *checkpoint.Manifest) error {
+	request := restore.Request{
+		UID: s.worker.attempt.Job, Job: s.plan.Job, Manifest: m, Storage: &s.worker.storage,
+		Retained: s.worker.retained, Standby: s.worker.standby, Log: s.worker.log,
+	}
+	s.worker.retained = nil
+	for _, t := range s.worker.tasks {
+		request.Tasks = append(request.Tasks, t.restorable())
+	}
+	err := request.Run(ctx)
+	if err == nil {
+		s.worker.phase = stateLoaded
+	}
+	return err
+}
+
+// waitNotice is how long lane recovery may take before the JobManager is told what the job waits
+// for. A slow broker needs seconds to create the first job's topics.
+const waitNotice = 5 * time.Second
+
+// recoverLanes recovers the lanes and returns the number of outboxes that were pending.
+func (s *startup) recoverLanes(ctx context.Context) (int, error) {
+	notice := time.AfterFunc(waitNotice, func() { s.worker.send(&wire.Waiting{Attempt: s.worker.attempt, For: s.brokers()}) })
+	defer notice.Stop()
+	return s.worker.lanes.Recover(ctx, s.plan, s.deploy)
+}
+
+// brokers describes what lane recovery is waiting for.
+func (s *startup) brokers() string {
+	var addresses []string
+	for _, c := range s.plan.Clusters {
+		addresses = append(addresses, addressOf(c.Spec))
+	}
+	text := "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
+	for _, c := range s.plan.Clusters {
+		if cause := delayOf(c.Egress); cause != "" {
+			return text + ": " + cause
+		}
+	}
+	return text
+}
+
+// owner returns the local task that owns a key, or nil.
+func (s *startup) owner(key []byte) *task { return s.worker.taskAt(s.worker.gateway.ownerID(key)) }
+
+// restoreMessages queues the checkpoint's messages in the tasks that now own their keys, and
+// returns their number, excluding spilled ones.
+func (s *startup) restoreMessages(files snapshot.Files) (count int64, err error) {
+	local := func(key []byte) bool { return s.owner(key) != nil }
+	err = files.Messages(local, func(m *functions.Message, parked bool) {
+		t := s.owner(m.Key)
+		t.queue.Restore(m, parked)
+		t.scope.Changed()
+		count++
+	}, func(segment checkpoint.Segment) {
+		for _, t := range s.worker.tasks {
+			if t.queue.Adopt(segment) {
+				t.scope.Changed()
+			}
+		}
+	})
+	return count, err
+}
+
+// restoreUnsent queues the checkpoint's unacknowledged at-least-once output for the tasks' first
+// turn.
+func (s *startup) restoreUnsent(files snapshot.Files) error {
+	return files.Unacked(func(task int, key string, records []byte) error {
+		t := s.worker.taskAt(task % s.plan.Job.Parallelism)
+		if t == nil || len(records) == 0 {
+			return nil
+		}
+		cluster := slices.IndexFunc(s.plan.Clusters, func(c *plan.Cluster) bool { return c.Key == key })
+		if cluster < 0 {
+			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a Kafka cluster that version %d no longer names; roll back, wait until it is sent, and deploy again",
+				t.scope.ID, s.plan.Version))
+		}
+		return t.output.Resend(cluster, records)
+	})
+}
+
+// openIngresses opens each task's sources at their checkpointed positions.
+func (s *startup) openIngresses(files snapshot.Files) error {
+	stored, err := files.Positions()
+	if err != nil {
+		return fmt.Errorf("read the positions in checkpoint %d: %w", s.deploy.Manifest.Number, err)
+	}
+	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, stored.Live, stored.Retired)
+	byIngress := restored.Positions
+	if len(restored.Retired) > 0 {
+		if s.worker.writer.Retired, err = json.Marshal(restored.Retired); err != nil {
+			return err
+		}
+	}
+	for _, t := range s.worker.tasks {
+		for i := range s.plan.Job.Ingresses {
+			spec := &s.plan.Job.Ingresses[i]
+			started := stored.Started(spec.ID, byIngress[spec.ID]) && !restored.Partial[spec.ID]
+			source, err := s.config.Ingress(&IngressRequest{
+				Job: s.plan.Job.Name, Spec: spec, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: byIngress[spec.ID], Started: started, Log: t.scope.Log,
+			})
+			if err != nil {
+				return fmt.Errorf("open ingress %s: %w", spec.ID, err)
+			}
+			t.ingress.Add(spec, source, started)
+		}
+		s.worker.epochs.Unresolved = t.ingress.TimeDependent()
+		if err := s.openSchedules(t, byIngress); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// openSchedules opens the schedules whose address a task owns, so a run never leaves its task.
+func (s *startup) openSchedules(t *task, positions map[string][]router.Position) error {
+	for i := range s.plan.Job.Schedules {
+		schedule := &s.plan.Job.Schedules[i]
+		if s.owner([]byte(schedule.Key)) != t {
+			continue
+		}
+		spec := &functions.Ingress{ID: schedule.ID, Topics: []functions.IngressTopic{{Topic: schedule.ID, ValueType: schedule.ValueType, Targets: []functions.TypeName{schedule.Target}}}}
+		source, err := s.config.Ingress(&IngressRequest{
+			Job: s.plan.Job.Name, Spec: spec, Schedule: schedule, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: positions[schedule.ID], Started: len(positions[schedule.ID]) > 0, Log: t.scope.Log,
+		})
+		if err != nil {
+			return fmt.Errorf("open schedule %s: %w", schedule.ID, err)
+		}
+		t.ingress.AddSchedule(schedule, spec, source)
+	}
+	return nil
+}

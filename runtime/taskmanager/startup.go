@@ -1,0 +1,214 @@
+package taskmanager
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
+)
+
+// startup builds a worker's tasks from a checkpoint. It holds what only that step needs.
+type startup struct {
+	worker *worker
+	config *Config
+	deploy *wire.Deploy
+	group  *errgroup.Group // runs the attempt's goroutines
+	plan   *plan.Plan
+
+	// All tasks share these.
+	seed    uint64
+	spiller *queue.Spiller
+	limiter *output.LogLimiter
+}
+
+func newStartup(w *worker, group *errgroup.Group, d *wire.Deploy) *startup {
+	return &startup{worker: w, config: &w.manager.config, deploy: d, group: group, seed: rand.Uint64(), limiter: &output.LogLimiter{}}
+}
+
+// run prepares everything up to the start of the tasks. Pending outboxes are published before it
+// returns. After an error, worker.close releases whatever was opened.
+func (s *startup) run(ctx context.Context) (*wire.Deployed, error) {
+	w, began := s.worker, time.Now()
+	if err := s.link(ctx); err != nil {
+		return nil, err
+	}
+	s.startSpiller(ctx)
+	if err := s.openEgresses(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.connect(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.makeTasks(ctx); err != nil {
+		return nil, err
+	}
+	result, err := s.recover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range w.lanes.Publishers() {
+		done := func(number uint64) { w.events.Put(func() { w.published(p, number) }) }
+		s.group.Go(func() error { return w.report(p.Run(ctx, done)) })
+	}
+	w.phase = deployed
+	for _, t := range w.tasks {
+		t.observe()
+		result.Keys += t.scope.Stats.Keys.Load()
+	}
+	result.Millis = float64(time.Since(began).Microseconds()) / 1000
+	return result, nil
+}
+
+// link loads the deployed version.
+func (s *startup) link(ctx context.Context) (err error) {
+	w := s.worker
+	s.plan, err = plan.Link(ctx, w.attempt.Job, &s.deploy.Version, s.config.Modules)
+	w.versions.current = s.plan
+	w.versions.hold(s.plan)
+	if err != nil {
+		return err
+	}
+	w.gateway.plan.Store(s.plan)
+	w.writer = snapshot.Writer{
+		Job: s.plan.Job.Name, Storage: &w.storage, Send: w.send, Tracing: s.config.Tracing,
+		Clusters: s.plan.Clusters, SplitBytes: splitFactor * s.config.LittleBytes,
+		Name: func(id string) string { return w.fileName("data", id) },
+	}
+	return nil
+}
+
+func (s *startup) startSpiller(ctx context.Context) {
+	w := s.worker
+	name := func(sequence int) string { return w.fileName("spill", strconv.Itoa(sequence)) }
+	s.spiller = queue.NewSpiller(&w.storage, name, func(err error) {
+		w.events.Put(func() { w.spilled(ctx, err) })
+	})
+	s.group.Go(func() error { return s.spiller.RunWrites(ctx) })
+	s.group.Go(func() error { return w.report(s.spiller.RunReads(ctx)) })
+}
+
+func (s *startup) openEgresses(ctx context.Context) error {
+	for i, c := range s.plan.Clusters {
+		request := egressRequest(s.plan, i)
+		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
+		egress, err := s.config.Egress(request)
+		if err != nil {
+			return fmt.Errorf("open egress to %s: %w", c.Spec.Address, err)
+		}
+		c.Egress = egress
+		s.group.Go(func() error { return s.worker.report(egress.Run(ctx)) })
+	}
+	return nil
+}
+
+// connect opens the channels to tasks in other processes. A broken channel ends the attempt,
+// because frames may be lost.
+func (s *startup) connect(ctx context.Context) error {
+	if s.config.Host == nil || len(s.deploy.Tasks) == s.plan.Job.Parallelism {
+		return nil
+	}
+	var err error
+	if s.worker.remote, err = s.config.Host.Exchange(s.worker.attempt, s.worker.manager.endpoint.Name(), s.deploy.Places); err != nil {
+		return err
+	}
+	s.group.Go(func() error {
+		select {
+		case <-ctx.Done():
+			return nil
+		case cause := <-s.worker.remote.Broken():
+			return s.worker.report(fmt.Errorf("lost the connection to other tasks: %w", cause))
+		}
+	})
+	return nil
+}
+
+// makeTasks creates the tasks with empty state and connects them.
+func (s *startup) makeTasks(ctx context.Context) error {
+	w := s.worker
+	inboxes := make([]*wire.Inbox[[]byte], s.plan.Job.Parallelism) // nil for remote tasks
+	for _, id := range s.deploy.Tasks {
+		request := s.config.stateRequest(w.attempt.Job, &s.deploy.Version, id, w.log.With("task", id))
+		request.Attempt = w.attempt.Attempt
+		request.Go = func(run func(context.Context) error) { s.group.Go(func() error { return w.report(run(ctx)) }) }
+		state, err := s.config.openState(ctx, id, request)
+		if err != nil {
+			return err
+		}
+		t := s.newTask(state, request.Log)
+		w.tasks, inboxes[id] = append(w.tasks, t), t.inbox
+		if err := t.executor.Start(); err != nil {
+			return err
+		}
+	}
+	for _, t := range w.tasks {
+		for to, inbox := range inboxes {
+			switch {
+			case s.config.Link != nil:
+				inbox = s.config.Link(w.attempt, t.scope.ID, to, inbox)
+			case w.remote != nil:
+				inbox = w.remote.Link(t.scope.ID, to, inbox)
+			}
+			t.exchange.Connect(to, inbox)
+		}
+	}
+	return nil
+}
+
+// newTask wires up the components of one task.
+func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
+	w, job, id, wake := s.worker, s.plan.Job, state.Task, make(chan struct{}, 1)
+	t := &task{
+		worker:   w,
+		scope:    &scope.Scope{Job: job.Name, ID: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Log: log, Plan: s.plan},
+		wake:     wake,
+		inbox:    wire.NewInbox[[]byte](wake),
+		commands: wire.NewInbox[command](wake),
+		timers:   state.Timers,
+		history:  inspect.NewHistory(max(w.epochs.Last.Number, s.deploy.Manifest.Number)),
+		account:  quota.NewAccount(w.gateway.tenant),
+	}
+	t.meter = monitor.NewMeter(w.manager.instruments, t.scope)
+	t.tracer = monitor.NewTracer(s.config.Tracing, t.scope)
+	limits := queue.NewLimits(s.config.Spill.Memory, s.config.Spill.Disk)
+	t.spill = queue.NewStore(s.spiller, limits, id, job.Parallelism, job.KeyGroups, func(e *queue.Event) {
+		t.commands.Put(command{spilled: e})
+	})
+	t.queue = queue.New(t.spill)
+	t.exchange = exchange.New(exchange.Config{
+		Task: id, Tasks: job.Parallelism, Groups: job.KeyGroups, Attempt: w.attempt.Attempt,
+		Queue: t.queue, Store: t.spill,
+	})
+	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
+	t.state = keyed.New(t.scope, state.Backend)
+	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
+	t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
+	t.executor = executor.New(executor.Config{
+		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
+		Timers: t.timers, Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
+		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), GuestLog: w.guestLog(id),
+	})
+	t.ingress = ingress.New(ingress.Config{
+		Scope: t.scope, State: t.state, Queue: t.queue, Exchange: t.exchange, Executor: t.executor,
+		Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
+	})
+	return t
+}

@@ -1,0 +1,93 @@
+package taskmanager
+
+import (
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// query answers a query from the JobManager.
+func (w *worker) query(q *wire.Query) {
+	answer := &wire.Answer{Attempt: w.attempt, ID: q.ID}
+	if q.Stats {
+		answer.Stats = w.stats()
+	}
+	if q.LogsFrom > 0 {
+		answer.Logs = w.logs.from(q.LogsFrom)
+	}
+	if len(q.Letters) > 0 {
+		w.gateway.queryLetters(q, answer)
+		return
+	}
+	if q.Key != nil {
+		w.gateway.queryKey(q)
+		return
+	}
+	w.send(answer)
+}
+
+func (w *worker) stats() *wire.Stats {
+	s := &wire.Stats{P99Millis: w.latency.p99(), Tenant: w.gateway.tenant.Usage(time.Now().UnixMilli())}
+	s.Delays, s.UnsentFor = w.delays(), w.unsent.waited()
+	s.Tasks, s.DeletedTopics = len(w.gateway.tasks()), w.deletedTopics()
+	for _, t := range w.tasks {
+		s.In += t.scope.Stats.In.Load()
+		s.Out += t.scope.Stats.Out.Load()
+		s.Invocations += t.scope.Stats.Invocations.Load()
+		s.Fuel += t.scope.Stats.Fuel.Load()
+		s.Failures += t.scope.Stats.Failures.Load()
+		s.DeadLetters += t.scope.Stats.DeadLetters.Load()
+		s.Skipped += t.scope.Stats.Skipped.Load()
+		s.Stale += t.scope.Stats.Stale.Load()
+		s.Keys += t.scope.Stats.Keys.Load()
+		s.StateBytes += t.scope.Stats.StateBytes.Load()
+		s.Lag += t.scope.Stats.Lag.Load()
+	}
+	s.Lanes = w.lanes.Stats()
+	return s
+}
+
+// deletedTopics returns the topics that were deleted while this attempt read them through a
+// pattern.
+func (w *worker) deletedTopics() (topics []string) {
+	for _, t := range w.tasks {
+		for i := range t.ingress.Sources {
+			if source, ok := t.ingress.Sources[i].Ingress.(interface{ DeletedTopics() []string }); ok {
+				topics = append(topics, source.DeletedTopics()...)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// latencySamples is the window of the latency percentile: a few seconds of a busy job.
+const latencySamples = 1024
+
+// latency holds the arrival-to-commit times of the most recently sampled messages.
+type latency struct {
+	millis []int64
+	next   int
+}
+
+func (l *latency) add(arrivals []int64) {
+	now := time.Now().UnixMilli()
+	for _, at := range arrivals {
+		if len(l.millis) < latencySamples {
+			l.millis = append(l.millis, max(now-at, 0))
+			continue
+		}
+		l.millis[l.next%latencySamples] = max(now-at, 0)
+		l.next++
+	}
+}
+
+func (l *latency) p99() float64 {
+	if len(l.millis) == 0 {
+		return 0
+	}
+	sorted := slices.Clone(l.millis)
+	slices.Sort(sorted)
+	return float64(sorted[len(sorted)*99/100])
+}
