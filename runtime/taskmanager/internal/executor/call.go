@@ -60,16 +60,22 @@ func (x *Executor) callModule(i int) error {
 
 // call prepares, invokes and applies one batch. Messages that must run again go to leftovers.
 func (x *Executor) call(module int, b *invocation) error {
-	req, ready, err := x.prepare(module, b)
-	if !ready {
+	p, err := x.prepare(module, b)
+	switch {
+	case err != nil:
 		return err
+	case p.split:
+		return x.callParts(module, b)
+	case p.refused != "":
+		x.applier.fuel = 0
+		return x.refuse(b, p.refused)
 	}
 	if x.tracer != nil {
 		x.tracer.Begin(&b.Batch)
 		defer x.tracer.End()
 	}
 	x.scope.Stats.Invocations.Add(uint64(b.Len))
-	res, err := x.runner.invoke(&b.Batch, req)
+	res, err := x.runner.invoke(&b.Batch, p.request)
 	if err != nil {
 		return err
 	}

@@ -75,11 +75,11 @@ func TestCallsHaveNoEffectUntilAppliedAndMayCompleteOutOfOrder(t *testing.T) {
 	var responses [2]response
 	for i := range calls {
 		addRequest(&calls[i].Batch, strconv.Itoa(i), "value")
-		req, ready, err := x.prepare(0, &calls[i])
-		if !ready {
+		p, err := x.prepare(0, &calls[i])
+		if err != nil {
 			t.Fatal(err)
 		}
-		if responses[i], err = x.runner.invoke(&calls[i].Batch, req); err != nil {
+		if responses[i], err = x.runner.invoke(&calls[i].Batch, p.request); err != nil {
 			t.Fatal(err)
 		}
 	}

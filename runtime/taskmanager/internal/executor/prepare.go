@@ -11,21 +11,26 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// prepare reads a batch's states and encodes the request. If the batch cannot run as one call,
-// prepare splits or refuses it and returns false.
-func (x *Executor) prepare(module int, b *invocation) (req request, ready bool, err error) {
+// prepared is the outcome of prepare: a request, or the reason why there is none.
+type prepared struct {
+	request request
+	split   bool   // the batch must run as several calls
+	refused string // why the batch cannot be encoded
+}
+
+// prepare reads a batch's states and encodes the request.
+func (x *Executor) prepare(module int, b *invocation) (prepared, error) {
 	if err := x.readStates(b); err != nil {
-		return req, false, err
+		return prepared{}, err
 	}
 	if b.states > partBytes && b.NumGroups > 1 || x.scope.Plan.HasOperatorLists && x.sharesLists(b) {
-		return req, false, x.callParts(module, b)
+		return prepared{split: true}, nil
 	}
 	if cause := x.encode(b); cause != "" {
-		x.applier.fuel = 0
-		return req, false, x.refuse(b, cause)
+		return prepared{refused: cause}, nil
 	}
 	x.sequence++
-	return request{module: module, input: b.encoder.Bytes(), now: x.scope.Now, seed: x.seed()}, true, nil
+	return prepared{request: request{module: module, input: b.encoder.Bytes(), now: x.scope.Now, seed: x.seed()}}, nil
 }
 
 // readStates reads the states of all groups in one backend call. Filling consecutive groups of one
