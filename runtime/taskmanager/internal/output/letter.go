@@ -86,6 +86,10 @@ func (o *Buffer) DeadLetter(l *Letter) error {
 	}
 	record := router.EgressRecord{Topic: []byte(l.Topic), Key: l.Key, Value: l.Value, Time: o.scope.Now, Ext: ext}
 	err := o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
+	if errors.Is(err, router.ErrNoKey) { // a compacted topic accepts an empty key
+		record.Key = []byte{}
+		err = o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
+	}
 	if errors.Is(err, router.ErrTooLarge) && !l.cut {
 		less := *l
 		less.strip()
