@@ -97,7 +97,7 @@ func (m *Manager) unreached(within time.Duration) (keys []string) {
 }
 
 func (m *Manager) noAnswer(c functions.Cluster, cause error) error {
-	return fmt.Errorf("kafka at %s is unreachable from %s: %w", addressOf(c), m.endpoint.Name(), cause)
+	return fmt.Errorf("kafka at %s does not answer %s: %w", addressOf(c), m.endpoint.Name(), cause)
 }
 
 // addressOf is that of a cluster as its user knows it.

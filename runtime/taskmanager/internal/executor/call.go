@@ -169,7 +169,7 @@ func failureAnswer(function string, attempts uint8, cause string) router.Answer 
 	cause = stacktrace.Strip(cause)
 	return router.Answer{Status: http.StatusInternalServerError, Problem: &router.Problem{
 		Type: "invocation-failed", Title: "the function failed", Status: http.StatusInternalServerError,
-		Detail: fmt.Sprintf("%s failed after %d attempts, and none of its effects were applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
+		Detail: fmt.Sprintf("%s failed after %d attempt(s), and none of its effects were applied: %s", function, attempts, cause[:min(len(cause), output.MaxCauseBytes)]),
 		Docs:   "docs/errors.md#invocation-failed",
 	}}
 }

@@ -55,7 +55,7 @@ func usual(r *router.Record) bool {
 func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Record, b *batch.Batch) (n int) {
 	target, size, offset := in.routes[fetch.Topic].Targets[0], len(in.origin), offsetIn(in.origin, len(fetch.Partition.Topic))
 	first, last := rd.scope.Range()
-	spent := 0
+	spent, groups := 0, rd.scope.Groups
 	for ; n < len(records) && usual(&records[n]) && !b.Full(); n++ {
 		r, m := &records[n], &b.Messages[b.Len]
 		ext := in.origins[b.Len*size:][:size:size]
@@ -64,8 +64,8 @@ func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Re
 		m.Key, m.SenderKey, m.Value, m.Ext = r.Key, nil, r.Value, ext
 		spent += len(r.Key) + len(r.Value)
 		hash := functions.Hash(r.Key)
-		if group := functions.GroupOf(hash, rd.scope.Groups); int(group) < first || int(group) >= last {
-			rd.exchange.Send(functions.Owner(group, rd.scope.Groups, rd.scope.Tasks), m)
+		if group := functions.GroupOf(hash, groups); int(group) < first || int(group) >= last {
+			rd.exchange.Send(functions.Owner(group, groups, rd.scope.Tasks), m)
 			continue
 		}
 		b.Link(hash)

@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"encoding/binary"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -10,7 +11,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -199,7 +199,7 @@ func (s *Tracer) Active() bool { return s != nil && len(s.open) > 0 }
 // Failed marks the span of a message that failed or must run again.
 func (s *Tracer) Failed(m *functions.Message, cause string) {
 	if open := s.of(m); open != nil {
-		cause = stacktrace.Strip(cause)
+		cause, _, _ = strings.Cut(cause, "\n")
 		open.span.SetStatus(codes.Error, cause[:min(len(cause), maxCauseAttribute)])
 	}
 }

@@ -74,7 +74,7 @@ type resumer interface {
 	Holds(group functions.KeyGroup, state uint16) bool
 }
 
-// NotifyCompaction tells a backend with images that older ones than checkpoint number are becoming
+// NotifyCompaction tells a backend that its images older than checkpoint number are becoming
 // unusable. Any goroutine may call it.
 func NotifyCompaction(backend statestore.Backend, number uint64) {
 	if r, ok := backend.(resumer); ok {
