@@ -250,7 +250,7 @@ func TestADelayThatCannotBeFailsItsInvocation(t *testing.T) {
 	}}})
 	c.Deploy(c.Job("job", "v1", 1))
 	for do, want := range map[string]string{
-		"0 - t/bad":            "delayed by 0 ms; it must be 1 to 315360000000",
+		"0 - t/bad":            "delayed by 0 ms; the delay must be 1 to 315360000000",
 		"315360000001 - t/bad": "delayed by 315360000001 ms",
 		"1 " + strings.Repeat("x", 256) + " t/bad": "token of a delayed message has 256 bytes; it must have 1 to 255",
 		"-1 - t/bad":           "token of a delayed message has 0 bytes",
@@ -344,7 +344,7 @@ func TestADelayedMessageWaitsForItsFunction(t *testing.T) {
 		c.Deploy(c.Job("job", "v2", 2))
 		time.Sleep(15 * time.Second)
 		for _, r := range c.Broker.Records("dead") {
-			if string(r.Value) != "put gone" || r.Headers["weir-cause"] != "no module of the job's version has this function" {
+			if string(r.Value) != "put gone" || r.Headers["weir-cause"] != "no module in the job's current version has this function" {
 				t.Errorf("dead letter %s %v", r.Value, r.Headers)
 			}
 		}

@@ -109,11 +109,11 @@ func TestStatesOfAKeyDoNotGrowBeyondWhatACallTakes(t *testing.T) {
 		bytes    int
 		want     string
 	}{
-		{"t/three", size + 1, "the states of this key would have 28311553 bytes together; the limit is 24117248"},
+		{"t/three", size + 1, "the states of this key would total 28311553 bytes; the limit is 24117248"},
 		{"t/three", size, ""}, // as many as there are
 		{"t/three", 5 << 20, ""},
 		{"t/three", 5<<20 + 1, "the limit is 24117248"},
-		{"t/four", 1, "of which 37748736 are states of this key; the limit is 33554432"},
+		{"t/four", 1, "of which 37748736 are this key's state; the limit is 33554432"},
 	} {
 		a := c.Call(step.function, key, strconv.Itoa(step.bytes))
 		if got := a.Problem != nil; got != (step.want != "") || got && !strings.Contains(a.Problem.Detail, step.want) {
@@ -132,7 +132,7 @@ func TestAMessageWhoseTypeHasTooLongANameFailsAlone(t *testing.T) {
 		return nil
 	}}})
 	c.Deploy(c.Job("job", "v1", 1))
-	const want = "the name of its type has more than 65535 bytes"
+	const want = "type name is longer than 65535 bytes"
 	for name, a := range map[string]router.Answer{"sent": c.Call("t/relay", "ann", "1"), "redriven": c.CallWith("t/counter", "ann", "1", long)} {
 		if a.Problem == nil || !strings.Contains(a.Problem.Detail, want) {
 			t.Errorf("%s: %+v", name, a)
@@ -169,7 +169,7 @@ func TestWhatAFunctionSendsAndSaysIsBounded(t *testing.T) {
 		{fmt.Sprint("reply ", limit), ""},
 		{fmt.Sprint("reply ", limit+1), "reply of 8388609 bytes is larger than the limit of 8388608"},
 		{fmt.Sprint("header ", limit+1), "value, type and headers of 8388609 bytes are larger than the limit of 8388608"},
-		{fmt.Sprint("fail ", 4<<20), "and nothing of it applied: \x00"}, // which is 24 MiB as JSON
+		{fmt.Sprint("fail ", 4<<20), "none of its effects were applied: \x00"}, // which is 24 MiB as JSON
 	} {
 		a, err := c.Tasks.Dispatch(limited(t), &router.Call{Namespace: "default", Type: "t/loud", Key: []byte("ann"), Body: []byte(step.do), Idempotency: step.do})
 		if err != nil {
@@ -198,7 +198,7 @@ func TestARecordWhoseHeadersMakeItTooLargeForAMessageIsDeadLettered(t *testing.T
 	c := start(t, counter)
 	c.Broker.ProduceRecord("in", runtimetest.Record{Key: []byte("ann"), Value: []byte("1"), Headers: map[string]string{"h": string(make([]byte, functions.MaxMessageBytes))}})
 	c.Deploy(c.Job("job", "v1", 1, "t/counter"))
-	if cause := wait(t, c, "dead", 1)[0].Headers["weir-cause"]; !strings.Contains(cause, "record makes a message of 16777") {
+	if cause := wait(t, c, "dead", 1)[0].Headers["weir-cause"]; !strings.Contains(cause, "record with its headers needs a message of 16777") {
 		t.Errorf("its cause is %s", cause)
 	}
 	unbroken(t, c)
