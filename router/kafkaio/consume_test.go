@@ -16,17 +16,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // virtualClient is a client of a cluster that virtual makes, whose topic clicks has a record in each partition.
 func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	t.Helper()
-	broker, dial := virtual(t)
+	broker, dial := kafkatest.Virtual(t)
 	if err := broker.CreateTopic("clicks", partitions, map[string]string{"cleanup.policy": "compact"}); err != nil {
 		t.Fatal(err)
 	}
 	watch := newWatch(slog.New(slog.DiscardHandler))
-	opts, err := options(functions.Cluster{Address: virtualAddress}, nil, "weir-cli", watch, dial)
+	opts, err := options(functions.Cluster{Address: kafkatest.Address}, nil, "weir-cli", watch, dial)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,12 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // virtualElector is one of the election in a cluster that virtual makes. Nobody listens at its address.
 func virtualElector(dial Dial, id string) *Elector {
 	return NewElector(ElectorConfig{
-		Cluster: functions.Cluster{Address: virtualAddress}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: id, Log: slog.New(slog.DiscardHandler), Dial: dial,
+		Cluster: functions.Cluster{Address: kafkatest.Address}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: id, Log: slog.New(slog.DiscardHandler), Dial: dial,
 	})
 }
 
@@ -36,7 +37,7 @@ func campaign(t *testing.T, dial Dial) (lost <-chan struct{}) {
 
 func TestALeaderOutlivesAnOutageOfAllBrokers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		lost := campaign(t, dial)
 		var away atomic.Bool
 		away.Store(true)
@@ -73,7 +74,7 @@ func TestALeaderWhoseGroupHasForgottenItIsTold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dial := virtual(t)
+				c, dial := kafkatest.Virtual(t)
 				lost := campaign(t, dial)
 				c.Fault(faults...)
 				select {
@@ -89,7 +90,7 @@ func TestALeaderWhoseGroupHasForgottenItIsTold(t *testing.T) {
 // A firewall refuses connections as a host does on which nobody listens.
 func TestALeaderThatWasNeverReachedStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		lost := campaign(t, dial)
 		looks := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeGroups}, Observe: true, Count: -1})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 func TestACandidateEndsWhenKafkaDoesNotCeaseToRefuseIt(t *testing.T) {
@@ -39,11 +40,11 @@ func TestACandidateEndsWhenKafkaDoesNotCeaseToRefuseIt(t *testing.T) {
 				if c.there {
 					seeds = append(seeds, kfake.SeedTopics(1, topic))
 				}
-				cluster, dial := virtual(t, seeds...)
+				cluster, dial := kafkatest.Virtual(t, seeds...)
 				fault := cluster.Fault(kfake.Fault{Keys: []kmsg.Key{c.key}, Err: c.refusal, Count: -1})
 				time.AfterFunc(c.lasts, fault.Remove)
 				e := NewElector(ElectorConfig{
-					Cluster: functions.Cluster{Address: virtualAddress}, Name: topic, Process: virtualAddress, Log: slog.New(slog.DiscardHandler), Dial: dial,
+					Cluster: functions.Cluster{Address: kafkatest.Address}, Name: topic, Process: kafkatest.Address, Log: slog.New(slog.DiscardHandler), Dial: dial,
 				})
 				began := time.Now()
 				_, resign, err := e.Campaign(t.Context())

@@ -19,6 +19,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 const (
@@ -38,7 +39,7 @@ type freezer struct {
 func newFreezer(t *testing.T) *freezer {
 	f := &freezer{}
 	t.Cleanup(func() { time.Sleep(time.Second) }) // lets the proxy drain
-	f.Cluster, f.direct = virtual(t, kfake.NumBrokers(3), kfake.Ports(9092, 9093, 9094), kfake.SeedTopics(3, "t"))
+	f.Cluster, f.direct = kafkatest.Virtual(t, kfake.NumBrokers(3), kfake.Ports(9092, 9093, 9094), kfake.SeedTopics(3, "t"))
 	f.frozen.Store(-1)
 	for p := range int32(3) {
 		noError(t, f.MoveTopicPartition("t", p, p))
@@ -159,7 +160,7 @@ func TestFrozenBrokerInputAndOutputResume(t *testing.T) {
 		library, blockDials bool
 	}{
 		"all seeds":     {seeds: allSeeds},
-		"one seed":      {seeds: virtualAddress},
+		"one seed":      {seeds: kafkatest.Address},
 		"aliased seeds": {seeds: strings.ReplaceAll(allSeeds, "localhost", "127.0.0.1")},
 		"blocked dials": {seeds: allSeeds, blockDials: true},
 		"library":       {seeds: allSeeds, library: true},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // ingressRig is a broker on a virtual clock, with the topics week-1 and week-2.
@@ -41,7 +42,7 @@ func withBothConsumers(t *testing.T, name string, test func(*testing.T, *ingress
 }
 
 func (r *ingressRig) client() *kgo.Client {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(virtualAddress), kgo.Dialer(r.dial))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(r.dial))
 	noError(r.t, err)
 	r.t.Cleanup(cl.Close)
 	return cl
@@ -55,7 +56,7 @@ func (r *ingressRig) write(topic string, values ...string) {
 }
 
 func (r *ingressRig) start(spec functions.Ingress, from ...router.Position) *Ingress {
-	spec.ID, spec.Cluster.Address, spec.Topics = "in", virtualAddress, []functions.IngressTopic{{Pattern: "week-.*"}}
+	spec.ID, spec.Cluster.Address, spec.Topics = "in", kafkatest.Address, []functions.IngressTopic{{Pattern: "week-.*"}}
 	in, err := OpenIngress(IngressConfig{Ingress: spec, Tasks: 1, Dial: r.dial, Library: r.library, Positions: from, Started: len(from) > 0})
 	noError(r.t, err)
 	runInBackground(r.t, in.Run)

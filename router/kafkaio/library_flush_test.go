@@ -18,13 +18,14 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // A producer that is still busy with the last run sends before it is told to, as this one always does.
 func TestARecordThatLeavesEarlyDoesNotSpeakForItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.SeedTopics(1, "there"))
-		cl, err := kgo.NewClient(kgo.SeedBrokers(virtualAddress), kgo.Dialer(dial), kgo.WithHooks(batching{}), kgo.DisableClientMetrics())
+		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "there"))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(dial), kgo.WithHooks(batching{}), kgo.DisableClientMetrics())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +49,7 @@ func libraryLane(t *testing.T, dial Dial, log *slog.Logger) *Lane {
 
 func TestALaneThatWaitsForItsFirstHandNoticesThatItIsTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		l := libraryLane(t, dial, nil)
 		inits := []kmsg.Key{kmsg.InitProducerID}
 		waits := c.Fault(kfake.Fault{Keys: inits, TxnID: l.hands[0].id, Err: kerr.ConcurrentTransactions, Count: -1})
@@ -65,7 +66,7 @@ func TestALaneThatWaitsForItsFirstHandNoticesThatItIsTakenOver(t *testing.T) {
 
 func TestARunThatWaitsSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "well", "stuck"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "well", "stuck"))
 		var log bytes.Buffer
 		l := libraryLane(t, dial, slog.New(slog.NewTextHandler(&log, nil)))
 		time.AfterFunc(3*stuckTime, c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "stuck", Err: kerr.NotEnoughReplicas, Count: -1}).Remove)
@@ -82,7 +83,7 @@ func TestARunThatWaitsSaysSo(t *testing.T) {
 // The topic takes less than it is known to, as one does whose settings may not be read.
 func TestRunsStayShortForAWhileAfterOneWasTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		l := libraryLane(t, dial, nil)
 		large := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "out", Err: kerr.MessageTooLarge, Count: -1, When: func(req kmsg.Request) bool {
 			return len(req.AppendTo(nil)) > 4000
@@ -113,7 +114,7 @@ func TestTheLibraryHoldsFewAndSmallFetches(t *testing.T) {
 		for n := range brokers {
 			ports = append(ports, 9092+n)
 		}
-		c, dial := virtual(t, kfake.NumBrokers(brokers), kfake.Ports(ports...), kfake.SeedTopics(brokers, "in"))
+		c, dial := kafkatest.Virtual(t, kfake.NumBrokers(brokers), kfake.Ports(ports...), kfake.SeedTopics(brokers, "in"))
 		for p := range int32(brokers) {
 			if err := c.MoveTopicPartition("in", p, p); err != nil {
 				t.Fatal(err)
@@ -125,7 +126,7 @@ func TestTheLibraryHoldsFewAndSmallFetches(t *testing.T) {
 			return nil, nil, false
 		})
 		in, err := OpenIngress(IngressConfig{Tasks: 1, Dial: dial, Library: true, Ingress: functions.Ingress{
-			ID: "in", Cluster: functions.Cluster{Address: virtualAddress}, Topics: []functions.IngressTopic{{Topic: "in"}}, Start: functions.Start{Type: "latest"},
+			ID: "in", Cluster: functions.Cluster{Address: kafkatest.Address}, Topics: []functions.IngressTopic{{Topic: "in"}}, Start: functions.Start{Type: "latest"},
 		}})
 		if err != nil {
 			t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // sendAll writes an outbox at least once.
@@ -51,7 +52,7 @@ func TestJournalRetriesAnEmptyFetch(t *testing.T) {
 
 func TestLimitOfATopicSplitsATransactionalBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		must(t, c.CreateTopic("out", 1, map[string]string{"max.message.bytes": "1500"})) // 9 halvings
 		refusing(c, kmsg.DescribeConfigs, "", kerr.TopicAuthorizationFailed)
 		l := startLane(t, startEgress(t, EgressConfig{Dial: dial}), "lane")
@@ -62,7 +63,7 @@ func TestLimitOfATopicSplitsATransactionalBatch(t *testing.T) {
 
 func TestLimitThatIsAssumedIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		refusing(c, kmsg.DescribeConfigs, "", kerr.TopicAuthorizationFailed)
 		var log bytes.Buffer
 		e := startEgress(t, EgressConfig{Dial: dial, Topics: []EgressTopic{{Name: "out"}}, Log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -80,7 +81,7 @@ func TestLimitThatIsAssumedIsReported(t *testing.T) {
 
 func TestLimitOnRequestSizeIsLearnedFromClosedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(2, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(2, "out"))
 		c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
 			return nil, errors.New("request too large"), len(req.AppendTo(nil)) > 1_046_528
@@ -97,7 +98,7 @@ func TestRefusalThatPassesIsRetried(t *testing.T) {
 		for name, library := range map[string]bool{"Own": false, "Library": true} {
 			t.Run(refusal.Message+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+					c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 					e, box := startEgress(t, EgressConfig{Dial: dial, Library: library}), outboxOf("out", 3, 1)
 					l := startLane(t, e, "lane")
 					time.AfterFunc(90*time.Second, refusing(c, kmsg.Produce, "out", refusal).Remove)
@@ -120,7 +121,7 @@ func TestRefusalThatPassesIsRetried(t *testing.T) {
 
 func TestSlowTransactionIsCommittedWithoutRewriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		l, box := startLane(t, startEgress(t, EgressConfig{Dial: dial}), "lane"), outboxOf("out", 10, 1)
 		l.Prepare(t.Context(), 1, box)
 		time.Sleep(defaultTxnTimeout * 3 / 4)
@@ -133,7 +134,7 @@ func TestSlowTransactionIsCommittedWithoutRewriting(t *testing.T) {
 
 func TestLastProducerEpochHasNoTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 		l := startLane(t, e, "lane").(*Lane)
 		for l.who.epoch < math.MaxInt16-20 {
@@ -174,7 +175,7 @@ func TestCreationOfMarkersAdaptsToAPolicy(t *testing.T) {
 	for _, setting := range []string{"segment.bytes", SettingUnclean, SettingInSync, "cleanup.policy"} {
 		t.Run(setting, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dial := virtual(t)
+				c, dial := kafkatest.Virtual(t)
 				forbid(c, setting)
 				err := virtualLane(t, dial, nil).Recover(t.Context(), false, 0, nil, nil)
 				if setting != "cleanup.policy" {
@@ -189,7 +190,7 @@ func TestCreationOfMarkersAdaptsToAPolicy(t *testing.T) {
 
 func TestCreationReplicatesDeadLettersAndWarnsOfWeakOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.NumBrokers(3), kfake.Ports(9092, 9093, 9094))
+		c, dial := kafkatest.Virtual(t, kfake.NumBrokers(3), kfake.Ports(9092, 9093, 9094))
 		observe(c, kmsg.CreateTopics, func(req *kmsg.CreateTopicsRequest) {
 			if asked := &req.Topics[0]; asked.ReplicationFactor < 0 || asked.Topic == "weak" {
 				asked.ReplicationFactor = 1 // Apache Kafka's default

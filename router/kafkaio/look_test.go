@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // hole swallows what is written to a connection, while it says so.
@@ -30,10 +31,10 @@ func (h hole) Write(b []byte) (int, error) {
 
 func TestAClusterIsMissedOnlyWhenNoBrokerHasAnsweredForSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.NumBrokers(2), kfake.Ports(9092, 9093))
+		_, dial := kafkatest.Virtual(t, kfake.NumBrokers(2), kfake.Ports(9092, 9093))
 		var silent atomic.Pointer[[]string] // ports
 		silent.Store(new([]string))
-		config := WatchConfig{Cluster: functions.Cluster{Address: virtualAddress}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		config := WatchConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := dial(ctx, network, address)
 			_, port, bad := net.SplitHostPort(address)
 			return hole{conn, func() bool { return slices.Contains(*silent.Load(), port) }}, errors.Join(err, bad)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 func TestATopicIsGoneWhenItWasMissingForSeconds(t *testing.T) {
@@ -71,27 +72,13 @@ func TestAnOutageAndItsEndAreToldOnce(t *testing.T) {
 	for _, err := range []error{nil, syscall.ECONNREFUSED, syscall.ECONNREFUSED, nil, nil, syscall.ECONNREFUSED, nil} {
 		w.OnBrokerConnect(broker, 0, nil, err)
 	}
-	if down, up := strings.Count(log.String(), "cannot be reached"), strings.Count(log.String(), "reached again"); down != 2 || up != 2 {
+	if down, up := strings.Count(log.String(), "cannot be reached"), strings.Count(log.String(), "reachable again"); down != 2 || up != 2 {
 		t.Errorf("%d warnings and %d all-clears, want 2 and 2:\n%s", down, up, log.String())
 	}
 }
 
-// virtualAddress is that of a broker that virtual makes.
-const virtualAddress = "localhost:9092"
-
-// virtual is a cluster of one broker for a test with a clock of its own.
-func virtual(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, Dial) {
-	var network kfake.VirtualNetwork
-	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(network.Listen)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c, network.DialContext
-}
-
 func virtualLane(t *testing.T, dial Dial, log *slog.Logger) *Lane {
-	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: virtualAddress}, Dial: dial, Log: log})
+	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: dial, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +93,7 @@ func virtualLane(t *testing.T, dial Dial, log *slog.Logger) *Lane {
 
 func TestAnOutageDoesNotMakeABrokerThatStartsRefuseRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"), kfake.MaxVersions(kversion.V3_9_0()))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"), kfake.MaxVersions(kversion.V3_9_0()))
 		l := virtualLane(t, dial, nil)
 		if err := l.Recover(t.Context(), false, 0, nil, nil); err != nil {
 			t.Fatal(err)
@@ -130,7 +117,7 @@ func TestAnOutageDoesNotMakeABrokerThatStartsRefuseRecords(t *testing.T) {
 // published is a lane that has written an outbox to topic out, and can write it again.
 func published(t *testing.T) (*kfake.Cluster, *Lane, [][]byte) {
 	t.Helper()
-	c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+	c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 	l := virtualLane(t, dial, nil)
 	box := [][]byte{router.AppendEgress(nil, &router.EgressRecord{Topic: []byte("out")})}
 	if err := errors.Join(l.Recover(t.Context(), false, 0, nil, nil), l.Publish(t.Context(), 1, box)); err != nil {
@@ -188,7 +175,7 @@ func TestALaneThatMayNotSeeATopicAnyMoreSaysSo(t *testing.T) {
 
 func TestARecoveryThatCannotWriteSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		var log bytes.Buffer
 		l := virtualLane(t, dial, slog.New(slog.NewTextHandler(&log, nil)))
 		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: markerTopic, Err: kerr.NotEnoughReplicas, Count: 3 * stuckTries})
@@ -203,7 +190,7 @@ func TestARecoveryThatCannotWriteSaysSo(t *testing.T) {
 
 func TestALaneThatWaitsForAPartitionSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		var log bytes.Buffer
 		l := virtualLane(t, dial, slog.New(slog.NewTextHandler(&log, nil)))
 		if err := l.Recover(t.Context(), false, 0, nil, nil); err != nil {
@@ -231,7 +218,7 @@ func TestALaneThatWaitsForAPartitionSaysSo(t *testing.T) {
 
 func TestALaneFollowsABrokerToAnotherAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"), kfake.NumBrokers(2), kfake.Ports(9092, 9093))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"), kfake.NumBrokers(2), kfake.Ports(9092, 9093))
 		l := virtualLane(t, dial, nil)
 		if err := errors.Join(l.Recover(t.Context(), false, 0, nil, nil), c.RemoveNode(1)); err != nil {
 			t.Fatal(err)
@@ -256,9 +243,9 @@ func TestALaneFollowsABrokerToAnotherAddress(t *testing.T) {
 
 func TestATopicThatIsMadeSoonAfterTheJobBeganIsReadFromItsStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		in, err := OpenIngress(IngressConfig{Tasks: 1, Dial: dial, Ingress: functions.Ingress{
-			ID: "in", Cluster: functions.Cluster{Address: virtualAddress}, Topics: []functions.IngressTopic{{Topic: "clicks"}}, Start: functions.Start{Type: "latest"},
+			ID: "in", Cluster: functions.Cluster{Address: kafkatest.Address}, Topics: []functions.IngressTopic{{Topic: "clicks"}}, Start: functions.Start{Type: "latest"},
 		}})
 		if err != nil {
 			t.Fatal(err)
@@ -273,7 +260,7 @@ func TestATopicThatIsMadeSoonAfterTheJobBeganIsReadFromItsStart(t *testing.T) {
 		if err := c.CreateTopic("clicks", 1, nil); err != nil {
 			t.Fatal(err)
 		}
-		cl, err := kgo.NewClient(kgo.SeedBrokers(virtualAddress), kgo.Dialer(dial))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(dial))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -296,14 +283,14 @@ func TestOffsetsThatTheGroupDidNotHearOfAreToldAgain(t *testing.T) {
 	for name, away := range map[string][]kmsg.Key{"a coordinator that is away": {kmsg.OffsetCommit}, "a cluster that is away": {kmsg.OffsetCommit, kmsg.Metadata}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dial := virtual(t, kfake.SeedTopics(1, "clicks"))
+				c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "clicks"))
 				in, err := OpenIngress(IngressConfig{Tasks: 1, Dial: dial, Log: slog.New(slog.DiscardHandler), Ingress: functions.Ingress{
-					ID: "in", Group: "readers", Cluster: functions.Cluster{Address: virtualAddress}, Topics: []functions.IngressTopic{{Topic: "clicks"}},
+					ID: "in", Group: "readers", Cluster: functions.Cluster{Address: kafkatest.Address}, Topics: []functions.IngressTopic{{Topic: "clicks"}},
 				}})
 				if err != nil {
 					t.Fatal(err)
 				}
-				cl, err := kgo.NewClient(kgo.SeedBrokers(virtualAddress), kgo.Dialer(dial))
+				cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(dial))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -372,7 +359,7 @@ func TestARecoveryHasTheTimeThatItsOutputNeeds(t *testing.T) {
 }
 
 func hasTime(t *testing.T) {
-	c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+	c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 	l := virtualLane(t, dial, nil)
 	var asked []int32 // in ms
 	c.ControlKey(int16(kmsg.InitProducerID), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -400,7 +387,7 @@ func hasTime(t *testing.T) {
 
 func TestMarkersThatSeemToBeMissingAreWaitedForWhereTheyWere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		first := virtualLane(t, dial, nil)
 		if err := first.Recover(t.Context(), false, 0, nil, nil); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -34,7 +35,7 @@ func deadline(t *testing.T, d time.Duration) context.Context {
 // startEgress runs an egress on the virtual cluster until the test ends.
 func startEgress(t *testing.T, cfg EgressConfig) *Egress {
 	t.Helper()
-	cfg.Cluster = functions.Cluster{Address: virtualAddress}
+	cfg.Cluster = functions.Cluster{Address: kafkatest.Address}
 	e, err := OpenEgress(cfg)
 	must(t, err)
 	ran := make(chan error, 1)
@@ -81,7 +82,7 @@ func publishMany(t *testing.T, l router.Lane, outboxes uint64, outbox [][]byte) 
 // wantCommitted checks how many records a read_committed consumer gets from a topic.
 func wantCommitted(t *testing.T, dial Dial, topic string, want int) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(virtualAddress), kgo.Dialer(dial), kgo.ConsumeTopics(topic),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(dial), kgo.ConsumeTopics(topic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	must(t, err)
 	defer cl.Close()
@@ -116,7 +117,7 @@ func emptyFetch(c *kfake.Cluster, end int64) {
 func TestRecoveryRetriesAnEmptyFetch(t *testing.T) {
 	for _, outboxes := range []uint64{5, 600} {
 		synctest.Test(t, func(t *testing.T) {
-			c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+			c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 			e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 			l := startLane(t, e, "lane")
 			cookie := l.Cookie()
@@ -130,7 +131,7 @@ func TestRecoveryRetriesAnEmptyFetch(t *testing.T) {
 
 func TestRecoveryDoesNotWaitForAnotherLanesTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.SeedTopics(1, "out", markerTopic))
+		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out", markerTopic))
 		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 		startLane(t, e, "stuck").Prepare(t.Context(), 1, nil)
 
@@ -148,7 +149,7 @@ func TestRecoveryDoesNotWaitForAnotherLanesTransaction(t *testing.T) {
 
 func TestRecoveryOfIdleAndNewLanesReadsOnlyRecentMarkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out", markerTopic))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out", markerTopic))
 		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 		idle := startLane(t, e, "idle")
 		publishMany(t, idle, 1, box)
@@ -177,7 +178,7 @@ func TestRecoveryOfIdleAndNewLanesReadsOnlyRecentMarkers(t *testing.T) {
 
 func TestRecoveryFindsAMarkerThatWasPreparedBeforeTheCookie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		e, box := startEgress(t, EgressConfig{Dial: dial, TxnTimeout: 10 * time.Minute}), outboxOf("out", 1, 1)
 		l := startLane(t, e, "lane")
 		l.Prepare(t.Context(), 1, box)
@@ -193,7 +194,7 @@ func TestRecoveryFindsAMarkerThatWasPreparedBeforeTheCookie(t *testing.T) {
 
 func TestRecoveryDistrustsTheCookieOfARecreatedMarkerTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, markerTopic))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, markerTopic))
 		cookie := startLane(t, startEgress(t, EgressConfig{Dial: dial}), "lane").Cookie()
 		must(t, c.DeleteTopic(markerTopic), c.CreateTopic(markerTopic, 1, nil))
 		e := startEgress(t, EgressConfig{Dial: dial})
@@ -206,7 +207,7 @@ func TestRecoveryDistrustsTheCookieOfARecreatedMarkerTopic(t *testing.T) {
 
 func TestRecoveryOfAnUnlistedLaneFindsItsOldMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.SeedTopics(1, markerTopic))
+		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, markerTopic))
 		e := startEgress(t, EgressConfig{Dial: dial})
 		publishMany(t, startLane(t, e, "lane"), 3, nil)
 		publishMany(t, startLane(t, e, "busy"), markerTail, nil)

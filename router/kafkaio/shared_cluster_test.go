@@ -19,12 +19,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 func TestPrefixNamesTheMarkerTopic(t *testing.T) {
 	for _, library := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+			c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 			e, box := startEgress(t, EgressConfig{Dial: dial, Prefix: "blue-", Library: library}), outboxOf("out", 1, 1)
 			l := startLane(t, e, "lane")
 			cookie, pending := l.Cookie(), []router.Pending{{Number: 1, Outbox: box}}
@@ -59,7 +60,7 @@ func TestDeadLettersNeedNoTransactionRights(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dial := virtual(t, kfake.SeedTopics(1, "letters"))
+				c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "letters"))
 				denied, box := c.Fault(denial), outboxOf("letters", 1, 1)
 				reader, writer := startEgress(t, EgressConfig{Dial: dial, DeadLettersOnly: true}), startEgress(t, EgressConfig{Dial: dial})
 				l := startLane(t, reader, "lane")
@@ -85,7 +86,7 @@ func TestDeadLettersNeedNoTransactionRights(t *testing.T) {
 
 func TestAnyTopicAcceptsExistingTopicsExceptOwnOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "invoices", "checkpoints", "red-weir-markers", "weir-a-jobmanager", "__internal", "secret"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "invoices", "checkpoints", "red-weir-markers", "weir-a-jobmanager", "__internal", "secret"))
 		refusing(c, kmsg.Metadata, "secret", kerr.TopicAuthorizationFailed)
 		e := startEgress(t, EgressConfig{Dial: dial, Topics: []EgressTopic{{Name: "sink"}}, AnyTopic: true, AnyCompression: "lz4", Except: []string{"checkpoints"}})
 		l := startLane(t, e, "lane")
@@ -121,7 +122,7 @@ func TestAnyTopicWaitsOnceDuringAnOutage(t *testing.T) {
 
 func TestAnyTopicRecoversOnTheEmbeddedBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		_, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		cfg, box := EgressConfig{Dial: dial, AnyTopic: true, Embedded: true}, outboxOf("out", 1, 1)
 		first := startLane(t, startEgress(t, cfg), "lane")
 		publishMany(t, first, 1, box)
@@ -134,7 +135,7 @@ func TestAnyTopicRecoversOnTheEmbeddedBroker(t *testing.T) {
 
 func TestCompactedTopicRequiresAKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		e := startEgress(t, EgressConfig{Dial: dial, AnyTopic: true})
 		for policy, want := range map[string]error{"compact": router.ErrNoKey, "compact,delete": router.ErrNoKey, "delete": nil} {
 			name := strings.ReplaceAll(policy, ",", "-")
@@ -150,7 +151,7 @@ func TestCompactedTopicRequiresAKey(t *testing.T) {
 func TestThrottleIsReportedAndWaitedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const throttle = 2 * requestTimeout
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		var log bytes.Buffer
 		e := startEgress(t, EgressConfig{Dial: dial, Log: slog.New(slog.NewTextHandler(&log, nil))})
 		c.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -171,7 +172,7 @@ func TestThrottleIsReportedAndWaitedOut(t *testing.T) {
 
 func TestDelayNamesTheErrorThatIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 		l := startLane(t, e, "lane")
 		for _, write := range []func() error{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // refusing answers each request of a kind with an error that says nothing about what was asked.
@@ -23,7 +24,7 @@ func refusing(c *kfake.Cluster, key kmsg.Key, topic string, err *kerr.Error) *kf
 // runningEgress runs until the test ends.
 func runningEgress(t *testing.T, dial Dial, topics ...EgressTopic) *Egress {
 	t.Helper()
-	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: virtualAddress}, Dial: dial, Topics: topics})
+	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: dial, Topics: topics})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +43,7 @@ func TestRecordsWaitForATopicOfWhichBrokersTellNothing(t *testing.T) {
 	for _, answer := range []*kerr.Error{kerr.LeaderNotAvailable, kerr.UnknownServerError} {
 		t.Run(answer.Message, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dial := virtual(t, kfake.SeedTopics(1, "out"))
+				c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 				trouble := refusing(c, kmsg.Metadata, "out", answer)
 				e := runningEgress(t, dial, EgressTopic{Name: "out"})
 				record := router.EgressRecord{Topic: []byte("out"), Value: []byte("v"), Time: time.Now().UnixMilli()}
@@ -72,7 +73,7 @@ func TestRecordsWaitForATopicOfWhichBrokersTellNothing(t *testing.T) {
 
 func TestATopicThatIsAbsentStaysSoWhileBrokersTellNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		e := runningEgress(t, dial, EgressTopic{Name: "out"})
 		for range 3 {
 			if err := e.look(t.Context()); err != nil {
@@ -88,7 +89,7 @@ func TestATopicThatIsAbsentStaysSoWhileBrokersTellNothing(t *testing.T) {
 
 func TestMarkersOfWhichBrokersTellNothingAreNotCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(markerPartitions, markerTopic))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(markerPartitions, markerTopic))
 		refusing(c, kmsg.CreateTopics, "", kerr.TopicAuthorizationFailed)
 		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: markerTopic, Err: kerr.LeaderNotAvailable, Count: 3})
 		if err := virtualLane(t, dial, nil).Recover(t.Context(), false, 0, nil, nil); err != nil {
@@ -99,7 +100,7 @@ func TestMarkersOfWhichBrokersTellNothingAreNotCreated(t *testing.T) {
 
 func TestALimitThatWasNotToldIsAskedForAgainSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		if err := c.CreateTopic("out", 1, map[string]string{"max.message.bytes": "4000000"}); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +128,7 @@ func TestALimitThatWasNotToldIsAskedForAgainSoon(t *testing.T) {
 
 func TestATopicThatMayNotBeDescribedLeavesOthersTheirLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t, kfake.SeedTopics(1, "secret"))
+		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "secret"))
 		if err := c.CreateTopic("out", 1, map[string]string{"max.message.bytes": "4000000"}); err != nil {
 			t.Fatal(err)
 		}

@@ -7,12 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
 // TestAWaryLaneWatchesItsCommits has a broker that is slow to tell its partitions of a commit.
 func TestAWaryLaneWatchesItsCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // else a slow machine makes a lane wary again
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		states := []string{"PrepareCommit", "PrepareCommit", "CompleteCommit"}
 		asked := make(chan string, 100)
 		c.ControlKey(int16(kmsg.DescribeTransactions), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -43,7 +45,7 @@ func TestAWaryLaneWatchesItsCommits(t *testing.T) {
 
 func TestALaneThatConnectsAnewWatchesWhatItCommittedBeforeNoMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dial := virtual(t)
+		c, dial := kafkatest.Virtual(t)
 		lane := virtualLane(t, dial, nil)
 		if err := lane.Recover(t.Context(), false, 0, nil, nil); err != nil {
 			t.Fatal(err)
