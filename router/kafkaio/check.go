@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // probeTimeout bounds how long Check waits for the metadata of an undeclared topic.
@@ -39,7 +40,7 @@ func (e *Egress) Check(r *router.EgressRecord) error {
 	if r.Key == nil && t.compacted {
 		return fmt.Errorf("%w: topic %s is compacted and requires one", router.ErrNoKey, r.Topic)
 	}
-	limit, size := t.maxBytes, batchHeader+recordBound(r)
+	limit, size := t.maxBytes, recordbatch.HeaderSize+recordbatch.RecordBound(r)
 	if t.guessed {
 		limit = requestBytes
 	}

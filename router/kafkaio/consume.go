@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // ErrNoPartition is of a Consumption that names a partition which its topic does not have.
@@ -205,8 +206,8 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, from, end int64) (next int64, more bool, err error) {
 	for next = from; next < end && !more; {
 		before := next
-		next, err = scanOnce(ctx, cl, t, partition, isolation, before, end, func(v *batchView) error {
-			return v.eachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
+		next, err = scanOnce(ctx, cl, t, partition, isolation, before, end, func(v *recordbatch.View) error {
+			return v.EachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
 		})
 		if err != nil || next == before {
 			break

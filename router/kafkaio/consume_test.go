@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // virtualClient is a client of a cluster that virtual makes, whose topic clicks has a record in each partition.
@@ -158,7 +159,7 @@ func TestATopicWithoutAnIDIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		clicks := &topic{name: "clicks", leaders: topics["clicks"].leaders}
-		if next, err := scanOnce(t.Context(), c.cl, clicks, 0, readCommitted, 0, 1, func(*batchView) error { return nil }); err != nil || next != 1 {
+		if next, err := scanOnce(t.Context(), c.cl, clicks, 0, readCommitted, 0, 1, func(*recordbatch.View) error { return nil }); err != nil || next != 1 {
 			t.Errorf("read up to %d, want 1: %v", next, err)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -134,7 +135,7 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 }
 
 func (e *Egress) addCompressor(name string) error {
-	codec, err := codecNamed(name)
+	codec, err := recordbatch.ParseCodec(name)
 	if err == nil {
 		e.compressors[name], err = kgo.DefaultCompressor(codec)
 	}
@@ -146,22 +147,6 @@ func (e *Egress) warnOnce(key, message string, args ...any) {
 	if _, warned := e.warned.LoadOrStore(key, true); !warned {
 		e.cfg.Log.Warn(message, args...)
 	}
-}
-
-func codecNamed(name string) (kgo.CompressionCodec, error) {
-	switch name {
-	case "", "none":
-		return kgo.NoCompression(), nil
-	case "gzip":
-		return kgo.GzipCompression(), nil
-	case "snappy":
-		return kgo.SnappyCompression(), nil
-	case "lz4":
-		return kgo.Lz4Compression(), nil
-	case "zstd":
-		return kgo.ZstdCompression(), nil
-	}
-	return kgo.CompressionCodec{}, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", name)
 }
 
 // Run implements router.Egress. What was sent at least once and is not acknowledged when it returns waits for Close.

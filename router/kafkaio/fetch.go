@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -318,7 +319,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 		for n := range topic.Partitions {
 			p := &topic.Partitions[n]
 			if last = find(asked, last, topic, p.Partition); last < 0 || asked[last].answered {
-				return nil, fmt.Errorf("fetch from broker %d: the response has partition %d, which was not requested: %w", f.node, p.Partition, errBatch)
+				return nil, fmt.Errorf("fetch from broker %d: the response has partition %d, which was not requested: %w", f.node, p.Partition, recordbatch.ErrCorrupt)
 			}
 			src := asked[last].src
 			asked[last].answered = true

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // delivery is what one fetch brought: for each partition the batches that are to be read, as views of the answer.
@@ -25,7 +27,7 @@ type portion struct {
 
 // held is a batch to be read.
 type held struct {
-	batchView
+	recordbatch.View
 	from int64 // offsets before it have been read before
 	to   int64 // offsets from it on are not read
 	end  mark  // where the next batch begins: what is hidden in between is moved past
@@ -51,15 +53,15 @@ func (d *delivery) clear() {
 
 // add takes the batches of one partition, which may be none. Nothing of it changes the source.
 func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
-	hidden := newAborts(p.AbortedTransactions)
+	hidden := recordbatch.NewAborts(p.AbortedTransactions)
 	part := portion{src: src, first: len(d.batches), end: src.at, highWater: p.HighWatermark}
 	if p.LastStableOffset >= 0 {
 		part.highWater = p.LastStableOffset
 	}
 	limit := src.limit()
 	for b := p.RecordBatches; len(b) > 0 && part.end.offset < limit; {
-		var v batchView
-		n, err := parseBatch(b, &v)
+		var v recordbatch.View
+		n, err := recordbatch.Parse(b, &v)
 		if err != nil {
 			return err
 		}
@@ -67,18 +69,18 @@ func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 			break // cut off: it comes whole when it is the first
 		}
 		b = b[n:]
-		hide := hidden.hides(&v)
-		if v.next <= part.end.offset {
+		hide := hidden.Hides(&v)
+		if v.Next <= part.end.offset {
 			continue // a broker may begin before the offset that was asked for
 		}
 		from := part.end.offset
-		part.end = mark{min(v.next, limit), v.epoch}
-		if hide = hide || v.base >= limit; hide {
+		part.end = mark{min(v.Next, limit), v.Epoch}
+		if hide = hide || v.Base >= limit; hide {
 			if len(d.batches) > part.first {
 				d.batches[len(d.batches)-1].end = part.end
 				continue
 			}
-			v.count, v.records, v.attributes = 0, nil, 0
+			v.Count, v.Records, v.Attributes = 0, nil, 0
 		}
 		d.batches = append(d.batches, held{v, from, limit, part.end})
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -39,7 +40,7 @@ type cargo struct {
 	part     *sendPart
 	b        *parcel
 	in       *topic
-	who      producer
+	who      recordbatch.Producer
 	sequence int32
 }
 
@@ -142,7 +143,7 @@ func (s *sender) plan(now time.Time) plan {
 		case part.stale:
 		case now.Before(part.after):
 			later(part.after)
-		case part.who == nobody && s.who == nobody:
+		case part.who == recordbatch.NoProducer && s.who == recordbatch.NoProducer:
 			p.identify = true
 		case s.busy[leader]:
 		case now.Before(s.lingers[leader]):
@@ -172,7 +173,7 @@ func (s *sender) plan(now time.Time) plan {
 }
 
 // load puts the next batch of a partition into the flight to its leader. It returns false when that one is full.
-func (p *plan) load(part *sendPart, leader int32, who producer, limit int) bool {
+func (p *plan) load(part *sendPart, leader int32, who recordbatch.Producer, limit int) bool {
 	var f *flight
 	for _, one := range p.flights {
 		if one.leader == leader {
@@ -183,15 +184,15 @@ func (p *plan) load(part *sendPart, leader int32, who producer, limit int) bool 
 	if f == nil {
 		f = &flight{leader: leader}
 		p.flights = append(p.flights, f)
-	} else if f.bytes+len(b.plain) > limit {
+	} else if f.bytes+b.Size() > limit {
 		return false
 	}
-	if part.who == nobody {
+	if part.who == recordbatch.NoProducer {
 		part.who, part.sequence = who, 0
 	}
 	b.tried = true
-	f.bytes += len(b.plain)
-	f.records += int(b.count)
+	f.bytes += b.Size()
+	f.records += int(b.Count)
 	f.cargo = append(f.cargo, cargo{part, b, part.topic.seen, part.who, part.sequence})
 	return true
 }
@@ -201,11 +202,11 @@ func (s *sender) fly(ctx context.Context, f *flight) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
 	for _, c := range f.cargo {
-		if c.b.sent == nil {
-			c.b.close(s.e.compressors[c.in.codec], 0)
+		if c.b.Bytes == nil {
+			c.b.Finish(s.e.compressors[c.in.codec], 0)
 		}
-		c.b.seal(c.who, c.sequence)
-		addBatch(req, c.in, c.part.id, c.b.sent)
+		c.b.Seal(c.who, c.sequence)
+		addBatch(req, c.in, c.part.id, c.b.Bytes)
 	}
 	resp, err := request[*kmsg.ProduceResponse](ctx, s.e.watch.broker(s.e.cl, f.leader), req)
 	s.settle(f, req, resp, err)
@@ -253,17 +254,17 @@ func (s *sender) identify(ctx context.Context) error {
 }
 
 // newProducer asks for a producer id: one that is nobody else's, and needs no transactional id.
-func newProducer(ctx context.Context, cl *kgo.Client) (producer, error) {
+func newProducer(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.ProducerID, req.ProducerEpoch = nobody.id, nobody.epoch
+	req.ProducerID, req.ProducerEpoch = recordbatch.NoProducer.ID, recordbatch.NoProducer.Epoch
 	resp, err := request[*kmsg.InitProducerIDResponse](ctx, cl, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return nobody, err
+		return recordbatch.NoProducer, err
 	}
-	return producer{resp.ProducerID, resp.ProducerEpoch}, nil
+	return recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}, nil
 }
 
 // look asks for leaders and topics. Partitions that wait for it go on in any case: they have their own pace.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // IngressConfig describes the share that one task has of an ingress.
@@ -92,7 +93,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		deleted: map[string]time.Time{},
 		bypass:  bypass{kept: map[uint64]*[]byte{}},
 		bounds:  bounds{topics: map[string]bool{}},
-		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &room{}, names: map[string]string{}},
+		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &recordbatch.Arena{}, names: map[string]string{}},
 	}
 	i.finder.started = cfg.Started
 	i.finder.adopt(i, cfg.Positions)
@@ -121,7 +122,7 @@ func (i *Ingress) client() (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kgo.NewClient(append(opts, kgo.WithPools(i.reader.plain), kgo.MaxDecompressBatchBytes(maxPlainBytes))...)
+	return kgo.NewClient(append(opts, kgo.WithPools(i.reader.plain), kgo.MaxDecompressBatchBytes(recordbatch.MaxPlainBytes))...)
 }
 
 // Run implements router.Ingress.

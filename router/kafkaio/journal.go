@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -147,7 +148,7 @@ func (j *Journal) prepare(ctx context.Context) error {
 	}
 	j.now.Store(&topic{name: j.cfg.Topic, id: seen.id, leaders: seen.leaders})
 	for id := range seen.leaders {
-		j.parts = append(j.parts, &journalPart{journal: j, id: int32(id), who: nobody})
+		j.parts = append(j.parts, &journalPart{journal: j, id: int32(id), who: recordbatch.NoProducer})
 	}
 	return nil
 }
@@ -328,8 +329,8 @@ func (j *Journal) Read(ctx context.Context, partition int, from int64, bytes int
 // visitRecords visits the records in the bytes of a fetch, and returns the offset after the last one.
 func visitRecords(b []byte, from int64, visit func(offset int64, key, value []byte)) (int64, error) {
 	d := kgo.DefaultDecompressor()
-	return walk(b, from, math.MaxInt64, (*batchView).control, func(v *batchView) error {
-		return v.eachRecord(d, func(offset int64, key, value []byte) {
+	return recordbatch.Walk(b, from, math.MaxInt64, (*recordbatch.View).Control, func(v *recordbatch.View) error {
+		return v.EachRecord(d, func(offset int64, key, value []byte) {
 			if offset >= from {
 				visit(offset, key, value)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // errUnclear says that records may be in the log, or may come to be.
@@ -27,7 +28,7 @@ type journalPart struct {
 	mu      sync.Mutex // guards queue and busy
 	queue   []*entry
 	busy    bool // send runs, to which the rest belongs
-	who     producer
+	who     recordbatch.Producer
 	counter int32 // sequence of the next record
 }
 
@@ -51,11 +52,11 @@ type haul struct {
 // follow one another, or none is there. They may have journalBatchBytes together. It returns the first offset when all replicas
 // that are in sync have them, of which there are as many as the topic asks for. After errUnclear they may be there, once.
 func (j *Journal) Append(ctx context.Context, partition int, records ...[2][]byte) (int64, error) {
-	e := &entry{done: make(chan struct{}), size: batchHeader}
+	e := &entry{done: make(chan struct{}), size: recordbatch.HeaderSize}
 	now := time.Now().UnixMilli()
 	for _, r := range records {
 		e.records = append(e.records, router.EgressRecord{Key: r[0], Value: r[1], Time: now})
-		e.size += recordBound(&e.records[len(e.records)-1])
+		e.size += recordbatch.RecordBound(&e.records[len(e.records)-1])
 	}
 	if e.size > journalBatchBytes {
 		return 0, fmt.Errorf("append to %s[%d]: %w: %d bytes", j.cfg.Topic, partition, router.ErrTooLarge, e.size)
@@ -107,7 +108,7 @@ func (p *journalPart) send(ctx context.Context) {
 		offset, err := p.produce(ctx, b)
 		cancel()
 		if err != nil {
-			p.who = nobody // records may have its next sequence all the same
+			p.who = recordbatch.NoProducer // records may have its next sequence all the same
 		}
 		p.mu.Lock()
 		for _, e := range taken {
@@ -120,18 +121,18 @@ func (p *journalPart) send(ctx context.Context) {
 }
 
 // take makes the next batch.
-func (p *journalPart) take(cancel context.CancelFunc) (*batch, []*entry) {
+func (p *journalPart) take(cancel context.CancelFunc) (*recordbatch.Builder, []*entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b, under := &batch{}, &haul{cancel: cancel}
-	b.reset()
+	b, under := &recordbatch.Builder{}, &haul{cancel: cancel}
+	b.Reset()
 	size := 0
 	for _, e := range p.queue {
-		if size += e.size; size > batchBytes && under.waiting > 0 {
+		if size += e.size; size > recordbatch.TargetSize && under.waiting > 0 {
 			break
 		}
 		for n := range e.records {
-			b.add(&e.records[n], 0, math.MaxInt)
+			b.Add(&e.records[n], 0, math.MaxInt)
 		}
 		e.in = under
 		under.waiting++
@@ -144,18 +145,18 @@ func (p *journalPart) take(cancel context.CancelFunc) (*batch, []*entry) {
 
 // produce sends a batch until it is known whether it is there. Its sequence number keeps a broker from taking it twice, as long as
 // it is the same producer's.
-func (p *journalPart) produce(ctx context.Context, b *batch) (int64, error) {
-	b.close(nil, 0)
+func (p *journalPart) produce(ctx context.Context, b *recordbatch.Builder) (int64, error) {
+	b.Finish(nil, 0)
 	unclear := false
 	for n := 1; ; n++ {
 		offset, err := p.try(ctx, b)
 		if err == nil {
-			p.counter = (p.counter + b.count) & math.MaxInt32 // as brokers wrap it
+			p.counter = (p.counter + b.Count) & math.MaxInt32 // as brokers wrap it
 			return offset, nil
 		}
-		unclear = unclear || p.who != nobody && doubtful(err)
-		if forgotten(err) && !unclear && p.who != nobody { // the broker has nothing of this producer, and took nothing
-			p.who = nobody
+		unclear = unclear || p.who != recordbatch.NoProducer && doubtful(err)
+		if forgotten(err) && !unclear && p.who != recordbatch.NoProducer { // the broker has nothing of this producer, and took nothing
+			p.who = recordbatch.NoProducer
 			err = errForgotten
 		}
 		if err := retry(ctx, n, err); err != nil {
@@ -188,8 +189,8 @@ func forgotten(err error) bool {
 }
 
 // try sends a batch once.
-func (p *journalPart) try(ctx context.Context, b *batch) (int64, error) {
-	if p.who == nobody {
+func (p *journalPart) try(ctx context.Context, b *recordbatch.Builder) (int64, error) {
+	if p.who == recordbatch.NoProducer {
 		who, err := newProducer(ctx, p.journal.cl)
 		if err != nil {
 			return 0, fmt.Errorf("ask for a producer id: %w", err)
@@ -200,23 +201,23 @@ func (p *journalPart) try(ctx context.Context, b *batch) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	b.seal(p.who, p.counter)
+	b.Seal(p.who, p.counter)
 	return produceOne(ctx, leader, t, p.id, b)
 }
 
 // produceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
-func produceOne(ctx context.Context, leader requester, t *topic, partition int32, b *batch) (int64, error) {
+func produceOne(ctx context.Context, leader requester, t *topic, partition int32, b *recordbatch.Builder) (int64, error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
-	addBatch(req, t, partition, b.sent)
+	addBatch(req, t, partition, b.Bytes)
 	resp, err := request[*kmsg.ProduceResponse](ctx, leader, req)
 	if err != nil {
-		b.unanswered()
+		b.Detach()
 		return 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return 0, errors.New("the broker's answer names no partition")
 	}
 	answer := &resp.Topics[0].Partitions[0]
-	return answer.BaseOffset, b.answer(answer.ErrorCode)
+	return answer.BaseOffset, b.HandleResponse(answer.ErrorCode)
 }

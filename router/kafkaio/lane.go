@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -28,21 +29,13 @@ const (
 	maxTxnTimeout = 15 * time.Minute
 )
 
-// producer is the identity under which a transaction is written.
-type producer struct {
-	id    int64
-	epoch int16
-}
-
-var nobody = producer{-1, -1}
-
 // hand is one of the transactional ids that a lane writes under. A broker tells the partitions of a commit after it has
 // answered, and takes nothing more of that id before: so a lane writes with one hand while the other's commit is told. Only
 // one of them has a transaction that is not decided, and the marker is read when neither has anything open.
 type hand struct {
 	number  int    // index in Lane.hands
 	id      string // the transactional id
-	who     producer
+	who     recordbatch.Producer
 	open    bool      // the broker may have an open transaction of this producer
 	echo    bool      // a copy of its last commit may be on its way, and would commit what is open by then (transaction version 1)
 	began   time.Time // of that transaction
@@ -120,7 +113,7 @@ func newLane(e *Egress, id string) *Lane {
 	// The first has the lane's name, as a lane of one hand has.
 	for n, name := range []string{id, id + ".other"} {
 		if n == 0 || !e.cfg.Embedded {
-			l.hands = append(l.hands, &hand{number: n, id: name, who: nobody})
+			l.hands = append(l.hands, &hand{number: n, id: name, who: recordbatch.NoProducer})
 		}
 	}
 	l.hand = l.hands[0]
@@ -150,10 +143,10 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	unused := !known && !l.e.cfg.Embedded
 	l.patience = patienceFor(pending)
 	for range l.hands {
-		if err := l.initialise(ctx, nobody); err != nil {
+		if err := l.initialise(ctx, recordbatch.NoProducer); err != nil {
 			return err
 		}
-		unused = unused && l.who.epoch == 0 // the broker did not know the transactional ID
+		unused = unused && l.who.Epoch == 0 // the broker did not know the transactional ID
 		l.change()
 	}
 	if err := l.sweep(ctx, pending); err != nil {
@@ -421,7 +414,7 @@ func (l *Lane) again(ctx context.Context, number uint64, outbox [][]byte) (bool,
 func (l *Lane) renew(ctx context.Context) error {
 	err := l.giveUp(ctx)
 	if errors.Is(err, kerr.InvalidProducerIDMapping) { // the broker forgot an idle lane
-		return l.initialise(ctx, nobody)
+		return l.initialise(ctx, recordbatch.NoProducer)
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -42,7 +43,7 @@ func libraryOptions() []kgo.Opt {
 func (e *Egress) newLibraryProducer(more ...kgo.Opt) (*kgo.Client, error) {
 	codec := kgo.NoCompression()
 	for _, t := range slices.Backward(e.cfg.Topics) {
-		if named, _ := codecNamed(t.Compression); named != kgo.NoCompression() { // OpenEgress has checked the name
+		if named, _ := recordbatch.ParseCodec(t.Compression); named != kgo.NoCompression() { // OpenEgress has checked the name
 			codec = named
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -56,7 +57,7 @@ func (i *Ingress) libraryClient() (*kgo.Client, error) {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // so that a position moves past them, and is not left behind when they expire
 		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(libraryFetchBytes), kgo.MaxConcurrentFetches(libraryFetches),
-		kgo.MaxDecompressBatchBytes(maxPlainBytes),
+		kgo.MaxDecompressBatchBytes(recordbatch.MaxPlainBytes),
 	})...)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // errRenewed reports a transaction during which the library took a new epoch without a word: that aborts what was written before.
@@ -47,7 +48,7 @@ func (l *Lane) seize(ctx context.Context, cl *kgo.Client) error {
 		id, epoch, err := cl.ProducerID(try)
 		cancel()
 		if err == nil {
-			l.become(producer{id, epoch})
+			l.become(recordbatch.Producer{ID: id, Epoch: epoch})
 			return l.renewOther(ctx)
 		}
 		if err := retry(ctx, n, err); err != nil {
@@ -67,14 +68,14 @@ func (l *Lane) renewOther(ctx context.Context) error {
 }
 
 // identity is that of the library's producer, which is initialised if it has to be.
-func identity(ctx context.Context, cl *kgo.Client) (producer, error) {
+func identity(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
 	for n := 1; ; n++ {
 		id, epoch, err := cl.ProducerID(ctx)
 		if err == nil {
-			return producer{id, epoch}, nil
+			return recordbatch.Producer{ID: id, Epoch: epoch}, nil
 		}
 		if err := retry(ctx, n, err); err != nil {
-			return nobody, fmt.Errorf("initialise the producer: %w", err)
+			return recordbatch.NoProducer, fmt.Errorf("initialise the producer: %w", err)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -43,7 +45,7 @@ type requestSizer struct{ failed atomic.Pointer[time.Time] }
 // limit returns how many bytes of batches a request may hold. A single batch may exceed it.
 func (s *requestSizer) limit() int {
 	if at := s.failed.Load(); at != nil && time.Since(*at) < smallRequestTime {
-		return batchBytes
+		return recordbatch.TargetSize
 	}
 	return requestBytes
 }
@@ -51,7 +53,7 @@ func (s *requestSizer) limit() int {
 // noResponse records that a request of this size failed without a response, and returns the error
 // to report.
 func (s *requestSizer) noResponse(size int, err error) error {
-	if size <= batchBytes {
+	if size <= recordbatch.TargetSize {
 		return fmt.Errorf("produce: %w", err)
 	}
 	now := time.Now()

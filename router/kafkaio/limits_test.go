@@ -137,7 +137,7 @@ func TestLastProducerEpochHasNoTransaction(t *testing.T) {
 		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
 		l := startLane(t, e, "lane").(*Lane)
-		for l.who.epoch < math.MaxInt16-20 {
+		for l.who.Epoch < math.MaxInt16-20 {
 			must(t, l.initialise(t.Context(), l.who))
 		}
 		cookie, producers := l.Cookie(), map[int64]bool{}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // flooded has had the answer to a request of so many records to leader 1, at the moment in which that left.
@@ -36,7 +38,7 @@ func TestRecordsBehindATrickleLeaveAtOnce(t *testing.T) {
 func TestAFullBatchDoesNotLinger(t *testing.T) {
 	sc := flooded(t, floodRecords)
 	sc.s.e.cfg.Shared = true
-	large := strings.Repeat("v", batchBytes*2/3)
+	large := strings.Repeat("v", recordbatch.TargetSize*2/3)
 	sc.send(large, sc.key(0), sc.key(2))
 	sc.wantFlights(sc.s.plan(sc.now).flights, "")
 	<-sc.s.wake

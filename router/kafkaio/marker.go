@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // markerTail is how many offsets before the end the search for a marker starts. The marker of a
@@ -176,7 +177,7 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 	marker = noMarker
 	for window := int64(markerTail); end > start && marker == noMarker && err == nil; window *= 16 {
 		from := max(start, end-window)
-		err = scan(ctx, m.e, m.cl, key, readCommitted, from, end, func(v *batchView) error {
+		err = scan(ctx, m.e, m.cl, key, readCommitted, from, end, func(v *recordbatch.View) error {
 			return m.eachMarker(v, func(number int64) { marker = number })
 		})
 		end = from
@@ -189,23 +190,23 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start, end int64) (marker int64, err error) {
 	marker = noMarker
 	open := map[int64]int64{} // markers by producer ID
-	err = scan(ctx, m.e, m.cl, key, readRaw, start, end, func(v *batchView) error {
-		if !v.control() {
+	err = scan(ctx, m.e, m.cl, key, readRaw, start, end, func(v *recordbatch.View) error {
+		if !v.Control() {
 			return m.eachMarker(v, func(number int64) {
-				if v.transactional() {
-					open[v.producer.id] = number
+				if v.Transactional() {
+					open[v.Producer.ID] = number
 				} else {
 					marker = number
 				}
 			})
 		}
-		return v.eachRecord(decompressor, func(_ int64, key, _ []byte) {
+		return v.EachRecord(decompressor, func(_ int64, key, _ []byte) {
 			var control kmsg.ControlRecordKey
-			if number, ours := open[v.producer.id]; ours && control.ReadFrom(key) == nil {
+			if number, ours := open[v.Producer.ID]; ours && control.ReadFrom(key) == nil {
 				if control.Type == kmsg.ControlRecordKeyTypeCommit {
 					marker = number
 				}
-				delete(open, v.producer.id)
+				delete(open, v.Producer.ID)
 			}
 		})
 	})
@@ -218,8 +219,8 @@ func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start,
 var decompressor = kgo.DefaultDecompressor()
 
 // eachMarker visits the lane's markers in a batch.
-func (m *markerLog) eachMarker(v *batchView, visit func(number int64)) error {
-	return v.eachRecord(decompressor, func(_ int64, key, value []byte) {
+func (m *markerLog) eachMarker(v *recordbatch.View, visit func(number int64)) error {
+	return v.EachRecord(decompressor, func(_ int64, key, value []byte) {
 		if string(key) == m.lane && len(value) == 8 {
 			visit(int64(min(binary.BigEndian.Uint64(value), math.MaxInt64)))
 		}
@@ -234,10 +235,10 @@ func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) 
 		return m.e.bound(ctx, key, m.e.adm.ListEndOffsets)
 	}
 	defer m.e.delays.clear(m)
-	b := &batch{}
-	b.reset()
-	b.add(&router.EgressRecord{Key: []byte{}, Time: time.Now().UnixMilli()}, 0, math.MaxInt)
-	b.close(nil, 0)
+	b := &recordbatch.Builder{}
+	b.Reset()
+	b.Add(&router.EgressRecord{Key: []byte{}, Time: time.Now().UnixMilli()}, 0, math.MaxInt)
+	b.Finish(nil, 0)
 	for n, unknown := 1, 0; ; n++ {
 		at, err := int64(0), error(kerr.LeaderNotAvailable)
 		if t := m.e.known(key.topic); !t.has(key.id) {
@@ -245,7 +246,7 @@ func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) 
 				err = m.e.unknown(key.topic)
 			}
 		} else if t.leaders[key.id] >= 0 {
-			b.seal(nobody, -1)
+			b.Seal(recordbatch.NoProducer, -1)
 			at, err = produceOne(ctx, m.e.watch.broker(m.cl, t.leaders[key.id]), t, key.id, b)
 		}
 		if err == nil {

@@ -1,8 +1,12 @@
 package kafkaio
 
+import (
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+)
+
 // parcel is a batch of an at-least-once output, with the Sends that its records came from.
 type parcel struct {
-	batch
+	recordbatch.Builder
 	shares []share
 	tried  bool // was in a request: nothing is appended any more, as the broker may hold it
 }
@@ -19,13 +23,13 @@ func (s *sender) parcel() *parcel {
 	if !ok {
 		b = &parcel{}
 	}
-	b.reset()
+	b.Reset()
 	return b
 }
 
 // give returns a parcel that no request needs.
 func (s *sender) give(b *parcel) {
-	if b.lent {
+	if b.Shared {
 		return
 	}
 	clear(b.shares)
@@ -36,14 +40,14 @@ func (s *sender) give(b *parcel) {
 // share notes whose record was added last.
 func (b *parcel) share(out *outgoing) {
 	if n := len(b.shares); n == 0 || b.shares[n-1].out != out {
-		b.shares = append(b.shares, share{out, b.count - 1})
+		b.shares = append(b.shares, share{out, b.Count - 1})
 	}
 }
 
 // eachShare visits the Sends with records [from, to) of the batch.
 func (b *parcel) eachShare(visit func(out *outgoing, from, to int32)) {
 	for n, one := range b.shares {
-		to := b.count
+		to := b.Count
 		if n+1 < len(b.shares) {
 			to = b.shares[n+1].from
 		}
@@ -54,15 +58,13 @@ func (b *parcel) eachShare(visit func(out *outgoing, from, to int32)) {
 // split moves the records into parcels of at most limit bytes, or of one record.
 func (b *parcel) split(limit int, empty func() *parcel) []*parcel {
 	pieces := []*parcel{empty()}
-	records := b.plain[batchHeader:]
+	records := b.Encoded()
 	b.eachShare(func(out *outgoing, from, to int32) {
-		for _, index := range b.index[from:to] {
-			delta, body, rest := takeOwn(records)
-			records = rest
+		for _, r := range records[from:to] {
 			last := pieces[len(pieces)-1]
-			if !last.addBody(b.first+delta, body, index, limit) {
+			if !last.AddEncoded(r, limit) {
 				last = empty()
-				last.addBody(b.first+delta, body, index, limit)
+				last.AddEncoded(r, limit)
 				pieces = append(pieces, last)
 			}
 			last.share(out)

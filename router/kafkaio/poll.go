@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -24,10 +25,10 @@ type reader struct {
 	batch    int       // of the part, the one at hand
 	open     bool      // walk is in that batch
 	broken   bool      // a batch could not be read: nothing is handed out any more
-	walk     walker
+	walk     recordbatch.Iterator
 	maxBytes int // of a record; 0 takes any
 	codec    kgo.Decompressor
-	plain    *room
+	plain    *recordbatch.Arena
 	names    map[string]string
 	fetch    router.Fetch // reused, as the fields below
 	records  []router.Record
@@ -100,27 +101,27 @@ func (i *Ingress) giveBack() {
 func (r *reader) read(part *portion, limit int) (end mark, err error) {
 	r.records, r.headers = r.records[:0], r.headers[:0]
 	if !r.open {
-		r.plain.reset()
+		r.plain.Reset()
 	}
 	for r.batch < len(part.batches) {
 		b := &part.batches[r.batch]
 		if !r.open {
-			if b.codec() != kgo.CodecNone && len(r.records) > 0 && !r.plain.fits(b.records) {
+			if b.Codec() != kgo.CodecNone && len(r.records) > 0 && !r.plain.Fits(b.Records) {
 				break
 			}
 			if err := r.begin(b); err != nil {
-				return end, fmt.Errorf("batch at offset %d: %w", b.base, err)
+				return end, fmt.Errorf("batch at offset %d: %w", b.Base, err)
 			}
 		}
 		if end, err = r.fill(b, limit); err != nil {
-			return end, fmt.Errorf("batch at offset %d: %w", b.base, err)
+			return end, fmt.Errorf("batch at offset %d: %w", b.Base, err)
 		}
 		if r.open {
 			break
 		}
 		r.batch++
 		if len(r.records) == 0 {
-			r.plain.reset()
+			r.plain.Reset()
 		}
 		if len(r.records) >= limit {
 			break
@@ -131,20 +132,20 @@ func (r *reader) read(part *portion, limit int) (end mark, err error) {
 
 // begin goes to the records of b.
 func (r *reader) begin(b *held) (err error) {
-	records := b.records
-	if b.codec() != kgo.CodecNone {
-		if records, err = r.plain.decompress(r.codec, records, b.codec()); err != nil {
+	records := b.Records
+	if b.Codec() != kgo.CodecNone {
+		if records, err = r.plain.Decompress(r.codec, records, b.Codec()); err != nil {
 			return err
 		}
 	}
-	r.walk.start(&b.batchView, records)
+	r.walk.Start(&b.View, records)
 	r.open = true
 	return nil
 }
 
 // fill reads records of b until there are limit, or none is left. It returns where the next begins.
 func (r *reader) fill(b *held, limit int) (mark, error) {
-	for r.walk.left > 0 && len(r.records) < limit {
+	for r.walk.Left > 0 && len(r.records) < limit {
 		n := len(r.records)
 		if n == cap(r.records) {
 			r.records = append(r.records, router.Record{})
@@ -152,7 +153,7 @@ func (r *reader) fill(b *held, limit int) (mark, error) {
 		r.records = r.records[:n+1]
 		record := &r.records[n]
 		record.Headers = nil // the rest is written below
-		headers, err := r.walk.next(record)
+		headers, err := r.walk.Next(record)
 		if err != nil {
 			return mark{}, err
 		}
@@ -170,8 +171,8 @@ func (r *reader) fill(b *held, limit int) (mark, error) {
 		}
 		record.Oversized = r.maxBytes > 0 && size > r.maxBytes
 	}
-	if r.walk.left > 0 {
-		return mark{r.records[len(r.records)-1].Offset + 1, b.epoch}, nil
+	if r.walk.Left > 0 {
+		return mark{r.records[len(r.records)-1].Offset + 1, b.Epoch}, nil
 	}
 	r.open = false
 	return b.end, nil
@@ -179,16 +180,16 @@ func (r *reader) fill(b *held, limit int) (mark, error) {
 
 // head reads the headers of a record, and returns their size in bytes.
 func (r *reader) head(record *router.Record, b []byte) (size int, err error) {
-	count, k := varintAt(b, 0, 32)
+	count, k := recordbatch.VarintAt(b, 0, 32)
 	if k < 0 || count < 0 || count > int64(len(b)) {
-		return 0, errBatch
+		return 0, recordbatch.ErrCorrupt
 	}
 	b = b[k:]
 	from := len(r.headers)
 	for range count {
-		name, value, rest, ok := takeHeader(b)
+		name, value, rest, ok := recordbatch.TakeHeader(b)
 		if !ok {
-			return 0, errBatch
+			return 0, recordbatch.ErrCorrupt
 		}
 		b = rest
 		r.headers = append(r.headers, router.Header{Key: r.name(name), Value: value})
@@ -212,11 +213,11 @@ func (r *reader) name(b []byte) string {
 
 // forget lets go of what was handed out, so that an idle ingress keeps no fetch in memory.
 func (r *reader) forget() {
-	if r.seen == 0 && r.walk.all == nil {
+	if r.seen == 0 && r.walk.All == nil {
 		return
 	}
 	clear(r.records[:min(r.seen+1, cap(r.records))]) // one more may have been read and left out
 	clear(r.headers[:cap(r.headers)])
-	r.records, r.headers, r.fetch, r.walk, r.seen = r.records[:0], r.headers[:0], router.Fetch{}, walker{}, 0
-	r.plain.forget()
+	r.records, r.headers, r.fetch, r.walk, r.seen = r.records[:0], r.headers[:0], router.Fetch{}, recordbatch.Iterator{}, 0
+	r.plain.Release()
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // stored is a batch as a broker holds it.
@@ -50,7 +51,7 @@ func (s stored) append(t testing.TB, b []byte) []byte {
 		body = r.AppendTo(body)
 	}
 	if s.codec != "" {
-		codec, err := codecNamed(s.codec)
+		codec, err := recordbatch.ParseCodec(s.codec)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,10 +67,10 @@ func (s stored) append(t testing.TB, b []byte) []byte {
 	}
 	from := len(b)
 	b = (&kmsg.RecordBatch{
-		FirstOffset: s.base, Length: int32(len(body) + batchHeader - 12), PartitionLeaderEpoch: s.epoch, Magic: 2, Attributes: int16(s.attributes),
+		FirstOffset: s.base, Length: int32(len(body) + recordbatch.HeaderSize - 12), PartitionLeaderEpoch: s.epoch, Magic: 2, Attributes: int16(s.attributes),
 		LastOffsetDelta: s.span - 1, FirstTimestamp: 1000, MaxTimestamp: 9000, ProducerID: s.producer, NumRecords: int32(len(s.records)), Records: body,
 	}).AppendTo(b)
-	binary.BigEndian.PutUint32(b[from+17:], crc32c(b[from+21:]))
+	binary.BigEndian.PutUint32(b[from+17:], recordbatch.Checksum(b[from+21:]))
 	return b
 }
 
@@ -172,13 +173,13 @@ func TestRecordsAreThoseThatTheClientLibraryReads(t *testing.T) {
 	cut := fetchOf(t, stored{records: plainRecords(3, 1, 20)}, stored{base: 3, records: plainRecords(3, 1, 20)})
 	cut.RecordBatches = cut.RecordBatches[:len(cut.RecordBatches)-5]
 	aborted := fetchOf(t,
-		stored{records: plainRecords(2, 1, 5), attributes: attrTransactional, producer: 1},
-		stored{base: 2, records: plainRecords(2, 1, 5), attributes: attrTransactional, producer: 2},
-		stored{base: 4, records: plainRecords(1, 1, 5), attributes: attrTransactional | attrControl, producer: 2},
-		stored{base: 5, records: plainRecords(1, 1, 5), attributes: attrTransactional | attrControl, producer: 1},
-		stored{base: 6, records: plainRecords(2, 1, 5), attributes: attrTransactional, producer: 2},
+		stored{records: plainRecords(2, 1, 5), attributes: recordbatch.AttrTransactional, producer: 1},
+		stored{base: 2, records: plainRecords(2, 1, 5), attributes: recordbatch.AttrTransactional, producer: 2},
+		stored{base: 4, records: plainRecords(1, 1, 5), attributes: recordbatch.AttrTransactional | recordbatch.AttrControl, producer: 2},
+		stored{base: 5, records: plainRecords(1, 1, 5), attributes: recordbatch.AttrTransactional | recordbatch.AttrControl, producer: 1},
+		stored{base: 6, records: plainRecords(2, 1, 5), attributes: recordbatch.AttrTransactional, producer: 2},
 		stored{base: 8, records: plainRecords(1, 1, 5), producer: 1},
-		stored{base: 9, records: plainRecords(1, 1, 5), attributes: attrTransactional | attrControl, producer: 2})
+		stored{base: 9, records: plainRecords(1, 1, 5), attributes: recordbatch.AttrTransactional | recordbatch.AttrControl, producer: 2})
 	aborted.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 2, FirstOffset: 6}, {ProducerID: 1, FirstOffset: 0}}
 	cases := map[string]struct {
 		from int64
@@ -191,7 +192,7 @@ func TestRecordsAreThoseThatTheClientLibraryReads(t *testing.T) {
 		"Compacted":          {0, fetchOf(t, stored{records: plainRecords(4, 3, 20), span: 40}, stored{base: 40, span: 20}, stored{base: 70, records: plainRecords(1, 1, 1)})},
 		"CompactedToNothing": {0, fetchOf(t, stored{base: 4, span: 3})},
 		"CutOff":             {0, cut},
-		"AppendTime":         {0, fetchOf(t, stored{records: plainRecords(3, 1, 20), attributes: attrAppendTime})},
+		"AppendTime":         {0, fetchOf(t, stored{records: plainRecords(3, 1, 20), attributes: recordbatch.AttrAppendTime})},
 		"Oversized":          {0, fetchOf(t, stored{records: plainRecords(2, 1, 1001)})},
 		"Aborted":            {0, aborted},
 		"NullsAndEmpties": {0, fetchOf(t, stored{records: []kmsg.Record{{}, {OffsetDelta: 1, Key: []byte{}, Value: []byte{}}, {
@@ -231,7 +232,7 @@ func TestRecordsAreThoseThatTheClientLibraryReads(t *testing.T) {
 func TestPositionsCarryTheEpochOfWhatWasRead(t *testing.T) {
 	in, src := single(t)
 	p := fetchOf(t, stored{records: plainRecords(2, 1, 5), epoch: 3}, stored{base: 2, records: plainRecords(1, 1, 5), epoch: 4},
-		stored{base: 3, records: plainRecords(1, 1, 5), epoch: 5, attributes: attrControl})
+		stored{base: 3, records: plainRecords(1, 1, 5), epoch: 5, attributes: recordbatch.AttrControl})
 	if err := offer(in, src, p); err != nil {
 		t.Fatal(err)
 	}
@@ -267,12 +268,12 @@ func TestBatchesThatCannotBeReadAreNamed(t *testing.T) {
 	flipped := fetchOf(t, stored{base: 7, records: plainRecords(3, 1, 20)})
 	flipped.RecordBatches[len(flipped.RecordBatches)-1] ^= 1
 	old := fetchOf(t, stored{records: plainRecords(3, 1, 20)})
-	old.RecordBatches[batchMagicAt] = 1
+	old.RecordBatches[recordbatch.MagicAt] = 1
 	falling := plainRecords(2, 1, 20)
 	falling[0].OffsetDelta, falling[1].OffsetDelta = 1, 0
 	packed := fetchOf(t, stored{records: plainRecords(3, 1, 20)})
 	packed.RecordBatches[22] = 4 // zstd, which it is not
-	binary.BigEndian.PutUint32(packed.RecordBatches[17:], crc32c(packed.RecordBatches[21:]))
+	binary.BigEndian.PutUint32(packed.RecordBatches[17:], recordbatch.Checksum(packed.RecordBatches[21:]))
 	more := fetchOf(t, stored{base: 7, records: plainRecords(3, 1, 20)})
 	binary.BigEndian.PutUint32(more.RecordBatches[57:], 2) // the number of records
 	mend(more.RecordBatches)
@@ -301,7 +302,7 @@ func TestBatchesThatCannotBeReadAreNamed(t *testing.T) {
 }
 
 func TestBatchesThatWouldFillTheMemoryAreRefused(t *testing.T) {
-	zeros := kmsg.Record{Value: make([]byte, maxPlainBytes)}
+	zeros := kmsg.Record{Value: make([]byte, recordbatch.MaxPlainBytes)}
 	in, src := single(t)
 	_, _, err := polled(in, src, fetchOf(t, stored{codec: "zstd", records: []kmsg.Record{zeros}}), 10)
 	if !errors.Is(err, kgo.ErrMaxDecompress) {
@@ -311,7 +312,7 @@ func TestBatchesThatWouldFillTheMemoryAreRefused(t *testing.T) {
 
 func FuzzFetchedBatches(f *testing.F) {
 	for _, codec := range []string{"", "gzip", "snappy", "lz4", "zstd"} {
-		p := fetchOf(f, stored{records: plainRecords(3, 2, 20), codec: codec}, stored{base: 6, records: plainRecords(1, 1, 1), attributes: attrControl | attrTransactional})
+		p := fetchOf(f, stored{records: plainRecords(3, 2, 20), codec: codec}, stored{base: 6, records: plainRecords(1, 1, 1), attributes: recordbatch.AttrControl | recordbatch.AttrTransactional})
 		f.Add(p.RecordBatches, int64(0), uint8(2), true)
 		f.Add(p.RecordBatches[:len(p.RecordBatches)-9], int64(3), uint8(1), false)
 	}
@@ -354,14 +355,14 @@ func FuzzFetchedBatches(f *testing.F) {
 
 // hiddenIn says whether read_committed leaves out some batch of an answer.
 func hiddenIn(p *kmsg.FetchResponseTopicPartition) bool {
-	aborted := newAborts(p.AbortedTransactions)
-	var v batchView
+	aborted := recordbatch.NewAborts(p.AbortedTransactions)
+	var v recordbatch.View
 	for b := p.RecordBatches; ; {
-		n, err := parseBatch(b, &v)
+		n, err := recordbatch.Parse(b, &v)
 		if err != nil || n == 0 {
 			return false
 		}
-		if aborted.hides(&v) {
+		if aborted.Hides(&v) {
 			return true
 		}
 		b = b[n:]
@@ -370,13 +371,13 @@ func hiddenIn(p *kmsg.FetchResponseTopicPartition) bool {
 
 // mend gets batches past their checksums.
 func mend(b []byte) {
-	for len(b) > batchHeader {
+	for len(b) > recordbatch.HeaderSize {
 		n := int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12
-		if n < batchHeader || n > int64(len(b)) {
+		if n < recordbatch.HeaderSize || n > int64(len(b)) {
 			return
 		}
 		b[22] &^= 0x80 // which means nothing in Kafka, and to the library that records have no time
-		binary.BigEndian.PutUint32(b[17:], crc32c(b[21:n]))
+		binary.BigEndian.PutUint32(b[17:], recordbatch.Checksum(b[21:n]))
 		b = b[n:]
 	}
 }

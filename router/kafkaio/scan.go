@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // The protocol's isolation levels: readCommitted leaves out open and aborted transactions.
@@ -26,7 +28,7 @@ var errEmptyFetch = errors.New("the broker returned no records before the end of
 
 // scan visits the batches of a partition that overlap [from, end), in order. It advances only past
 // batches that it has seen, so the log must have a readable batch that ends at or after end.
-func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, isolation int8, from, end int64, visit func(*batchView) error) error {
+func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, isolation int8, from, end int64, visit func(*recordbatch.View) error) error {
 	defer e.delays.clear(cl)
 	failures := 0
 	for at := from; at < end; {
@@ -49,7 +51,7 @@ func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, isol
 }
 
 // scanOnce visits the batches of one fetch and returns the offset after them, or at if it is empty.
-func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, at, end int64, visit func(*batchView) error) (int64, error) {
+func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, at, end int64, visit func(*recordbatch.View) error) (int64, error) {
 	if !t.has(partition) {
 		return 0, kerr.UnknownTopicOrPartition
 	}
@@ -61,8 +63,8 @@ func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, is
 	if err != nil {
 		return 0, err
 	}
-	hidden := newAborts(p.AbortedTransactions)
-	return walk(p.RecordBatches, at, end, func(v *batchView) bool { return isolation != readRaw && hidden.hides(v) }, visit)
+	hidden := recordbatch.NewAborts(p.AbortedTransactions)
+	return recordbatch.Walk(p.RecordBatches, at, end, func(v *recordbatch.View) bool { return isolation != readRaw && hidden.Hides(v) }, visit)
 }
 
 // fetchOne fetches from one partition, and from no others, without a session.
@@ -82,28 +84,6 @@ func fetchOne(ctx context.Context, leader requester, req *kmsg.FetchRequest, t *
 	}
 	p := &resp.Topics[0].Partitions[0]
 	return p, kerr.ErrorForCode(p.ErrorCode)
-}
-
-// walk visits the batches of a fetch that skip does not reject, and returns the offset after the last one.
-func walk(b []byte, at, end int64, skip func(*batchView) bool, visit func(*batchView) error) (int64, error) {
-	var v batchView
-	for at < end {
-		n, err := parseBatch(b, &v)
-		if err != nil {
-			return at, err
-		}
-		if n == 0 {
-			break
-		}
-		b = b[n:]
-		if !skip(&v) && v.base < end && v.next > at {
-			if err := visit(&v); err != nil {
-				return at, err
-			}
-		}
-		at = max(at, v.next)
-	}
-	return at, nil
 }
 
 // bound returns the offset that list reports for a partition.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // Send implements router.Egress. It does not bound what is in flight: the records are those of the caller's snapshot,
@@ -27,8 +28,8 @@ type sender struct {
 	wake chan struct{} // capacity 1: there may be something for run to do
 	pool sync.Pool     // *parcel
 
-	mu        sync.Mutex // guards what follows, and all that topics and partitions hold
-	who       producer   // of partitions that begin; nobody has to be asked for
+	mu        sync.Mutex           // guards what follows, and all that topics and partitions hold
+	who       recordbatch.Producer // of partitions that begin; nobody has to be asked for
 	topics    map[string]*sendTopic
 	ready     []*sendPart         // have a batch and no request under way
 	busy      map[int32]bool      // leaders with a request under way
@@ -65,8 +66,8 @@ type parked struct {
 type sendPart struct {
 	topic    *sendTopic
 	id       int32
-	who      producer // nobody before the first batch
-	sequence int32    // of the next batch
+	who      recordbatch.Producer // nobody before the first batch
+	sequence int32                // of the next batch
 	queue    []*parcel
 	flying   bool      // queue[0] is under way
 	queued   bool      // in sender.ready
@@ -86,7 +87,7 @@ type outgoing struct {
 }
 
 func newSender(e *Egress) *sender {
-	return &sender{e: e, wake: make(chan struct{}, 1), who: nobody, topics: map[string]*sendTopic{}, busy: map[int32]bool{}, lingers: map[int32]time.Time{}}
+	return &sender{e: e, wake: make(chan struct{}, 1), who: recordbatch.NoProducer, topics: map[string]*sendTopic{}, busy: map[int32]bool{}, lingers: map[int32]time.Time{}}
 }
 
 // unlock releases the lock and tells every Send that is over.
@@ -183,10 +184,10 @@ func (s *sender) refresh(t *sendTopic) {
 	}
 	if t.seen.maxBytes != t.maxBytes {
 		t.maxBytes = t.seen.maxBytes
-		t.limit = min(t.maxBytes, batchBytes)
+		t.limit = min(t.maxBytes, recordbatch.TargetSize)
 	}
 	for id := int32(len(t.parts)); int(id) < len(t.seen.leaders); id++ {
-		t.parts = append(t.parts, &sendPart{topic: t, id: id, who: nobody})
+		t.parts = append(t.parts, &sendPart{topic: t, id: id, who: recordbatch.NoProducer})
 	}
 	t.sticky %= len(t.seen.leaders)
 	waited := t.parked
@@ -212,9 +213,9 @@ func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index in
 	}
 	p := t.part(r, size)
 	b := p.open()
-	if b == nil || !b.add(r, index, t.limit) {
+	if b == nil || !b.Add(r, index, t.limit) {
 		b = s.parcel()
-		b.add(r, index, t.limit)
+		b.Add(r, index, t.limit)
 		p.queue = append(p.queue, b)
 		if len(p.queue) > 1 && !p.flying {
 			token(s.wake) // nothing lingers behind a full batch
@@ -230,7 +231,7 @@ func (t *sendTopic) part(r *router.EgressRecord, size int) *sendPart {
 	if r.Key != nil {
 		return t.parts[keyPartition(r.Key, len(leaders))]
 	}
-	if b := t.parts[t.sticky].open(); b == nil || len(b.plain)+size > t.limit {
+	if b := t.parts[t.sticky].open(); b == nil || b.Size()+size > t.limit {
 		for range leaders { // prefers one that can be sent to
 			t.sticky = (t.sticky + 1) % len(leaders)
 			if leaders[t.sticky] >= 0 {
@@ -272,7 +273,7 @@ func (s *sender) enqueue(p *sendPart) {
 // drop fails every record that waits for a partition, the batch under way included.
 func (s *sender) drop(p *sendPart, err error) {
 	for _, b := range p.queue {
-		b.eachShare(func(out *outgoing, from, _ int32) { s.refuse(out, b.index[from], p.topic.name, err) })
+		b.eachShare(func(out *outgoing, from, _ int32) { s.refuse(out, b.Index[from], p.topic.name, err) })
 	}
 	p.queue = nil
 	s.forsake(p)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // script drives a sender without a network: the test is the clock and the brokers.
@@ -30,7 +31,7 @@ type script struct {
 func scripted(t *testing.T, leaders ...int32) *script {
 	e := &Egress{cfg: EgressConfig{Log: slog.New(slog.DiscardHandler)}, declared: map[string]EgressTopic{"out": {Name: "out"}}, extra: map[string]bool{}}
 	sc := &script{t: t, s: newSender(e), now: time.Now()}
-	sc.s.who, e.sender = producer{7, 0}, sc.s
+	sc.s.who, e.sender = recordbatch.Producer{ID: 7, Epoch: 0}, sc.s
 	sc.learn(leaders...)
 	return sc
 }
@@ -84,10 +85,10 @@ func (sc *script) flights() []*flight {
 	slices.SortFunc(flights, func(a, b *flight) int { return int(a.leader - b.leader) })
 	for _, f := range flights {
 		for _, c := range f.cargo {
-			if c.b.sent == nil {
-				c.b.close(nil, 0)
+			if c.b.Bytes == nil {
+				c.b.Finish(nil, 0)
 			}
-			c.b.seal(c.who, c.sequence)
+			c.b.Seal(c.who, c.sequence)
 		}
 	}
 	return flights
@@ -97,7 +98,7 @@ func (sc *script) flights() []*flight {
 func (sc *script) answer(f *flight, code *kerr.Error) {
 	req, resp := kmsg.NewPtrProduceRequest(), kmsg.NewPtrProduceResponse()
 	for _, c := range f.cargo {
-		addBatch(req, c.in, c.part.id, c.b.sent)
+		addBatch(req, c.in, c.part.id, c.b.Bytes)
 		rp := kmsg.NewProduceResponseTopicPartition()
 		if rp.Partition = c.part.id; code != nil {
 			rp.ErrorCode = code.Code
@@ -115,7 +116,7 @@ func (sc *script) wantFlights(flights []*flight, want string) {
 	var got []byte
 	for _, f := range flights {
 		for _, c := range f.cargo {
-			got = fmt.Appendf(got, "%d:%d=%d@%d/%d ", f.leader, c.part.id, c.b.count, c.who.epoch, c.sequence)
+			got = fmt.Appendf(got, "%d:%d=%d@%d/%d ", f.leader, c.part.id, c.b.Count, c.who.Epoch, c.sequence)
 		}
 	}
 	if g := string(bytes.TrimSpace(got)); g != want {
@@ -189,24 +190,24 @@ func TestASequenceWrapsAsBrokersWrapIt(t *testing.T) {
 
 func TestAnEpochThatIsUsedUpAsksForAnotherProducer(t *testing.T) {
 	sc := scripted(t, 1)
-	sc.s.who.epoch = math.MaxInt16 - 1
+	sc.s.who.Epoch = math.MaxInt16 - 1
 	sc.send("a", sc.key(0))
 	sc.answer(sc.flights()[0], kerr.UnknownProducerID)
 	sc.s.topics["out"].parts[0].stale = false
 	if p := sc.s.plan(sc.now.Add(2 * time.Hour)); !p.identify || len(p.flights) > 0 {
 		t.Errorf("plan %+v, want to ask for a producer id", p)
 	}
-	sc.s.who = producer{8, 0}
+	sc.s.who = recordbatch.Producer{ID: 8, Epoch: 0}
 	sc.wantFlights(sc.flights(), "1:0=1@0/0")
 }
 
 func TestRecordsThatAreGivenUpBeforeThereIsAProducerMakeNone(t *testing.T) {
 	sc := scripted(t, 1)
-	sc.s.who.epoch = math.MaxInt16 - 1
+	sc.s.who.Epoch = math.MaxInt16 - 1
 	sc.send("a", "k")
 	sc.answer(sc.flights()[0], kerr.UnknownProducerID)
 	sc.s.close()
-	if sc.s.who != nobody {
+	if sc.s.who != recordbatch.NoProducer {
 		t.Errorf("the producer is %+v, want nobody", sc.s.who)
 	}
 }
@@ -215,13 +216,13 @@ func TestAnUnansweredBatchIsSentAgainAsItWas(t *testing.T) {
 	sc := scripted(t, 1)
 	sc.send("a", sc.key(0))
 	f := sc.flights()[0]
-	before := f.cargo[0].b.sent
+	before := f.cargo[0].b.Bytes
 	was := bytes.Clone(before)
 	sc.s.settle(f, kmsg.NewPtrProduceRequest(), nil, errors.New("connection is cut"))
 	sc.send("b", sc.key(0))
 	f = sc.flights()[0]
 	sc.wantFlights([]*flight{f}, "1:0=1@0/0")
-	again := f.cargo[0].b.sent
+	again := f.cargo[0].b.Bytes
 	if !bytes.Equal(again, was) {
 		t.Errorf("sent %x, then %x", was, again)
 	}
@@ -380,7 +381,7 @@ func TestSplitParcelsHoldTheSameRecordsOfTheSameSends(t *testing.T) {
 		if n%4 == 0 {
 			r.Key, r.Ext = nil, functions.AppendHeader(nil, []byte("name"), fmt.Append(nil, n))
 		}
-		whole.add(&r, int32(n), math.MaxInt)
+		whole.Add(&r, int32(n), math.MaxInt)
 		whole.share(outs[n/100])
 		want = append(want, fmt.Sprintf("%q %q %v", r.Key, r.Value, r.Time))
 	}
@@ -388,14 +389,14 @@ func TestSplitParcelsHoldTheSameRecordsOfTheSameSends(t *testing.T) {
 	var got []string
 	var shares [3]int32
 	for _, piece := range whole.split(limit, sc.s.parcel) {
-		if len(piece.plain) > limit {
-			t.Errorf("a piece has %d bytes", len(piece.plain))
+		if piece.Size() > limit {
+			t.Errorf("a piece has %d bytes", piece.Size())
 		}
 		piece.eachShare(func(out *outgoing, from, to int32) { shares[slices.Index(outs, out)] += to - from })
-		piece.close(nil, 0)
-		piece.seal(producer{1, 1}, 0)
+		piece.Finish(nil, 0)
+		piece.Seal(recordbatch.Producer{ID: 1, Epoch: 1}, 0)
 		var raw kmsg.RecordBatch
-		if err := raw.ReadFrom(piece.sent); err != nil {
+		if err := raw.ReadFrom(piece.Bytes); err != nil {
 			t.Fatal(err)
 		}
 		records := raw.Records
@@ -405,8 +406,8 @@ func TestSplitParcelsHoldTheSameRecordsOfTheSameSends(t *testing.T) {
 				t.Fatal(err)
 			}
 			records = records[len(r.AppendTo(nil)):]
-			if r.OffsetDelta != n || piece.index[n] != int32(len(got)) {
-				t.Fatalf("record %d of a piece has delta %d and index %d, want index %d", n, r.OffsetDelta, piece.index[n], len(got))
+			if r.OffsetDelta != n || piece.Index[n] != int32(len(got)) {
+				t.Fatalf("record %d of a piece has delta %d and index %d, want index %d", n, r.OffsetDelta, piece.Index[n], len(got))
 			}
 			got = append(got, fmt.Sprintf("%q %q %v", r.Key, r.Value, raw.FirstTimestamp+r.TimestampDelta64))
 			if headers := (len(got)-1)%4 == 0; headers != (len(r.Headers) == 1) {

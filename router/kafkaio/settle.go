@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // stuckTries is the failure in a row after which it is said that records wait for a partition: some four seconds in,
@@ -50,7 +51,7 @@ func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceR
 			if err == nil {
 				err = errSilent
 			}
-			c.b.unanswered()
+			c.b.Detach()
 			s.delay(c.part, err)
 		}
 		s.enqueue(c.part)
@@ -70,7 +71,7 @@ func (f *flight) find(at int, topic string, id int32) int {
 
 // judge handles the answer to one batch.
 func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
-	p, err := c.part, c.b.answer(rp.ErrorCode)
+	p, err := c.part, c.b.HandleResponse(rp.ErrorCode)
 	p.flying = false
 	if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
 		s.passed(c)
@@ -86,8 +87,8 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 	case disowned(err):
 		s.renounce(p)
 		s.delay(p, err)
-	case tooLarge(err) && c.b.count > 1:
-		limit := len(c.b.plain) / 2
+	case tooLarge(err) && c.b.Count > 1:
+		limit := c.b.Size() / 2
 		p.topic.limit = min(p.topic.limit, limit)
 		p.queue = append(c.b.split(limit, s.parcel), p.queue[1:]...)
 		s.give(c.b)
@@ -116,7 +117,7 @@ func (s *sender) passed(c *cargo) {
 		s.e.cfg.Log.Info("partition takes records again", "topic", p.topic.name, "partition", p.id)
 	}
 	s.resetFailures(p)
-	p.sequence = (p.sequence + c.b.count) & math.MaxInt32 // as brokers wrap it
+	p.sequence = (p.sequence + c.b.Count) & math.MaxInt32 // as brokers wrap it
 	c.b.eachShare(func(out *outgoing, from, to int32) {
 		if out.open -= int(to - from); out.open == 0 {
 			s.end(out, nil)
@@ -158,7 +159,7 @@ func (s *sender) delay(p *sendPart, err error) {
 func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err error) {
 	p, named := c.part, int32(-1)
 	for _, e := range rp.ErrorRecords {
-		if named < 0 && e.RelativeOffset >= 0 && e.RelativeOffset < c.b.count {
+		if named < 0 && e.RelativeOffset >= 0 && e.RelativeOffset < c.b.Count {
 			named = e.RelativeOffset
 			if e.ErrorMessage != nil {
 				err = fmt.Errorf("%w: %s", err, *e.ErrorMessage)
@@ -170,7 +171,7 @@ func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err er
 		if named >= from && named < to {
 			at = named
 		}
-		s.refuse(out, c.b.index[at], p.topic.name, err)
+		s.refuse(out, c.b.Index[at], p.topic.name, err)
 	})
 	s.forsake(p)
 	p.pop()
@@ -189,11 +190,11 @@ func (s *sender) forsake(p *sendPart) {
 // renounce gives the partition an identity under which its sequence begins again: the same producer with a later epoch,
 // so that the broker refuses what of the earlier one is still on its way.
 func (s *sender) renounce(p *sendPart) {
-	if p.who == s.who && s.who != nobody {
-		s.who.epoch++
+	if p.who == s.who && s.who != recordbatch.NoProducer {
+		s.who.Epoch++
 	}
-	if s.who.epoch == math.MaxInt16 || p.failures >= transactTries {
-		s.who = nobody
+	if s.who.Epoch == math.MaxInt16 || p.failures >= transactTries {
+		s.who = recordbatch.NoProducer
 	}
 	p.who, p.sequence = s.who, 0
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // target is the lane's output to one topic.
@@ -21,9 +22,9 @@ type target struct {
 // outPart is the lane's output to one partition.
 type outPart struct {
 	partitionKey
-	sequences [maxHands]int32 // of the next batch of each hand
-	batches   []*batch        // of the outbox in work
-	sent      int             // of those, acknowledged
+	sequences [maxHands]int32        // of the next batch of each hand
+	batches   []*recordbatch.Builder // of the outbox in work
+	sent      int                    // of those, acknowledged
 }
 
 // stage builds the batches of an outbox and its marker.
@@ -54,14 +55,14 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 		}
 	}
 	marker, key := l.markers.record(number), l.markers.partition()
-	l.put(l.outputs(key.topic, int(key.id)+1).parts[key.id], &marker, index, batchBytes)
+	l.put(l.outputs(key.topic, int(key.id)+1).parts[key.id], &marker, index, recordbatch.TargetSize)
 	for _, p := range l.staged {
 		codec := ""
 		if t := l.e.known(p.topic); t != nil {
 			codec = t.codec
 		}
 		for _, b := range p.batches {
-			b.close(l.e.compressors[codec], attrTransactional)
+			b.Finish(l.e.compressors[codec], recordbatch.AttrTransactional)
 		}
 	}
 	return nil
@@ -120,7 +121,7 @@ func (l *Lane) partition(t *topic, r *router.EgressRecord, number uint64) int32 
 // target is the lane's output to a topic as it is known at this moment.
 func (l *Lane) target(t *topic) *target {
 	to := l.outputs(t.name, len(t.leaders))
-	to.t, to.limit = t, min(t.maxBytes, batchBytes)
+	to.t, to.limit = t, min(t.maxBytes, recordbatch.TargetSize)
 	if to.split > 0 {
 		to.limit = min(to.limit, to.split)
 	}
@@ -142,25 +143,25 @@ func (l *Lane) outputs(topic string, partitions int) *target {
 
 // put stages a record.
 func (l *Lane) put(p *outPart, r *router.EgressRecord, index int32, limit int) {
-	if len(p.batches) > 0 && p.batches[len(p.batches)-1].add(r, index, limit) {
+	if len(p.batches) > 0 && p.batches[len(p.batches)-1].Add(r, index, limit) {
 		return
 	}
 	if len(p.batches) == 0 {
 		l.staged = append(l.staged, p)
 	}
-	b, ok := l.pool.Get().(*batch)
+	b, ok := l.pool.Get().(*recordbatch.Builder)
 	if !ok {
-		b = &batch{}
+		b = &recordbatch.Builder{}
 	}
-	b.reset()
-	b.add(r, index, limit)
+	b.Reset()
+	b.Add(r, index, limit)
 	p.batches = append(p.batches, b)
 }
 
 // release gives up the batches of an outbox. Their memory serves the next one; a flood pins it until a collection or two.
 func (l *Lane) release(p *outPart) {
 	for i, b := range p.batches {
-		if p.batches[i] = nil; !b.lent {
+		if p.batches[i] = nil; !b.Shared {
 			l.pool.Put(b)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 // cookie is what the embedded broker's recovery needs to tell which partitions of an outbox were committed: when it is
@@ -25,7 +26,7 @@ func (l *Lane) bake() {
 	if !l.e.cfg.Embedded {
 		return
 	}
-	c := cookie{Producer: l.who.id, Published: l.done, Ends: map[string][]int64{}}
+	c := cookie{Producer: l.who.ID, Published: l.done, Ends: map[string][]int64{}}
 	for key, end := range l.ends {
 		ends := c.Ends[key.topic]
 		for len(ends) <= int(key.id) {
@@ -201,9 +202,9 @@ func (l *Lane) committed(ctx context.Context, key partitionKey, c *cookie) (int6
 		from = ends[key.id]
 	}
 	n := int64(0)
-	err = scan(ctx, l.e, l.cl, key, readCommitted, max(from, start), end, func(v *batchView) error {
-		if v.producer.id == c.Producer || v.producer.id == l.who.id {
-			n += int64(v.count)
+	err = scan(ctx, l.e, l.cl, key, readCommitted, max(from, start), end, func(v *recordbatch.View) error {
+		if v.Producer.ID == c.Producer || v.Producer.ID == l.who.ID {
+			n += int64(v.Count)
 		}
 		return nil
 	})

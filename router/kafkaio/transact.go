@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
@@ -46,11 +47,11 @@ func (e *splitError) Unwrap() error { return kerr.MessageTooLarge }
 
 // initialise takes the hand's transactional id, with an epoch above every earlier one: who held it is fenced, and what
 // was left open is ended before this returns. As somebody, it succeeds only for the present holder.
-func (l *Lane) initialise(ctx context.Context, as producer) error {
+func (l *Lane) initialise(ctx context.Context, as recordbatch.Producer) error {
 	l.library.close() // it is fenced too
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID = &l.hand.id
-	req.ProducerID, req.ProducerEpoch = as.id, as.epoch
+	req.ProducerID, req.ProducerEpoch = as.ID, as.Epoch
 	for n := 1; ; n++ {
 		req.TransactionTimeoutMillis = int32(min(l.timeout().Milliseconds(), math.MaxInt32))
 		resp, err := request[*kmsg.InitProducerIDResponse](ctx, l.cl, req)
@@ -58,7 +59,7 @@ func (l *Lane) initialise(ctx context.Context, as producer) error {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		if err == nil {
-			l.become(producer{resp.ProducerID, resp.ProducerEpoch})
+			l.become(recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch})
 			return nil
 		}
 		if errors.Is(err, kerr.InvalidTransactionTimeout) && l.timeout() > l.e.cfg.TxnTimeout {
@@ -88,7 +89,7 @@ func (l *Lane) giveUp(ctx context.Context) error {
 // transaction version 2, some brokers cannot abort a transaction in the last epoch of an ID
 // (KAFKA-19367, KAFKA-20090), and a busy lane reaches that epoch every few minutes.
 func (l *Lane) skipLastEpochs(ctx context.Context) error {
-	for l.implicit && !l.e.cfg.Embedded && l.who.epoch >= math.MaxInt16-spareEpochs {
+	for l.implicit && !l.e.cfg.Embedded && l.who.Epoch >= math.MaxInt16-spareEpochs {
 		if err := l.initialise(ctx, l.who); err != nil {
 			return err
 		}
@@ -97,7 +98,7 @@ func (l *Lane) skipLastEpochs(ctx context.Context) error {
 }
 
 // become takes an identity, of which no transaction is open; sequences start again.
-func (l *Lane) become(who producer) {
+func (l *Lane) become(who recordbatch.Producer) {
 	l.who, l.open, l.echo, l.head = who, false, false, 0
 	for _, to := range l.targets {
 		for _, p := range to.parts {
@@ -206,7 +207,7 @@ func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 	}
 	for n, unknown := 1, 0; ; n++ {
 		req := kmsg.NewPtrAddPartitionsToTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch = l.hand.id, l.who.id, l.who.epoch
+		req.TransactionalID, req.ProducerID, req.ProducerEpoch = l.hand.id, l.who.ID, l.who.Epoch
 		for name, ids := range byTopic {
 			t := kmsg.NewAddPartitionsToTxnRequestTopic()
 			t.Topic, t.Partitions = name, ids
@@ -253,7 +254,7 @@ func (e *endings) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, written int, _,
 // already, it is the same request, as long as this producer has not begun another transaction.
 func (l *Lane) end(ctx context.Context, commit bool) error {
 	req := kmsg.NewPtrEndTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = l.hand.id, l.who.id, l.who.epoch, commit
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = l.hand.id, l.who.ID, l.who.Epoch, commit
 	before := l.endings.Load()
 	for n := 1; ; n++ {
 		resp, err := request[*kmsg.EndTxnResponse](ctx, l.cl, req)
@@ -263,7 +264,7 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 		if err == nil {
 			l.open, l.echo = false, !l.implicit && l.endings.Load() > before+1
 			if l.implicit && resp.ProducerID >= 0 { // the broker gives each transaction an epoch of its own
-				l.become(producer{resp.ProducerID, resp.ProducerEpoch})
+				l.become(recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch})
 			}
 			if l.implicit && l.wary > 0 {
 				l.wary--
@@ -387,7 +388,7 @@ func (l *Lane) requests() []*produceRequest {
 		b := p.batches[p.sent]
 		var to *produceRequest
 		for _, r := range all {
-			if r.leader == leader && r.bytes+len(b.sent) <= l.e.requests.limit() {
+			if r.leader == leader && r.bytes+len(b.Bytes) <= l.e.requests.limit() {
 				to = r
 			}
 		}
@@ -397,7 +398,7 @@ func (l *Lane) requests() []*produceRequest {
 			to = &produceRequest{leader: leader, req: req}
 			all = append(all, to)
 		}
-		b.seal(l.who, p.sequences[l.hand.number])
+		b.Seal(l.who, p.sequences[l.hand.number])
 		to.add(t, p, b)
 	}
 	if left && all == nil {
@@ -406,10 +407,10 @@ func (l *Lane) requests() []*produceRequest {
 	return all
 }
 
-func (r *produceRequest) add(t *topic, p *outPart, b *batch) {
+func (r *produceRequest) add(t *topic, p *outPart, b *recordbatch.Builder) {
 	r.parts = append(r.parts, p)
-	r.bytes += len(b.sent)
-	addBatch(r.req, t, p.id, b.sent)
+	r.bytes += len(b.Bytes)
+	addBatch(r.req, t, p.id, b.Bytes)
 }
 
 // acknowledge moves the partitions of a request past what the broker has taken, and returns the gravest of the rest's
@@ -417,7 +418,7 @@ func (r *produceRequest) add(t *topic, p *outPart, b *batch) {
 func (l *Lane) acknowledge(r *produceRequest, a answer) error {
 	if a.err != nil {
 		for _, p := range r.parts {
-			p.batches[p.sent].unanswered()
+			p.batches[p.sent].Detach()
 		}
 		return l.e.requests.noResponse(r.bytes, a.err)
 	}
@@ -429,11 +430,11 @@ func (l *Lane) acknowledge(r *produceRequest, a answer) error {
 				continue
 			}
 			b := p.batches[p.sent]
-			err := b.answer(rp.ErrorCode)
+			err := b.HandleResponse(rp.ErrorCode)
 			if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
-				l.passed(p.partitionKey, rp.BaseOffset, b.count)
+				l.passed(p.partitionKey, rp.BaseOffset, b.Count)
 				next := &p.sequences[l.hand.number]
-				*next = (*next + b.count) & math.MaxInt32 // as brokers wrap it
+				*next = (*next + b.Count) & math.MaxInt32 // as brokers wrap it
 				p.sent++
 				continue
 			}
@@ -471,13 +472,13 @@ func (l *Lane) sort(p *outPart, rp kmsg.ProduceResponseTopicPartition, err error
 	if !refused(err) || p.topic == l.e.markerTopic() {
 		return fmt.Errorf("produce to %s[%d]: %w", p.topic, p.id, err)
 	}
-	if tooLarge(err) && b.count > 1 {
-		return &splitError{p.topic, len(b.plain) / 2}
+	if tooLarge(err) && b.Count > 1 {
+		return &splitError{p.topic, b.Size() / 2}
 	}
-	index := b.index[0]
+	index := b.Index[0]
 	for _, e := range rp.ErrorRecords {
-		if e.RelativeOffset >= 0 && int(e.RelativeOffset) < len(b.index) {
-			index = b.index[e.RelativeOffset]
+		if e.RelativeOffset >= 0 && int(e.RelativeOffset) < len(b.Index) {
+			index = b.Index[e.RelativeOffset]
 			if e.ErrorMessage != nil {
 				err = fmt.Errorf("%w: %s", err, *e.ErrorMessage)
 			}

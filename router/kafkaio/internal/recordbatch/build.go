@@ -1,4 +1,4 @@
-package kafkaio
+package recordbatch
 
 import (
 	"bytes"
@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// batchBytes is the size at which a batch is cut even if its topic allows more. It fits Kafka's
+	// TargetSize is the size at which a batch is cut even if its topic allows more. It fits Kafka's
 	// default limits, and the 1,046,528 bytes that Azure Event Hubs allows in a request.
-	batchBytes = 1_000_000
+	TargetSize = 1_000_000
 	// recordOverhead bounds what a record's own lengths add: seven varints of five bytes, attributes, a timestamp delta.
 	recordOverhead = 7*5 + 1 + 10
 	// headerOverhead bounds the two lengths of a header.
 	headerOverhead = 2 * 5
 )
 
-// batch is one record batch under construction:
+// Builder is one record batch under construction:
 //
 //	 0 i64 base offset      23 i32 last offset delta   53 i32 base sequence
 //	 8 i32 length after it  27 i64 first timestamp     57 i32 records
@@ -34,25 +34,25 @@ const (
 //	16 i8  magic, 2         43 i64 producer id            offset delta, key, value, headers
 //	17 u32 crc32c from 21   51 i16 producer epoch
 //	21 i16 attributes
-type batch struct {
+type Builder struct {
 	plain  []byte       // header and records
 	packed bytes.Buffer // compressed records
-	sent   []byte       // plain, or header and packed: what goes to the broker
+	Bytes  []byte       // plain, or header and packed: what goes to the broker
 	wire   []byte       // backs sent when packed
-	index  []int32      // of each record in the outbox
-	count  int32
-	lent   bool  // a connection may still read sent: no byte of it is written again, and the batch is not used again
+	Index  []int32      // of each record in the outbox
+	Count  int32
+	Shared bool  // a connection may still read sent: no byte of it is written again, and the batch is not used again
 	first  int64 // timestamp of the first record, unix ms
 	latest int64 // largest timestamp
 }
 
-func (b *batch) reset() {
-	b.plain = append(b.plain[:0], make([]byte, batchHeader)...)
-	b.index, b.count, b.sent = b.index[:0], 0, nil
+func (b *Builder) Reset() {
+	b.plain = append(b.plain[:0], make([]byte, HeaderSize)...)
+	b.Index, b.Count, b.Bytes = b.Index[:0], 0, nil
 }
 
-// recordBound is at least the size of r within a batch, in bytes.
-func recordBound(r *router.EgressRecord) int {
+// RecordBound is at least the size of r within a batch, in bytes.
+func RecordBound(r *router.EgressRecord) int {
 	n := recordOverhead + len(r.Key) + len(r.Value)
 	for k, v := range router.Headers(r.Ext) {
 		n += headerOverhead + len(k) + len(v)
@@ -60,11 +60,11 @@ func recordBound(r *router.EgressRecord) int {
 	return n
 }
 
-// add appends r, which is record number index of its outbox, and returns true: unless the batch would then have more than
+// Add appends r, which is record number index of its outbox, and returns true: unless the batch would then have more than
 // limit bytes. Its first record a batch takes at any size. A later one with key and value, without headers, and whose numbers are all
 // short is written here, in two thirds of the instructions (BenchmarkOutboxIntoBatches); any other by addAny.
-func (b *batch) add(r *router.EgressRecord, index int32, limit int) bool {
-	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.count), uint(len(r.Key)), uint(len(r.Value))
+func (b *Builder) Add(r *router.EgressRecord, index int32, limit int) bool {
+	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.Count), uint(len(r.Key)), uint(len(r.Value))
 	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value // with attributes and the number of headers
 	from := len(b.plain)
 	whole := from + int(shortSize(2*size)+size)
@@ -86,12 +86,12 @@ func (b *batch) add(r *router.EgressRecord, index int32, limit int) bool {
 }
 
 // addAny is add for a record of any kind.
-func (b *batch) addAny(r *router.EgressRecord, index int32, limit int) bool {
-	if b.count == 0 {
+func (b *Builder) addAny(r *router.EgressRecord, index int32, limit int) bool {
+	if b.Count == 0 {
 		b.first, b.latest = r.Time, r.Time
 	}
 	delta, headers := r.Time-b.first, int64(0)
-	size := 1 + varintSize(delta) + varintSize(int64(b.count)) + bytesSize(r.Key) + bytesSize(r.Value)
+	size := 1 + varintSize(delta) + varintSize(int64(b.Count)) + bytesSize(r.Key) + bytesSize(r.Value)
 	if len(r.Ext) > 0 {
 		for k, v := range router.Headers(r.Ext) {
 			headers++
@@ -100,7 +100,7 @@ func (b *batch) addAny(r *router.EgressRecord, index int32, limit int) bool {
 	}
 	size += varintSize(headers)
 	whole := len(b.plain) + varintSize(int64(size)) + size
-	if whole > limit && b.count > 0 {
+	if whole > limit && b.Count > 0 {
 		return false
 	}
 	at := len(b.plain)
@@ -108,7 +108,7 @@ func (b *batch) addAny(r *router.EgressRecord, index int32, limit int) bool {
 	at = putVarint(p, at, int64(size))
 	p[at] = 0 // no attributes
 	at = putVarint(p, at+1, delta)
-	at = putVarint(p, at, int64(b.count))
+	at = putVarint(p, at, int64(b.Count))
 	at = putVarint(p, at, nullable(r.Key))
 	at += copy(p[at:], r.Key)
 	at = putVarint(p, at, nullable(r.Value))
@@ -128,26 +128,26 @@ func (b *batch) addAny(r *router.EgressRecord, index int32, limit int) bool {
 }
 
 // addBody is add for a record whose key, value and headers are encoded already.
-func (b *batch) addBody(at int64, body []byte, index int32, limit int) bool {
-	if b.count == 0 {
+func (b *Builder) addBody(at int64, body []byte, index int32, limit int) bool {
+	if b.Count == 0 {
 		b.first, b.latest = at, at
 	}
-	size := 1 + varintSize(at-b.first) + varintSize(int64(b.count)) + len(body)
-	if len(b.plain)+varintSize(int64(size))+size > limit && b.count > 0 {
+	size := 1 + varintSize(at-b.first) + varintSize(int64(b.Count)) + len(body)
+	if len(b.plain)+varintSize(int64(size))+size > limit && b.Count > 0 {
 		return false
 	}
 	b.plain = append(binary.AppendVarint(b.plain, int64(size)), 0) // no attributes
 	b.plain = binary.AppendVarint(b.plain, at-b.first)
-	b.plain = binary.AppendVarint(b.plain, int64(b.count))
+	b.plain = binary.AppendVarint(b.plain, int64(b.Count))
 	b.plain = append(b.plain, body...)
 	b.took(at, index)
 	return true
 }
 
-func (b *batch) took(at int64, index int32) {
+func (b *Builder) took(at int64, index int32) {
 	b.latest = max(b.latest, at)
-	b.index = append(b.index, index)
-	b.count++
+	b.Index = append(b.Index, index)
+	b.Count++
 }
 
 // zigzag is a varint's number without a sign.
@@ -178,47 +178,47 @@ func nullable(v []byte) int64 {
 // bytesSize is the number of bytes of a nullable run of bytes, with its length.
 func bytesSize(v []byte) int { return varintSize(nullable(v)) + len(v) }
 
-// close compresses, if c is not nil and it helps, and fills what does not depend on the producer. attributes are those of
+// Finish compresses, if c is not nil and it helps, and fills what does not depend on the producer. attributes are those of
 // the batch but its codec.
-func (b *batch) close(c kgo.Compressor, attributes uint16) {
-	b.sent = b.plain
+func (b *Builder) Finish(c kgo.Compressor, attributes uint16) {
+	b.Bytes = b.plain
 	if c != nil {
 		b.packed.Reset()
-		if packed, codec := c.Compress(&b.packed, b.plain[batchHeader:]); codec != kgo.CodecNone && len(packed) < len(b.plain)-batchHeader {
-			b.wire = append(append(b.wire[:0], b.plain[:batchHeader]...), packed...)
-			b.sent, attributes = b.wire, attributes|uint16(codec)
+		if packed, codec := c.Compress(&b.packed, b.plain[HeaderSize:]); codec != kgo.CodecNone && len(packed) < len(b.plain)-HeaderSize {
+			b.wire = append(append(b.wire[:0], b.plain[:HeaderSize]...), packed...)
+			b.Bytes, attributes = b.wire, attributes|uint16(codec)
 		}
 	}
 	be := binary.BigEndian
-	be.PutUint64(b.sent, 0)
-	be.PutUint32(b.sent[8:], uint32(len(b.sent)-12))
-	be.PutUint32(b.sent[12:], 0xffffffff)
-	b.sent[16] = 2
-	be.PutUint16(b.sent[21:], attributes)
-	be.PutUint32(b.sent[23:], uint32(b.count-1))
-	be.PutUint64(b.sent[27:], uint64(b.first))
-	be.PutUint64(b.sent[35:], uint64(b.latest))
-	be.PutUint32(b.sent[57:], uint32(b.count))
+	be.PutUint64(b.Bytes, 0)
+	be.PutUint32(b.Bytes[8:], uint32(len(b.Bytes)-12))
+	be.PutUint32(b.Bytes[12:], 0xffffffff)
+	b.Bytes[16] = 2
+	be.PutUint16(b.Bytes[21:], attributes)
+	be.PutUint32(b.Bytes[23:], uint32(b.Count-1))
+	be.PutUint64(b.Bytes[27:], uint64(b.first))
+	be.PutUint64(b.Bytes[35:], uint64(b.latest))
+	be.PutUint32(b.Bytes[57:], uint32(b.Count))
 }
 
-// seal fills what the producer says, and the checksum. It may be called again for another producer epoch.
-func (b *batch) seal(p producer, sequence int32) {
+// Seal fills what the producer says, and the checksum. It may be called again for another producer epoch.
+func (b *Builder) Seal(p Producer, sequence int32) {
 	be := binary.BigEndian
-	be.PutUint64(b.sent[43:], uint64(p.id))
-	be.PutUint16(b.sent[51:], uint16(p.epoch))
-	be.PutUint32(b.sent[53:], uint32(sequence))
-	be.PutUint32(b.sent[17:], crc32c(b.sent[21:]))
+	be.PutUint64(b.Bytes[43:], uint64(p.ID))
+	be.PutUint16(b.Bytes[51:], uint16(p.Epoch))
+	be.PutUint32(b.Bytes[53:], uint32(sequence))
+	be.PutUint32(b.Bytes[17:], Checksum(b.Bytes[21:]))
 }
 
-// unanswered is told when a request with the batch ended without an answer: the connection may still be about to write
+// Detach is told when a request with the batch ended without an answer: the connection may still be about to write
 // it, so the next try gets bytes of its own.
-func (b *batch) unanswered() {
-	b.sent, b.lent = slices.Clone(b.sent), true
+func (b *Builder) Detach() {
+	b.Bytes, b.Shared = slices.Clone(b.Bytes), true
 }
 
-// answer is what a broker says of the batch. One whose times it does not take gets the present one, for the next try: the clock of this host was wrong, or the
+// HandleResponse is what a broker says of the batch. One whose times it does not take gets the present one, for the next try: the clock of this host was wrong, or the
 // batch has waited for longer than its topic allows.
-func (b *batch) answer(code int16) error {
+func (b *Builder) HandleResponse(code int16) error {
 	err := kerr.ErrorForCode(code)
 	if errors.Is(err, kerr.InvalidTimestamp) {
 		b.date(time.Now().UnixMilli())
@@ -228,16 +228,16 @@ func (b *batch) answer(code int16) error {
 
 // date gives all records one time: they may lie further apart than the topic takes. They are written into new memory, since a connection
 // may still read what an unanswered try has sent, and uncompressed: the limit of a batch holds for that too.
-func (b *batch) date(at int64) {
-	attributes := binary.BigEndian.Uint16(b.sent[21:]) &^ attrCodec
-	anew := batch{plain: make([]byte, batchHeader, len(b.plain))}
-	for rest := b.plain[batchHeader:]; len(rest) > 0; {
+func (b *Builder) date(at int64) {
+	attributes := binary.BigEndian.Uint16(b.Bytes[21:]) &^ attrCodec
+	anew := Builder{plain: make([]byte, HeaderSize, len(b.plain))}
+	for rest := b.plain[HeaderSize:]; len(rest) > 0; {
 		var body []byte
 		_, body, rest = takeOwn(rest)
-		anew.addBody(at, body, b.index[anew.count], math.MaxInt)
+		anew.addBody(at, body, b.Index[anew.Count], math.MaxInt)
 	}
 	b.plain, b.first, b.latest = anew.plain, at, at
-	b.close(nil, attributes)
+	b.Finish(nil, attributes)
 }
 
 // takeOwn splits the first record off those of an own batch: the distance of its time to that of the batch, and what addBody takes.
@@ -250,4 +250,29 @@ func takeOwn(records []byte) (delta int64, body, rest []byte) {
 		panic(fmt.Sprintf("kafkaio: record %x of an own batch is damaged", body))
 	}
 	return delta, body[n+m:], rest
+}
+
+// Size returns the uncompressed size of the batch in bytes.
+func (b *Builder) Size() int { return len(b.plain) }
+
+// Encoded is a view of one record in a Builder.
+type Encoded struct {
+	time  int64
+	body  []byte
+	index int32
+}
+
+// Encoded returns the records, so that they can be moved to smaller batches.
+func (b *Builder) Encoded() []Encoded {
+	records, rest := make([]Encoded, b.Count), b.plain[HeaderSize:]
+	for n := range records {
+		delta, body, after := takeOwn(rest)
+		records[n], rest = Encoded{b.first + delta, body, b.Index[n]}, after
+	}
+	return records
+}
+
+// AddEncoded is Add for a record of another Builder.
+func (b *Builder) AddEncoded(r Encoded, limit int) bool {
+	return b.addBody(r.time, r.body, r.index, limit)
 }

@@ -1,4 +1,4 @@
-package kafkaio
+package recordbatch
 
 // shortLimit is the least number, in its zigzag form, that a varint of two bytes does not hold. Those of most records are below it: sizes up to 8 KiB,
 // the first 8192 records of a batch, and 8 s between their times.

@@ -1,4 +1,4 @@
-package kafkaio
+package recordbatch
 
 import (
 	"bytes"
@@ -28,10 +28,10 @@ func nearShort(random *rand.Rand) *router.EgressRecord {
 
 func TestShortNumbersAreWrittenAsAllOthers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var got, want batch
+	var got, want Builder
 	for round := range 300 {
-		got.reset()
-		want.reset()
+		got.Reset()
+		want.Reset()
 		limit := random.IntN(200_000)
 		for n, fits := int32(0), true; fits; n++ {
 			r := nearShort(random)
@@ -41,49 +41,49 @@ func TestShortNumbersAreWrittenAsAllOthers(t *testing.T) {
 			case round%10 == 0 && n < 8185: // up to where the number of a record is long
 				r, limit = &router.EgressRecord{Key: []byte("k"), Value: []byte{}, Time: 1e6}, 400_000
 			}
-			if fits = want.addAny(r, n, limit); got.add(r, n, limit) != fits {
+			if fits = want.addAny(r, n, limit); got.Add(r, n, limit) != fits {
 				t.Fatalf("record %d fits into %d bytes behind %d: %v", n, limit, len(got.plain), !fits)
 			}
 		}
 		if !reflect.DeepEqual(got, want) {
-			t.Fatalf("round %d: the batches of %d records differ", round, want.count)
+			t.Fatalf("round %d: the batches of %d records differ", round, want.Count)
 		}
 	}
 }
 
 // readAlike walks records in both ways, up to the first that is damaged.
 func readAlike(t *testing.T, records []byte, count uint8, fixed bool) {
-	got := walker{all: records, left: int32(count), base: 1000, most: int64(count) + 60, time: 77, fixed: fixed}
-	for want := got; want.left > 0; {
+	got := Iterator{All: records, Left: int32(count), base: 1000, most: int64(count) + 60, time: 77, fixed: fixed}
+	for want := got; want.Left > 0; {
 		var is, should router.Record
-		headers, err := got.next(&is)
+		headers, err := got.Next(&is)
 		wanted, damaged := want.nextAny(&should)
 		if (err == nil) != (damaged == nil) {
-			t.Fatalf("%d of %x are left with %v, want %v", want.left, records, err, damaged)
+			t.Fatalf("%d of %x are left with %v, want %v", want.Left, records, err, damaged)
 		}
 		if err != nil {
 			return
 		}
 		if !reflect.DeepEqual(is, should) || !bytes.Equal(headers, wanted) || !reflect.DeepEqual(got, want) {
-			t.Fatalf("%d of %x are left behind %+v %q, want %+v %q", want.left, records, is, headers, should, wanted)
+			t.Fatalf("%d of %x are left behind %+v %q, want %+v %q", want.Left, records, is, headers, should, wanted)
 		}
 	}
 }
 
 func someRecords(random *rand.Rand, count uint8, most int) []byte {
-	var b batch
-	for b.reset(); b.count < int32(count); {
+	var b Builder
+	for b.Reset(); b.Count < int32(count); {
 		if r := nearShort(random); r.Size() < most {
-			b.addAny(r, 0, batchBytes)
+			b.addAny(r, 0, TargetSize)
 		}
 	}
-	return b.plain[batchHeader:]
+	return b.plain[HeaderSize:]
 }
 
 func TestShortNumbersAreReadAsAllOthersAlsoWhenTheyAreDamaged(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 100 {
-		readAlike(t, someRecords(random, 70, batchBytes/70), 70, round%2 == 0)
+		readAlike(t, someRecords(random, 70, TargetSize/70), 70, round%2 == 0)
 		good := someRecords(random, 3, 120)
 		for at := range good {
 			readAlike(t, good[:at], 3, false)

@@ -1,0 +1,288 @@
+package recordbatch
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router"
+)
+
+const (
+	// HeaderSize is the size of a record batch's header (magic 2), in bytes.
+	HeaderSize = 61
+	// MagicAt is where every message format keeps its version.
+	MagicAt = 16
+	// batchMagic is the only message format that brokers write since Kafka 0.11.
+	batchMagic = 2
+	// AttrAppendTime says that the broker's clock, and not the producer's, gave the records their time.
+	AttrAppendTime = 0x08
+
+	attrCodec         = 0x07
+	AttrTransactional = 0x10
+	AttrControl       = 0x20
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+	ErrCorrupt   = errors.New("damaged record batch")
+	ErrOldFormat = errors.New("message format is older than Kafka 0.11: write the topic again with a producer of today")
+)
+
+// View is a record batch as the broker holds it; the layout stands at batch.
+type View struct {
+	Base, Next int64 // offsets of the first record and after the last
+	first      int64 // timestamp of the first record, unix ms
+	latest     int64 // largest timestamp
+	Producer   Producer
+	Epoch      int32 // of the leader that appended it
+	Count      int32
+	Attributes uint16
+	Records    []byte // still compressed
+}
+
+func (v *View) Control() bool       { return v.Attributes&AttrControl != 0 }
+func (v *View) Transactional() bool { return v.Attributes&AttrTransactional != 0 }
+func (v *View) Codec() kgo.CompressionCodecType {
+	return kgo.CompressionCodecType(v.Attributes & attrCodec)
+}
+
+// Parse reads the batch at the head of b into v, as views of b, checks its checksum, and returns its length; 0 for
+// one that is cut off, as the last of a fetch may be.
+func Parse(b []byte, v *View) (int, error) {
+	be := binary.BigEndian
+	if len(b) <= MagicAt {
+		return 0, nil
+	}
+	if b[MagicAt] < batchMagic {
+		return 0, fmt.Errorf("%w (version %d)", ErrOldFormat, b[MagicAt])
+	}
+	n := int64(int32(be.Uint32(b[8:]))) + 12
+	if n < HeaderSize {
+		return 0, ErrCorrupt
+	}
+	if n > int64(len(b)) {
+		return 0, nil
+	}
+	b = b[:n:n]
+	delta := int32(be.Uint32(b[23:]))
+	v.Base, v.Count = int64(be.Uint64(b)), int32(be.Uint32(b[57:]))
+	if b[MagicAt] != batchMagic || delta < 0 || v.Base < 0 || v.Base > maxOffset || v.Count < 0 || Checksum(b[21:]) != be.Uint32(b[17:]) {
+		return 0, ErrCorrupt
+	}
+	v.Next = v.Base + int64(delta) + 1
+	v.first, v.latest = int64(be.Uint64(b[27:])), int64(be.Uint64(b[35:]))
+	v.Producer = Producer{int64(be.Uint64(b[43:])), int16(be.Uint16(b[51:]))}
+	v.Epoch = int32(be.Uint32(b[12:]))
+	v.Attributes, v.Records = be.Uint16(b[21:]), b[HeaderSize:]
+	return int(n), nil
+}
+
+// maxOffset leaves room for the largest delta of a batch below the largest integer.
+const maxOffset = 1<<63 - 1 - 1<<32
+
+// EachRecord walks the records of a batch in order. Keys and values are views that end with the call.
+func (v *View) EachRecord(d kgo.Decompressor, visit func(offset int64, key, value []byte)) error {
+	plain := v.Records
+	if v.Codec() != kgo.CodecNone {
+		var err error
+		if plain, err = d.Decompress(plain, v.Codec()); err != nil {
+			return err
+		}
+	}
+	var w Iterator
+	w.Start(v, plain)
+	for w.Left > 0 {
+		var r router.Record
+		if _, err := w.Next(&r); err != nil {
+			return err
+		}
+		visit(r.Offset, r.Key, r.Value)
+	}
+	return nil
+}
+
+// Iterator goes through the records of one batch in place. It trusts no length.
+type Iterator struct {
+	All   []byte
+	at    int   // of all, where the next record begins
+	Left  int32 // records not read yet
+	base  int64 // offset of delta 0
+	least int64 // the smallest delta that may come next: offsets rise
+	most  int64 // the largest
+	time  int64 // of delta 0, or of all records
+	fixed bool  // the broker's time stands for all records
+}
+
+// Start begins with the records of v, which are plain when uncompressed.
+func (w *Iterator) Start(v *View, plain []byte) {
+	*w = Iterator{All: plain, Left: v.Count, base: v.Base, most: v.Next - 1 - v.Base, time: v.first}
+	if v.Attributes&AttrAppendTime != 0 {
+		w.time, w.fixed = v.latest, true
+	}
+}
+
+// Next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
+// follows. One with key and value whose numbers are all short is read here, in half the instructions (BenchmarkPoll); any other, and
+// what is damaged, by nextAny.
+func (w *Iterator) Next(r *router.Record) (headers []byte, err error) {
+	b := w.All[w.at:]
+	if len(b) < len(shortHead{}) {
+		return w.nextAny(r)
+	}
+	h := (*shortHead)(b)
+	size, at := h.take(0)
+	end := at + size>>1
+	time, at := h.take(at + 1)
+	delta, at := h.take(at)
+	keyBytes, key := h.take(at)
+	at = key + keyBytes>>1
+	if end > uint(len(b)) || at+2 > end {
+		return w.nextAny(r)
+	}
+	valueBytes, value := takeShort(b[at], b[at+1], at)
+	last, offset := value+valueBytes>>1, int64(delta>>1)
+	if all := size | delta | keyBytes | valueBytes; all|time >= shortLimit || all&1 != 0 || last >= end || offset < w.least || offset > w.most || w.Left == 1 {
+		return w.nextAny(r)
+	}
+	if r.Time = w.time; !w.fixed {
+		r.Time += int64(time>>1) ^ -int64(time&1)
+	}
+	r.Offset, r.Key, r.Value = w.base+offset, b[key:at:at], b[value:last:last]
+	w.at, w.least, w.Left = w.at+int(end), offset+1, w.Left-1
+	return b[last:end], nil
+}
+
+// nextAny is next for a record of any kind.
+func (w *Iterator) nextAny(r *router.Record) (headers []byte, err error) {
+	size, at := VarintAt(w.All, w.at, 32)
+	if at < 0 || size < 1 || size > int64(len(w.All)-at) {
+		return nil, ErrCorrupt
+	}
+	w.at = at + int(size)
+	b := w.All[:w.at]
+	r.Time, at = VarintAt(b, at+1, 64) // behind the attributes, of which no bit is used
+	if r.Time += w.time; w.fixed {
+		r.Time = w.time
+	}
+	delta, at := VarintAt(b, at, 32)
+	if delta < w.least || delta > w.most {
+		return nil, ErrCorrupt
+	}
+	r.Offset, w.least = w.base+delta, delta+1
+	size, at = VarintAt(b, at, 32)
+	r.Key, at = bytesAt(b, at, size)
+	size, at = VarintAt(b, at, 32)
+	r.Value, at = bytesAt(b, at, size)
+	if w.Left--; at < 0 || w.Left == 0 && w.at < len(w.All) {
+		return nil, ErrCorrupt
+	}
+	return b[at:], nil
+}
+
+// TakeHeader splits a header off the bytes that follow the number of headers.
+func TakeHeader(b []byte) (key, value, rest []byte, ok bool) {
+	size, at := VarintAt(b, 0, 32)
+	key, at = bytesAt(b, at, size)
+	size, at = VarintAt(b, at, 32)
+	if value, at = bytesAt(b, at, size); at < 0 || key == nil {
+		return nil, nil, nil, false
+	}
+	return key, value, b[at:], true
+}
+
+// VarintAt reads the varint of up to so many bits at a place of b, and says where it ends. That is negative when it is damaged, and stays
+// so through this and bytesAt: a record is checked once, behind all of its fields.
+func VarintAt(b []byte, at int, bits uint) (v int64, end int) {
+	for u, shift := uint64(0), uint(0); uint(at) < uint(len(b)) && shift < bits; shift += 7 {
+		c := uint64(b[at])
+		at++
+		u |= c & 0x7f << (shift & 63)
+		if c>>min(7, bits-shift) == 0 {
+			return int64(u>>1) ^ -int64(u&1), at
+		}
+	}
+	return 0, -1
+}
+
+// bytesAt is VarintAt for a run of size bytes, which is nil when size is negative.
+func bytesAt(b []byte, at int, size int64) (v []byte, end int) {
+	if size < 0 {
+		return nil, at
+	}
+	if at < 0 || size > int64(len(b)-at) {
+		return nil, -1
+	}
+	end = at + int(size)
+	return b[at:end:end], end
+}
+
+// aborts leaves out what read_committed does not show: the batches of transactions that were aborted.
+type aborts struct {
+	ahead []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
+	void  map[int64]bool                                       // producers inside of an aborted transaction
+}
+
+// NewAborts takes the list that a fetch brought, in any order.
+func NewAborts(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) aborts {
+	if len(list) == 0 {
+		return aborts{}
+	}
+	list = slices.Clone(list)
+	slices.SortFunc(list, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1))
+	})
+	return aborts{list, map[int64]bool{}}
+}
+
+// Hides says whether v is no committed data: a marker, or a batch of an aborted transaction. It is asked once for each
+// batch, in order.
+func (a *aborts) Hides(v *View) bool {
+	for len(a.ahead) > 0 && a.ahead[0].FirstOffset < v.Next {
+		a.void[a.ahead[0].ProducerID] = true
+		a.ahead = a.ahead[1:]
+	}
+	if v.Control() {
+		delete(a.void, v.Producer.ID)
+		return true
+	}
+	return v.Transactional() && a.void[v.Producer.ID]
+}
+
+func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
+// Producer is the identity under which a transaction is written.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+var NoProducer = Producer{-1, -1}
+
+// Walk visits the batches of a fetch that skip does not reject, and returns the offset after the last one.
+func Walk(b []byte, at, end int64, skip func(*View) bool, visit func(*View) error) (int64, error) {
+	var v View
+	for at < end {
+		n, err := Parse(b, &v)
+		if err != nil {
+			return at, err
+		}
+		if n == 0 {
+			break
+		}
+		b = b[n:]
+		if !skip(&v) && v.Base < end && v.Next > at {
+			if err := visit(&v); err != nil {
+				return at, err
+			}
+		}
+		at = max(at, v.Next)
+	}
+	return at, nil
+}
