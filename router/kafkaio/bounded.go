@@ -3,9 +3,11 @@ package kafkaio
 import (
 	"context"
 	"fmt"
-	"github.com/weir-run/weir/router"
 	"math"
 	"slices"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // nothing is the Position.End of a partition that was empty when its end was found: 0 would say that it has none.
@@ -102,9 +104,9 @@ func (i *Ingress) bind(src *source) {
 }
 
 // know takes note of the topics that a round has seen. It is called with mu held.
-func (i *Ingress) know(topics map[string]seen) {
+func (i *Ingress) know(topics map[string]kconn.TopicMetadata) {
 	for name, t := range topics {
-		if i.rules.match(name) >= 0 && t.err == nil && !t.internal && len(t.leaders) > 0 {
+		if i.rules.match(name) >= 0 && t.Err == nil && !t.Internal && len(t.Leaders) > 0 {
 			i.bounds.topics[name] = true
 		}
 	}

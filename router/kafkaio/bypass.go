@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/internal/buffers"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -39,7 +40,7 @@ type bypass struct {
 }
 
 // over makes connections of dial pass their answers by.
-func (b *bypass) over(dial Dial) Dial {
+func (b *bypass) over(dial kconn.Dial) kconn.Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -101,9 +102,12 @@ type bypassedConn struct {
 	left   int    // bytes of another answer, which come as they are
 }
 
+// Unwrap returns the underlying connection, so that kconn can tell whether it uses TLS.
+func (c *bypassedConn) Unwrap() net.Conn { return c.Conn }
+
 // Write notes which request is a fetch: i32 length, i16 key, i16 version, i32 correlation id.
 func (c *bypassedConn) Write(p []byte) (int, error) {
-	if isFetchRequest(p) {
+	if kconn.IsFetchRequest(p) {
 		c.mu.Lock()
 		c.fetches = append(c.fetches, binary.BigEndian.Uint32(p[8:]))
 		c.mu.Unlock()
@@ -185,7 +189,7 @@ func (r bypassedRequest) ResponseKind() kmsg.Response {
 }
 
 // Timeout implements kmsg.TimeoutRequest: the library gives a request whose type it does not know no time to wait at the broker.
-func (bypassedRequest) Timeout() int32 { return int32(fetchWait.Milliseconds()) }
+func (bypassedRequest) Timeout() int32 { return int32(kconn.FetchWait.Milliseconds()) }
 
 // bypassedResponse is the answer to a fetch, as views of room.
 type bypassedResponse struct {

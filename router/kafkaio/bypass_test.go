@@ -14,6 +14,8 @@ import (
 	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // recordedConn is a broker that has said all of it already.
@@ -94,7 +96,7 @@ func TestAnAnswerGoesWithItsConnectionAndIsAskedForAgain(t *testing.T) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := (bypassedRequest{kmsg.NewPtrFetchRequest(), b}).ResponseKind().ReadFrom(shown); !errors.Is(err, errTicket) || !heals(err) {
+	if err := (bypassedRequest{kmsg.NewPtrFetchRequest(), b}).ResponseKind().ReadFrom(shown); !errors.Is(err, errTicket) || !kconn.Retriable(err) {
 		t.Errorf("decoding it: %v, want %v, which heals", err, errTicket)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -104,16 +105,16 @@ func (e *Egress) probe(name string) error {
 	}
 	ctx, cancel := context.WithTimeout(e.cl.Context(), probeTimeout)
 	defer cancel()
-	topics, err := metadata(ctx, e.cl, []string{name})
-	if err != nil || topics[name].unsure() {
+	topics, err := kconn.Metadata(ctx, e.cl, []string{name})
+	if err != nil || topics[name].Unsure() {
 		p.failed = time.Now()
 		return p.misses[name]
 	}
 	if time.Since(p.reset) >= lookInterval {
 		p.misses, p.reset = map[string]error{}, time.Now()
 	}
-	switch err := topics[name].err; {
-	case isAuth(err):
+	switch err := topics[name].Err; {
+	case kconn.IsAuth(err):
 		p.misses[name] = fmt.Errorf("%w or may not be accessed: %s; check the topic's ACLs", router.ErrUnknownTopic, name)
 	case err != nil:
 		p.misses[name] = fmt.Errorf("%w: %s", router.ErrUnknownTopic, name)

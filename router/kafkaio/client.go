@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // quietEnd is how long a consumer hears nothing before it looks whether compaction has emptied the log up to its end.
@@ -29,7 +30,7 @@ type Client struct {
 	opts    []kgo.Opt
 	cl      *kgo.Client
 	adm     *kadm.Client
-	watch   *watch
+	watch   *kconn.Monitor
 }
 
 // TopicDescription is a topic as a person sees it.
@@ -86,13 +87,13 @@ const (
 )
 
 // OpenClient makes a client. It connects with the first request.
-func OpenClient(cluster functions.Cluster, secrets Secrets, log *slog.Logger) (*Client, error) {
+func OpenClient(cluster functions.Cluster, secrets kconn.Secrets, log *slog.Logger) (*Client, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	c := &Client{address: cluster.Address, known: cluster.SASL != nil, watch: newWatch(log)}
+	c := &Client{address: cluster.Address, known: cluster.SASL != nil, watch: kconn.NewMonitor(log)}
 	var err error
-	if c.opts, err = options(cluster, secrets, "weir-cli", c.watch, nil); err != nil {
+	if c.opts, err = kconn.Options(cluster, secrets, "weir-cli", c.watch, nil); err != nil {
 		return nil, fmt.Errorf("open kafka client: %w", err)
 	}
 	c.cl, err = kgo.NewClient(append(c.opts[:len(c.opts):len(c.opts)],
@@ -114,9 +115,9 @@ func (c *Client) Close() { c.cl.Close() }
 func (c *Client) Reach(ctx context.Context) error {
 	err := c.guarded(ctx, c.cl.Ping)
 	var ended *kgo.ErrFirstReadEOF
-	var misfit *ConnectionError
+	var misfit *kconn.ConnectionError
 	if !errors.As(err, &misfit) && errors.As(err, &ended) && !c.known {
-		err = &ConnectionError{c.address, WantsSASL, err}
+		err = &kconn.ConnectionError{Broker: c.address, Misfit: kconn.WantsSASL, Err: err}
 	}
 	if err != nil {
 		return fmt.Errorf("reach kafka: %w", named(err))
@@ -146,13 +147,13 @@ func (c *Client) guarded(ctx context.Context, do func(context.Context) error) er
 		if err == nil {
 			return nil
 		}
-	case m := <-c.watch.misfits:
+	case m := <-c.watch.Misfits:
 		cancel()
 		<-done
 		return m
 	}
 	select {
-	case m := <-c.watch.misfits: // says more than the request's error
+	case m := <-c.watch.Misfits: // says more than the request's error
 		return m
 	default:
 		return err
@@ -190,17 +191,17 @@ func (c *Client) Describe(ctx context.Context, topic string) (TopicDescription, 
 }
 
 func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescription, error) {
-	topics, err := metadata(ctx, c.cl, names)
+	topics, err := kconn.Metadata(ctx, c.cl, names)
 	if err != nil {
 		return nil, named(err)
 	}
 	var found []string
 	for name, s := range topics {
 		switch {
-		case s.err == nil && !s.internal:
+		case s.Err == nil && !s.Internal:
 			found = append(found, name)
-		case s.err != nil && !errors.Is(s.err, kerr.UnknownTopicOrPartition):
-			return nil, fmt.Errorf("describe topic %s: %w", name, named(s.err))
+		case s.Err != nil && !errors.Is(s.Err, kerr.UnknownTopicOrPartition):
+			return nil, fmt.Errorf("describe topic %s: %w", name, named(s.Err))
 		}
 	}
 	if len(found) == 0 {
@@ -218,8 +219,8 @@ func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescript
 	var all []TopicDescription
 	for _, name := range found {
 		s := topics[name]
-		d := TopicDescription{Name: name, ID: kadm.TopicID(s.id).String(), Replicas: s.replicas}
-		for p, leader := range s.leaders {
+		d := TopicDescription{Name: name, ID: kadm.TopicID(s.ID).String(), Replicas: s.Replicas}
+		for p, leader := range s.Leaders {
 			start, _ := starts.Lookup(name, int32(p))
 			end, _ := ends.Lookup(name, int32(p))
 			d.Partitions = append(d.Partitions, PartitionBounds{int32(p), leader, start.Offset, end.Offset})
@@ -243,14 +244,14 @@ func (c *Client) Create(ctx context.Context, topic string, partitions int, confi
 
 // Exists says whether a topic exists, and else which names are close to it, best first.
 func (c *Client) Exists(ctx context.Context, topic string) (there bool, close []string, err error) {
-	topics, err := metadata(ctx, c.cl, nil)
+	topics, err := kconn.Metadata(ctx, c.cl, nil)
 	if err != nil {
 		return false, nil, named(err)
 	}
-	if s, ok := topics[topic]; ok && s.err == nil {
+	if s, ok := topics[topic]; ok && s.Err == nil {
 		return true, nil, nil
-	} else if s.unsure() {
-		return false, nil, fmt.Errorf("fetch metadata of topic %s: %w", topic, s.err)
+	} else if s.Unsure() {
+		return false, nil, fmt.Errorf("fetch metadata of topic %s: %w", topic, s.Err)
 	}
 	return false, functions.Closest(topic, slices.Collect(maps.Keys(topics))), nil
 }
@@ -287,8 +288,8 @@ func named(err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("%w: %w", router.ErrUnknownTopic, err)
-	case isAuth(err):
-		return authError(err)
+	case kconn.IsAuth(err):
+		return kconn.AuthError(err)
 	}
 	return err
 }

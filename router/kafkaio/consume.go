@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -171,11 +172,11 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 	if err != nil {
 		return err
 	}
-	topics, err := metadata(ctx, cl, []string{what.Topic})
+	topics, err := kconn.Metadata(ctx, cl, []string{what.Topic})
 	if err != nil {
 		return err
 	}
-	t, isolation := &topic{name: what.Topic, id: topics[what.Topic].id, leaders: topics[what.Topic].leaders}, readCommitted
+	t, isolation := &topic{name: what.Topic, id: topics[what.Topic].ID, leaders: topics[what.Topic].Leaders}, readCommitted
 	if what.Uncommitted {
 		isolation = readUncommitted
 	}
@@ -191,7 +192,7 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 			end = min(end, now)
 		}
 		next, more, err := skipEmptyBatches(ctx, cl, t, p, isolation, at[p], end)
-		if err != nil && !heals(err) {
+		if err != nil && !kconn.Retriable(err) {
 			return err
 		}
 		if err == nil && !more && (next >= end || readable[key] >= end && compactedAway(ctx, adm, key, next)) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -27,8 +28,8 @@ func virtualClient(t *testing.T, partitions int32) (*kfake.Cluster, *Client) {
 	if err := broker.CreateTopic("clicks", partitions, map[string]string{"cleanup.policy": "compact"}); err != nil {
 		t.Fatal(err)
 	}
-	watch := newWatch(slog.New(slog.DiscardHandler))
-	opts, err := options(functions.Cluster{Address: kafkatest.Address}, nil, "weir-cli", watch, dial)
+	watch := kconn.NewMonitor(slog.New(slog.DiscardHandler))
+	opts, err := kconn.Options(functions.Cluster{Address: kafkatest.Address}, nil, "weir-cli", watch, dial)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,11 +155,11 @@ func TestAConsumerEndsWhileRecordsComeToAPartitionThatItHasRead(t *testing.T) {
 func TestATopicWithoutAnIDIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, c := virtualClient(t, 1)
-		topics, err := metadata(t.Context(), c.cl, []string{"clicks"})
+		topics, err := kconn.Metadata(t.Context(), c.cl, []string{"clicks"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		clicks := &topic{name: "clicks", leaders: topics["clicks"].leaders}
+		clicks := &topic{name: "clicks", leaders: topics["clicks"].Leaders}
 		if next, err := scanOnce(t.Context(), c.cl, clicks, 0, readCommitted, 0, 1, func(*recordbatch.View) error { return nil }); err != nil || next != 1 {
 			t.Errorf("read up to %d, want 1: %v", next, err)
 		}

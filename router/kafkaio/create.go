@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -95,7 +97,7 @@ func describeConfigs(ctx context.Context, cl *kgo.Client, names ...string) (map[
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 	}
-	resp, err := request[*kmsg.DescribeConfigsResponse](ctx, cl, req)
+	resp, err := kconn.Request[*kmsg.DescribeConfigsResponse](ctx, cl, req)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 	"sync"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // delayTries is the retry, about 100 ms after the first failure, from which an error counts as a
@@ -28,7 +30,7 @@ func (e *Egress) Delay() string {
 	for _, one := range e.delays.causes.Range {
 		cause = max(cause, one.(string)) // the same one in every call
 	}
-	return cmp.Or(cause, e.watch.throttling())
+	return cmp.Or(cause, e.watch.Throttling())
 }
 
 // retry is the function retry for a lane, and reports err through Delay until the lane's current
@@ -37,5 +39,5 @@ func (l *Lane) retry(ctx context.Context, n int, err error) error {
 	if n >= delayTries {
 		l.e.delays.set(l, err)
 	}
-	return retry(ctx, n, err)
+	return kconn.Retry(ctx, n, err)
 }

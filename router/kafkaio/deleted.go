@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -40,16 +42,16 @@ func (i *Ingress) mayDisappear(topic string, id [16]byte) bool {
 //
 // Each partition is compared on its own, because a checkpoint can hold offsets of both the old and
 // the new topic.
-func (i *Ingress) dropDeleted(topics map[string]seen) bool {
+func (i *Ingress) dropDeleted(topics map[string]kconn.TopicMetadata) bool {
 	maps.DeleteFunc(i.finder.ids, i.mayDisappear) // exempts them from the checks for named topics
 	var undecided, stopped []string
 	i.mu.Lock()
 	for key, src := range i.sources {
 		t, exists := topics[key.topic]
-		exists = exists && !errors.Is(t.err, kerr.UnknownTopicOrPartition)
+		exists = exists && !errors.Is(t.Err, kerr.UnknownTopicOrPartition)
 		switch {
-		case !i.mayDisappear(key.topic, src.start.TopicID), exists && t.err != nil:
-		case exists && (t.id == src.start.TopicID || t.id == [16]byte{}):
+		case !i.mayDisappear(key.topic, src.start.TopicID), exists && t.Err != nil:
+		case exists && (t.ID == src.start.TopicID || t.ID == [16]byte{}):
 			src.missingSince, src.deleted = time.Time{}, false
 		case src.missingSince.IsZero():
 			src.missingSince = time.Now()
@@ -118,14 +120,14 @@ func (i *Ingress) forgetDeleted(ctx context.Context) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	topics, err := metadata(ctx, i.cl, slices.Collect(maps.Keys(expired)))
+	topics, err := kconn.Metadata(ctx, i.cl, slices.Collect(maps.Keys(expired)))
 	if err != nil {
 		return err
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for name, keys := range expired {
-		if errors.Is(topics[name].err, kerr.UnknownTopicOrPartition) {
+		if errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition) {
 			for _, key := range keys {
 				i.remove(key)
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -131,13 +132,13 @@ func (i *Ingress) discover(ctx context.Context) error {
 			return nil
 		case errors.Is(err, router.ErrTopicGone), errors.Is(err, router.ErrStart):
 			return err
-		case isAuth(err):
-			return authError(err)
+		case kconn.IsAuth(err):
+			return kconn.AuthError(err)
 		case err != nil:
 			if failures++; failures == failuresSaid {
 				i.cfg.Log.Warn("partition discovery failed; retrying", "err", err)
 			}
-			wait = backoff(failures + 5) // from 32 ms: nobody waits for a commit here
+			wait = kconn.Backoff(failures + 5) // from 32 ms: nobody waits for a commit here
 		default:
 			failures = 0
 		}
@@ -170,9 +171,9 @@ func (i *Ingress) idle(ctx context.Context, wait time.Duration, last time.Time) 
 
 // round is one look at the cluster. It returns when to look next.
 func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
-	topics, err := metadata(ctx, i.cl, i.rules.names())
+	topics, err := kconn.Metadata(ctx, i.cl, i.rules.names())
 	if err != nil {
 		return 0, err
 	}
@@ -187,15 +188,15 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 	var found []partitionKey
 	for name, t := range topics {
 		rule := i.rules.match(name)
-		if rule < 0 || t.err != nil || t.internal || len(t.leaders) == 0 {
+		if rule < 0 || t.Err != nil || t.Internal || len(t.Leaders) == 0 {
 			continue
 		}
-		id := t.id
+		id := t.ID
 		if was, ok := i.finder.ids[name]; ok && was != id && was != [16]byte{} && id != [16]byte{} {
 			return 0, fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, name, kadm.TopicID(id), kadm.TopicID(was))
 		}
 		i.finder.ids[name] = id
-		for p := range t.leaders {
+		for p := range t.Leaders {
 			if key := (partitionKey{name, int32(p)}); i.owns(key) && (i.sources[key] == nil && !i.closed(name) || i.finder.resume[key]) {
 				found = append(found, key)
 			}
@@ -216,10 +217,10 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 }
 
 // unsure names a topic of which the answer leaves open whether it is there when the ingress begins: if so, what the job says of the start is meant for it.
-func (i *Ingress) unsure(topics map[string]seen) error {
+func (i *Ingress) unsure(topics map[string]kconn.TopicMetadata) error {
 	for name, t := range topics {
-		if !i.finder.started && t.unsure() && i.rules.match(name) >= 0 {
-			return fmt.Errorf("fetch metadata of topic %s: %w", name, t.err)
+		if !i.finder.started && t.Unsure() && i.rules.match(name) >= 0 {
+			return fmt.Errorf("fetch metadata of topic %s: %w", name, t.Err)
 		}
 	}
 	return nil
@@ -243,7 +244,7 @@ func (i *Ingress) known(key partitionKey) bool {
 }
 
 // absent handles topics that are read, or wanted by name, and are not there. A short wait says that some are missing.
-func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Duration, error) {
+func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetadata) (time.Duration, error) {
 	wait := router.DiscoveryInterval
 	counts := time.Since(i.finder.counted) >= goneInterval // else something has asked for this look
 	if counts {
@@ -251,18 +252,18 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Dura
 	}
 	there := func(name string) bool {
 		s, ok := topics[name]
-		return ok && s.err == nil
+		return ok && s.Err == nil
 	}
 	for name := range i.finder.ids {
 		if there(name) {
 			delete(i.finder.missing, name)
 			continue
 		}
-		if err := topics[name].err; isAuth(err) {
-			return 0, fmt.Errorf("read topic %s: %w", name, authError(err))
+		if err := topics[name].Err; kconn.IsAuth(err) {
+			return 0, fmt.Errorf("read topic %s: %w", name, kconn.AuthError(err))
 		}
 		wait = goneInterval
-		if s, ok := topics[name]; ok && !errors.Is(s.err, kerr.UnknownTopicOrPartition) {
+		if s, ok := topics[name]; ok && !errors.Is(s.Err, kerr.UnknownTopicOrPartition) {
 			continue // the answer heals by itself
 		}
 		if counts {
@@ -280,17 +281,17 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Dura
 			continue
 		}
 		wait = goneInterval
-		if err := topics[r.topic].err; isAuth(err) {
-			return 0, fmt.Errorf("read topic %s: %w", r.topic, authError(err))
+		if err := topics[r.topic].Err; kconn.IsAuth(err) {
+			return 0, fmt.Errorf("read topic %s: %w", r.topic, kconn.AuthError(err))
 		}
-		if topics[r.topic].unsure() {
+		if topics[r.topic].Unsure() {
 			continue
 		}
 		if r.create > 0 {
 			if err := createTopic(ctx, i.adm, r.topic, r.create, nil); err != nil {
 				return 0, err
 			}
-			wait = backoff(6) // its metadata spreads within milliseconds
+			wait = kconn.Backoff(6) // its metadata spreads within milliseconds
 			continue
 		}
 		if !i.finder.warned[r.topic] {
@@ -302,7 +303,7 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]seen) (time.Dura
 }
 
 // begin fetches from the partitions found, after Positions tells where from. whole says that no other waits to begin.
-func (i *Ingress) begin(found []partitionKey, topics map[string]seen, whole bool) {
+func (i *Ingress) begin(found []partitionKey, topics map[string]kconn.TopicMetadata, whole bool) {
 	i.mu.Lock()
 	for _, key := range found {
 		if i.sources[key] == nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -43,10 +44,10 @@ type EgressConfig struct {
 	// Embedded says that the cluster is the broker of weir dev: recovery then checks each partition of an outbox,
 	// because that broker can lose part of a commit when it is killed.
 	Embedded bool
-	Library  bool    // records are written by the client library's producer: slower, see docs/decisions/069
-	Shared   bool    // several tasks call Send: a request waits 0.2 ms for the records of the others, unless Library is set
-	Secrets  Secrets // nil: credentials stand for themselves
-	Dial     Dial    // nil is TCP
+	Library  bool          // records are written by the client library's producer: slower, see docs/decisions/069
+	Shared   bool          // several tasks call Send: a request waits 0.2 ms for the records of the others, unless Library is set
+	Secrets  kconn.Secrets // nil: credentials stand for themselves
+	Dial     kconn.Dial    // nil is TCP
 	Log      *slog.Logger
 
 	// Prefix is prepended to the name of the marker topic. It must never change for a lane.
@@ -77,7 +78,7 @@ type Egress struct {
 	opts        []kgo.Opt
 	cl          *kgo.Client
 	adm         *kadm.Client
-	watch       *watch
+	watch       *kconn.Monitor
 
 	// topics is read by every task for every record, hence lock-free; look replaces it.
 	topics     atomic.Pointer[topics]
@@ -106,7 +107,7 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 		cfg.TxnTimeout = defaultTxnTimeout
 	}
 	e := &Egress{
-		cfg: cfg, declared: map[string]EgressTopic{}, compressors: map[string]kgo.Compressor{}, watch: newWatch(cfg.Log),
+		cfg: cfg, declared: map[string]EgressTopic{}, compressors: map[string]kgo.Compressor{}, watch: kconn.NewMonitor(cfg.Log),
 		looking: make(chan struct{}, 1), extra: map[string]bool{}, refusalGrace: defaultRefusalGrace,
 	}
 	if e.sender = newSender(e); cfg.Library {
@@ -122,7 +123,7 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 	if err := e.addCompressor(cfg.AnyCompression); err != nil {
 		return nil, fmt.Errorf("open egress: %w", err)
 	}
-	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-egress", e.watch, cfg.Dial)
+	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-egress", e.watch, cfg.Dial)
 	if err != nil {
 		return nil, fmt.Errorf("open egress: %w", err)
 	}

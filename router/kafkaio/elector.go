@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -37,9 +38,9 @@ type ElectorConfig struct {
 	Name    string // of the topic and the group: processes with one name choose one of them
 	Process string // host:port, at which this process listens while it leads, and only then
 	ID      string // of this process: the same after a restart, and of no other one that lives
-	Secrets Secrets
+	Secrets kconn.Secrets
 	Log     *slog.Logger
-	Dial    Dial // of brokers; nil is TCP
+	Dial    kconn.Dial // of brokers; nil is TCP
 }
 
 // Elector chooses one process of several: that to which the coordinator of a consumer group gives the only partition of a topic.
@@ -61,7 +62,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 	c := &candidate{chosen: make(chan struct{}), lost: make(chan struct{}), log: e.config.Log}
 	// A new life per campaign lets the witness remove a member that an earlier one left behind.
 	self := standing{e.config.Process, e.config.ID, rand.Text()}
-	opts, err := options(e.config.Cluster, e.config.Secrets, self.clientID(), newWatch(e.config.Log), e.config.Dial)
+	opts, err := kconn.Options(e.config.Cluster, e.config.Secrets, self.clientID(), kconn.NewMonitor(e.config.Log), e.config.Dial)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,7 +104,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 		case <-again.C:
 			if err := c.refused(); err != nil {
 				resign()
-				return nil, nil, fmt.Errorf("join election %s: %w", e.config.Name, authError(err))
+				return nil, nil, fmt.Errorf("join election %s: %w", e.config.Name, kconn.AuthError(err))
 			}
 			if err := w.look(ctx); err != nil {
 				e.config.Log.Debug("cannot check the other election candidates", "err", err)
@@ -116,7 +117,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 	var refused refusal
 	for n := 1; ; n++ {
-		within, cancel := context.WithTimeout(ctx, requestTimeout)
+		within, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 		err := e.create(within, client)
 		cancel()
 		if err == nil {
@@ -124,12 +125,12 @@ func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 		}
 		begins := refused.take(err)
 		if refused.err != nil {
-			return fmt.Errorf("prepare election %s: %w", e.config.Name, authError(err))
+			return fmt.Errorf("prepare election %s: %w", e.config.Name, kconn.AuthError(err))
 		}
 		if n == 1 || begins {
 			e.config.Log.Warn("leader election is waiting for kafka", "topic", e.config.Name, "err", err)
 		}
-		if pause(ctx, n) != nil {
+		if kconn.Pause(ctx, n) != nil {
 			return fmt.Errorf("create topic %s for the election: %w", e.config.Name, err)
 		}
 	}
@@ -137,9 +138,9 @@ func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 
 // create creates the topic, unless it is there: then the right to create one is not needed.
 func (e *Elector) create(ctx context.Context, client *kgo.Client) error {
-	topics, err := metadata(ctx, client, []string{e.config.Name})
+	topics, err := kconn.Metadata(ctx, client, []string{e.config.Name})
 	if err == nil {
-		err = topics[e.config.Name].err
+		err = topics[e.config.Name].Err
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		err = createTopic(ctx, kadm.NewClient(client), e.config.Name, 1, nil)
@@ -168,7 +169,7 @@ type refusal struct {
 
 // take takes the outcome of a request, and says whether a refusal begins with it.
 func (r *refusal) take(err error) (begins bool) {
-	if !isAuth(err) {
+	if !kconn.IsAuth(err) {
 		*r = refusal{}
 		return false
 	}

@@ -15,17 +15,18 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // virtualElector is one of the election in a cluster that virtual makes. Nobody listens at its address.
-func virtualElector(dial Dial, id string) *Elector {
+func virtualElector(dial kconn.Dial, id string) *Elector {
 	return NewElector(ElectorConfig{
 		Cluster: functions.Cluster{Address: kafkatest.Address}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: id, Log: slog.New(slog.DiscardHandler), Dial: dial,
 	})
 }
 
 // campaign has the only candidate of a cluster chosen.
-func campaign(t *testing.T, dial Dial) (lost <-chan struct{}) {
+func campaign(t *testing.T, dial kconn.Dial) (lost <-chan struct{}) {
 	t.Helper()
 	lost, resign, err := virtualElector(dial, "first").Campaign(t.Context())
 	if err != nil {

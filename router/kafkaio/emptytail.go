@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // emptyFor is how long fetches below the end of a log must stay empty before the range may count
@@ -21,7 +23,7 @@ const emptyFor = quietEnd
 // Apache Kafka's cleaner keeps an empty batch at the end of what it cleans, so readers normally
 // pass such a range by its offsets and never get here.
 func compactedAway(ctx context.Context, adm *kadm.Client, key partitionKey, offset int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
 	if !hasCompactPolicy(ctx, adm, key.topic) {
 		return false

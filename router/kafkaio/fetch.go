@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -21,9 +22,6 @@ const (
 	fetchBytes = 8 << 20
 	// fetchPartitionBytes is the protocol's usual share of one partition; a larger batch still comes whole.
 	fetchPartitionBytes = 1 << 20
-	// fetchWait is how long a broker holds a fetch for which it has nothing. It answers as soon as one byte is there, so
-	// a long wait costs no latency and makes idle partitions free; a change of partitions cuts it short.
-	fetchWait = 5 * time.Second
 	// fetchGap is the least time between two fetches of one broker, unless the last one was full: under a steady trickle
 	// a broker would otherwise answer each record on its own, which costs it more than to write them. A record that
 	// comes after a pause meets a fetch that waits for it.
@@ -130,7 +128,7 @@ func (f *fetcher) run(ctx context.Context) error {
 // choose takes the sources of the next request, and makes them busy: those that must be proved first, by themselves.
 // Should they change, cancel is called.
 func (f *fetcher) choose(cancel context.CancelFunc, now time.Time) round {
-	r := round{wait: fetchWait}
+	r := round{wait: kconn.FetchWait}
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
 	for n := range f.sources {
@@ -182,7 +180,7 @@ func (f *fetcher) pace(ctx context.Context) error {
 	if f.full || left <= 0 {
 		return ctx.Err()
 	}
-	return sleep(ctx, left)
+	return kconn.Sleep(ctx, left)
 }
 
 // fetch is one request and its delivery to the task, which it waits for.
@@ -218,7 +216,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 
 // send asks the broker of f. A change of sources cuts it short: then there is neither an answer nor an error.
 func send[R kmsg.Response](asking context.Context, f *fetcher, req kmsg.Request) (R, error) {
-	resp, err := request[R](asking, f.in.watch.broker(f.in.cl, f.node), req)
+	resp, err := kconn.Request[R](asking, f.in.watch.Broker(f.in.cl, f.node), req)
 	if asking.Err() != nil {
 		err = nil
 	}
@@ -230,8 +228,8 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	if !heals(err) {
-		return fmt.Errorf("fetch from broker %d: %w", f.node, authError(err))
+	if !kconn.Retriable(err) {
+		return fmt.Errorf("fetch from broker %d: %w", f.node, kconn.AuthError(err))
 	}
 	// The broker may be gone for good, and its partitions be elsewhere.
 	token(f.in.look)
@@ -241,7 +239,7 @@ func (f *fetcher) trouble(ctx context.Context, err error) error {
 		f.in.mu.Unlock()
 		f.in.cfg.Log.Warn("broker is not responding; retrying", "broker", f.node, "err", err)
 	}
-	return pause(ctx, f.failures)
+	return kconn.Pause(ctx, f.failures)
 }
 
 // release ends a request: what it brought is the task's and moves its sources on, and they may be asked for again, here or
@@ -367,8 +365,8 @@ func find(asked []ask, from int, topic *kmsg.FetchResponseTopic, partition int32
 func (f *fetcher) judge(ctx context.Context, a *ask, p *kmsg.FetchResponseTopicPartition, err error) error {
 	src := a.src
 	switch {
-	case isAuth(err):
-		return fmt.Errorf("fetch %s[%d]: %w", src.start.Topic, src.start.ID, authError(err))
+	case kconn.IsAuth(err):
+		return fmt.Errorf("fetch %s[%d]: %w", src.start.Topic, src.start.ID, kconn.AuthError(err))
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return f.in.truncated(ctx, src, err)
 	case !kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicID) && !errors.Is(err, kerr.InconsistentTopicID):
@@ -389,7 +387,7 @@ func (f *fetcher) stumble(a *ask, err error) {
 	f.in.mu.Lock()
 	src.failures++
 	src.problem = err
-	src.until = time.Now().Add(backoff(src.failures + sourceRetry))
+	src.until = time.Now().Add(kconn.Backoff(src.failures + sourceRetry))
 	said := src.failures == failuresSaid
 	f.in.mu.Unlock()
 	token(f.in.look)
@@ -400,7 +398,7 @@ func (f *fetcher) stumble(a *ask, err error) {
 
 // truncated names the position that is outside of its log, and the log's range.
 func (i *Ingress) truncated(ctx context.Context, src *source, cause error) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
 	topic, id := src.start.Topic, src.start.ID
 	bounds := "unknown"

@@ -8,25 +8,27 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // lead hands every source that has begun to the fetcher of its leader, as metadata names it. It says whether all of them
 // have one.
-func (i *Ingress) lead(topics map[string]seen) (all bool) {
+func (i *Ingress) lead(topics map[string]kconn.TopicMetadata) (all bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	all = true
 	for key, src := range i.sources {
 		t, ok := topics[key.topic]
-		if i.finder.resume[key] || !ok || t.err != nil || int(key.id) >= len(t.leaders) {
+		if i.finder.resume[key] || !ok || t.Err != nil || int(key.id) >= len(t.Leaders) {
 			continue
 		}
-		src.leaderless = t.leaders[key.id] < 0
+		src.leaderless = t.Leaders[key.id] < 0
 		if i.library != nil { // it finds leaders by itself
 			i.library.add(src)
 			continue
 		}
-		i.assign(src, t.leaders[key.id], t.epochs[key.id])
+		i.assign(src, t.Leaders[key.id], t.Epochs[key.id])
 		all = all && src.leader >= 0
 	}
 	return all
@@ -131,8 +133,8 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 				src.unproved = src.epoch != asked[n].epoch
 				src.failures = 0
 				f.in.mu.Unlock()
-			case isAuth(err) || !kerr.IsRetriable(err):
-				return fmt.Errorf("fetch the end offset of leader epoch %d in %s[%d]: %w", src.at.epoch, t.Topic, p.Partition, authError(err))
+			case kconn.IsAuth(err) || !kerr.IsRetriable(err):
+				return fmt.Errorf("fetch the end offset of leader epoch %d in %s[%d]: %w", src.at.epoch, t.Topic, p.Partition, kconn.AuthError(err))
 			default:
 				f.stumble(&asked[n], err)
 			}

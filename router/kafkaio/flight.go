@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -208,7 +209,7 @@ func (s *sender) fly(ctx context.Context, f *flight) {
 		c.b.Seal(c.who, c.sequence)
 		addBatch(req, c.in, c.part.id, c.b.Bytes)
 	}
-	resp, err := request[*kmsg.ProduceResponse](ctx, s.e.watch.broker(s.e.cl, f.leader), req)
+	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, s.e.watch.Broker(s.e.cl, f.leader), req)
 	s.settle(f, req, resp, err)
 }
 
@@ -247,8 +248,8 @@ func (s *sender) identify(ctx context.Context) error {
 			s.mu.Unlock()
 			return nil
 		}
-		if err := retry(ctx, n, err); err != nil {
-			return fmt.Errorf("ask for a producer id: %w", authError(err))
+		if err := kconn.Retry(ctx, n, err); err != nil {
+			return fmt.Errorf("ask for a producer id: %w", kconn.AuthError(err))
 		}
 	}
 }
@@ -257,7 +258,7 @@ func (s *sender) identify(ctx context.Context) error {
 func newProducer(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID, req.ProducerEpoch = recordbatch.NoProducer.ID, recordbatch.NoProducer.Epoch
-	resp, err := request[*kmsg.InitProducerIDResponse](ctx, cl, req)
+	resp, err := kconn.Request[*kmsg.InitProducerIDResponse](ctx, cl, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -287,7 +288,7 @@ func (s *sender) look(ctx context.Context) {
 		s.e.delays.set(s, fmt.Errorf("topic %s is missing or has a partition without a leader", name))
 		s.e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", name, "err", errors.Join(err, s.e.unsure(name)))
 	}
-	s.lookAfter = time.Now().Add(backoff(s.looks))
+	s.lookAfter = time.Now().Add(kconn.Backoff(s.looks))
 	token(s.wake)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 // freezer is a three-broker cluster on a virtual clock, behind a proxy that can freeze one broker.
 type freezer struct {
 	*kfake.Cluster
-	direct     Dial
+	direct     kconn.Dial
 	frozen     atomic.Int32 // node ID, or -1
 	blockDials bool         // as a TLS handshake or a lost host does
 }
@@ -57,7 +58,7 @@ func noError(t *testing.T, err error) {
 func (f *freezer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	frozen := func() bool { return strings.HasSuffix(address, fmt.Sprint(9092+f.frozen.Load())) }
 	if frozen() && f.blockDials {
-		return nil, errors.Join(sleep(ctx, 10*time.Second), context.DeadlineExceeded)
+		return nil, errors.Join(kconn.Sleep(ctx, 10*time.Second), context.DeadlineExceeded)
 	}
 	client, proxy := net.Pipe()
 	if frozen() {
@@ -191,13 +192,13 @@ func TestFrozenBrokerInputAndOutputResume(t *testing.T) {
 	}
 }
 
-func (f *freezer) client(t *testing.T, seeds string, dial Dial) *kgo.Client {
-	opts, err := options(functions.Cluster{Address: seeds}, nil, "test", newWatch(slog.New(slog.DiscardHandler)), dial)
+func (f *freezer) client(t *testing.T, seeds string, dial kconn.Dial) *kgo.Client {
+	opts, err := kconn.Options(functions.Cluster{Address: seeds}, nil, "test", kconn.NewMonitor(slog.New(slog.DiscardHandler)), dial)
 	noError(t, err)
 	cl, err := kgo.NewClient(opts...)
 	noError(t, err)
 	t.Cleanup(cl.Close)
-	_, err = metadata(t.Context(), cl, nil)
+	_, err = kconn.Metadata(t.Context(), cl, nil)
 	noError(t, err)
 	return cl
 }
@@ -252,7 +253,7 @@ func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFreezer(t)
 		cl := f.client(t, "127.0.0.1:9092", func(ctx context.Context, network, address string) (net.Conn, error) {
-			if strings.HasPrefix(address, "127.") && sleep(ctx, 3*time.Second) != nil {
+			if strings.HasPrefix(address, "127.") && kconn.Sleep(ctx, 3*time.Second) != nil {
 				return nil, ctx.Err()
 			}
 			return f.dial(ctx, network, address)
@@ -261,7 +262,7 @@ func TestSlowBootstrapAliasIsNotTreatedAsFrozen(t *testing.T) {
 		noError(t, err)
 		defer second.Close()
 		for n := 1; second.Ping(t.Context()) != nil; n++ {
-			if n == 20 || pause(t.Context(), n) != nil {
+			if n == 20 || kconn.Pause(t.Context(), n) != nil {
 				t.Fatal("the second client never connects")
 			}
 		}
@@ -298,15 +299,4 @@ func TestFrozenCoordinatorDoesNotEndALeadership(t *testing.T) {
 		case <-time.After(time.Minute):
 		}
 	})
-}
-
-func TestExpiredRequestIsNotLoggedAsAnOutage(t *testing.T) {
-	var log strings.Builder
-	ctx, cancel := context.WithTimeout(t.Context(), 0)
-	defer cancel()
-	conn, err := newLiveness(new(net.Dialer).DialContext).dial(ctx, "tcp", "127.0.0.1:0")
-	newWatch(slog.New(slog.NewTextHandler(&log, nil))).OnBrokerConnect(kgo.BrokerMetadata{}, 0, conn, err)
-	if !errors.Is(err, context.DeadlineExceeded) || log.Len() > 0 {
-		t.Errorf("error %v, log %q", err, log.String())
-	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -30,10 +31,10 @@ type IngressConfig struct {
 	// Started says that the ingress has run before, so that a partition without a position is one that appeared since
 	// and is read from its beginning.
 	Started bool
-	Except  []string // topics that patterns leave out, as they do that of markers and that of the ingress's dead letters
-	Secrets Secrets  // nil: credentials stand for themselves
-	Dial    Dial     // nil is TCP
-	Library bool     // records are fetched by the client library's consumer: slower, see docs/decisions/069
+	Except  []string      // topics that patterns leave out, as they do that of markers and that of the ingress's dead letters
+	Secrets kconn.Secrets // nil: credentials stand for themselves
+	Dial    kconn.Dial    // nil is TCP
+	Library bool          // records are fetched by the client library's consumer: slower, see docs/decisions/069
 	Log     *slog.Logger
 }
 
@@ -49,7 +50,7 @@ type Ingress struct {
 	rules  rules
 	cl     *kgo.Client
 	adm    *kadm.Client
-	watch  *watch
+	watch  *kconn.Monitor
 	bypass bypass
 	spawn  func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
 
@@ -87,7 +88,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 	}
 	cfg.Log = cfg.Log.With("ingress", cfg.Ingress.ID)
 	i := &Ingress{
-		cfg: cfg, rules: rules, watch: newWatch(cfg.Log),
+		cfg: cfg, rules: rules, watch: kconn.NewMonitor(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
 		deleted: map[string]time.Time{},
@@ -113,12 +114,12 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 // client makes one whose answers to fetches pass it by, above TLS, and that decompresses into the reader's room.
 func (i *Ingress) client() (*kgo.Client, error) {
 	cluster := i.cfg.Ingress.Cluster
-	dial, err := dialer(cluster, i.cfg.Secrets, i.cfg.Dial, i.cfg.Log)
+	dial, err := kconn.NewDialer(cluster, i.cfg.Secrets, i.cfg.Dial, i.cfg.Log)
 	if err != nil {
 		return nil, err
 	}
 	cluster.TLS = nil // dial has it
-	opts, err := options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.over(dial))
+	opts, err := kconn.Options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.over(dial))
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +138,7 @@ func (i *Ingress) Run(ctx context.Context) error {
 	group.Go(func() error { return i.commitOffsets(ctx) })
 	group.Go(func() error {
 		select {
-		case err := <-i.watch.refused:
+		case err := <-i.watch.Refused:
 			return err
 		case err := <-i.failed:
 			return err
@@ -181,7 +182,7 @@ func (i *Ingress) Delay() string {
 	case i.problem != nil:
 		return fmt.Sprintf("cannot discover partitions: %v", i.problem)
 	}
-	return i.watch.throttling()
+	return i.watch.Throttling()
 }
 
 // fetchProblem returns the error that keeps a partition from being read. The caller holds mu.
@@ -204,4 +205,12 @@ func (i *Ingress) owns(k partitionKey) bool {
 	h := fnv.New32a()
 	h.Write([]byte(k.topic)) // a hash never fails
 	return (uint64(h.Sum32())+uint64(k.id))%uint64(i.cfg.Tasks) == uint64(i.cfg.Task)
+}
+
+// token puts a token into a channel of capacity 1, unless there is one.
+func token(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

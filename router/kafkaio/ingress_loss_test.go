@@ -19,13 +19,14 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // ingressRig is a broker on a virtual clock, with the topics week-1 and week-2.
 type ingressRig struct {
 	*kfake.Cluster
 	t       *testing.T
-	dial    Dial
+	dial    kconn.Dial
 	library bool
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -72,7 +73,7 @@ type JournalConfig struct {
 	ReadOnly   bool     // the caller only reads: a topic that does not exist is refused
 	Partitions int      // of a topic that is made
 	Weak       []string // settings, by name, that are put up with as they are
-	Secrets    Secrets
+	Secrets    kconn.Secrets
 	Log        *slog.Logger
 }
 
@@ -90,7 +91,7 @@ type Journal struct {
 	cfg     JournalConfig
 	cl      *kgo.Client
 	adm     *kadm.Client
-	watch   *watch
+	watch   *kconn.Monitor
 	now     atomic.Pointer[topic] // as last seen
 	parts   []*journalPart
 	sending sync.WaitGroup // of parts
@@ -99,8 +100,8 @@ type Journal struct {
 // OpenJournal makes the topic unless it exists, and refuses one that may lose records with a JournalError. A broker that is
 // away is waited for.
 func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
-	j := &Journal{cfg: cfg, watch: newWatch(cfg.Log)}
-	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-journal", j.watch, nil)
+	j := &Journal{cfg: cfg, watch: kconn.NewMonitor(cfg.Log)}
+	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-journal", j.watch, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open topic %s: %w", cfg.Topic, err)
 	}
@@ -114,9 +115,9 @@ func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 			return j, nil
 		}
 		var weak *JournalError
-		if errors.As(err, &weak) || errors.Is(err, errNoTopic) || retry(ctx, n, err) != nil {
+		if errors.As(err, &weak) || errors.Is(err, errNoTopic) || kconn.Retry(ctx, n, err) != nil {
 			j.cl.Close()
-			return nil, fmt.Errorf("open topic %s: %w", cfg.Topic, authError(err))
+			return nil, fmt.Errorf("open topic %s: %w", cfg.Topic, kconn.AuthError(err))
 		}
 	}
 }
@@ -125,14 +126,14 @@ var errNoTopic = errors.New("it does not exist")
 
 // prepare finds or makes the topic, and looks at its settings.
 func (j *Journal) prepare(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
-	topics, err := metadata(ctx, j.cl, []string{j.cfg.Topic})
+	topics, err := kconn.Metadata(ctx, j.cl, []string{j.cfg.Topic})
 	if err != nil {
 		return err
 	}
 	seen := topics[j.cfg.Topic]
-	if errors.Is(seen.err, kerr.UnknownTopicOrPartition) {
+	if errors.Is(seen.Err, kerr.UnknownTopicOrPartition) {
 		if j.cfg.ReadOnly {
 			return errNoTopic
 		}
@@ -140,14 +141,14 @@ func (j *Journal) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	if seen.err != nil {
-		return seen.err // also after it was made: that spreads within milliseconds
+	if seen.Err != nil {
+		return seen.Err // also after it was made: that spreads within milliseconds
 	}
 	if err := j.check(ctx); err != nil {
 		return err
 	}
-	j.now.Store(&topic{name: j.cfg.Topic, id: seen.id, leaders: seen.leaders})
-	for id := range seen.leaders {
+	j.now.Store(&topic{name: j.cfg.Topic, id: seen.ID, leaders: seen.Leaders})
+	for id := range seen.Leaders {
 		j.parts = append(j.parts, &journalPart{journal: j, id: int32(id), who: recordbatch.NoProducer})
 	}
 	return nil
@@ -214,26 +215,26 @@ func (j *Journal) Close() error {
 
 // look asks for the leaders. It fails for good when the topic is another one than at the start.
 func (j *Journal) look(ctx context.Context) error {
-	topics, err := metadata(ctx, j.cl, []string{j.cfg.Topic})
+	topics, err := kconn.Metadata(ctx, j.cl, []string{j.cfg.Topic})
 	if err != nil {
 		return err
 	}
 	now, seen := j.now.Load(), topics[j.cfg.Topic]
-	if seen.err != nil {
-		return seen.err
+	if seen.Err != nil {
+		return seen.Err
 	}
-	if seen.id != now.id || len(seen.leaders) < len(j.parts) {
+	if seen.ID != now.id || len(seen.Leaders) < len(j.parts) {
 		return fmt.Errorf("%w since this process began: %s", router.ErrTopicGone, j.cfg.Topic)
 	}
-	j.now.Store(&topic{name: now.name, id: now.id, leaders: seen.leaders})
+	j.now.Store(&topic{name: now.name, id: now.id, leaders: seen.Leaders})
 	return nil
 }
 
 // leader is the broker of a partition, or an error that heals.
-func (j *Journal) leader(partition int32) (requester, *topic, error) {
+func (j *Journal) leader(partition int32) (kconn.Requester, *topic, error) {
 	t := j.now.Load()
 	if id := t.leaders[partition]; id >= 0 {
-		return j.watch.broker(j.cl, id), t, nil
+		return j.watch.Broker(j.cl, id), t, nil
 	}
 	return nil, nil, kerr.LeaderNotAvailable
 }
@@ -245,11 +246,11 @@ func (j *Journal) again(ctx context.Context, do func() error) error {
 		if err == nil {
 			return nil
 		}
-		if err := retry(ctx, n, err); err != nil {
-			return authError(err)
+		if err := kconn.Retry(ctx, n, err); err != nil {
+			return kconn.AuthError(err)
 		}
-		if err := j.look(ctx); errors.Is(err, router.ErrTopicGone) || err != nil && !heals(err) {
-			return authError(err)
+		if err := j.look(ctx); errors.Is(err, router.ErrTopicGone) || err != nil && !kconn.Retriable(err) {
+			return kconn.AuthError(err)
 		}
 	}
 }
@@ -278,7 +279,7 @@ func (j *Journal) offset(ctx context.Context, partition int, at, least int64) (o
 		}
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.ReplicaID, req.Topics = -1, []kmsg.ListOffsetsRequestTopic{t}
-		resp, err := request[*kmsg.ListOffsetsResponse](ctx, leader, req)
+		resp, err := kconn.Request[*kmsg.ListOffsetsResponse](ctx, leader, req)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -159,11 +160,11 @@ func (p *journalPart) produce(ctx context.Context, b *recordbatch.Builder) (int6
 			p.who = recordbatch.NoProducer
 			err = errForgotten
 		}
-		if err := retry(ctx, n, err); err != nil {
+		if err := kconn.Retry(ctx, n, err); err != nil {
 			if unclear {
 				return 0, fmt.Errorf("%w: %w", errUnclear, err)
 			}
-			return 0, authError(err)
+			return 0, kconn.AuthError(err)
 		}
 		if err := p.journal.look(ctx); errors.Is(err, router.ErrTopicGone) {
 			return 0, err
@@ -206,11 +207,11 @@ func (p *journalPart) try(ctx context.Context, b *recordbatch.Builder) (int64, e
 }
 
 // produceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
-func produceOne(ctx context.Context, leader requester, t *topic, partition int32, b *recordbatch.Builder) (int64, error) {
+func produceOne(ctx context.Context, leader kconn.Requester, t *topic, partition int32, b *recordbatch.Builder) (int64, error) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
 	addBatch(req, t, partition, b.Bytes)
-	resp, err := request[*kmsg.ProduceResponse](ctx, leader, req)
+	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, leader, req)
 	if err != nil {
 		b.Detach()
 		return 0, err

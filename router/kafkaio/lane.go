@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -130,7 +131,7 @@ func (l *Lane) Recover(ctx context.Context, known bool, last uint64, cookie []by
 		known, cookie = false, nil
 	}
 	if err := l.recover(ctx, known, last, cookie, pending); err != nil {
-		return fmt.Errorf("recover lane %s: %w", l.id, sizeError(authError(err)))
+		return fmt.Errorf("recover lane %s: %w", l.id, sizeError(kconn.AuthError(err)))
 	}
 	return nil
 }
@@ -227,7 +228,7 @@ func (l *Lane) Publish(ctx context.Context, number uint64, outbox [][]byte) erro
 	if l.cl == nil {
 		panic("kafkaio: Publish before Recover of lane " + l.id)
 	}
-	return sizeError(authError(l.publish(ctx, number, outbox)))
+	return sizeError(kconn.AuthError(l.publish(ctx, number, outbox)))
 }
 
 // sizeError says in the contract's word that a record is refused for its size.
@@ -306,7 +307,7 @@ func (l *Lane) connect(ctx context.Context, known bool) error {
 // implicit says whether the cluster runs transaction version 2.
 func (e *Egress) implicit(ctx context.Context) (bool, error) {
 	for n := 1; ; n++ {
-		resp, err := request[*kmsg.ApiVersionsResponse](ctx, e.cl, kmsg.NewPtrApiVersionsRequest())
+		resp, err := kconn.Request[*kmsg.ApiVersionsResponse](ctx, e.cl, kmsg.NewPtrApiVersionsRequest())
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -318,7 +319,7 @@ func (e *Egress) implicit(ctx context.Context) (bool, error) {
 			}
 			return false, nil
 		}
-		if err := retry(ctx, n, err); err != nil {
+		if err := kconn.Retry(ctx, n, err); err != nil {
 			return false, fmt.Errorf("ask for the transaction version: %w", err)
 		}
 	}
@@ -347,12 +348,12 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 		case fenced(err) && time.Since(l.began) > l.timeout():
 			return fmt.Errorf("%w; another process has taken over the job, or the transaction exceeded its timeout of %v: "+
 				"raise transactionTimeout in the egress's deliverySemantic", err, l.timeout())
-		case ctx.Err() != nil, fenced(err), isAuth(err) && !isRefused, errors.Is(err, router.ErrOutbox), errors.Is(err, kgo.ErrClientClosed):
+		case ctx.Err() != nil, fenced(err), kconn.IsAuth(err) && !isRefused, errors.Is(err, router.ErrOutbox), errors.Is(err, kgo.ErrClientClosed):
 			return err
 		case errors.As(err, &split): // the limit halves each time, so this ends
 			l.targets[split.topic].split, try = split.limit, 0
 		case isRefused && l.e.denied(l.e.markerTopic()) == nil && refusal.tolerates(err, l.e.refusalGrace):
-			wait, try, l.library.caution = max(maxBackoff, time.Since(refusal.first)/4), 0, caution{}
+			wait, try, l.library.caution = max(kconn.MaxBackoff, time.Since(refusal.first)/4), 0, caution{}
 		case isRefused: // abort, so that the transaction does not block consumers
 			return errors.Join(err, l.giveUp(ctx))
 		case try >= transactTries+len(l.library.dated): // each such topic has cost a try
@@ -360,7 +361,7 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 		}
 		l.e.cfg.Log.Warn("cannot publish outbox; reading its marker and retrying", "lane", l.id, "number", number, "err", err)
 		if published, err = l.again(ctx, number, outbox); err == nil && wait > 0 {
-			err = sleep(ctx, wait)
+			err = kconn.Sleep(ctx, wait)
 		}
 		if err != nil {
 			return fmt.Errorf("publish outbox %d of lane %s again: %w", number, l.id, err)

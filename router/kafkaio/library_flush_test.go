@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // A producer that is still busy with the last run sends before it is told to, as this one always does.
@@ -38,7 +39,7 @@ func TestARecordThatLeavesEarlyDoesNotSpeakForItsRun(t *testing.T) {
 }
 
 // libraryLane is recovered, and writes by the client library.
-func libraryLane(t *testing.T, dial Dial, log *slog.Logger) *Lane {
+func libraryLane(t *testing.T, dial kconn.Dial, log *slog.Logger) *Lane {
 	l := virtualLane(t, dial, log)
 	l.e.cfg.Library = true
 	if err := l.Recover(t.Context(), false, 0, nil, nil); err != nil {
@@ -56,9 +57,9 @@ func TestALaneThatWaitsForItsFirstHandNoticesThatItIsTakenOver(t *testing.T) {
 		time.AfterFunc(time.Minute, func() {
 			c.Fault(kfake.Fault{Keys: inits, TxnID: l.hands[1].id, Err: kerr.ProducerFenced, Count: -1})
 		})
-		defer time.AfterFunc(time.Minute+2*requestTimeout, waits.Remove).Stop()
+		defer time.AfterFunc(time.Minute+2*kconn.RequestTimeout, waits.Remove).Stop()
 		began := time.Now()
-		if err := l.handOver(t.Context()); !fenced(err) || time.Since(began) >= time.Minute+2*requestTimeout {
+		if err := l.handOver(t.Context()); !fenced(err) || time.Since(began) >= time.Minute+2*kconn.RequestTimeout {
 			t.Errorf("after %v: %v, want it fenced before it gets the hand", time.Since(began), err)
 		}
 	})

@@ -14,11 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
 const (
-	// libraryFetchWait is Kafka's default, and far below fetchWait: the library cuts no fetch short for a partition that is read again after an error.
+	// libraryFetchWait is Kafka's default, and far below FetchWait: the library cuts no fetch short for a partition that is read again after an error.
 	libraryFetchWait = 500 * time.Millisecond
 	// libraryFetchBytes bounds one fetch, and libraryFetches those that are under way or not polled yet: the library decompresses a fetch whole, as
 	// soon as it comes. A task that reads from more brokers than that has them take turns, and an idle one keeps its turn for libraryFetchWait.
@@ -49,7 +50,7 @@ func newLibraryConsumer(in *Ingress) *libraryConsumer {
 
 // libraryClient makes one that consumes nothing yet.
 func (i *Ingress) libraryClient() (*kgo.Client, error) {
-	opts, err := options(i.cfg.Ingress.Cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.cfg.Dial)
+	opts, err := kconn.Options(i.cfg.Ingress.Cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.cfg.Dial)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func (c *libraryConsumer) run(ctx context.Context) error {
 		case err != nil:
 			return err
 		case len(stretches) == 0:
-			_ = pause(ctx, sourceRetry) // next meets the end of ctx too
+			_ = kconn.Pause(ctx, sourceRetry) // next meets the end of ctx too
 			continue
 		}
 		select {
@@ -158,7 +159,7 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 		token(c.in.look) // discovery compares topic ids, and knows a broker that has just started from a topic that is gone
 		return nil
 	}
-	return fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, authError(p.Err))
+	return fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, kconn.AuthError(p.Err))
 }
 
 // take moves a source past the records of a fetch, as far as its limit.
@@ -198,8 +199,8 @@ func (c *libraryConsumer) emptied(ctx context.Context) ([]stretch, error) {
 		key := src.key()
 		until := map[int32]int64{key.id: src.limit()}
 		err := conclude(ctx, c.in.cl, &Consumption{Topic: key.topic}, map[int32]int64{key.id: src.at.offset}, until)
-		if err != nil && !heals(err) {
-			return nil, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, authError(err))
+		if err != nil && !kconn.Retriable(err) {
+			return nil, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, kconn.AuthError(err))
 		}
 		if len(until) == 0 {
 			c.move(src, mark{src.limit(), src.at.epoch})

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -44,14 +45,14 @@ func (l *Lane) seize(ctx context.Context, cl *kgo.Client) error {
 		if err := l.renewOther(ctx); err != nil {
 			return err
 		}
-		try, cancel := context.WithTimeout(ctx, requestTimeout)
+		try, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 		id, epoch, err := cl.ProducerID(try)
 		cancel()
 		if err == nil {
 			l.become(recordbatch.Producer{ID: id, Epoch: epoch})
 			return l.renewOther(ctx)
 		}
-		if err := retry(ctx, n, err); err != nil {
+		if err := kconn.Retry(ctx, n, err); err != nil {
 			return fmt.Errorf("initialise the producer: %w", err)
 		}
 	}
@@ -74,7 +75,7 @@ func identity(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error)
 		if err == nil {
 			return recordbatch.Producer{ID: id, Epoch: epoch}, nil
 		}
-		if err := retry(ctx, n, err); err != nil {
+		if err := kconn.Retry(ctx, n, err); err != nil {
 			return recordbatch.NoProducer, fmt.Errorf("initialise the producer: %w", err)
 		}
 	}

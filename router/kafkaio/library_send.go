@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // librarySender is the at-least-once output of an egress by the client library's producer. It works in rounds: all Sends that wait are
@@ -121,13 +122,13 @@ func (s *librarySender) insist(ctx context.Context, encoded ...[]byte) error {
 		case refusal.tolerates(err, s.e.refusalGrace):
 		case errors.Is(err, router.ErrRefused):
 			return err
-		case isAuth(err), errors.Is(err, router.ErrOutbox), !heals(err) && n >= transactTries:
-			return fmt.Errorf("send: %w", authError(err))
+		case kconn.IsAuth(err), errors.Is(err, router.ErrOutbox), !kconn.Retriable(err) && n >= transactTries:
+			return fmt.Errorf("send: %w", kconn.AuthError(err))
 		case n == stuckTries:
 			s.e.cfg.Log.Warn("records are not taken, sent again", "err", err)
 		}
 		s.e.delays.set(s, err)
-		if err := pause(ctx, n); err != nil {
+		if err := kconn.Pause(ctx, n); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -166,7 +167,7 @@ func (m *markerLog) search(ctx context.Context, key partitionKey, start, end int
 		default:
 			return marker, err
 		}
-		if err := pause(ctx, n); err != nil {
+		if err := kconn.Pause(ctx, n); err != nil {
 			return 0, err
 		}
 	}
@@ -247,24 +248,24 @@ func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) 
 			}
 		} else if t.leaders[key.id] >= 0 {
 			b.Seal(recordbatch.NoProducer, -1)
-			at, err = produceOne(ctx, m.e.watch.broker(m.cl, t.leaders[key.id]), t, key.id, b)
+			at, err = produceOne(ctx, m.e.watch.Broker(m.cl, t.leaders[key.id]), t, key.id, b)
 		}
 		if err == nil {
 			return at + 1, nil
 		}
-		if ctx.Err() != nil || isAuth(err) || !heals(err) && n >= transactTries || unknown >= unknownTries {
+		if ctx.Err() != nil || kconn.IsAuth(err) || !kconn.Retriable(err) && n >= transactTries || unknown >= unknownTries {
 			return 0, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, err)
 		}
 		m.e.delays.set(m, fmt.Errorf("cannot write to %s[%d]: %w", key.topic, key.id, err))
 		if n == stuckTries {
 			m.e.cfg.Log.Warn("recovery is waiting because no marker can be written", "lane", m.lane, "partition", key.id, "err", err)
 		}
-		if err := pause(ctx, n); err != nil {
+		if err := kconn.Pause(ctx, n); err != nil {
 			return 0, err
 		}
 		if err := m.e.look(ctx); err == nil && m.e.lacks(key) {
 			unknown++
-		} else if err != nil && !heals(err) {
+		} else if err != nil && !kconn.Retriable(err) {
 			return 0, err
 		}
 	}

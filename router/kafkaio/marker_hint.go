@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // markerEndInterval is how often an egress lists the end offsets of the marker topic.
@@ -71,9 +73,9 @@ func (m *markerLog) committed(number uint64) {
 // trackMarkerEnds keeps markerEnds current until ctx is done. Offsets that are missing or outdated
 // only make a later recovery read more.
 func (e *Egress) trackMarkerEnds(ctx context.Context) {
-	for !e.cfg.Embedded && sleep(ctx, markerEndInterval) == nil {
+	for !e.cfg.Embedded && kconn.Sleep(ctx, markerEndInterval) == nil {
 		if t := e.known(e.markerTopic()); t != nil {
-			limited, cancel := context.WithTimeout(ctx, requestTimeout)
+			limited, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 			ends, _ := e.adm.ListEndOffsets(limited, t.name)
 			cancel()
 			e.markerEnds.Store(&markerEnds{t.id, ends})

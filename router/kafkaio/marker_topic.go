@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
@@ -31,14 +33,14 @@ func (e *Egress) ensureMarkers(ctx context.Context, before bool) error {
 			return nil
 		}
 		if err == nil && e.unsure(name) == nil {
-			if err = e.createMarkers(ctx); before && isAuth(err) && looks < unknownTries { // a broker that has just started does not name it yet
+			if err = e.createMarkers(ctx); before && kconn.IsAuth(err) && looks < unknownTries { // a broker that has just started does not name it yet
 				looks, err = looks+1, nil
 			}
 		}
 		if err == nil {
 			err = kerr.UnknownTopicOrPartition // its metadata spreads within milliseconds
 		}
-		if err := retry(ctx, n, err); err != nil {
+		if err := kconn.Retry(ctx, n, err); err != nil {
 			return fmt.Errorf("prepare topic %s: %w", name, err)
 		}
 	}

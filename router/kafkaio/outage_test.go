@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 func TestATopicIsGoneWhenItWasMissingForSeconds(t *testing.T) {
@@ -31,7 +31,7 @@ func TestATopicIsGoneWhenItWasMissingForSeconds(t *testing.T) {
 		in.finder.ids["t"] = [16]byte{1}
 		began := time.Now()
 		for {
-			_, err := in.absent(t.Context(), map[string]seen{"t": {err: kerr.UnknownTopicOrPartition}})
+			_, err := in.absent(t.Context(), map[string]kconn.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}})
 			if errors.Is(err, router.ErrTopicGone) {
 				break
 			}
@@ -65,19 +65,7 @@ func TestAnOutageIsNoAnswerThatATopicIsUnknown(t *testing.T) {
 	})
 }
 
-func TestAnOutageAndItsEndAreToldOnce(t *testing.T) {
-	var log bytes.Buffer
-	w := newWatch(slog.New(slog.NewTextHandler(&log, nil)))
-	broker := kgo.BrokerMetadata{Host: "localhost", Port: 9092}
-	for _, err := range []error{nil, syscall.ECONNREFUSED, syscall.ECONNREFUSED, nil, nil, syscall.ECONNREFUSED, nil} {
-		w.OnBrokerConnect(broker, 0, nil, err)
-	}
-	if down, up := strings.Count(log.String(), "cannot be reached"), strings.Count(log.String(), "reachable again"); down != 2 || up != 2 {
-		t.Errorf("%d warnings and %d all-clears, want 2 and 2:\n%s", down, up, log.String())
-	}
-}
-
-func virtualLane(t *testing.T, dial Dial, log *slog.Logger) *Lane {
+func virtualLane(t *testing.T, dial kconn.Dial, log *slog.Logger) *Lane {
 	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: dial, Log: log})
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -80,7 +81,7 @@ func publishMany(t *testing.T, l router.Lane, outboxes uint64, outbox [][]byte) 
 }
 
 // wantCommitted checks how many records a read_committed consumer gets from a topic.
-func wantCommitted(t *testing.T, dial Dial, topic string, want int) {
+func wantCommitted(t *testing.T, dial kconn.Dial, topic string, want int) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafkatest.Address), kgo.Dialer(dial), kgo.ConsumeTopics(topic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -40,10 +41,10 @@ func scan(ctx context.Context, e *Egress, cl *kgo.Client, key partitionKey, isol
 		failures++
 		err = fmt.Errorf("read %s[%d] at offset %d: %w", key.topic, key.id, at, cmp.Or(err, errEmptyFetch))
 		e.delays.set(cl, err)
-		if err := retry(ctx, failures, err); err != nil {
+		if err := kconn.Retry(ctx, failures, err); err != nil {
 			return err
 		}
-		if err := e.look(ctx); err != nil && !heals(err) {
+		if err := e.look(ctx); err != nil && !kconn.Retriable(err) {
 			return err
 		}
 	}
@@ -68,11 +69,11 @@ func scanOnce(ctx context.Context, cl *kgo.Client, t *topic, partition int32, is
 }
 
 // fetchOne fetches from one partition, and from no others, without a session.
-func fetchOne(ctx context.Context, leader requester, req *kmsg.FetchRequest, t *topic, part kmsg.FetchRequestTopicPartition) (*kmsg.FetchResponseTopicPartition, error) {
+func fetchOne(ctx context.Context, leader kconn.Requester, req *kmsg.FetchRequest, t *topic, part kmsg.FetchRequestTopicPartition) (*kmsg.FetchResponseTopicPartition, error) {
 	of := kmsg.NewFetchRequestTopic()
 	of.Topic, of.TopicID, of.Partitions = t.name, t.id, []kmsg.FetchRequestTopicPartition{part}
 	req.ReplicaID, req.SessionEpoch, req.Topics = -1, -1, []kmsg.FetchRequestTopic{of}
-	resp, err := request[*kmsg.FetchResponse](ctx, leader, addressed(req))
+	resp, err := kconn.Request[*kmsg.FetchResponse](ctx, leader, addressed(req))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -89,7 +90,7 @@ func fetchOne(ctx context.Context, leader requester, req *kmsg.FetchRequest, t *
 // bound returns the offset that list reports for a partition.
 func (e *Egress) bound(ctx context.Context, key partitionKey, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (int64, error) {
 	for n, unknown := 1, 0; ; n++ {
-		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		limited, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 		offsets, err := list(limited, key.topic)
 		cancel()
 		o, ok := offsets.Lookup(key.topic, key.id)
@@ -105,7 +106,7 @@ func (e *Egress) bound(ctx context.Context, key partitionKey, list func(context.
 			unknown++
 		}
 		if unknown < unknownTries {
-			err = retry(ctx, n, err)
+			err = kconn.Retry(ctx, n, err)
 		}
 		if err != nil {
 			return 0, fmt.Errorf("ask for offsets of %s[%d]: %w", key.topic, key.id, err)

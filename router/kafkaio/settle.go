@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -98,9 +99,9 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 		s.delay(p, err)
 	case refused(err):
 		s.reject(c, rp, err)
-	case isAuth(err):
-		s.reject(c, rp, authError(err))
-	case heals(err) || p.failures < transactTries:
+	case kconn.IsAuth(err):
+		s.reject(c, rp, kconn.AuthError(err))
+	case kconn.Retriable(err) || p.failures < transactTries:
 		if s.e.cfg.Embedded && errors.Is(err, kerr.UnknownServerError) {
 			s.renounce(p) // it could not write the batch, as on a full disk, and would take the next try for a copy of it
 		}
@@ -145,7 +146,7 @@ func (p *sendPart) pop() {
 func (s *sender) delay(p *sendPart, err error) {
 	p.flying = false
 	p.failures++
-	p.after = time.Now().Add(backoff(p.failures))
+	p.after = time.Now().Add(kconn.Backoff(p.failures))
 	p.stale, s.stale = true, true
 	if p.failures >= delayTries {
 		s.e.delays.set(p, fmt.Errorf("cannot write to %s[%d]: %w", p.topic.name, p.id, err))

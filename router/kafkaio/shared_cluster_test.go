@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 func TestPrefixNamesTheMarkerTopic(t *testing.T) {
@@ -150,7 +151,7 @@ func TestCompactedTopicRequiresAKey(t *testing.T) {
 
 func TestThrottleIsReportedAndWaitedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const throttle = 2 * requestTimeout
+		const throttle = 2 * kconn.RequestTimeout
 		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
 		var log bytes.Buffer
 		e := startEgress(t, EgressConfig{Dial: dial, Log: slog.New(slog.NewTextHandler(&log, nil))})
@@ -159,9 +160,9 @@ func TestThrottleIsReportedAndWaitedOut(t *testing.T) {
 			resp.ThrottleMillis = int32(throttle.Milliseconds())
 			return resp, nil, true
 		})
-		before, began := ThrottleTime(), time.Now()
+		before, began := kconn.ThrottleTime(), time.Now()
 		must(t, sendAll(t, e, outboxOf("out", 1, 1)))
-		if took, counted := time.Since(began), ThrottleTime()-before; took < throttle || counted != throttle {
+		if took, counted := time.Since(began), kconn.ThrottleTime()-before; took < throttle || counted != throttle {
 			t.Errorf("waited %v and counted %v, want %v", took, counted, throttle)
 		}
 		if !strings.Contains(e.Delay(), "throttling") || !strings.Contains(log.String(), "throttling") || strings.Count(log.String(), "\n") != 1 {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -90,7 +91,7 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 	e.want(string(name))
 	for n, missing := 1, 0; missing < unknownTries; n++ {
 		err := e.look(ctx)
-		if err != nil && !heals(err) {
+		if err != nil && !kconn.Retriable(err) {
 			return nil, err
 		}
 		if t := e.known(string(name)); t != nil {
@@ -101,7 +102,7 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 		} else if n == stuckTries {
 			e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", string(name), "err", err)
 		}
-		if err := pause(ctx, n); err != nil {
+		if err := kconn.Pause(ctx, n); err != nil {
 			return nil, err
 		}
 	}

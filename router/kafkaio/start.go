@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // commitInterval is how often offsets are told to the consumer group at most: lag tools look every few seconds.
@@ -211,7 +212,7 @@ func (i *Ingress) tellGroup(ctx context.Context) error {
 		i.mu.Unlock()
 		err = answer.Error()
 	}
-	if err != nil && heals(err) { // else it is told with what is committed next, or at the end
+	if err != nil && kconn.Retriable(err) { // else it is told with what is committed next, or at the end
 		token(i.dirty)
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // topic is what is known of a topic: never changed, replaced by the next look.
@@ -72,11 +73,11 @@ func (e *Egress) refresh(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			if isAuth(err) {
-				return authError(err)
+			if kconn.IsAuth(err) {
+				return kconn.AuthError(err)
 			}
 			failures++
-			wait = backoff(failures + 5)
+			wait = kconn.Backoff(failures + 5)
 		} else {
 			failures = 0
 			if e.misses() {
@@ -91,7 +92,7 @@ func (e *Egress) refresh(ctx context.Context) error {
 		t := time.NewTimer(wait)
 		select {
 		case <-t.C:
-		case err := <-e.watch.refused:
+		case err := <-e.watch.Refused:
 			t.Stop()
 			return err
 		case <-ctx.Done():
@@ -175,7 +176,7 @@ func (e *Egress) want(name string) {
 
 // look asks for the topics' ids, leaders and limits, and creates declared ones that do not exist. One caller at a time.
 func (e *Egress) look(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
 	select {
 	case e.looking <- struct{}{}:
@@ -193,13 +194,13 @@ func (e *Egress) look(ctx context.Context) error {
 		return nil
 	}
 	for try := 1; ; try++ {
-		topics, err := metadata(ctx, e.cl, names)
+		topics, err := kconn.Metadata(ctx, e.cl, names)
 		if err != nil {
 			return err
 		}
 		created := false
 		for _, t := range e.declared {
-			if t.Create > 0 && errors.Is(topics[t.Name].err, kerr.UnknownTopicOrPartition) {
+			if t.Create > 0 && errors.Is(topics[t.Name].Err, kerr.UnknownTopicOrPartition) {
 				if err := createTopic(ctx, e.adm, t.Name, t.Create, nil); err != nil {
 					return err
 				}
@@ -210,7 +211,7 @@ func (e *Egress) look(ctx context.Context) error {
 			e.learn(ctx, topics)
 			return nil
 		}
-		if err := pause(ctx, try+3); err != nil {
+		if err := kconn.Pause(ctx, try+3); err != nil {
 			return err
 		}
 	}
@@ -218,7 +219,7 @@ func (e *Egress) look(ctx context.Context) error {
 
 // learn replaces what is known by what the metadata says. A topic whose answer is an error that heals keeps its entry, and one that seems
 // to be absent keeps it for as long as an ingress waits: a broker that has just started answers from metadata that it is still loading.
-func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
+func (e *Egress) learn(ctx context.Context, topics map[string]kconn.TopicMetadata) {
 	before, after, refusals := e.topics.Load(), map[string]*topic{}, map[string]error{}
 	unsure, absent := map[string]error{}, map[string]bool{}
 	var unsized []string
@@ -227,13 +228,13 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 		if before != nil {
 			old = before.byName[name]
 		}
-		if s.err != nil {
+		if s.Err != nil {
 			switch {
-			case old == nil && s.unsure():
-				unsure[name], absent[name] = s.err, before != nil && before.absent[name]
-			case old == nil || isAuth(s.err):
+			case old == nil && s.Unsure():
+				unsure[name], absent[name] = s.Err, before != nil && before.absent[name]
+			case old == nil || kconn.IsAuth(s.Err):
 				absent[name] = true
-			case !errors.Is(s.err, kerr.UnknownTopicOrPartition):
+			case !errors.Is(s.Err, kerr.UnknownTopicOrPartition):
 				after[name] = old
 			case time.Since(old.missed) < goneInterval:
 				after[name] = old
@@ -244,8 +245,8 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 			default:
 				absent[name] = true
 			}
-			if isAuth(s.err) {
-				refusals[name] = s.err
+			if kconn.IsAuth(s.Err) {
+				refusals[name] = s.Err
 			}
 			continue
 		}
@@ -257,7 +258,7 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 	}
 	e.rounds++
 	if len(unsized) > 0 {
-		e.describe(ctx, unsized, after, topics[e.markerTopic()].replicas)
+		e.describe(ctx, unsized, after, topics[e.markerTopic()].Replicas)
 	}
 	e.mu.Lock()
 	e.refusals = refusals
@@ -268,18 +269,18 @@ func (e *Egress) learn(ctx context.Context, topics map[string]seen) {
 }
 
 // update returns the entry of an existing topic. It keeps the settings of old, which may be nil.
-func (e *Egress) update(name string, old *topic, s seen) *topic {
-	t := &topic{name: name, id: s.id, leaders: s.leaders, maxBytes: defaultMaxBytes, guessed: true, reserved: e.reserved(name)}
-	if old != nil && old.id == s.id {
+func (e *Egress) update(name string, old *topic, s kconn.TopicMetadata) *topic {
+	t := &topic{name: name, id: s.ID, leaders: s.Leaders, maxBytes: defaultMaxBytes, guessed: true, reserved: e.reserved(name)}
+	if old != nil && old.id == s.ID {
 		t.maxBytes, t.guessed, t.assumed, t.compacted = old.maxBytes, old.guessed, old.assumed, old.compacted
 	}
 	declared, ok := e.declared[name]
 	if t.codec = declared.Compression; !ok && !t.reserved {
 		t.codec = e.cfg.AnyCompression
 	}
-	if declared.Create > 0 && s.replicas < e.possibleReplicas() {
+	if declared.Create > 0 && s.Replicas < e.possibleReplicas() {
 		e.warnOnce("replicas of "+name, "topic has too few replicas: a broker failure can block all output of the job; add replicas",
-			"topic", name, "replicas", s.replicas, "want", e.possibleReplicas())
+			"topic", name, "replicas", s.Replicas, "want", e.possibleReplicas())
 	}
 	return t
 }
@@ -301,7 +302,7 @@ func (e *Egress) describe(ctx context.Context, names []string, topics map[string
 			if name == e.markerTopic() {
 				e.examineMarkers(config.Values, markerReplicas)
 			}
-		case isAuth(config.Err) && t.guessed:
+		case kconn.IsAuth(config.Err) && t.guessed:
 			t.guessed, t.assumed = false, true
 			e.cfg.Log.Warn("cannot read the topic's settings, assuming Kafka's defaults; grant DescribeConfigs on it",
 				"topic", name, "max.message.bytes", t.maxBytes)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -217,7 +218,7 @@ func (e *Egress) lookAtAll(ctx context.Context) error {
 	if !e.cfg.AnyTopic {
 		return nil
 	}
-	all, err := metadata(ctx, e.cl, nil)
+	all, err := kconn.Metadata(ctx, e.cl, nil)
 	if err != nil {
 		return err
 	}

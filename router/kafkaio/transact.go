@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -54,7 +55,7 @@ func (l *Lane) initialise(ctx context.Context, as recordbatch.Producer) error {
 	req.ProducerID, req.ProducerEpoch = as.ID, as.Epoch
 	for n := 1; ; n++ {
 		req.TransactionTimeoutMillis = int32(min(l.timeout().Milliseconds(), math.MaxInt32))
-		resp, err := request[*kmsg.InitProducerIDResponse](ctx, l.cl, req)
+		resp, err := kconn.Request[*kmsg.InitProducerIDResponse](ctx, l.cl, req)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -168,11 +169,11 @@ func (l *Lane) watch(ctx context.Context) {
 	go func() { // ends by itself, within brokerPause and a request; told and Close wait for it
 		slow := false
 		defer func() { telling <- slow }()
-		for range int(brokerPause / firstBackoff) {
-			if pause(ctx, 1) != nil {
+		for range int(brokerPause / kconn.FirstBackoff) {
+			if kconn.Pause(ctx, 1) != nil {
 				return
 			}
-			resp, err := request[*kmsg.DescribeTransactionsResponse](ctx, l.cl, req)
+			resp, err := kconn.Request[*kmsg.DescribeTransactionsResponse](ctx, l.cl, req)
 			if err != nil || len(resp.TransactionStates) != 1 || !strings.HasPrefix(resp.TransactionStates[0].State, "Prepare") {
 				return
 			}
@@ -213,7 +214,7 @@ func (l *Lane) addPartitions(ctx context.Context, keys []partitionKey) error {
 			t.Topic, t.Partitions = name, ids
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := request[*kmsg.AddPartitionsToTxnResponse](ctx, l.cl, req)
+		resp, err := kconn.Request[*kmsg.AddPartitionsToTxnResponse](ctx, l.cl, req)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 			for _, t := range resp.Topics {
@@ -257,7 +258,7 @@ func (l *Lane) end(ctx context.Context, commit bool) error {
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = l.hand.id, l.who.ID, l.who.Epoch, commit
 	before := l.endings.Load()
 	for n := 1; ; n++ {
-		resp, err := request[*kmsg.EndTxnResponse](ctx, l.cl, req)
+		resp, err := kconn.Request[*kmsg.EndTxnResponse](ctx, l.cl, req)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -291,7 +292,7 @@ func (l *Lane) send(ctx context.Context) error {
 		var group errgroup.Group
 		for n, r := range requests {
 			group.Go(func() error {
-				answers[n].resp, answers[n].err = request[*kmsg.ProduceResponse](ctx, l.e.watch.broker(l.cl, r.leader), r.req)
+				answers[n].resp, answers[n].err = kconn.Request[*kmsg.ProduceResponse](ctx, l.e.watch.Broker(l.cl, r.leader), r.req)
 				return nil
 			})
 		}
@@ -303,7 +304,7 @@ func (l *Lane) send(ctx context.Context) error {
 				continue
 			}
 			// Retrying a throttled batch is cheaper than rewriting the transaction.
-			if !heals(err) && !(errors.Is(err, kerr.PolicyViolation) && throttled.tolerates(err, min(l.e.refusalGrace, l.timeout()/4))) {
+			if !kconn.Retriable(err) && !(errors.Is(err, kerr.PolicyViolation) && throttled.tolerates(err, min(l.e.refusalGrace, l.timeout()/4))) {
 				return err
 			}
 			soft = err
@@ -324,17 +325,17 @@ func (l *Lane) send(ctx context.Context) error {
 		if failures++; failures == stuckTries {
 			l.e.cfg.Log.Warn("exactly-once output waits for a partition", "lane", l.id, "err", soft)
 		}
-		if errors.Is(soft, kerr.UnknownTopicOrPartition) || errors.Is(soft, kerr.UnknownTopicID) || isAuth(soft) {
+		if errors.Is(soft, kerr.UnknownTopicOrPartition) || errors.Is(soft, kerr.UnknownTopicID) || kconn.IsAuth(soft) {
 			if unknown++; unknown >= unknownTries {
 				return fmt.Errorf("%w: %w", router.ErrRefused, soft)
 			}
 		}
-		if err := pause(ctx, failures); err != nil {
+		if err := kconn.Pause(ctx, failures); err != nil {
 			return err
 		}
 		if !errors.Is(soft, kerr.ConcurrentTransactions) {
 			err := l.e.look(ctx)
-			if err != nil && !heals(err) {
+			if err != nil && !kconn.Retriable(err) {
 				return err
 			}
 			looked = err == nil
@@ -438,7 +439,7 @@ func (l *Lane) acknowledge(r *produceRequest, a answer) error {
 				p.sent++
 				continue
 			}
-			if err = l.sort(p, rp, err); heals(err) {
+			if err = l.sort(p, rp, err); kconn.Retriable(err) {
 				soft = err
 			} else if hard == nil {
 				hard = err

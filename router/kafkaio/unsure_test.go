@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 // refusing answers each request of a kind with an error that says nothing about what was asked.
@@ -22,7 +23,7 @@ func refusing(c *kfake.Cluster, key kmsg.Key, topic string, err *kerr.Error) *kf
 }
 
 // runningEgress runs until the test ends.
-func runningEgress(t *testing.T, dial Dial, topics ...EgressTopic) *Egress {
+func runningEgress(t *testing.T, dial kconn.Dial, topics ...EgressTopic) *Egress {
 	t.Helper()
 	e, err := OpenEgress(EgressConfig{Cluster: functions.Cluster{Address: kafkatest.Address}, Dial: dial, Topics: topics})
 	if err != nil {

@@ -1,4 +1,4 @@
-package kafkaio
+package kconn
 
 import (
 	"context"
@@ -53,7 +53,7 @@ func (c *timedConn) open(ctx context.Context, dial Dial, network, address string
 }
 
 func (c *timedConn) Write(p []byte) (int, error) {
-	c.fetching.Store(isFetchRequest(p))
+	c.fetching.Store(IsFetchRequest(p))
 	c.begin(&c.writeDue, overdueAfter)
 	n, err := c.Conn.Write(p)
 	return n, c.end(&c.writeDue, err)
@@ -62,7 +62,7 @@ func (c *timedConn) Write(p []byte) (int, error) {
 func (c *timedConn) Read(p []byte) (int, error) {
 	limit := overdueAfter
 	if c.fetching.Load() {
-		limit += fetchWait
+		limit += FetchWait
 	}
 	c.begin(&c.readDue, limit)
 	n, err := c.Conn.Read(p)
@@ -98,8 +98,8 @@ func (c *timedConn) untilOverdue() time.Duration {
 	return wait
 }
 
-// isFetchRequest inspects a request header: int32 length, int16 key, int16 version and int32
+// IsFetchRequest inspects a request header: int32 length, int16 key, int16 version and int32
 // correlation ID. franz-go writes each request in one call.
-func isFetchRequest(p []byte) bool {
+func IsFetchRequest(p []byte) bool {
 	return len(p) >= 12 && int16(binary.BigEndian.Uint16(p[4:])) == kmsg.Fetch.Int16()
 }

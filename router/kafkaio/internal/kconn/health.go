@@ -1,4 +1,4 @@
-package kafkaio
+package kconn
 
 import (
 	"context"
@@ -32,7 +32,7 @@ type WatchConfig struct {
 // Watch looks for a cluster until ctx ends, and tells of each look: nil when some broker has answered, and else, after 5 s, why none has. Brokers that the
 // cluster has named count as those of its address do. It keeps one connection, and fails only by settings with which no client can be made.
 func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
-	l, err := newLooker(cfg)
+	l, err := newHealthCheck(cfg)
 	if err != nil {
 		return err
 	}
@@ -43,14 +43,14 @@ func Watch(ctx context.Context, cfg WatchConfig, tell func(error)) error {
 			return nil
 		}
 		if tell(err); err == nil {
-			_ = sleep(ctx, lookEvery) // the next look finds that ctx has ended
+			_ = Sleep(ctx, lookEvery) // the next look finds that ctx has ended
 		}
 	}
 }
 
 // Look is one look of Watch, which ends with ctx too.
 func Look(ctx context.Context, cfg WatchConfig) error {
-	l, err := newLooker(cfg)
+	l, err := newHealthCheck(cfg)
 	if err != nil {
 		return err
 	}
@@ -58,16 +58,16 @@ func Look(ctx context.Context, cfg WatchConfig) error {
 	return l.look(ctx)
 }
 
-func newLooker(cfg WatchConfig) (*looker, error) {
-	opts, err := options(cfg.Cluster, cfg.Secrets, "weir-watch", newWatch(slog.New(slog.DiscardHandler)), cfg.Dial)
+func newHealthCheck(cfg WatchConfig) (*healthCheck, error) {
+	opts, err := Options(cfg.Cluster, cfg.Secrets, "weir-watch", NewMonitor(slog.New(slog.DiscardHandler)), cfg.Dial)
 	if err != nil {
 		return nil, fmt.Errorf("check kafka: %w", err)
 	}
-	return &looker{opts: opts, seeds: seedsOf(cfg.Cluster)}, nil
+	return &healthCheck{opts: opts, seeds: Seeds(cfg.Cluster)}, nil
 }
 
-// looker knows whom to ask.
-type looker struct {
+// healthCheck knows whom to ask.
+type healthCheck struct {
 	opts         []kgo.Opt
 	seeds, named []string // addresses
 	last         *asker   // who has had an answer; nil: nobody
@@ -89,20 +89,20 @@ func (a *asker) ask(ctx context.Context) bool {
 		return false
 	}
 	if a.err = err; err != nil {
-		return isAuth(err) // that is an answer, which ends the tasks that get it
+		return IsAuth(err) // that is an answer, which ends the tasks that get it
 	}
 	a.named = named
 	return true
 }
 
-func (l *looker) forget() {
+func (l *healthCheck) forget() {
 	if l.last != nil {
 		l.last.close()
 		l.last = nil
 	}
 }
 
-func (l *looker) look(ctx context.Context) (err error) {
+func (l *healthCheck) look(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	alone, end := context.WithTimeout(ctx, lastLimit)
@@ -120,7 +120,7 @@ func (l *looker) look(ctx context.Context) (err error) {
 }
 
 // askAll asks every broker again and again, until one answers or ctx ends.
-func (l *looker) askAll(ctx context.Context) (first *asker, why error) {
+func (l *healthCheck) askAll(ctx context.Context) (first *asker, why error) {
 	ctx, answered := context.WithCancel(ctx)
 	defer answered()
 	why = fmt.Errorf("no broker responded within %v", lookLimit)
@@ -137,7 +137,7 @@ func (l *looker) askAll(ctx context.Context) (first *asker, why error) {
 		askers = append(askers, a)
 		all.Go(func() {
 			for !a.ask(ctx) {
-				if sleep(ctx, maxBackoff) != nil {
+				if Sleep(ctx, MaxBackoff) != nil {
 					return
 				}
 			}

@@ -1,4 +1,4 @@
-package kafkaio
+package kconn
 
 import (
 	"context"
@@ -161,16 +161,16 @@ func misfit(address string, conn net.Conn, err error) *ConnectionError {
 	if failed, ok := errors.AsType[*auth.CredentialsError](err); ok {
 		return &ConnectionError{address, NoCredentials, failed}
 	}
-	if bypassed, ok := conn.(*bypassedConn); ok {
-		conn = bypassed.Conn
+	if wrapper, ok := conn.(interface{ Unwrap() net.Conn }); ok {
+		conn = wrapper.Unwrap()
 	}
 	_, encrypted := conn.(*tls.Conn)
 	switch {
 	case errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
-		return &ConnectionError{address, NoMechanism, authError(err)}
+		return &ConnectionError{address, NoMechanism, AuthError(err)}
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return &ConnectionError{address, WrongPassword, authError(err)}
-	case conn == nil, isAuth(err), timedOut(err):
+		return &ConnectionError{address, WrongPassword, AuthError(err)}
+	case conn == nil, IsAuth(err), timedOut(err):
 		return nil
 	case !encrypted && errors.Is(err, syscall.ECONNRESET): // the broker was killed: one that wants TLS reads, and then ends
 		return nil

@@ -1,4 +1,4 @@
-package kafkaio
+package kconn
 
 import (
 	"context"
@@ -136,7 +136,7 @@ func (l *liveness) run(ctx context.Context) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	var inFlight sync.Map // by index into brokers
-	for turn, wait := 0, overdueAfter; sleep(ctx, max(wait, membershipInterval)) == nil; {
+	for turn, wait := 0, overdueAfter; Sleep(ctx, max(wait, membershipInterval)) == nil; {
 		if wait = l.untilOverdue(); wait > 0 {
 			continue
 		}
@@ -206,7 +206,7 @@ func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
 			continue
 		}
 		// A bootstrap alias is never listed. If it is merely slow, its requests need time to finish.
-		if wasListed || e.untilOverdue() <= 0 && time.Since(e.answered) >= requestTimeout {
+		if wasListed || e.untilOverdue() <= 0 && time.Since(e.answered) >= RequestTimeout {
 			l.startPing(address, e)
 		}
 	}

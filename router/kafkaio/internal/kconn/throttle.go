@@ -1,4 +1,4 @@
-package kafkaio
+package kconn
 
 import (
 	"fmt"
@@ -33,7 +33,7 @@ type throttles struct {
 }
 
 // OnBrokerThrottle implements kgo.HookBrokerThrottle.
-func (w *watch) OnBrokerThrottle(meta kgo.BrokerMetadata, d time.Duration, _ bool) {
+func (w *Monitor) OnBrokerThrottle(meta kgo.BrokerMetadata, d time.Duration, _ bool) {
 	throttleTotal.Add(int64(d))
 	t, now := &w.throttles, time.Now()
 	t.mu.Lock()
@@ -47,8 +47,8 @@ func (w *watch) OnBrokerThrottle(meta kgo.BrokerMetadata, d time.Duration, _ boo
 	}
 }
 
-// throttling describes a current or recent throttle, or returns "".
-func (w *watch) throttling() string {
+// Throttling describes a current or recent throttle, or returns "".
+func (w *Monitor) Throttling() string {
 	t := &w.throttles
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -65,8 +65,8 @@ type throttledBroker struct {
 	extra time.Duration
 }
 
-// broker returns the destination for one request that a quota may delay.
-func (w *watch) broker(cl *kgo.Client, node int32) requester {
+// Broker returns the destination for one request that a quota may delay.
+func (w *Monitor) Broker(cl *kgo.Client, node int32) Requester {
 	t := &w.throttles
 	t.mu.Lock()
 	defer t.mu.Unlock()

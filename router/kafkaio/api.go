@@ -1,0 +1,51 @@
+package kafkaio
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
+)
+
+// Dial opens a connection to a broker, instead of TCP.
+type Dial = kconn.Dial
+
+// Secrets resolves a credential reference such as ${env:NAME} when a connection is opened.
+type Secrets = kconn.Secrets
+
+// ConnectionError reports that a broker is reachable but does not match the TLS or SASL settings.
+type ConnectionError = kconn.ConnectionError
+
+// Misfit is the cause of a ConnectionError.
+type Misfit = kconn.Misfit
+
+// The causes of a ConnectionError.
+const (
+	Untrusted     = kconn.Untrusted     // the broker's certificate has no trusted issuer
+	WrongName     = kconn.WrongName     // the broker's certificate is for another host name
+	NotValid      = kconn.NotValid      // the broker's certificate has expired or is otherwise invalid
+	NoTLS         = kconn.NoTLS         // the listener does not use TLS
+	Silent        = kconn.Silent        // the broker does not respond to the TLS handshake
+	ClientRefused = kconn.ClientRefused // the client certificate is rejected or missing
+	WantsTLS      = kconn.WantsTLS      // the listener requires TLS
+	WantsSASL     = kconn.WantsSASL     // the listener requires SASL
+	WrongPassword = kconn.WrongPassword // the credentials are rejected
+	NoMechanism   = kconn.NoMechanism   // the listener does not support the SASL mechanism
+	NoCredentials = kconn.NoCredentials // the credentials cannot be obtained
+)
+
+// WatchConfig names the cluster that Watch or Look checks.
+type WatchConfig = kconn.WatchConfig
+
+// Watch checks a cluster until ctx ends. It calls report with nil after each response, and with the
+// cause if no broker responds for 5 seconds. It returns an error only for invalid settings.
+func Watch(ctx context.Context, cfg WatchConfig, report func(error)) error {
+	return kconn.Watch(ctx, cfg, report)
+}
+
+// Look performs one check of Watch.
+func Look(ctx context.Context, cfg WatchConfig) error { return kconn.Look(ctx, cfg) }
+
+// ThrottleTime returns how long brokers have throttled this process for exceeding a quota, summed
+// over all connections.
+func ThrottleTime() time.Duration { return kconn.ThrottleTime() }

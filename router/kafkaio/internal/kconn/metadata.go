@@ -1,0 +1,76 @@
+package kconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TopicMetadata is a topic as one metadata answer describes it.
+type TopicMetadata struct {
+	ID       [16]byte
+	Err      error // why it cannot be described: absent, not authorized, or something that heals
+	Internal bool
+	Leaders  []int32 // by partition; -1 has none
+	Epochs   []int32 // of the leaders; -1 unknown
+	Replicas int     // of partition 0
+}
+
+// Unsure says that the answer does not tell whether the topic is there, as while it is being created or something is wrong with the broker.
+func (s TopicMetadata) Unsure() bool {
+	return s.Err != nil && !IsAuth(s.Err) && !errors.Is(s.Err, kerr.UnknownTopicOrPartition) && !errors.Is(s.Err, kerr.InvalidTopicException)
+}
+
+// errStarting reports a broker that has not heard of its cluster yet, and would call every topic unknown.
+var errStarting = errors.New("the broker has not loaded the cluster metadata yet")
+
+// Metadata asks a broker for topics, all of them when names is empty. It never answers from the client library's cache,
+// which would hide a topic that has just been created, deleted or re-created.
+func Metadata(ctx context.Context, cl *kgo.Client, names []string) (map[string]TopicMetadata, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		t := kmsg.NewMetadataRequestTopic()
+		t.Topic = &name
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := Request[*kmsg.MetadataResponse](ctx, cl, req)
+	if err != nil {
+		return nil, fmt.Errorf("fetch topic metadata: %w", err)
+	}
+	if len(resp.Brokers) == 0 { // not even itself
+		return nil, fmt.Errorf("fetch topic metadata: %w", errStarting)
+	}
+	topics := make(map[string]TopicMetadata, len(resp.Topics))
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		s := TopicMetadata{ID: t.TopicID, Err: kerr.ErrorForCode(t.ErrorCode), Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), Epochs: make([]int32, len(t.Partitions))}
+		for n := range s.Leaders {
+			s.Leaders[n], s.Epochs[n] = -1, -1
+		}
+		for _, p := range t.Partitions {
+			if p.Partition < 0 || int(p.Partition) >= len(s.Leaders) {
+				return nil, fmt.Errorf("metadata of topic %s: partition %d of %d", *t.Topic, p.Partition, len(s.Leaders))
+			}
+			s.Epochs[p.Partition] = p.LeaderEpoch
+			if p.ErrorCode == 0 || kerr.ErrorForCode(p.ErrorCode) == kerr.ReplicaNotAvailable {
+				s.Leaders[p.Partition] = p.Leader
+			}
+			if p.Partition == 0 {
+				s.Replicas = len(p.Replicas)
+			}
+		}
+		topics[*t.Topic] = s
+	}
+	for _, name := range names {
+		if _, ok := topics[name]; !ok {
+			topics[name] = TopicMetadata{Err: kerr.UnknownTopicOrPartition}
+		}
+	}
+	return topics, nil
+}
