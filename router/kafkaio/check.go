@@ -43,7 +43,7 @@ func (e *Egress) Check(r *router.EgressRecord) error {
 	}
 	limit, size := t.maxBytes, recordbatch.HeaderSize+recordbatch.RecordBound(r)
 	if t.guessed {
-		limit = requestBytes
+		limit = kconn.MaxRequestBytes
 	}
 	switch {
 	case size <= limit:

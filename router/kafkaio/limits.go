@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -47,7 +48,7 @@ func (s *requestSizer) limit() int {
 	if at := s.failed.Load(); at != nil && time.Since(*at) < smallRequestTime {
 		return recordbatch.TargetSize
 	}
-	return requestBytes
+	return kconn.MaxRequestBytes
 }
 
 // noResponse records that a request of this size failed without a response, and returns the error

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -207,7 +208,7 @@ func (s *sender) refresh(t *sendTopic) {
 
 // append puts a record into the batch of its partition. size is that of its encoding.
 func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index int32, out *outgoing) {
-	if size > requestBytes && size > t.maxBytes {
+	if size > kconn.MaxRequestBytes && size > t.maxBytes {
 		s.refuse(out, index, t.name, fmt.Errorf("%w: it takes %d bytes, the record has %d", router.ErrTooLarge, t.maxBytes, size))
 		return
 	}

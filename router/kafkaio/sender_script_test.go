@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -354,7 +355,7 @@ func TestARequestIsBounded(t *testing.T) {
 	}
 	for range 3 {
 		f := sc.flights()[0]
-		if f.bytes > requestBytes || len(f.cargo) > 16 {
+		if f.bytes > kconn.MaxRequestBytes || len(f.cargo) > 16 {
 			t.Fatalf("a request of %d bytes", f.bytes)
 		}
 		sc.answer(f, nil)
@@ -362,10 +363,10 @@ func TestARequestIsBounded(t *testing.T) {
 	if len(sc.told) != 40 {
 		t.Errorf("%d sends are over, want 40", len(sc.told))
 	}
-	huge := router.EgressRecord{Topic: []byte("out"), Value: make([]byte, requestBytes)}
+	huge := router.EgressRecord{Topic: []byte("out"), Value: make([]byte, kconn.MaxRequestBytes)}
 	sc.s.accept(router.AppendEgress(nil, &huge), func(err error) {
 		if !errors.Is(err, router.ErrTooLarge) || !errors.Is(err, router.ErrRefused) {
-			t.Errorf("send of %d bytes: %v", requestBytes, err)
+			t.Errorf("send of %d bytes: %v", kconn.MaxRequestBytes, err)
 		}
 		sc.told = nil
 	})

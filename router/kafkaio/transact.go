@@ -22,8 +22,6 @@ import (
 const (
 	// produceTimeoutMillis is how long the broker waits for its replicas before it says so.
 	produceTimeoutMillis = 10_000
-	// requestBytes bounds one produce request, far below the broker's socket.request.max.bytes of 100 MiB.
-	requestBytes = 16 << 20
 	// brokerPause is the broker's add.partitions.to.txn.retry.backoff.ms: what a produce request waits that comes while the
 	// last commit is being told to its partitions.
 	brokerPause = 20 * time.Millisecond

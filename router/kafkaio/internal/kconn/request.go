@@ -13,6 +13,9 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
+// MaxRequestBytes bounds one produce request, far below the broker's socket.request.max.bytes of 100 MiB.
+const MaxRequestBytes = 16 << 20
+
 // FetchWait is how long a broker holds a fetch for which it has nothing. It answers as soon as one byte is there, so
 // a long wait costs no latency and makes idle partitions free; a change of partitions cuts it short.
 const FetchWait = 5 * time.Second

@@ -1,4 +1,4 @@
-package kafkaio
+package devbroker
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package kafkaio
+package devbroker
 
 import (
 	"encoding/binary"
@@ -14,7 +14,7 @@ func FuzzFrameHeads(f *testing.F) {
 		if len(head) < frameHead {
 			return
 		}
-		size, err := judgeFrame(head)
+		size, err := checkFrame(head)
 		if err == nil && (size < smallestFrame || size > maxFrameBytes || kmsg.RequestForKey(int16(binary.BigEndian.Uint16(head[4:]))) == nil) {
 			t.Errorf("frame of %d bytes with head %x is let through", size, head)
 		}

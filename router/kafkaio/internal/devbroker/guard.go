@@ -1,4 +1,4 @@
-package kafkaio
+package devbroker
 
 import (
 	"bufio"
@@ -10,12 +10,14 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
 const (
 	// maxFrameBytes bounds one request to the embedded broker, which would allocate whatever a frame claims. A produce
 	// request of this process's own lanes is at most half of it.
-	maxFrameBytes = 2 * requestBytes
+	maxFrameBytes = 2 * kconn.MaxRequestBytes
 	// maxGuarded bounds connections to the embedded broker: a laptop's clients are few.
 	maxGuarded = 1024
 	// frameHead is size, api key and api version.
@@ -109,7 +111,7 @@ func (c *guarded) next() error {
 	if _, err := io.ReadFull(c.in, head); err != nil {
 		return err
 	}
-	size, err := judgeFrame(head)
+	size, err := checkFrame(head)
 	if err != nil {
 		c.g.log.Warn("embedded kafka closes a connection", "client", c.RemoteAddr().String(), "err", err)
 		return err
@@ -118,8 +120,8 @@ func (c *guarded) next() error {
 	return nil
 }
 
-// judgeFrame returns the size that the head of a frame claims, if the broker can take the frame.
-func judgeFrame(head []byte) (int, error) {
+// checkFrame returns the size that the head of a frame claims, if the broker can take the frame.
+func checkFrame(head []byte) (int, error) {
 	be := binary.BigEndian
 	size, key, version := be.Uint32(head), int16(be.Uint16(head[4:])), int16(be.Uint16(head[6:]))
 	if size < smallestFrame || size > maxFrameBytes || version < 0 {
