@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/bypass"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
@@ -186,7 +187,7 @@ func (f *fetcher) pace(ctx context.Context) error {
 // fetch is one request and its delivery to the task, which it waits for.
 func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	f.sent, f.full = time.Now(), false
-	resp, err := send[*bypassedResponse](asking, f, bypassedRequest{compose(r.asked, r.wait), &f.in.bypass})
+	resp, err := send[*bypass.Response](asking, f, bypass.Request{Request: compose(r.asked, r.wait), Pool: &f.in.bypass})
 	if err == nil && resp != nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -198,9 +199,9 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 	d, err := f.read(ctx, resp.FetchResponse, r.asked)
 	empty := d == nil || len(d.parts) == 0
 	if empty {
-		f.in.bypass.put(resp.room)
+		f.in.bypass.Put(resp.Buffer)
 	} else {
-		d.room = resp.room
+		d.room = resp.Buffer
 	}
 	if f.release(r, d); empty { // else d is the task's
 		return err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/bypass"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
@@ -51,7 +52,7 @@ type Ingress struct {
 	cl     *kgo.Client
 	adm    *kadm.Client
 	watch  *kconn.Monitor
-	bypass bypass
+	bypass bypass.Pool
 	spawn  func(func(context.Context) error) // has Run start a goroutine and join it; set by Run
 
 	library *libraryConsumer // nil: there are fetchers, and the reader
@@ -92,7 +93,6 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
 		deleted: map[string]time.Time{},
-		bypass:  bypass{kept: map[uint64]*[]byte{}},
 		bounds:  bounds{topics: map[string]bool{}},
 		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &recordbatch.Arena{}, names: map[string]string{}},
 	}
@@ -119,7 +119,7 @@ func (i *Ingress) client() (*kgo.Client, error) {
 		return nil, err
 	}
 	cluster.TLS = nil // dial has it
-	opts, err := kconn.Options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.over(dial))
+	opts, err := kconn.Options(cluster, i.cfg.Secrets, "weir-ingress", i.watch, i.bypass.Wrap(dial))
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 		return i.library.poll(limit)
 	}
 	r := &i.reader
-	i.bypass.put(r.spent)
+	i.bypass.Put(r.spent)
 	r.spent = nil
 	if r.broken || r.work == nil && !i.take() {
 		r.forget()

@@ -1,4 +1,4 @@
-package kafkaio
+package bypass
 
 import (
 	"context"
@@ -28,10 +28,10 @@ const (
 
 var errTicket = errors.New("the connection closed before its fetch response was decoded")
 
-// bypass brings the answers to fetches past the client library, into memory that is used again: the library makes each anew, which is most of the
+// Pool brings the answers to fetches past the client library, into memory that is used again: the library makes each anew, which is most of the
 // garbage of a job (docs/decisions/056). A connection keeps such an answer here, and hands on its beginning and a ticket; where the library then
-// has that decoded, a bypassedResponse takes the whole. All fetches of a client with such connections have to be bypassedRequests.
-type bypass struct {
+// has that decoded, a Response takes the whole. All fetches of a client with such connections have to be bypassedRequests.
+type Pool struct {
 	free sync.Pool // of *[]byte
 
 	mu      sync.Mutex // guards what follows; a leaf
@@ -39,8 +39,8 @@ type bypass struct {
 	kept    map[uint64]*[]byte
 }
 
-// over makes connections of dial pass their answers by.
-func (b *bypass) over(dial kconn.Dial) kconn.Dial {
+// Wrap makes connections of dial pass their answers by.
+func (b *Pool) Wrap(dial kconn.Dial) kconn.Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -48,13 +48,15 @@ func (b *bypass) over(dial kconn.Dial) kconn.Dial {
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.tickets++
+		if b.tickets++; b.kept == nil {
+			b.kept = map[uint64]*[]byte{}
+		}
 		return &bypassedConn{Conn: conn, bypass: b, ticket: b.tickets}, nil
 	}
 }
 
-// room is memory for an answer, until it is put back.
-func (b *bypass) room(size int) *[]byte {
+// Buffer is memory for an answer, until it is put back.
+func (b *Pool) Buffer(size int) *[]byte {
 	room := new([]byte)
 	if size >= keptAnswerBytes {
 		if free, ok := b.free.Get().(*[]byte); ok {
@@ -65,8 +67,8 @@ func (b *bypass) room(size int) *[]byte {
 	return room
 }
 
-// put takes the memory of an answer back, of which nobody has a view any more; there may be none.
-func (b *bypass) put(room *[]byte) {
+// Put takes the memory of an answer back, of which nobody has a view any more; there may be none.
+func (b *Pool) Put(room *[]byte) {
 	if room == nil {
 		return
 	}
@@ -76,7 +78,7 @@ func (b *bypass) put(room *[]byte) {
 }
 
 // swap keeps an answer under a ticket, or none, and returns what was there.
-func (b *bypass) swap(ticket uint64, room *[]byte) *[]byte {
+func (b *Pool) swap(ticket uint64, room *[]byte) *[]byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	before := b.kept[ticket]
@@ -90,7 +92,7 @@ func (b *bypass) swap(ticket uint64, room *[]byte) *[]byte {
 // answer decoded before it reads the next.
 type bypassedConn struct {
 	net.Conn
-	bypass *bypass
+	bypass *Pool
 	ticket uint64
 
 	mu      sync.Mutex // guards fetches; a leaf
@@ -150,7 +152,7 @@ func (c *bypassedConn) next() error {
 		c.unread, c.left = c.head[:8], size-4
 		return nil
 	}
-	room := c.bypass.room(size)
+	room := c.bypass.Buffer(size)
 	if _, err := io.ReadFull(c.Conn, (*room)[copy(*room, c.head[4:8]):]); err != nil {
 		return err
 	}
@@ -177,35 +179,35 @@ func (c *bypassedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// bypassedRequest is a fetch whose answer is a *bypassedResponse.
-type bypassedRequest struct {
+// Request is a fetch whose answer is a *Response.
+type Request struct {
 	kmsg.Request
-	bypass *bypass
+	Pool *Pool
 }
 
 // ResponseKind implements kmsg.Request.
-func (r bypassedRequest) ResponseKind() kmsg.Response {
-	return &bypassedResponse{FetchResponse: r.Request.ResponseKind().(*kmsg.FetchResponse), bypass: r.bypass}
+func (r Request) ResponseKind() kmsg.Response {
+	return &Response{FetchResponse: r.Request.ResponseKind().(*kmsg.FetchResponse), bypass: r.Pool}
 }
 
 // Timeout implements kmsg.TimeoutRequest: the library gives a request whose type it does not know no time to wait at the broker.
-func (bypassedRequest) Timeout() int32 { return int32(kconn.FetchWait.Milliseconds()) }
+func (Request) Timeout() int32 { return int32(kconn.FetchWait.Milliseconds()) }
 
-// bypassedResponse is the answer to a fetch, as views of room.
-type bypassedResponse struct {
+// Response is the answer to a fetch, as views of room.
+type Response struct {
 	*kmsg.FetchResponse
-	bypass *bypass
-	room   *[]byte
+	bypass *Pool
+	Buffer *[]byte
 }
 
 // ReadFrom implements kmsg.Response: it gets what the library has left of what stood for the answer, behind the header.
-func (r *bypassedResponse) ReadFrom(b []byte) error {
+func (r *Response) ReadFrom(b []byte) error {
 	left := len(b) - ticketBytes
 	if left >= 0 {
-		r.room = r.bypass.swap(binary.BigEndian.Uint64(b[left:]), nil)
+		r.Buffer = r.bypass.swap(binary.BigEndian.Uint64(b[left:]), nil)
 	}
-	if r.room == nil {
+	if r.Buffer == nil {
 		return errTicket
 	}
-	return r.FetchResponse.ReadFrom((*r.room)[min(len(*r.room), shownBytes)-left:])
+	return r.FetchResponse.ReadFrom((*r.Buffer)[min(len(*r.Buffer), shownBytes)-left:])
 }

@@ -1,4 +1,4 @@
-package kafkaio
+package bypass
 
 import (
 	"bytes"
@@ -7,11 +7,9 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"slices"
 	"testing"
 	"testing/iotest"
-	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,10 +27,10 @@ func (recordedConn) Write(p []byte) (int, error)  { return len(p), nil }
 func (recordedConn) Close() error                 { return nil }
 
 // bypassed is a connection on which fetches with these correlation ids were sent.
-func bypassed(t *testing.T, said io.Reader, fetches ...int32) (*bypass, net.Conn) {
+func bypassed(t *testing.T, said io.Reader, fetches ...int32) (*Pool, net.Conn) {
 	t.Helper()
-	b := &bypass{kept: map[uint64]*[]byte{}}
-	conn, err := b.over(func(context.Context, string, string) (net.Conn, error) { return recordedConn{said: said}, nil })(t.Context(), "tcp", "broker")
+	b := &Pool{kept: map[uint64]*[]byte{}}
+	conn, err := b.Wrap(func(context.Context, string, string) (net.Conn, error) { return recordedConn{said: said}, nil })(t.Context(), "tcp", "broker")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +68,7 @@ func TestAnswersToFetchesPassTheLibraryByAndOthersDoNot(t *testing.T) {
 		fetched := want.AppendTo(nil)
 		b, conn := bypassed(t, iotest.OneByteReader(bytes.NewReader(slices.Concat(answerOf(1, other), answerOf(2, fetched), answerOf(2, other), answerOf(3, fetched)))), 2, 3)
 		decode := func(shown []byte) (kmsg.Response, error) {
-			got := bypassedRequest{kmsg.NewPtrFetchRequest(), b}.ResponseKind()
+			got := Request{kmsg.NewPtrFetchRequest(), b}.ResponseKind()
 			return got, got.ReadFrom(shown)
 		}
 		if !bytes.Equal(bodyOf(t, conn), other) {
@@ -96,41 +94,13 @@ func TestAnAnswerGoesWithItsConnectionAndIsAskedForAgain(t *testing.T) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := (bypassedRequest{kmsg.NewPtrFetchRequest(), b}).ResponseKind().ReadFrom(shown); !errors.Is(err, errTicket) || !kconn.Retriable(err) {
+	if err := (Request{kmsg.NewPtrFetchRequest(), b}).ResponseKind().ReadFrom(shown); !errors.Is(err, errTicket) || !kconn.Retriable(err) {
 		t.Errorf("decoding it: %v, want %v, which heals", err, errTicket)
 	}
 }
 
-func TestAnAnswerStaysUntilTheNextPollAndThenGoes(t *testing.T) {
-	in, src := single(t)
-	s := stored{records: plainRecords(200, 1, 500)}
-	p := fetchOf(t, s)
-	room := in.bypass.room(len(p.RecordBatches))
-	p.RecordBatches = (*room)[:copy(*room, p.RecordBatches)]
-	if err := offer(in, src, p); err != nil {
-		t.Fatal(err)
-	}
-	in.queue[0].room = room
-	answer := weak.Make(&(*room)[0])
-	in.Poll(150)
-	last := in.Poll(150).Records[49].Value
-	before := bytes.Clone(last)
-	other := in.bypass.room(len(*room))
-	if copy(*other, bytes.Repeat([]byte("?"), len(*other))); !bytes.Equal(last, before) {
-		t.Error("the next answer is read over the last records that were handed out")
-	}
-	if in.Poll(150) != nil {
-		t.Fatal("there are more records")
-	}
-	runtime.GC()
-	if runtime.GC(); answer.Value() != nil {
-		t.Error("an ingress with nothing to do keeps its last answer")
-	}
-	runtime.KeepAlive(in)
-}
-
 // The library would end a fetch 5 s sooner without.
-var _ kmsg.TimeoutRequest = bypassedRequest{}
+var _ kmsg.TimeoutRequest = Request{}
 
 // FuzzBypassedAnswers holds that whatever is no answer to a fetch comes as it was sent, but for a header that is cut off.
 func FuzzBypassedAnswers(f *testing.F) {
