@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // ErrNoPartition is of a Consumption that names a partition which its topic does not have.
@@ -176,9 +177,9 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 	if err != nil {
 		return err
 	}
-	t, isolation := &topic{name: what.Topic, id: topics[what.Topic].ID, leaders: topics[what.Topic].Leaders}, readCommitted
+	t, isolation := &topiclog.Topic{Name: what.Topic, ID: topics[what.Topic].ID, Leaders: topics[what.Topic].Leaders}, topiclog.ReadCommitted
 	if what.Uncommitted {
-		isolation = readUncommitted
+		isolation = topiclog.ReadUncommitted
 	}
 	readable := ends // an open transaction also makes fetches empty
 	if !what.Uncommitted {
@@ -195,7 +196,7 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 		if err != nil && !kconn.Retriable(err) {
 			return err
 		}
-		if err == nil && !more && (next >= end || readable[key] >= end && compactedAway(ctx, adm, key, next)) {
+		if err == nil && !more && (next >= end || readable[key] >= end && topiclog.CompactedAway(ctx, adm, what.Topic, p, next)) {
 			delete(until, p)
 		}
 	}
@@ -204,10 +205,10 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 
 // skipEmptyBatches fetches from an offset until it finds a record, reaches end, or gets an empty
 // response. more reports whether it found a record.
-func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topic, partition int32, isolation int8, from, end int64) (next int64, more bool, err error) {
+func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topiclog.Topic, partition int32, isolation int8, from, end int64) (next int64, more bool, err error) {
 	for next = from; next < end && !more; {
 		before := next
-		next, err = scanOnce(ctx, cl, t, partition, isolation, before, end, func(v *recordbatch.View) error {
+		next, err = topiclog.ScanOnce(ctx, cl, t, partition, isolation, before, end, func(v *recordbatch.View) error {
 			return v.EachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
 		})
 		if err != nil || next == before {

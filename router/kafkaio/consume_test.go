@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // virtualClient is a client of a cluster that virtual makes, whose topic clicks has a record in each partition.
@@ -159,8 +160,8 @@ func TestATopicWithoutAnIDIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		clicks := &topic{name: "clicks", leaders: topics["clicks"].Leaders}
-		if next, err := scanOnce(t.Context(), c.cl, clicks, 0, readCommitted, 0, 1, func(*recordbatch.View) error { return nil }); err != nil || next != 1 {
+		clicks := &topiclog.Topic{Name: "clicks", Leaders: topics["clicks"].Leaders}
+		if next, err := topiclog.ScanOnce(t.Context(), c.cl, clicks, 0, topiclog.ReadCommitted, 0, 1, func(*recordbatch.View) error { return nil }); err != nil || next != 1 {
 			t.Errorf("read up to %d, want 1: %v", next, err)
 		}
 	})

@@ -16,13 +16,10 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/bypass"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 const (
-	// fetchBytes bounds one fetch of one broker, and so what is buffered: one fetch per broker and the one in work.
-	fetchBytes = 8 << 20
-	// fetchPartitionBytes is the protocol's usual share of one partition; a larger batch still comes whole.
-	fetchPartitionBytes = 1 << 20
 	// fetchGap is the least time between two fetches of one broker, unless the last one was full: under a steady trickle
 	// a broker would otherwise answer each record on its own, which costs it more than to write them. A record that
 	// comes after a pause meets a fetch that waits for it.
@@ -32,8 +29,6 @@ const (
 	// sourceRetry is the back-off step at which the retries of one partition begin, 16 ms: a new leader is elected, and
 	// known, in tens of milliseconds.
 	sourceRetry = 4
-	// namedFetch is the last version of the protocol that names topics and does not need their ids.
-	namedFetch = 12
 )
 
 var errHalf = errors.New("the fetch response has no complete record batch")
@@ -270,31 +265,16 @@ func (f *fetcher) release(r *round, d *delivery) {
 	}
 }
 
-// namedRequest is a fetch of topics whose ids are not known: an old broker has none.
-type namedRequest struct{ *kmsg.FetchRequest }
-
-func (namedRequest) MaxVersion() int16 { return namedFetch }
-
-// addressed is req as it is sent: by the names of its topics when one has no id.
-func addressed(req *kmsg.FetchRequest) kmsg.Request {
-	for i := range req.Topics {
-		if req.Topics[i].TopicID == [16]byte{} {
-			return namedRequest{req}
-		}
-	}
-	return req
-}
-
 // compose makes the request. Its partitions stand in the order in which the broker is to fill it.
 func compose(asked []ask, wait time.Duration) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, readCommitted // no session: see docs/decisions/009
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, fetchBytes, int32(max(wait.Milliseconds(), 1))
+	req.ReplicaID, req.SessionEpoch, req.IsolationLevel = -1, -1, topiclog.ReadCommitted // no session: see docs/decisions/009
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, topiclog.FetchBytes, int32(max(wait.Milliseconds(), 1))
 	parts := make([]kmsg.FetchRequestTopicPartition, len(asked))
 	for n, a := range asked {
 		p := &parts[n]
 		p.Default()
-		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = a.src.start.ID, a.src.at.offset, a.epoch, fetchPartitionBytes
+		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = a.src.start.ID, a.src.at.offset, a.epoch, topiclog.FetchPartitionBytes
 		last := len(req.Topics) - 1
 		if last < 0 || req.Topics[last].Topic != a.src.start.Topic {
 			t := kmsg.NewFetchRequestTopic()
@@ -305,7 +285,7 @@ func compose(asked []ask, wait time.Duration) kmsg.Request {
 		t := &req.Topics[last]
 		t.Partitions = t.Partitions[:len(t.Partitions)+1]
 	}
-	return addressed(req)
+	return topiclog.Addressed(req)
 }
 
 // read takes what a fetch brought, and acts upon the errors of single partitions. The error of one that does not heal

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // delivery is what one fetch brought: for each partition the batches that are to be read, as views of the answer.
@@ -101,8 +102,8 @@ func (f *fetcher) skipCompacted(ctx context.Context, d *delivery, resp *kmsg.Fet
 			if p.ErrorCode != 0 || p.LastStableOffset < src.limit() {
 				continue
 			}
-			if !src.empty.add(src.at.offset, resp.ThrottleMillis > 0) || !compactedAway(ctx, f.in.adm, src.key(), src.at.offset) {
-				f.stumble(&asked[last], errEmptyFetch)
+			if !src.empty.add(src.at.offset, resp.ThrottleMillis > 0) || !topiclog.CompactedAway(ctx, f.in.adm, src.start.Topic, src.start.ID, src.at.offset) {
+				f.stumble(&asked[last], topiclog.ErrEmptyFetch)
 				continue
 			}
 			end := mark{src.limit(), src.at.epoch}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -15,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 const (
@@ -201,31 +200,16 @@ func (p *plan) load(part *sendPart, leader int32, who recordbatch.Producer, limi
 // fly makes one request.
 func (s *sender) fly(ctx context.Context, f *flight) {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
+	req.Acks, req.TimeoutMillis = -1, topiclog.ProduceTimeoutMillis
 	for _, c := range f.cargo {
 		if c.b.Bytes == nil {
 			c.b.Finish(s.e.compressors[c.in.codec], 0)
 		}
 		c.b.Seal(c.who, c.sequence)
-		addBatch(req, c.in, c.part.id, c.b.Bytes)
+		topiclog.AddBatch(req, &c.in.Topic, c.part.id, c.b.Bytes)
 	}
 	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, s.e.watch.Broker(s.e.cl, f.leader), req)
 	s.settle(f, req, resp, err)
-}
-
-// addBatch puts the next batch of a partition into a request. Batches of one topic follow one another.
-func addBatch(req *kmsg.ProduceRequest, t *topic, partition int32, records []byte) {
-	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = partition, records
-	for n := range req.Topics {
-		if req.Topics[n].Topic == t.name {
-			req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)
-			return
-		}
-	}
-	rt := kmsg.NewProduceRequestTopic()
-	rt.Topic, rt.TopicID, rt.Partitions = t.name, t.id, []kmsg.ProduceRequestTopicPartition{part}
-	req.Topics = append(req.Topics, rt)
 }
 
 // answered is the name of an answer's topic, which later protocol versions give by its id.
@@ -241,7 +225,7 @@ func answered(req *kmsg.ProduceRequest, rt *kmsg.ProduceResponseTopic) string {
 // identify makes the sender a producer, however long that takes.
 func (s *sender) identify(ctx context.Context) error {
 	for n := 1; ; n++ {
-		who, err := newProducer(ctx, s.e.cl)
+		who, err := topiclog.NewProducer(ctx, s.e.cl)
 		if err == nil {
 			s.mu.Lock()
 			s.who = who
@@ -252,20 +236,6 @@ func (s *sender) identify(ctx context.Context) error {
 			return fmt.Errorf("ask for a producer id: %w", kconn.AuthError(err))
 		}
 	}
-}
-
-// newProducer asks for a producer id: one that is nobody else's, and needs no transactional id.
-func newProducer(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.ProducerID, req.ProducerEpoch = recordbatch.NoProducer.ID, recordbatch.NoProducer.Epoch
-	resp, err := kconn.Request[*kmsg.InitProducerIDResponse](ctx, cl, req)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return recordbatch.NoProducer, err
-	}
-	return recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}, nil
 }
 
 // look asks for leaders and topics. Partitions that wait for it go on in any case: they have their own pace.

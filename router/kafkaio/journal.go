@@ -22,6 +22,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 const (
@@ -92,7 +93,7 @@ type Journal struct {
 	cl      *kgo.Client
 	adm     *kadm.Client
 	watch   *kconn.Monitor
-	now     atomic.Pointer[topic] // as last seen
+	now     atomic.Pointer[topiclog.Topic] // as last seen
 	parts   []*journalPart
 	sending sync.WaitGroup // of parts
 }
@@ -147,7 +148,7 @@ func (j *Journal) prepare(ctx context.Context) error {
 	if err := j.check(ctx); err != nil {
 		return err
 	}
-	j.now.Store(&topic{name: j.cfg.Topic, id: seen.ID, leaders: seen.Leaders})
+	j.now.Store(&topiclog.Topic{Name: j.cfg.Topic, ID: seen.ID, Leaders: seen.Leaders})
 	for id := range seen.Leaders {
 		j.parts = append(j.parts, &journalPart{journal: j, id: int32(id), who: recordbatch.NoProducer})
 	}
@@ -223,17 +224,17 @@ func (j *Journal) look(ctx context.Context) error {
 	if seen.Err != nil {
 		return seen.Err
 	}
-	if seen.ID != now.id || len(seen.Leaders) < len(j.parts) {
+	if seen.ID != now.ID || len(seen.Leaders) < len(j.parts) {
 		return fmt.Errorf("%w since this process began: %s", router.ErrTopicGone, j.cfg.Topic)
 	}
-	j.now.Store(&topic{name: now.name, id: now.id, leaders: seen.Leaders})
+	j.now.Store(&topiclog.Topic{Name: now.Name, ID: now.ID, Leaders: seen.Leaders})
 	return nil
 }
 
 // leader is the broker of a partition, or an error that heals.
-func (j *Journal) leader(partition int32) (kconn.Requester, *topic, error) {
+func (j *Journal) leader(partition int32) (kconn.Requester, *topiclog.Topic, error) {
 	t := j.now.Load()
-	if id := t.leaders[partition]; id >= 0 {
+	if id := t.Leaders[partition]; id >= 0 {
 		return j.watch.Broker(j.cl, id), t, nil
 	}
 	return nil, nil, kerr.LeaderNotAvailable
@@ -312,9 +313,9 @@ func (j *Journal) Read(ctx context.Context, partition int, from int64, bytes int
 		}
 		req := kmsg.NewPtrFetchRequest()
 		req.MaxBytes = part.PartitionMaxBytes
-		got, err = fetchOne(ctx, leader, req, t, part)
+		got, err = topiclog.FetchOne(ctx, leader, req, t, part)
 		if err == nil && len(got.RecordBatches) == 0 {
-			err = errEmptyFetch
+			err = topiclog.ErrEmptyFetch
 		}
 		return err
 	})

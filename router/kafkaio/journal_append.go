@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // errUnclear says that records may be in the log, or may come to be.
@@ -192,7 +192,7 @@ func forgotten(err error) bool {
 // try sends a batch once.
 func (p *journalPart) try(ctx context.Context, b *recordbatch.Builder) (int64, error) {
 	if p.who == recordbatch.NoProducer {
-		who, err := newProducer(ctx, p.journal.cl)
+		who, err := topiclog.NewProducer(ctx, p.journal.cl)
 		if err != nil {
 			return 0, fmt.Errorf("ask for a producer id: %w", err)
 		}
@@ -203,22 +203,5 @@ func (p *journalPart) try(ctx context.Context, b *recordbatch.Builder) (int64, e
 		return 0, err
 	}
 	b.Seal(p.who, p.counter)
-	return produceOne(ctx, leader, t, p.id, b)
-}
-
-// produceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
-func produceOne(ctx context.Context, leader kconn.Requester, t *topic, partition int32, b *recordbatch.Builder) (int64, error) {
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, produceTimeoutMillis
-	addBatch(req, t, partition, b.Bytes)
-	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, leader, req)
-	if err != nil {
-		b.Detach()
-		return 0, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the broker's answer names no partition")
-	}
-	answer := &resp.Topics[0].Partitions[0]
-	return answer.BaseOffset, b.HandleResponse(answer.ErrorCode)
+	return topiclog.ProduceOne(ctx, leader, t, p.id, b)
 }

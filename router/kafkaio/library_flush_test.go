@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // A producer that is still busy with the last run sends before it is told to, as this one always does.
@@ -138,8 +139,8 @@ func TestTheLibraryHoldsFewAndSmallFetches(t *testing.T) {
 		time.Sleep(rounds * libraryFetchWait)
 		asked.Store(0)
 		time.Sleep(rounds * libraryFetchWait)
-		if got := asked.Load() / (rounds + 1); got == 0 || got > fetchBytes {
-			t.Errorf("%d bytes are asked for at a time, want up to %d", got, fetchBytes)
+		if got := asked.Load() / (rounds + 1); got == 0 || got > topiclog.FetchBytes {
+			t.Errorf("%d bytes are asked for at a time, want up to %d", got, topiclog.FetchBytes)
 		}
 		cancel()
 		if err := <-done; err != nil {

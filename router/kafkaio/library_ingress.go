@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	libraryFetchWait = 500 * time.Millisecond
 	// libraryFetchBytes bounds one fetch, and libraryFetches those that are under way or not polled yet: the library decompresses a fetch whole, as
 	// soon as it comes. A task that reads from more brokers than that has them take turns, and an idle one keeps its turn for libraryFetchWait.
-	libraryFetchBytes, libraryFetches = fetchPartitionBytes, 8
+	libraryFetchBytes, libraryFetches = topiclog.FetchPartitionBytes, 8
 )
 
 // libraryConsumer reads the sources of an ingress with the client library's consumer, in place of fetchers and the reader. It alone moves

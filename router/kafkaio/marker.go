@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // markerTail is how many offsets before the end the search for a marker starts. The marker of a
@@ -51,7 +52,7 @@ func (m *markerLog) open(cl *kgo.Client, cookie []byte) (grown bool) {
 	defer m.mu.Unlock()
 	m.cl, m.hint, m.writing, m.searched = cl, markerHint{}, true, 0
 	if t := m.e.known(m.e.markerTopic()); t != nil {
-		m.partitions, m.topicID = min(markerPartitions, len(t.leaders)), t.id
+		m.partitions, m.topicID = min(markerPartitions, len(t.Leaders)), t.ID
 	}
 	if m.e.cfg.Embedded { // it can lose a commit, and has another cookie
 		m.topicID = [16]byte{}
@@ -178,7 +179,7 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 	marker = noMarker
 	for window := int64(markerTail); end > start && marker == noMarker && err == nil; window *= 16 {
 		from := max(start, end-window)
-		err = scan(ctx, m.e, m.cl, key, readCommitted, from, end, func(v *recordbatch.View) error {
+		err = scan(ctx, m.e, m.cl, key, topiclog.ReadCommitted, from, end, func(v *recordbatch.View) error {
 			return m.eachMarker(v, func(number int64) { marker = number })
 		})
 		end = from
@@ -191,7 +192,7 @@ func (m *markerLog) searchStable(ctx context.Context, key partitionKey, start, e
 func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start, end int64) (marker int64, err error) {
 	marker = noMarker
 	open := map[int64]int64{} // markers by producer ID
-	err = scan(ctx, m.e, m.cl, key, readRaw, start, end, func(v *recordbatch.View) error {
+	err = scan(ctx, m.e, m.cl, key, topiclog.ReadRaw, start, end, func(v *recordbatch.View) error {
 		if !v.Control() {
 			return m.eachMarker(v, func(number int64) {
 				if v.Transactional() {
@@ -246,9 +247,9 @@ func (m *markerLog) fence(ctx context.Context, key partitionKey) (int64, error) 
 			if err = kerr.UnknownTopicOrPartition; unknown >= unknownTries {
 				err = m.e.unknown(key.topic)
 			}
-		} else if t.leaders[key.id] >= 0 {
+		} else if t.Leaders[key.id] >= 0 {
 			b.Seal(recordbatch.NoProducer, -1)
-			at, err = produceOne(ctx, m.e.watch.Broker(m.cl, t.leaders[key.id]), t, key.id, b)
+			at, err = topiclog.ProduceOne(ctx, m.e.watch.Broker(m.cl, t.Leaders[key.id]), &t.Topic, key.id, b)
 		}
 		if err == nil {
 			return at + 1, nil

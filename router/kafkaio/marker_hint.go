@@ -76,9 +76,9 @@ func (e *Egress) trackMarkerEnds(ctx context.Context) {
 	for !e.cfg.Embedded && kconn.Sleep(ctx, markerEndInterval) == nil {
 		if t := e.known(e.markerTopic()); t != nil {
 			limited, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
-			ends, _ := e.adm.ListEndOffsets(limited, t.name)
+			ends, _ := e.adm.ListEndOffsets(limited, t.Name)
 			cancel()
-			e.markerEnds.Store(&markerEnds{t.id, ends})
+			e.markerEnds.Store(&markerEnds{t.ID, ends})
 		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 func TestATopicIsGoneWhenItWasMissingForSeconds(t *testing.T) {
@@ -54,9 +55,9 @@ func TestAnOutageIsNoAnswerThatATopicIsUnknown(t *testing.T) {
 		}
 		go func() {
 			time.Sleep(time.Hour)
-			e.topics.Store(newTopics(map[string]*topic{"out": {name: "out"}})) // as another look would
+			e.topics.Store(newTopics(map[string]*topic{"out": {Topic: topiclog.Topic{Name: "out"}}})) // as another look would
 		}()
-		if got, err := e.topic(t.Context(), []byte("out")); err != nil || got.name != "out" {
+		if got, err := e.topic(t.Context(), []byte("out")); err != nil || got.Name != "out" {
 			t.Errorf("after an hour: %+v, %v", got, err)
 		}
 		if err := e.Close(); err != nil {

@@ -179,7 +179,7 @@ func (s *sender) refresh(t *sendTopic) {
 		return
 	}
 	t.asOf, t.seen = all, all.byName[t.name]
-	if t.seen == nil || len(t.seen.leaders) == 0 {
+	if t.seen == nil || len(t.seen.Leaders) == 0 {
 		t.seen = nil
 		return
 	}
@@ -187,10 +187,10 @@ func (s *sender) refresh(t *sendTopic) {
 		t.maxBytes = t.seen.maxBytes
 		t.limit = min(t.maxBytes, recordbatch.TargetSize)
 	}
-	for id := int32(len(t.parts)); int(id) < len(t.seen.leaders); id++ {
+	for id := int32(len(t.parts)); int(id) < len(t.seen.Leaders); id++ {
 		t.parts = append(t.parts, &sendPart{topic: t, id: id, who: recordbatch.NoProducer})
 	}
-	t.sticky %= len(t.seen.leaders)
+	t.sticky %= len(t.seen.Leaders)
 	waited := t.parked
 	t.parked = nil
 	var r router.EgressRecord
@@ -228,7 +228,7 @@ func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index in
 
 // part is the partition of a record.
 func (t *sendTopic) part(r *router.EgressRecord, size int) *sendPart {
-	leaders := t.seen.leaders
+	leaders := t.seen.Leaders
 	if r.Key != nil {
 		return t.parts[keyPartition(r.Key, len(leaders))]
 	}
@@ -253,15 +253,15 @@ func (p *sendPart) open() *parcel {
 
 // leader is the partition's, or -1.
 func (p *sendPart) leader() int32 {
-	if t := p.topic.seen; t != nil && int(p.id) < len(t.leaders) {
-		return t.leaders[p.id]
+	if t := p.topic.seen; t != nil && int(p.id) < len(t.Leaders) {
+		return t.Leaders[p.id]
 	}
 	return -1
 }
 
 // absent says that no look found the partition.
 func (p *sendPart) absent() bool {
-	return p.topic.seen == nil || int(p.id) >= len(p.topic.seen.leaders)
+	return p.topic.seen == nil || int(p.id) >= len(p.topic.seen.Leaders)
 }
 
 func (s *sender) enqueue(p *sendPart) {

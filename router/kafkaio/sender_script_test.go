@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // script drives a sender without a network: the test is the clock and the brokers.
@@ -41,7 +42,7 @@ func scripted(t *testing.T, leaders ...int32) *script {
 func (sc *script) learn(leaders ...int32) {
 	topics := map[string]*topic{}
 	if len(leaders) > 0 {
-		topics["out"] = &topic{name: "out", leaders: leaders, maxBytes: defaultMaxBytes}
+		topics["out"] = &topic{Topic: topiclog.Topic{Name: "out", Leaders: leaders}, maxBytes: defaultMaxBytes}
 	}
 	sc.s.e.topics.Store(newTopics(topics))
 }
@@ -66,7 +67,7 @@ func (sc *script) send(name string, keys ...string) {
 
 // key is one that belongs to a partition.
 func (sc *script) key(partition int32) string {
-	parts := len(sc.s.e.topics.Load().byName["out"].leaders)
+	parts := len(sc.s.e.topics.Load().byName["out"].Leaders)
 	for n := 0; ; n++ {
 		if key := fmt.Sprint("k", n); keyPartition([]byte(key), parts) == partition {
 			return key
@@ -99,7 +100,7 @@ func (sc *script) flights() []*flight {
 func (sc *script) answer(f *flight, code *kerr.Error) {
 	req, resp := kmsg.NewPtrProduceRequest(), kmsg.NewPtrProduceResponse()
 	for _, c := range f.cargo {
-		addBatch(req, c.in, c.part.id, c.b.Bytes)
+		topiclog.AddBatch(req, &c.in.Topic, c.part.id, c.b.Bytes)
 		rp := kmsg.NewProduceResponseTopicPartition()
 		if rp.Partition = c.part.id; code != nil {
 			rp.ErrorCode = code.Code

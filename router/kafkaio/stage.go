@@ -41,7 +41,7 @@ func (l *Lane) stage(ctx context.Context, number uint64, outbox [][]byte) error 
 			if err != nil {
 				return err
 			}
-			if to == nil || to.t.name != string(r.Topic) {
+			if to == nil || to.t.Name != string(r.Topic) {
 				t, err := l.e.destination(ctx, r, int(index))
 				if err != nil {
 					return err
@@ -114,14 +114,14 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 
 func (l *Lane) partition(t *topic, r *router.EgressRecord, number uint64) int32 {
 	if r.Key == nil {
-		return lanePartition(l.id, number, len(t.leaders))
+		return lanePartition(l.id, number, len(t.Leaders))
 	}
-	return keyPartition(r.Key, len(t.leaders))
+	return keyPartition(r.Key, len(t.Leaders))
 }
 
 // target is the lane's output to a topic as it is known at this moment.
 func (l *Lane) target(t *topic) *target {
-	to := l.outputs(t.name, len(t.leaders))
+	to := l.outputs(t.Name, len(t.Leaders))
 	to.t, to.limit = t, min(t.maxBytes, recordbatch.TargetSize)
 	if to.split > 0 {
 		to.limit = min(to.limit, to.split)

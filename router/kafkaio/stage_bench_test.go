@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 func BenchmarkOutboxIntoBatches(b *testing.B) {
@@ -15,8 +16,8 @@ func BenchmarkOutboxIntoBatches(b *testing.B) {
 	}
 	e := &Egress{}
 	topics := map[string]*topic{
-		"out":       {name: "out", leaders: make([]int32, 4), maxBytes: defaultMaxBytes},
-		markerTopic: {name: markerTopic, leaders: make([]int32, markerPartitions), maxBytes: defaultMaxBytes},
+		"out":       {Topic: topiclog.Topic{Name: "out", Leaders: make([]int32, 4)}, maxBytes: defaultMaxBytes},
+		markerTopic: {Topic: topiclog.Topic{Name: markerTopic, Leaders: make([]int32, markerPartitions)}, maxBytes: defaultMaxBytes},
 	}
 	e.topics.Store(newTopics(topics))
 	l := newLane(e, "lane")

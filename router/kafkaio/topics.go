@@ -13,25 +13,24 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // topic is what is known of a topic: never changed, replaced by the next look.
 type topic struct {
-	name      string
-	id        [16]byte
-	leaders   []int32 // by partition; -1 has none
-	maxBytes  int     // of one batch
-	guessed   bool    // maxBytes is the default: brokers have neither told it nor refused to
-	assumed   bool    // maxBytes is the default because DescribeConfigs is denied
-	compacted bool    // records need a key
-	reserved  bool    // see Egress.reserved
+	topiclog.Topic
+	maxBytes  int  // of one batch
+	guessed   bool // maxBytes is the default: brokers have neither told it nor refused to
+	assumed   bool // maxBytes is the default because DescribeConfigs is denied
+	compacted bool // records need a key
+	reserved  bool // see Egress.reserved
 	codec     string
 	missing   int       // looks in a row, goneInterval apart, that have not found it
 	missed    time.Time // when the last of those was
 }
 
 // has says whether a partition was there when last seen, be it without a leader. nil is a topic that was not.
-func (t *topic) has(partition int32) bool { return t != nil && int(partition) < len(t.leaders) }
+func (t *topic) has(partition int32) bool { return t != nil && int(partition) < len(t.Leaders) }
 
 // fewTopics are faster found one after the other than by a hash of the name.
 const fewTopics = 8
@@ -55,7 +54,7 @@ func newTopics(byName map[string]*topic) *topics {
 // of is the topic of that name, or nil.
 func (t *topics) of(name []byte) *topic {
 	for _, one := range t.few {
-		if one.name == string(name) {
+		if one.Name == string(name) {
 			return one
 		}
 	}
@@ -270,8 +269,8 @@ func (e *Egress) learn(ctx context.Context, topics map[string]kconn.TopicMetadat
 
 // update returns the entry of an existing topic. It keeps the settings of old, which may be nil.
 func (e *Egress) update(name string, old *topic, s kconn.TopicMetadata) *topic {
-	t := &topic{name: name, id: s.ID, leaders: s.Leaders, maxBytes: defaultMaxBytes, guessed: true, reserved: e.reserved(name)}
-	if old != nil && old.id == s.ID {
+	t := &topic{Topic: topiclog.Topic{Name: name, ID: s.ID, Leaders: s.Leaders}, maxBytes: defaultMaxBytes, guessed: true, reserved: e.reserved(name)}
+	if old != nil && old.ID == s.ID {
 		t.maxBytes, t.guessed, t.assumed, t.compacted = old.maxBytes, old.guessed, old.assumed, old.compacted
 	}
 	declared, ok := e.declared[name]

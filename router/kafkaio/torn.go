@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 // cookie is what the embedded broker's recovery needs to tell which partitions of an outbox were committed: when it is
@@ -54,7 +55,7 @@ func (l *Lane) remember(ctx context.Context) error {
 	l.ends = map[partitionKey]int64{}
 	if m := l.e.topics.Load(); m != nil {
 		for name, t := range m.byName {
-			for p := range t.leaders {
+			for p := range t.Leaders {
 				key := partitionKey{name, int32(p)}
 				end, err := l.e.bound(ctx, key, l.e.adm.ListEndOffsets)
 				if err != nil {
@@ -92,7 +93,7 @@ func (l *Lane) sweep(ctx context.Context, pending []router.Pending) error {
 	}
 	var keys []partitionKey
 	for name, t := range l.e.topics.Load().byName {
-		for p := range t.leaders {
+		for p := range t.Leaders {
 			keys = append(keys, partitionKey{name, int32(p)})
 		}
 	}
@@ -181,7 +182,7 @@ func (l *Lane) count(ctx context.Context, p router.Pending) (map[partitionKey]in
 			if err != nil {
 				return nil, fmt.Errorf("topic %s: %w", r.Topic, err)
 			}
-			counts[partitionKey{t.name, l.partition(t, r, p.Number)}]++
+			counts[partitionKey{t.Name, l.partition(t, r, p.Number)}]++
 		}
 	}
 	return counts, nil
@@ -203,7 +204,7 @@ func (l *Lane) committed(ctx context.Context, key partitionKey, c *cookie) (int6
 		from = ends[key.id]
 	}
 	n := int64(0)
-	err = scan(ctx, l.e, l.cl, key, readCommitted, max(from, start), end, func(v *recordbatch.View) error {
+	err = scan(ctx, l.e, l.cl, key, topiclog.ReadCommitted, max(from, start), end, func(v *recordbatch.View) error {
 		if v.Producer.ID == c.Producer || v.Producer.ID == l.who.ID {
 			n += int64(v.Count)
 		}

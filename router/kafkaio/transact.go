@@ -17,11 +17,10 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
 
 const (
-	// produceTimeoutMillis is how long the broker waits for its replicas before it says so.
-	produceTimeoutMillis = 10_000
 	// brokerPause is the broker's add.partitions.to.txn.retry.backoff.ms: what a produce request waits that comes while the
 	// last commit is being told to its partitions.
 	brokerPause = 20 * time.Millisecond
@@ -380,10 +379,10 @@ func (l *Lane) requests() []*produceRequest {
 		}
 		left = true
 		t := l.e.known(p.topic)
-		if !t.has(p.id) || t.leaders[p.id] < 0 {
+		if !t.has(p.id) || t.Leaders[p.id] < 0 {
 			continue
 		}
-		leader := t.leaders[p.id]
+		leader := t.Leaders[p.id]
 		b := p.batches[p.sent]
 		var to *produceRequest
 		for _, r := range all {
@@ -393,7 +392,7 @@ func (l *Lane) requests() []*produceRequest {
 		}
 		if to == nil {
 			req := kmsg.NewPtrProduceRequest()
-			req.TransactionID, req.Acks, req.TimeoutMillis = &l.hand.id, -1, produceTimeoutMillis
+			req.TransactionID, req.Acks, req.TimeoutMillis = &l.hand.id, -1, topiclog.ProduceTimeoutMillis
 			to = &produceRequest{leader: leader, req: req}
 			all = append(all, to)
 		}
@@ -409,7 +408,7 @@ func (l *Lane) requests() []*produceRequest {
 func (r *produceRequest) add(t *topic, p *outPart, b *recordbatch.Builder) {
 	r.parts = append(r.parts, p)
 	r.bytes += len(b.Bytes)
-	addBatch(r.req, t, p.id, b.Bytes)
+	topiclog.AddBatch(r.req, &t.Topic, p.id, b.Bytes)
 }
 
 // acknowledge moves the partitions of a request past what the broker has taken, and returns the gravest of the rest's

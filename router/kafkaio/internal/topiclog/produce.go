@@ -1,0 +1,62 @@
+package topiclog
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
+	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
+)
+
+// ProduceTimeoutMillis is how long the broker waits for its replicas before it says so.
+const ProduceTimeoutMillis = 10_000
+
+// ProduceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
+func ProduceOne(ctx context.Context, leader kconn.Requester, t *Topic, partition int32, b *recordbatch.Builder) (int64, error) {
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, ProduceTimeoutMillis
+	AddBatch(req, t, partition, b.Bytes)
+	resp, err := kconn.Request[*kmsg.ProduceResponse](ctx, leader, req)
+	if err != nil {
+		b.Detach()
+		return 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, errors.New("the broker's answer names no partition")
+	}
+	answer := &resp.Topics[0].Partitions[0]
+	return answer.BaseOffset, b.HandleResponse(answer.ErrorCode)
+}
+
+// AddBatch puts the next batch of a partition into a request. Batches of one topic follow one another.
+func AddBatch(req *kmsg.ProduceRequest, t *Topic, partition int32, records []byte) {
+	part := kmsg.NewProduceRequestTopicPartition()
+	part.Partition, part.Records = partition, records
+	for n := range req.Topics {
+		if req.Topics[n].Topic == t.Name {
+			req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)
+			return
+		}
+	}
+	rt := kmsg.NewProduceRequestTopic()
+	rt.Topic, rt.TopicID, rt.Partitions = t.Name, t.ID, []kmsg.ProduceRequestTopicPartition{part}
+	req.Topics = append(req.Topics, rt)
+}
+
+// NewProducer asks for a producer id: one that is nobody else's, and needs no transactional id.
+func NewProducer(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.ProducerID, req.ProducerEpoch = recordbatch.NoProducer.ID, recordbatch.NoProducer.Epoch
+	resp, err := kconn.Request[*kmsg.InitProducerIDResponse](ctx, cl, req)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return recordbatch.NoProducer, err
+	}
+	return recordbatch.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}, nil
+}
