@@ -2,8 +2,11 @@ package kafkaio
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
@@ -49,3 +52,41 @@ func Look(ctx context.Context, cfg WatchConfig) error { return kconn.Look(ctx, c
 // ThrottleTime returns how long brokers have throttled this process for exceeding a quota, summed
 // over all connections.
 func ThrottleTime() time.Duration { return kconn.ThrottleTime() }
+
+// Client lists, creates, reads and writes topics for the command line.
+type Client = admin.Client
+
+// TopicDescription describes a topic and its partitions.
+type TopicDescription = admin.TopicDescription
+
+// PartitionBounds is the offset range of a partition's log.
+type PartitionBounds = admin.PartitionBounds
+
+// ConsumedRecord is a record that a Client has read.
+type ConsumedRecord = admin.ConsumedRecord
+
+// ProducedRecord is a record for a Client to write.
+type ProducedRecord = admin.ProducedRecord
+
+// Consumption selects the records that Client.Consume reads.
+type Consumption = admin.Consumption
+
+// FromStart and FromEnd are special values of Consumption.Offset.
+const (
+	FromStart = admin.FromStart
+	FromEnd   = admin.FromEnd
+)
+
+// ErrNoPartition reports that a Consumption names a partition that does not exist.
+var ErrNoPartition = admin.ErrNoPartition
+
+// OpenClient returns a Client, which connects on its first request.
+func OpenClient(cluster functions.Cluster, secrets Secrets, log *slog.Logger) (*Client, error) {
+	return admin.OpenClient(cluster, secrets, log)
+}
+
+// The topic settings that JournalConfig.Weak may name.
+const (
+	SettingInSync  = admin.SettingInSync
+	SettingUnclean = admin.SettingUnclean
+)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
@@ -288,7 +289,7 @@ func (i *Ingress) absent(ctx context.Context, topics map[string]kconn.TopicMetad
 			continue
 		}
 		if r.create > 0 {
-			if err := createTopic(ctx, i.adm, r.topic, r.create, nil); err != nil {
+			if err := admin.CreateTopic(ctx, i.adm, r.topic, r.create, nil); err != nil {
 				return 0, err
 			}
 			wait = kconn.Backoff(6) // its metadata spreads within milliseconds

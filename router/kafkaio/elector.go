@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
@@ -143,7 +144,7 @@ func (e *Elector) create(ctx context.Context, client *kgo.Client) error {
 		err = topics[e.config.Name].Err
 	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		err = createTopic(ctx, kadm.NewClient(client), e.config.Name, 1, nil)
+		err = admin.CreateTopic(ctx, kadm.NewClient(client), e.config.Name, 1, nil)
 	}
 	return err
 }

@@ -2,11 +2,13 @@ package kafkaio
 
 import (
 	"time"
+
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 )
 
 // emptyFor is how long fetches below the end of a log must stay empty before the range may count
 // as compacted away.
-const emptyFor = quietEnd
+const emptyFor = admin.QuietEnd
 
 // emptyStreak tracks consecutive empty fetch responses at one offset.
 type emptyStreak struct {

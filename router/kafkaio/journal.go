@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
@@ -34,12 +35,6 @@ const (
 	journalBatchBytes = 1 << 20
 )
 
-// Settings of a journal's topic that JournalConfig.Weak may name.
-const (
-	SettingInSync  = "min.insync.replicas"
-	SettingUnclean = "unclean.leader.election.enable"
-)
-
 // demand is a setting without which a journal loses records, or shows different ones to different readers.
 type demand struct {
 	setting string
@@ -49,9 +44,9 @@ type demand struct {
 
 var demands = []demand{
 	{setting: "cleanup.policy", text: "compact"},
-	{setting: SettingUnclean, text: "false"},
+	{setting: admin.SettingUnclean, text: "false"},
 	{setting: "message.timestamp.type", text: "LogAppendTime"}, // else min.compaction.lag.ms goes by the clocks of writers
-	{setting: SettingInSync, least: durableInSync},
+	{setting: admin.SettingInSync, least: admin.DurableInSync},
 	{setting: "min.compaction.lag.ms", least: int(journalLag.Milliseconds())},
 	{setting: "delete.retention.ms", least: int(journalRetention.Milliseconds())},
 	{setting: "max.message.bytes", least: journalBatchBytes},
@@ -158,29 +153,29 @@ func (j *Journal) prepare(ctx context.Context) error {
 // create creates the topic. Settings that a policy may forbid are optional, and check verifies the
 // broker's defaults for them.
 func (j *Journal) create(ctx context.Context) error {
-	spec := topicSpec{
-		Name: j.cfg.Topic, Partitions: j.cfg.Partitions, InSync: func(replicas int) int { return min(durableInSync, replicas) },
+	spec := admin.TopicSpec{
+		Name: j.cfg.Topic, Partitions: j.cfg.Partitions, InSync: func(replicas int) int { return min(admin.DurableInSync, replicas) },
 		Required:  map[string]string{"retention.bytes": "-1"}, // some brokers apply it to compacted topics
-		Preferred: map[string]string{"segment.bytes": segmentBytes, SettingUnclean: "false"},
+		Preferred: map[string]string{"segment.bytes": admin.SegmentBytes, admin.SettingUnclean: "false"},
 	}
 	for _, d := range demands {
-		if d.setting != SettingInSync && d.setting != SettingUnclean {
+		if d.setting != admin.SettingInSync && d.setting != admin.SettingUnclean {
 			spec.Required[d.setting] = d.value()
 		}
 	}
-	if !slices.Contains(j.cfg.Weak, SettingInSync) {
-		spec.MinReplicas = durableInSync
+	if !slices.Contains(j.cfg.Weak, admin.SettingInSync) {
+		spec.MinReplicas = admin.DurableInSync
 	}
-	err := createDurable(ctx, j.adm, spec)
+	err := admin.CreateDurable(ctx, j.adm, spec)
 	if errors.Is(err, kerr.InvalidReplicationFactor) && spec.MinReplicas > 1 {
-		return &JournalError{j.cfg.Topic, SettingInSync, "1 at most, with one broker", fmt.Sprint(durableInSync, " or more")}
+		return &JournalError{j.cfg.Topic, admin.SettingInSync, "1 at most, with one broker", fmt.Sprint(admin.DurableInSync, " or more")}
 	}
 	return err
 }
 
 // check refuses a topic that does not meet the demands.
 func (j *Journal) check(ctx context.Context) error {
-	configs, err := describeConfigs(ctx, j.cl, j.cfg.Topic)
+	configs, err := admin.DescribeConfigs(ctx, j.cl, j.cfg.Topic)
 	if err = cmp.Or(err, configs[j.cfg.Topic].Err); err != nil {
 		return fmt.Errorf("describe its settings: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
@@ -106,7 +107,7 @@ func (c *libraryConsumer) run(ctx context.Context) error {
 func (c *libraryConsumer) next(ctx context.Context) ([]stretch, error) {
 	polled, cancel := ctx, context.CancelFunc(func() {})
 	if c.in.cfg.Ingress.Bounded != nil {
-		polled, cancel = context.WithTimeout(ctx, quietEnd)
+		polled, cancel = context.WithTimeout(ctx, admin.QuietEnd)
 	}
 	defer cancel()
 	var stretches []stretch
@@ -199,7 +200,7 @@ func (c *libraryConsumer) emptied(ctx context.Context) ([]stretch, error) {
 	for _, src := range open {
 		key := src.key()
 		until := map[int32]int64{key.id: src.limit()}
-		err := conclude(ctx, c.in.cl, &Consumption{Topic: key.topic}, map[int32]int64{key.id: src.at.offset}, until)
+		err := admin.RemoveExhausted(ctx, c.in.cl, &admin.Consumption{Topic: key.topic}, map[int32]int64{key.id: src.at.offset}, until)
 		if err != nil && !kconn.Retriable(err) {
 			return nil, fmt.Errorf("find the end of %s[%d]: %w", key.topic, key.id, kconn.AuthError(err))
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
@@ -172,7 +173,7 @@ func forbid(c *kfake.Cluster, setting string) {
 }
 
 func TestCreationOfMarkersAdaptsToAPolicy(t *testing.T) {
-	for _, setting := range []string{"segment.bytes", SettingUnclean, SettingInSync, "cleanup.policy"} {
+	for _, setting := range []string{"segment.bytes", admin.SettingUnclean, admin.SettingInSync, "cleanup.policy"} {
 		t.Run(setting, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, dial := kafkatest.Virtual(t)

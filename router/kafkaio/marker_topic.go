@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
@@ -53,14 +54,14 @@ func (e *Egress) ensureMarkers(ctx context.Context, before bool) error {
 // batch that aborts a marker.
 func (e *Egress) createMarkers(ctx context.Context) error {
 	if e.cfg.Embedded {
-		return createTopic(ctx, e.adm, e.markerTopic(), markerPartitions, map[string]string{
-			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": embeddedMarkerBytes, "segment.bytes": segmentBytes,
+		return admin.CreateTopic(ctx, e.adm, e.markerTopic(), markerPartitions, map[string]string{
+			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": embeddedMarkerBytes, "segment.bytes": admin.SegmentBytes,
 		})
 	}
-	return createDurable(ctx, e.adm, topicSpec{
-		Name: e.markerTopic(), Partitions: markerPartitions, InSync: availableInSync,
+	return admin.CreateDurable(ctx, e.adm, admin.TopicSpec{
+		Name: e.markerTopic(), Partitions: markerPartitions, InSync: admin.AvailableInSync,
 		Required:  map[string]string{"cleanup.policy": "compact"},
-		Preferred: map[string]string{"min.cleanable.dirty.ratio": "0.1", "segment.bytes": segmentBytes, SettingUnclean: "false"},
+		Preferred: map[string]string{"min.cleanable.dirty.ratio": "0.1", "segment.bytes": admin.SegmentBytes, admin.SettingUnclean: "false"},
 	})
 }
 
@@ -84,11 +85,13 @@ func (e *Egress) examineMarkers(configs map[string]string, replicas int) {
 	if replicas < 2 { // no setting helps a single broker
 		return
 	}
-	weak(SettingUnclean, configs[SettingUnclean], "false")
-	if inSync, _ := strconv.Atoi(configs[SettingInSync]); inSync < availableInSync(replicas) {
-		weak(SettingInSync, configs[SettingInSync], strconv.Itoa(availableInSync(replicas)))
+	weak(admin.SettingUnclean, configs[admin.SettingUnclean], "false")
+	if inSync, _ := strconv.Atoi(configs[admin.SettingInSync]); inSync < admin.AvailableInSync(replicas) {
+		weak(admin.SettingInSync, configs[admin.SettingInSync], strconv.Itoa(admin.AvailableInSync(replicas)))
 	}
 }
 
 // possibleReplicas returns the replication factor that Weir would give a new topic.
-func (e *Egress) possibleReplicas() int { return min(durableReplicas, len(e.cl.DiscoveredBrokers())) }
+func (e *Egress) possibleReplicas() int {
+	return min(admin.DurableReplicas, len(e.cl.DiscoveredBrokers()))
+}

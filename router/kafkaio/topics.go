@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/admin"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 	"github.com/weir-run/weir/router/kafkaio/internal/topiclog"
 )
@@ -200,7 +201,7 @@ func (e *Egress) look(ctx context.Context) error {
 		created := false
 		for _, t := range e.declared {
 			if t.Create > 0 && errors.Is(topics[t.Name].Err, kerr.UnknownTopicOrPartition) {
-				if err := createTopic(ctx, e.adm, t.Name, t.Create, nil); err != nil {
+				if err := admin.CreateTopic(ctx, e.adm, t.Name, t.Create, nil); err != nil {
 					return err
 				}
 				created = true
@@ -287,7 +288,7 @@ func (e *Egress) update(name string, old *topic, s kconn.TopicMetadata) *topic {
 // describe fills in the settings of topics that are not yet shared with other goroutines. After a
 // failure the topics keep their previous settings, and a later look asks again.
 func (e *Egress) describe(ctx context.Context, names []string, topics map[string]*topic, markerReplicas int) {
-	configs, err := describeConfigs(ctx, e.cl, names...)
+	configs, err := admin.DescribeConfigs(ctx, e.cl, names...)
 	if err != nil {
 		return
 	}

@@ -1,4 +1,4 @@
-package kafkaio
+package admin
 
 import (
 	"context"
@@ -76,7 +76,7 @@ func TestAConsumerThatHearsNothingFindsOutWhetherItIsAtTheEnd(t *testing.T) {
 		"a broker that hangs": {func(c *kfake.Cluster) {
 			c.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
 				c.DropControl()
-				c.SleepControl(func() { time.Sleep(5 * quietEnd / 2) })
+				c.SleepControl(func() { time.Sleep(5 * QuietEnd / 2) })
 				return nil, nil, false
 			})
 		}, 1},
@@ -88,7 +88,7 @@ func TestAConsumerThatHearsNothingFindsOutWhetherItIsAtTheEnd(t *testing.T) {
 			}})
 		}, 0},
 		"tiered storage that is slow": {func(c *kfake.Cluster) {
-			hide(c, 5*quietEnd)
+			hide(c, 5*QuietEnd)
 			c.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				c.KeepControl()
 				if p := &req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0]; p.Timestamp == earliestLocal {
@@ -141,7 +141,7 @@ func TestAConsumerEndsWhileRecordsComeToAPartitionThatItHasRead(t *testing.T) {
 		writer.Go(func() {
 			for ctx.Err() == nil {
 				c.cl.Produce(ctx, &kgo.Record{Topic: "clicks", Partition: 1}, nil)
-				time.Sleep(quietEnd / 3)
+				time.Sleep(QuietEnd / 3)
 			}
 		})
 		n := 0

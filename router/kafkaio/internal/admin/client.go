@@ -1,4 +1,4 @@
-package kafkaio
+package admin
 
 import (
 	"context"
@@ -20,8 +20,8 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
-// quietEnd is how long a consumer hears nothing before it looks whether compaction has emptied the log up to its end.
-const quietEnd = 3 * time.Second
+// QuietEnd is how long a consumer hears nothing before it looks whether compaction has emptied the log up to its end.
+const QuietEnd = 3 * time.Second
 
 // Client is what the command line asks of a Kafka cluster.
 type Client struct {

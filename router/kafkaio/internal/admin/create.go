@@ -1,4 +1,4 @@
-package kafkaio
+package admin
 
 import (
 	"context"
@@ -15,17 +15,23 @@ import (
 )
 
 const (
-	// durableReplicas is the replication factor of new topics if the cluster has that many brokers.
-	durableReplicas = 3
-	// durableInSync is the min.insync.replicas at which no single broker can lose a record.
-	durableInSync = 2
-	// segmentBytes bounds the active segment, which compaction never reaches. Confluent Cloud
+	// DurableReplicas is the replication factor of new topics if the cluster has that many brokers.
+	DurableReplicas = 3
+	// DurableInSync is the min.insync.replicas at which no single broker can lose a record.
+	DurableInSync = 2
+	// SegmentBytes bounds the active segment, which compaction never reaches. Confluent Cloud
 	// rejects values below 50 MiB.
-	segmentBytes = "67108864"
+	SegmentBytes = "67108864"
 )
 
-// topicSpec describes a topic to create.
-type topicSpec struct {
+// Names of the topic settings that decide durability.
+const (
+	SettingInSync  = "min.insync.replicas"
+	SettingUnclean = "unclean.leader.election.enable"
+)
+
+// TopicSpec describes a topic to create.
+type TopicSpec struct {
 	Name       string
 	Partitions int
 	// MinReplicas is the lowest acceptable replication factor. Zero accepts any.
@@ -36,20 +42,20 @@ type topicSpec struct {
 	Required, Preferred map[string]string
 }
 
-// availableInSync returns the highest min.insync.replicas that allows writes with one broker down.
-func availableInSync(replicas int) int { return min(durableInSync, max(1, replicas-1)) }
+// AvailableInSync returns the highest min.insync.replicas that allows writes with one broker down.
+func AvailableInSync(replicas int) int { return min(DurableInSync, max(1, replicas-1)) }
 
-// createTopic is createDurable for a topic that needs no special settings.
-func createTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int, configs map[string]string) error {
-	return createDurable(ctx, adm, topicSpec{Name: topic, Partitions: partitions, InSync: availableInSync, Required: configs})
+// CreateTopic is CreateDurable for a topic that needs no special settings.
+func CreateTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int, configs map[string]string) error {
+	return CreateDurable(ctx, adm, TopicSpec{Name: topic, Partitions: partitions, InSync: AvailableInSync, Required: configs})
 }
 
-// createDurable creates a topic with up to 3 replicas, unless it exists. If the cluster's policy
+// CreateDurable creates a topic with up to 3 replicas, unless it exists. If the cluster's policy
 // rejects the request, it leaves first the preferred settings, then min.insync.replicas, and then
 // the replication factor to the broker.
-func createDurable(ctx context.Context, adm *kadm.Client, spec topicSpec) error {
+func CreateDurable(ctx context.Context, adm *kadm.Client, spec TopicSpec) error {
 	const brokerDefault = -1
-	for replicas := durableReplicas; ; {
+	for replicas := DurableReplicas; ; {
 		resp, err := adm.CreateTopic(ctx, int32(spec.Partitions), int16(replicas), spec.configs(replicas), spec.Name)
 		rejected := errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig)
 		switch {
@@ -71,7 +77,7 @@ func createDurable(ctx context.Context, adm *kadm.Client, spec topicSpec) error 
 	}
 }
 
-func (s *topicSpec) configs(replicas int) map[string]*string {
+func (s *TopicSpec) configs(replicas int) map[string]*string {
 	configs := map[string]*string{}
 	for _, settings := range []map[string]string{s.Preferred, s.Required} {
 		for name, value := range settings {
@@ -90,9 +96,9 @@ type topicConfig struct {
 	Err    error
 }
 
-// describeConfigs returns the settings of topics. Unlike kadm, it reports a missing permission per
+// DescribeConfigs returns the settings of topics. Unlike kadm, it reports a missing permission per
 // topic.
-func describeConfigs(ctx context.Context, cl *kgo.Client, names ...string) (map[string]topicConfig, error) {
+func DescribeConfigs(ctx context.Context, cl *kgo.Client, names ...string) (map[string]topicConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})

@@ -1,6 +1,7 @@
-package kafkaio
+package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 		polled, cancel := ctx, context.CancelFunc(func() {})
 		if !what.Follow {
 			rest(cl, what.Topic, at, until)
-			polled, cancel = context.WithTimeout(ctx, quietEnd)
+			polled, cancel = context.WithTimeout(ctx, QuietEnd)
 		}
 		fetches := cl.PollRecords(polled, pollRecords)
 		cancel()
@@ -120,7 +121,7 @@ func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo
 		}
 		switch err := fetches.Err(); {
 		case errors.Is(err, context.DeadlineExceeded):
-			if err := conclude(ctx, c.cl, what, at, until); err != nil {
+			if err := RemoveExhausted(ctx, c.cl, what, at, until); err != nil {
 				return named(err)
 			}
 			continue
@@ -165,11 +166,11 @@ func rest(cl *kgo.Client, topic string, at, until map[int32]int64) {
 	}
 }
 
-// conclude takes the partitions out of until that hold no record between at and there. A consumer does not hear of it when compaction
+// RemoveExhausted takes the partitions out of until that hold no record between at and there. A consumer does not hear of it when compaction
 // has emptied the end of a log, or an unclean election has cut it off, and a leader that hangs is as silent.
-func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until map[int32]int64) error {
+func RemoveExhausted(ctx context.Context, cl *kgo.Client, what *Consumption, at, until map[int32]int64) error {
 	adm := kadm.NewClient(cl)
-	ends, err := listed(adm.ListEndOffsets(ctx, what.Topic)) // waits for the leaders
+	ends, err := listOffsets(ctx, adm.ListEndOffsets, what.Topic) // waits for the leaders
 	if err != nil {
 		return err
 	}
@@ -183,20 +184,19 @@ func conclude(ctx context.Context, cl *kgo.Client, what *Consumption, at, until 
 	}
 	readable := ends // an open transaction also makes fetches empty
 	if !what.Uncommitted {
-		if readable, err = listed(adm.ListCommittedOffsets(ctx, what.Topic)); err != nil {
+		if readable, err = listOffsets(ctx, adm.ListCommittedOffsets, what.Topic); err != nil {
 			return err
 		}
 	}
 	for p, end := range until {
-		key := partitionKey{what.Topic, p}
-		if now, known := ends[key]; known {
-			end = min(end, now)
+		if now, known := ends[p]; known && now.Offset >= 0 {
+			end = min(end, now.Offset)
 		}
 		next, more, err := skipEmptyBatches(ctx, cl, t, p, isolation, at[p], end)
 		if err != nil && !kconn.Retriable(err) {
 			return err
 		}
-		if err == nil && !more && (next >= end || readable[key] >= end && topiclog.CompactedAway(ctx, adm, what.Topic, p, next)) {
+		if err == nil && !more && (next >= end || readable[p].Offset >= end && topiclog.CompactedAway(ctx, adm, what.Topic, p, next)) {
 			delete(until, p)
 		}
 	}
@@ -254,4 +254,13 @@ func (c *Client) extent(ctx context.Context, what *Consumption) (from map[int32]
 		return nil, nil, fmt.Errorf("%w %d", ErrNoPartition, what.Partition)
 	}
 	return from, until, nil
+}
+
+// listOffsets returns the offsets of a topic by partition, or an error if any is unavailable.
+func listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) (map[int32]kadm.ListedOffset, error) {
+	offsets, err := list(ctx, topic)
+	if err = cmp.Or(err, offsets.Error()); err != nil {
+		return nil, fmt.Errorf("list offsets: %w", err)
+	}
+	return offsets[topic], nil
 }
