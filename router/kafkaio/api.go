@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/kafkaio/internal/admin"
+	"github.com/weir-run/weir/router/kafkaio/internal/journal"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
 
@@ -90,3 +91,18 @@ const (
 	SettingInSync  = admin.SettingInSync
 	SettingUnclean = admin.SettingUnclean
 )
+
+// Journal is a compacted topic that stores checkpoints. It is safe for concurrent use.
+type Journal = journal.Journal
+
+// JournalConfig names the topic of a Journal.
+type JournalConfig = journal.JournalConfig
+
+// JournalError names a setting that makes a topic unsafe for a Journal.
+type JournalError = journal.JournalError
+
+// OpenJournal opens the topic, and creates it if it is missing. It returns a *JournalError if the
+// topic could lose records, and waits for unavailable brokers until ctx ends.
+func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
+	return journal.Open(ctx, cfg)
+}

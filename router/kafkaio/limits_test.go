@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio/internal/admin"
+	"github.com/weir-run/weir/router/kafkaio/internal/journal"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 )
 
@@ -36,7 +37,7 @@ func TestJournalRetriesAnEmptyFetch(t *testing.T) {
 	c, err := kfake.NewCluster()
 	must(t, err)
 	defer c.Close()
-	j, err := OpenJournal(t.Context(), JournalConfig{
+	j, err := journal.Open(t.Context(), journal.JournalConfig{
 		Cluster: functions.Cluster{Address: c.ListenAddrs()[0]}, Topic: "journal", Partitions: 1, Log: slog.New(slog.DiscardHandler),
 	})
 	must(t, err)

@@ -1,4 +1,4 @@
-package kafkaio
+package journal
 
 import (
 	"cmp"
@@ -35,14 +35,14 @@ const (
 	journalBatchBytes = 1 << 20
 )
 
-// demand is a setting without which a journal loses records, or shows different ones to different readers.
-type demand struct {
+// requirement is a setting without which a journal loses records, or shows different ones to different readers.
+type requirement struct {
 	setting string
 	text    string // it has to be this
 	least   int    // or, without text, this number or more
 }
 
-var demands = []demand{
+var requirements = []requirement{
 	{setting: "cleanup.policy", text: "compact"},
 	{setting: admin.SettingUnclean, text: "false"},
 	{setting: "message.timestamp.type", text: "LogAppendTime"}, // else min.compaction.lag.ms goes by the clocks of writers
@@ -52,9 +52,9 @@ var demands = []demand{
 	{setting: "max.message.bytes", least: journalBatchBytes},
 }
 
-func (d *demand) value() string { return cmp.Or(d.text, strconv.Itoa(d.least)) }
+func (d *requirement) value() string { return cmp.Or(d.text, strconv.Itoa(d.least)) }
 
-func (d *demand) met(value string) bool {
+func (d *requirement) met(value string) bool {
 	if d.text != "" {
 		return value == d.text
 	}
@@ -89,13 +89,13 @@ type Journal struct {
 	adm     *kadm.Client
 	watch   *kconn.Monitor
 	now     atomic.Pointer[topiclog.Topic] // as last seen
-	parts   []*journalPart
+	parts   []*appender
 	sending sync.WaitGroup // of parts
 }
 
-// OpenJournal makes the topic unless it exists, and refuses one that may lose records with a JournalError. A broker that is
+// Open makes the topic unless it exists, and refuses one that may lose records with a JournalError. A broker that is
 // away is waited for.
-func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
+func Open(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 	j := &Journal{cfg: cfg, watch: kconn.NewMonitor(cfg.Log)}
 	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-journal", j.watch, nil)
 	if err != nil {
@@ -145,7 +145,7 @@ func (j *Journal) prepare(ctx context.Context) error {
 	}
 	j.now.Store(&topiclog.Topic{Name: j.cfg.Topic, ID: seen.ID, Leaders: seen.Leaders})
 	for id := range seen.Leaders {
-		j.parts = append(j.parts, &journalPart{journal: j, id: int32(id), who: recordbatch.NoProducer})
+		j.parts = append(j.parts, &appender{journal: j, id: int32(id), who: recordbatch.NoProducer})
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (j *Journal) create(ctx context.Context) error {
 		Required:  map[string]string{"retention.bytes": "-1"}, // some brokers apply it to compacted topics
 		Preferred: map[string]string{"segment.bytes": admin.SegmentBytes, admin.SettingUnclean: "false"},
 	}
-	for _, d := range demands {
+	for _, d := range requirements {
 		if d.setting != admin.SettingInSync && d.setting != admin.SettingUnclean {
 			spec.Required[d.setting] = d.value()
 		}
@@ -180,7 +180,7 @@ func (j *Journal) check(ctx context.Context) error {
 		return fmt.Errorf("describe its settings: %w", err)
 	}
 	settings := configs[j.cfg.Topic].Values
-	for _, d := range demands {
+	for _, d := range requirements {
 		if value := settings[d.setting]; !d.met(value) && !slices.Contains(j.cfg.Weak, d.setting) {
 			want := d.value()
 			if d.text == "" {

@@ -1,4 +1,4 @@
-package kafkaio
+package journal
 
 import (
 	"context"
@@ -20,9 +20,9 @@ import (
 // errUnclear says that records may be in the log, or may come to be.
 var errUnclear = errors.New("it is unclear whether the broker has taken it")
 
-// journalPart appends to one partition of a journal: one batch at a time, with what came meanwhile in the next. So many callers
+// appender appends to one partition of a journal: one batch at a time, with what came meanwhile in the next. So many callers
 // wait for two round trips at most, and a sequence number is enough for a broker to take a batch once.
-type journalPart struct {
+type appender struct {
 	journal *Journal
 	id      int32
 
@@ -37,15 +37,15 @@ type journalPart struct {
 type entry struct {
 	records []router.EgressRecord
 	size    int
-	in      *haul         // the batch that took it; nil while it is in the queue
+	in      *inFlight     // the batch that took it; nil while it is in the queue
 	done    chan struct{} // closed when offset and err are set
 	offset  int64
 	err     error
 }
 
-// haul is a batch under way with those who wait for it.
-type haul struct {
-	waiting int // guarded by journalPart.mu
+// inFlight is a batch under way with those who wait for it.
+type inFlight struct {
+	waiting int // guarded by appender.mu
 	cancel  context.CancelFunc
 }
 
@@ -84,7 +84,7 @@ func (j *Journal) Append(ctx context.Context, partition int, records ...[2][]byt
 
 // leave takes an entry out of the queue. It is unclear what becomes of one that is in a batch, which is given up with the last of
 // those who wait for it.
-func (p *journalPart) leave(e *entry) error {
+func (p *appender) leave(e *entry) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if e.in == nil {
@@ -98,7 +98,7 @@ func (p *journalPart) leave(e *entry) error {
 }
 
 // send sends what is queued until there is nothing.
-func (p *journalPart) send(ctx context.Context) {
+func (p *appender) send(ctx context.Context) {
 	for {
 		ctx, cancel := context.WithCancel(ctx)
 		b, taken := p.take(cancel)
@@ -122,10 +122,10 @@ func (p *journalPart) send(ctx context.Context) {
 }
 
 // take makes the next batch.
-func (p *journalPart) take(cancel context.CancelFunc) (*recordbatch.Builder, []*entry) {
+func (p *appender) take(cancel context.CancelFunc) (*recordbatch.Builder, []*entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b, under := &recordbatch.Builder{}, &haul{cancel: cancel}
+	b, under := &recordbatch.Builder{}, &inFlight{cancel: cancel}
 	b.Reset()
 	size := 0
 	for _, e := range p.queue {
@@ -146,7 +146,7 @@ func (p *journalPart) take(cancel context.CancelFunc) (*recordbatch.Builder, []*
 
 // produce sends a batch until it is known whether it is there. Its sequence number keeps a broker from taking it twice, as long as
 // it is the same producer's.
-func (p *journalPart) produce(ctx context.Context, b *recordbatch.Builder) (int64, error) {
+func (p *appender) produce(ctx context.Context, b *recordbatch.Builder) (int64, error) {
 	b.Finish(nil, 0)
 	unclear := false
 	for n := 1; ; n++ {
@@ -190,7 +190,7 @@ func forgotten(err error) bool {
 }
 
 // try sends a batch once.
-func (p *journalPart) try(ctx context.Context, b *recordbatch.Builder) (int64, error) {
+func (p *appender) try(ctx context.Context, b *recordbatch.Builder) (int64, error) {
 	if p.who == recordbatch.NoProducer {
 		who, err := topiclog.NewProducer(ctx, p.journal.cl)
 		if err != nil {
