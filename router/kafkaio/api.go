@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router/kafkaio/internal/admin"
+	"github.com/weir-run/weir/router/kafkaio/internal/elector"
 	"github.com/weir-run/weir/router/kafkaio/internal/journal"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
@@ -106,3 +107,12 @@ type JournalError = journal.JournalError
 func OpenJournal(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 	return journal.Open(ctx, cfg)
 }
+
+// Elector elects one of several processes through a consumer group. It implements election.Elector.
+type Elector = elector.Elector
+
+// ElectorConfig names an election and this process's identity in it.
+type ElectorConfig = elector.ElectorConfig
+
+// NewElector returns an Elector, which connects when Campaign is called.
+func NewElector(config ElectorConfig) *Elector { return elector.New(config) }

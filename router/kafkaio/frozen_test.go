@@ -19,6 +19,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/kafkaio/internal/elector"
 	"github.com/weir-run/weir/router/kafkaio/internal/kafkatest"
 	"github.com/weir-run/weir/router/kafkaio/internal/kconn"
 )
@@ -290,7 +291,12 @@ func TestFrozenCoordinatorDoesNotEndALeadership(t *testing.T) {
 			req.(*kmsg.JoinGroupRequest).SessionTimeoutMillis += int32(brokerSession.Milliseconds())
 			return nil, nil, false
 		})
-		lost := campaign(t, f.dial)
+		lost, resign, err := elector.New(elector.ElectorConfig{
+			Cluster: functions.Cluster{Address: kafkatest.Address}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: "first",
+			Log: slog.New(slog.DiscardHandler), Dial: f.dial,
+		}).Campaign(t.Context())
+		noError(t, err)
+		t.Cleanup(resign)
 		time.Sleep(time.Minute)
 		f.fence(t, f.CoordinatorFor("weir-test-jobmanager"))
 		select {

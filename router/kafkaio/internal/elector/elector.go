@@ -1,4 +1,4 @@
-package kafkaio
+package elector
 
 import (
 	"context"
@@ -51,8 +51,8 @@ type Elector struct {
 	config ElectorConfig
 }
 
-// NewElector makes an Elector; nothing connects before Campaign.
-func NewElector(config ElectorConfig) *Elector {
+// New makes an Elector; nothing connects before Campaign.
+func New(config ElectorConfig) *Elector {
 	return &Elector{config}
 }
 

@@ -1,4 +1,4 @@
-package kafkaio
+package elector
 
 import (
 	"errors"
@@ -43,7 +43,7 @@ func TestACandidateEndsWhenKafkaDoesNotCeaseToRefuseIt(t *testing.T) {
 				cluster, dial := kafkatest.Virtual(t, seeds...)
 				fault := cluster.Fault(kfake.Fault{Keys: []kmsg.Key{c.key}, Err: c.refusal, Count: -1})
 				time.AfterFunc(c.lasts, fault.Remove)
-				e := NewElector(ElectorConfig{
+				e := New(ElectorConfig{
 					Cluster: functions.Cluster{Address: kafkatest.Address}, Name: topic, Process: kafkatest.Address, Log: slog.New(slog.DiscardHandler), Dial: dial,
 				})
 				began := time.Now()

@@ -1,4 +1,4 @@
-package kafkaio
+package elector
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 
 // virtualElector is one of the election in a cluster that virtual makes. Nobody listens at its address.
 func virtualElector(dial kconn.Dial, id string) *Elector {
-	return NewElector(ElectorConfig{
+	return New(ElectorConfig{
 		Cluster: functions.Cluster{Address: kafkatest.Address}, Name: "weir-test-jobmanager", Process: "127.0.0.1:1", ID: id, Log: slog.New(slog.DiscardHandler), Dial: dial,
 	})
 }

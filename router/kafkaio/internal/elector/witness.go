@@ -1,4 +1,4 @@
-package kafkaio
+package elector
 
 import (
 	"context"

@@ -1,0 +1,3 @@
+// Package elector elects a leader through a Kafka consumer group: the member that is assigned the
+// only partition of a topic leads.
+package elector
