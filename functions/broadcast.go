@@ -87,7 +87,7 @@ func (j *Job) checkShared(f *findings) {
 	for i := range j.Modules {
 		for _, spec := range j.Modules[i].Description.Functions {
 			if (StateKey{Function: spec.Type}).Shared() {
-				f.add("modules["+strconv.Itoa(i)+"]", "give the function another name", "%s is no name for a function: states that functions share are kept under it", spec.Type)
+				f.add("modules["+strconv.Itoa(i)+"]", "rename the function", "%s is reserved for shared state and cannot name a function", spec.Type)
 			}
 			for _, state := range spec.States {
 				if !state.Shared() {
@@ -98,8 +98,8 @@ func (j *Job) checkShared(f *findings) {
 				if !known {
 					first[key] = declared{state.Type, spec.Type}
 				} else if before.kind != state.Type {
-					f.add("modules["+strconv.Itoa(i)+"]", "such a state is one for the whole job: declare it alike, or give one of them another name",
-						"state %q is %s of function %s, and %s of function %s", state.Name, before.kind, before.by, state.Type, spec.Type)
+					f.add("modules["+strconv.Itoa(i)+"]", "the whole job shares this state; use the same type in both, or rename one",
+						"state %q is %s in function %s, but %s in function %s", state.Name, before.kind, before.by, state.Type, spec.Type)
 				}
 			}
 		}

@@ -50,9 +50,9 @@ func TestABroadcastStateThatFunctionsDoNotAgreeUponIsRefused(t *testing.T) {
 		want  string
 	}{
 		{map[string]string{"impression": "broadcast[string]json", "click": "broadcast[int64]json"},
-			`state "rules" is broadcast[string]json of function ads/impression, and broadcast[int64]json of function ads/click`},
-		{map[string]string{"impression": "broadcast[json]json"}, `is broadcast[json]json; keys of a map are string or int64`},
-		{map[string]string{"impression": "int64", "broadcast": "int64"}, `weir/broadcast is no name for a function`},
+			`state "rules" is broadcast[string]json in function ads/impression, but broadcast[int64]json in function ads/click`},
+		{map[string]string{"impression": "broadcast[json]json"}, `is broadcast[json]json; map keys must be string or int64`},
+		{map[string]string{"impression": "int64", "broadcast": "int64"}, `weir/broadcast is reserved for shared state`},
 	} {
 		err := parsed(t, billing, nil).Bind([]*functions.Description{declaring(c.rules)})
 		if err == nil || !strings.Contains(err.Error(), c.want) {

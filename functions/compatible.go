@@ -120,10 +120,10 @@ func (e *Incompatible) tell(old, new string) string {
 		lines = append(lines, "  key groups are fixed when a job is created; set the old number, or deploy under another name")
 	}
 	if states {
-		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state.md#migration")
+		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state-migration.md")
 	}
 	if entries {
-		lines = append(lines, "  a map or a list has a time to live from its beginning on, or never: give the state another name")
+		lines = append(lines, "  a time to live cannot be added to or removed from an existing map or list; use a new state name")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -80,7 +80,7 @@ func (d *Dictionary) Room(job *Job) error {
 		}
 	}
 	if functions > maxNumbers || states > maxNumbers {
-		return fmt.Errorf("job %s has had close to %d function types or states over its versions; create it under another name", job.Name, maxNumbers)
+		return fmt.Errorf("job %s is near the limit of %d function types or states across all versions; deploy it under another name", job.Name, maxNumbers)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func TestNumbersOfADictionaryNeverChange(t *testing.T) {
 
 func TestADictionaryWithoutRoomSaysSo(t *testing.T) {
 	full := functions.Dictionary{Functions: make([]functions.TypeName, functions.NoSender-1)}
-	if err := full.Room(bound(t, describe("json"))); err == nil || !strings.Contains(err.Error(), "create it under another name") {
+	if err := full.Room(bound(t, describe("json"))); err == nil || !strings.Contains(err.Error(), "deploy it under another name") {
 		t.Errorf("got %v", err)
 	}
 	if err := new(functions.Dictionary).Room(bound(t, describe("json"))); err != nil {
@@ -73,7 +73,7 @@ func TestAStateKeepsItsType(t *testing.T) {
 	old := bound(t, describe("int64"))
 	err := new(functions.Dictionary).Compatible(old, bound(t, describe("string")))
 	want := `state "seen" of ads/impression is int64 in version 1 and string in version 2
-  keep the type, or move the values with weir.Migrate: docs/state.md#migration`
+  keep the type, or move the values with weir.Migrate: docs/state-migration.md`
 	if bad, ok := err.(*functions.Incompatible); !ok || bad.Between(1, 2) != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

@@ -113,8 +113,8 @@ func checkFormer(f *findings, path string, spec *FunctionSpec, state *StateSpec)
 	at := slices.IndexFunc(spec.States, func(s StateSpec) bool { return s.Name == of })
 	switch {
 	case state.Name != FormerName(of, state.Type) || strings.Contains(state.Type, "["):
-		f.add(path, "", "state %q of function %s is %s; what a state was before is named STATE:TYPE, and is a value", state.Name, spec.Type, state.Type)
+		f.add(path, "", "state %q of function %s is %s; a migration source must be a value state named STATE:TYPE", state.Name, spec.Type, state.Type)
 	case at < 0 || spec.States[at].Type == state.Type:
-		f.add(path, "declare the state that it has become, with another type", "state %q of function %s is what %q was before, and there is no such state", state.Name, spec.Type, of)
+		f.add(path, "declare the target state with a different type", "state %q of function %s is the migration source of %q, which is not declared", state.Name, spec.Type, of)
 	}
 }

@@ -81,11 +81,11 @@ func TestWhatNeverRanLeavesNoNames(t *testing.T) {
 func TestAFormerStateIsNamedAfterWhatItBecame(t *testing.T) {
 	number := functions.StateSpec{Name: "seen", Type: "int64"}
 	for want, states := range map[string][]functions.StateSpec{
-		`state "seen:text" of function ads/impression is string; what a state was`: {number, {Name: "seen:text", Type: "string"}},
-		`is map[string]json; what a state was before is named STATE:TYPE`:          {number, {Name: "seen:map[string]json", Type: "map[string]json"}},
-		`is what "seen" was before, and there is no such state`:                    {{Name: "seen:string", Type: "string"}},
-		`is what "seen" was before, and there is no`:                               {number, {Name: "seen:int64", Type: "int64"}},
-		`state "a/b:string" of function ads/impression: character`:                 {number, {Name: "a/b:string", Type: "string"}},
+		`state "seen:text" of function ads/impression is string; a migration source`:    {number, {Name: "seen:text", Type: "string"}},
+		`is map[string]json; a migration source must be a value state named STATE:TYPE`: {number, {Name: "seen:map[string]json", Type: "map[string]json"}},
+		`is the migration source of "seen", which is not declared`:                      {{Name: "seen:string", Type: "string"}},
+		`is the migration source of "seen", which is not`:                               {number, {Name: "seen:int64", Type: "int64"}},
+		`state "a/b:string" of function ads/impression: character`:                      {number, {Name: "a/b:string", Type: "string"}},
 	} {
 		err := parsed(t, billing, nil).Bind([]*functions.Description{seen(states...)})
 		if err == nil || !strings.Contains(err.Error(), want) {

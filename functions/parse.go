@@ -24,9 +24,9 @@ var kinds = []string{kindJob, kindModule, kindSchedule, kindKafkaIngress, kindKa
 var refusedKinds = map[string]string{
 	"io.statefun.endpoints.v1/http":     "compile the function to WASM and declare it with kind " + kindModule,
 	"io.statefun.endpoints.v2/http":     "compile the function to WASM and declare it with kind " + kindModule,
-	"io.statefun.kinesis.v1/ingress":    "bring the stream into Kafka and use kind " + kindKafkaIngress,
+	"io.statefun.kinesis.v1/ingress":    "copy the stream to Kafka and use kind " + kindKafkaIngress,
 	"io.statefun.kinesis.v1/egress":     "use kind " + kindKafkaEgress,
-	"io.statefun.playground.v1/ingress": "remove it; every function takes POST /in/{namespace}/{name}/{key}",
+	"io.statefun.playground.v1/ingress": "remove it; every function accepts POST /in/{namespace}/{name}/{key}",
 	"io.statefun.playground.v1/egress":  "use kind " + kindKafkaEgress + " with address embedded",
 }
 
@@ -80,13 +80,13 @@ func (p *parsing) document(body *yamlfile.Node) int {
 	}
 	if _, legacy := root.fields["version"]; legacy {
 		p.found.addAt(root.fields["version"].at, "", "write one document per part, each with kind and spec, as StateFun 3.1 and later do",
-			"the format of StateFun 3.0 with a version and one root is not read")
+			"the single-document format of StateFun 3.0 is not supported")
 		return 0
 	}
 	kindValue := root.field("kind")
 	kind := kindValue.text("")
 	if !kindValue.present() {
-		kindValue.problem("say one of "+strings.Join(kinds, ", "), "kind is missing")
+		kindValue.problem("use one of "+strings.Join(kinds, ", "), "kind is missing")
 	}
 	spec := root.field("spec")
 	root.done()
@@ -105,7 +105,7 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		p.kafkaEgress(p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object())
 	default:
 		if fix, refused := refusedKinds[kind]; refused {
-			kindValue.problem(fix, "kind %s is StateFun's, and Weir does not run it yet", kind)
+			kindValue.problem(fix, "kind %s is a StateFun kind that Weir does not support", kind)
 			return 0
 		}
 		kindValue.problem(didYouMean(kind, kinds), "unknown kind %q", kind)
@@ -115,7 +115,7 @@ func (p *parsing) document(body *yamlfile.Node) int {
 
 func (p *parsing) jobDocument(spec value, at place) {
 	if first, twice := p.found.source.places["job"]; twice {
-		p.found.addAt(at, "", "merge the two", "a second %s; the first is at line %d", kindJob, first.line)
+		p.found.addAt(at, "", "merge the two documents", "a second %s; the first is at line %d", kindJob, first.line)
 		return
 	}
 	p.found.source.places["job"] = at

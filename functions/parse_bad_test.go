@@ -71,12 +71,12 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"unknown kind": {"weir.v1/module", "weir.v1/modul", `5:7: unknown kind "weir.v1/modul"
   did you mean "weir.v1/module"?`},
 		"missing kind": {"kind: weir.v1/module", "spek: 1", `5:1: kind is missing
-  say one of weir.v1/job, weir.v1/module, weir.v1/schedule, io.statefun.kafka.v1/ingress, io.statefun.kafka.v1/egress`},
-		"kinesis": {"io.statefun.kafka.v1/egress", "io.statefun.kinesis.v1/egress", `16:7: kind io.statefun.kinesis.v1/egress is StateFun's, and Weir does not run it yet
+  use one of weir.v1/job, weir.v1/module, weir.v1/schedule, io.statefun.kafka.v1/ingress, io.statefun.kafka.v1/egress`},
+		"kinesis": {"io.statefun.kafka.v1/egress", "io.statefun.kinesis.v1/egress", `16:7: kind io.statefun.kinesis.v1/egress is a StateFun kind that Weir does not support
   use kind io.statefun.kafka.v1/egress`},
-		"remote function": {"io.statefun.kafka.v1/egress", "io.statefun.endpoints.v2/http", `16:7: kind io.statefun.endpoints.v2/http is StateFun's, and Weir does not run it yet
+		"remote function": {"io.statefun.kafka.v1/egress", "io.statefun.endpoints.v2/http", `16:7: kind io.statefun.endpoints.v2/http is a StateFun kind that Weir does not support
   compile the function to WASM and declare it with kind weir.v1/module`},
-		"format of StateFun 3.0": {"kind: weir.v1/module", "version: \"3.0\"", `5:1: the format of StateFun 3.0 with a version and one root is not read
+		"format of StateFun 3.0": {"kind: weir.v1/module", "version: \"3.0\"", `5:1: the single-document format of StateFun 3.0 is not supported
   write one document per part, each with kind and spec, as StateFun 3.1 and later do`},
 		"text for a number":     {"parallelism: 2", "parallelism: two", `3:39: parallelism: "two" is not a whole number`},
 		"list for text":         {"name: ad-billing", "name: [a]", `3:14: name must be a single value, but is a list`},
@@ -87,8 +87,8 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"duration without unit": {"time: 50ms", "time: 50", `6:58: time: "50" is not a duration; write a number with a unit, such as 50ms, 10s, 1m30s or PT15M`},
 		"bad size":              {"64MiB", "64MiBi", `6:45: memory: "64MiBi" is not a size; write a number with a unit, such as 64MiB, 512KiB or 1GB`},
 		"limit too high":        {"64MiB", "5GiB", `6:45: limits.memory 5368709120 is not between 1MiB and 4GiB`},
-		"malformed target":      {"[ads/impression]", "[impression]", "14:60: target: type name \"impression\": expected namespace/name\n  write namespace/name, as the module names its function"},
-		"no target":             {", targets: [ads/impression]", "", "14:12: targets is missing\n  list the functions that get the records, such as [ads/impression]"},
+		"malformed target":      {"[ads/impression]", "[impression]", "14:60: target: type name \"impression\": expected namespace/name\n  use the namespace/name that the module registers"},
+		"no target":             {", targets: [ads/impression]", "", "14:12: targets is missing\n  list the functions that receive the records, such as [ads/impression]"},
 		"same target twice":     {"[ads/impression]", "[ads/impression, ads/impression]", "14:76: target ads/impression is listed twice\n  remove one of the two"},
 		"topic and pattern":     {"topic: clicks", "topic: clicks, pattern: c.*", "14:37: topic and pattern are both set\n  keep one of the two"},
 		"bad pattern":           {"topic: clicks", "pattern: '(c'", "14:22: pattern \"(c\": error parsing regexp: missing closing ): `(c`\n  write an RE2 expression that matches whole topic names"},
@@ -97,13 +97,13 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"no address":            {"  address: broker:9092\n", "", "10:3: address is missing\n  use a comma-separated list of host:port"},
 		"bad delivery":          {"delivery: exactly-once}", "delivery: once}", "3:83: delivery \"once\" is not known\n  known: at-least-once, exactly-once"},
 		"bad semantic":          {"{type: exactly-once}", "{type: exactly_once}", "17:65: delivery \"exactly_once\" is not known\n  did you mean \"exactly-once\"?"},
-		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  choose among memory, disk, redis"},
+		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  use one of memory, disk, redis"},
 		"interval too short":    {"interval: auto", "interval: 1ms", "3:66: checkpoints.interval 1ms is not between 10ms and 1h0m0s\n  use auto, or a fixed interval in that range"},
-		"too many tasks": {"parallelism: 2", "parallelism: 200", `3:39: parallelism 200 is above the 128 key groups that tasks share
-  lower it, or raise keyGroups of a job that is not deployed yet`},
-		"no tasks": {"parallelism: 2", "parallelism: 0", "3:39: parallelism 0 is below 1\n  leave it out to keep that of a job that runs"},
-		"key groups": {"parallelism: 2", "keyGroups: 100", `3:37: keyGroups 100 is not a power of two in range
-  take a power of two from 1 to 32768; 128 suits most jobs`},
+		"too many tasks": {"parallelism: 2", "parallelism: 200", `3:39: parallelism 200 is above the 128 key groups of the job
+  lower it, or raise keyGroups if the job is new`},
+		"no tasks": {"parallelism: 2", "parallelism: 0", "3:39: parallelism 0 is below 1\n  omit it to keep the job's current parallelism"},
+		"key groups": {"parallelism: 2", "keyGroups: 100", `3:37: keyGroups 100 is invalid
+  use a power of two from 1 to 32768; 128 suits most jobs`},
 		"job name": {"name: ad-billing", "name: ad billing", `3:14: job name "ad billing": character ' ' is not allowed; use letters, digits, '.', '_' and '-'
   set spec.name of the weir.v1/job document`},
 	})
@@ -111,12 +111,12 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 
 func TestBadKafkaSettingsAreRefused(t *testing.T) {
 	refused(t, map[string]replacement{
-		"start without time":    {"{type: earliest}", "{type: date}", "13:27: startupPosition date has no time\n  add time: 2026-11-21T07:14:00Z beside it"},
-		"start without offsets": {"{type: earliest}", "{type: specific-offsets}", "13:27: startupPosition specific-offsets has no offsets\n  add offsets: [{clicks/0: 42}] beside it"},
-		"end without time":      {"consumerGroupId: ad-billing", "bounded: {type: timestamp}", "12:19: bounded timestamp has no time\n  add time: 2026-11-21T07:14:00Z beside it"},
-		"end without type":      {"consumerGroupId: ad-billing", "bounded: {}", "12:12: type is missing\n  say one of latest, timestamp, date"},
+		"start without time":    {"{type: earliest}", "{type: date}", "13:27: startupPosition date has no time\n  add time: 2026-11-21T07:14:00Z"},
+		"start without offsets": {"{type: earliest}", "{type: specific-offsets}", "13:27: startupPosition specific-offsets has no offsets\n  add offsets: [{clicks/0: 42}]"},
+		"end without time":      {"consumerGroupId: ad-billing", "bounded: {type: timestamp}", "12:19: bounded timestamp has no time\n  add time: 2026-11-21T07:14:00Z"},
+		"end without type":      {"consumerGroupId: ad-billing", "bounded: {}", "12:12: type is missing\n  use one of latest, timestamp, date"},
 		"unknown end":           {"consumerGroupId: ad-billing", "bounded: {type: earliest}", "12:19: type \"earliest\" is not known"},
-		"bad offset":            {"{type: earliest}", "{type: specific-offsets, offsets: [clicks: 4]}", "13:63: offset \"clicks\": 4 is not one"},
+		"bad offset":            {"{type: earliest}", "{type: specific-offsets, offsets: [clicks: 4]}", "13:63: offset \"clicks\": 4 is invalid"},
 		"unknown start":         {"{type: earliest}", "{type: earlyest}", "13:27: type \"earlyest\" is not known\n  did you mean \"earliest\"?"},
 		"unknown property":      {"consumerGroupId: ad-billing", "properties: [interceptor.classes: x]", "12:37: property interceptor.classes is not supported"},
 		"isolation":             {"consumerGroupId: ad-billing", "properties: [isolation.level: read_uncommitted]", "12:33: \"read_uncommitted\" is not supported\n  Weir reads committed records only"},
@@ -128,7 +128,7 @@ func TestBadKafkaSettingsAreRefused(t *testing.T) {
 
 func TestBadYAMLIsRefusedBeforeItCostsAnything(t *testing.T) {
 	refused(t, map[string]replacement{
-		"two jobs":               {"kind: weir.v1/module\nspec: {file: billing.wasm, limits: {memory: 64MiB, time: 50ms}, retry: {attempts: 3}, deadLetter: billing-dead}", "kind: weir.v1/job", "5:1: a second weir.v1/job; the first is at line 2\n  merge the two"},
+		"two jobs":               {"kind: weir.v1/module\nspec: {file: billing.wasm, limits: {memory: 64MiB, time: 50ms}, retry: {attempts: 3}, deadLetter: billing-dead}", "kind: weir.v1/job", "5:1: a second weir.v1/job; the first is at line 2\n  merge the two documents"},
 		"same field twice":       {"parallelism: 2", "name: b", "3:26: key \"name\" is already set on line 3"},
 		"not YAML":               {"kind: weir.v1/module", "kind: weir.v1/module: 3", "5:7: not valid YAML: mapping value is not allowed in this context"},
 		"open bracket":           {"[ads/impression]", "[ads/impression", "14:74: not valid YAML: ',' or ']' must be specified"},
@@ -200,9 +200,9 @@ func TestAJobIsCheckedAgainstItsModules(t *testing.T) {
 		},
 		"topic that nothing reads": {
 			modules: []*functions.Description{reading(describe("json"), "refunds")},
-			want: "module.yaml:6:7: module billing.wasm reads topic \"refunds\", which no ingress names\n" +
+			want: "module.yaml:6:7: module billing.wasm reads topic \"refunds\", which no ingress lists\n" +
 				"  add a document with kind io.statefun.kafka.v1/ingress and spec: {id: refunds, address: …, topics: [{topic: refunds, targets: [ads/budget]}]}, " +
-				"or take the topic out of the module",
+				"or remove the topic from the module",
 		},
 		"override of nothing": {
 			replace: [2]string{"retry: {attempts: 3}", "overrides: {ads/budge: {attempts: 1}}"},
@@ -211,7 +211,7 @@ func TestAJobIsCheckedAgainstItsModules(t *testing.T) {
 		"function in two modules": {
 			replace: [2]string{"---\n", "---\nkind: weir.v1/module\nspec: {file: other.wasm}\n---\n"},
 			modules: []*functions.Description{describe("json"), describe("json")},
-			want:    "module.yaml:9:7: function ads/impression of module billing.wasm is also in module other.wasm\n  a function type belongs to one module, once",
+			want:    "module.yaml:9:7: function ads/impression of module billing.wasm is also in module other.wasm\n  register each function type only once",
 		},
 		"malformed function": {
 			modules: []*functions.Description{{Functions: []functions.FunctionSpec{{Type: functions.TypeName{Namespace: "ads", Name: "im pression"}}}}},
@@ -284,7 +284,7 @@ func TestAJobFromJSONIsValidatedWithPaths(t *testing.T) {
 	job.Ingresses[0].Topics[0].Topic = "no topic"
 	job.Egresses[0].Topics = nil
 	want := `ingresses[0].topics[0].topic: topic "no topic": character ' ' is not allowed; use letters, digits, '.', '_' and '-'
-egresses[0].topics: topics does not hold the default topic "charges"
+egresses[0].topics: topics does not include the default topic "charges"
   add it to topics`
 	if err := job.Validate(); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)

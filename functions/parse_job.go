@@ -40,7 +40,7 @@ func (p *parsing) parseJobSpec(o *object) {
 	j.Namespace = o.field("namespace").text(defaultNamespace)
 	if tasks := o.field("parallelism"); tasks.present() {
 		if j.Parallelism = tasks.integer(DefaultParallelism); j.Parallelism < 1 {
-			tasks.problem("leave it out to keep that of a job that runs", "parallelism %d is below 1", j.Parallelism)
+			tasks.problem("omit it to keep the job's current parallelism", "parallelism %d is below 1", j.Parallelism)
 			j.Parallelism = DefaultParallelism
 		}
 	}
@@ -66,7 +66,7 @@ func (p *parsing) checkpoints(o *object) Checkpoints {
 		return parseDuration(text)
 	})
 	if c.Interval > answerLimit {
-		p.warn(interval, "HTTP calls wait for a checkpoint, and for %v at most: with an interval of %v they can end in 504", answerLimit, c.Interval)
+		p.warn(interval, "HTTP calls wait for a checkpoint for %v at most; with an interval of %v they may time out with 504", answerLimit, c.Interval)
 	}
 	o.done()
 	return c
@@ -92,7 +92,7 @@ func (p *parsing) restart(o *object) Restart {
 // module reads the spec of weir.v1/module.
 func (p *parsing) module(o *object) {
 	m := Module{
-		File:       o.required("file", "name the .wasm file, relative to module.yaml"),
+		File:       o.required("file", "set the path of the .wasm file, relative to module.yaml"),
 		Build:      o.field("build").text(""),
 		DeadLetter: o.field("deadLetter").text(""),
 	}

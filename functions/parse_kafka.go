@@ -79,13 +79,13 @@ func (p *parsing) ingressTopic(o *object) IngressTopic {
 		}
 		target, err := ParseTypeName(text)
 		if err != nil {
-			element.problem("write namespace/name, as the module names its function", "target: %v", err)
+			element.problem("use the namespace/name that the module registers", "target: %v", err)
 			continue
 		}
 		t.Targets = append(t.Targets, target)
 	}
 	if !targets.present() {
-		targets.problem("list the functions that get the records, such as [ads/impression]", "targets is missing")
+		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")
 	}
 	o.done()
 	return t
@@ -112,7 +112,7 @@ func (p *parsing) start(o *object) Start {
 	case specificOffsets:
 		s.Offsets = p.offsets(offsets)
 		if !offsets.present() {
-			kind.problem("add offsets: [{clicks/0: 42}] beside it", "startupPosition specific-offsets has no offsets")
+			kind.problem("add offsets: [{clicks/0: 42}]", "startupPosition specific-offsets has no offsets")
 		}
 	}
 	o.done()
@@ -123,7 +123,7 @@ func (p *parsing) start(o *object) Start {
 func bound(o *object) *Bound {
 	kind := o.field("type")
 	if !kind.present() {
-		kind.problem("say one of "+strings.Join(boundTypes, ", "), "type is missing")
+		kind.problem("use one of "+strings.Join(boundTypes, ", "), "type is missing")
 	}
 	b := &Bound{Type: kind.text("")}
 	at := moment(o, "bounded", kind)
@@ -144,7 +144,7 @@ func moment(o *object, of string, kind value) time.Time {
 		date = stamp
 	}
 	if !date.present() {
-		kind.problem("add time: 2026-11-21T07:14:00Z beside it", "%s %s has no time", of, kind.text(""))
+		kind.problem("add time: 2026-11-21T07:14:00Z", "%s %s has no time", of, kind.text(""))
 	}
 	return convert(date, time.Time{}, parseTime)
 }
@@ -156,7 +156,7 @@ func (p *parsing) offsets(v value) map[string]int64 {
 		name, n := pair.name, pair.value.integer(0)
 		slash := strings.LastIndexByte(name, '/')
 		if slash < 0 || n < 0 {
-			pair.value.problem("write topic/partition: offset, such as clicks/0: 42", "offset %q: %d is not one", name, n)
+			pair.value.problem("write topic/partition: offset, such as clicks/0: 42", "offset %q: %d is invalid", name, n)
 			continue
 		}
 		if _, err := strconv.ParseUint(name[slash+1:], 10, 31); err != nil {
@@ -194,7 +194,7 @@ func (p *parsing) pairs(v value) []pair {
 
 // kafkaEgress reads the spec of io.statefun.kafka.v1/egress.
 func (p *parsing) kafkaEgress(o *object) {
-	out := Egress{ID: o.required("id", "name the egress as functions do, such as counts or ads/charges")}
+	out := Egress{ID: o.required("id", "use the name that functions write to, such as counts or ads/charges")}
 	cluster, properties := p.cluster(o)
 	out.Cluster = cluster
 	timeout := defaultTxnTimeout

@@ -150,7 +150,7 @@ func convert[T any](v value, fallback T, parse func(string) (T, error)) T {
 		return parsed
 	}
 	if written, _ := v.raw(); written != text {
-		v.problem("", "%s: the value of %s cannot be read as one", v.name, written) // what a reference holds is never shown
+		v.problem("", "%s: the value of %s is not valid for this field", v.name, written) // what a reference holds is never shown
 		return fallback
 	}
 	v.problem("", "%s: %v", v.name, err)

@@ -236,7 +236,7 @@ func TestAnIntervalThatOutlastsHTTPCallsIsWarnedOf(t *testing.T) {
 	job := parsed(t, strings.Replace(source, "30s", "31s", 1), nil)
 	same(t, job.Warnings, []functions.Problem{{
 		File: "module.yaml", Line: 2, Column: 41, Path: "checkpoints.interval",
-		What: "HTTP calls wait for a checkpoint, and for 30s at most: with an interval of 31s they can end in 504",
+		What: "HTTP calls wait for a checkpoint for 30s at most; with an interval of 31s they may time out with 504",
 	}})
 }
 

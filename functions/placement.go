@@ -50,7 +50,7 @@ func ParseLabels(text string) (Labels, error) {
 			return nil, fmt.Errorf("label %q is not name=value", part)
 		}
 		if _, twice := labels[name]; twice {
-			return nil, fmt.Errorf("label %q is there twice", name)
+			return nil, fmt.Errorf("label %q is set twice", name)
 		}
 		labels[name] = value
 	}
@@ -78,7 +78,7 @@ func (l Labels) Have(wanted Labels) bool {
 
 func (l Labels) check() error {
 	if len(l) > maxLabels {
-		return fmt.Errorf("there are %d labels; at most %d are taken", len(l), maxLabels)
+		return fmt.Errorf("there are %d labels; the limit is %d", len(l), maxLabels)
 	}
 	for _, name := range slices.Sorted(maps.Keys(l)) {
 		for _, part := range []string{name, l[name]} {
@@ -118,10 +118,10 @@ func (j *Job) checkPlacement(f *findings) {
 	}
 	if p.SpreadOver != "" {
 		if err := checkName(p.SpreadOver); err != nil {
-			f.add("placement.spreadOver", "name a label of TaskManagers, such as zone", "spreadOver %q: %v", p.SpreadOver, err)
+			f.add("placement.spreadOver", "use the name of a TaskManager label, such as zone", "spreadOver %q: %v", p.SpreadOver, err)
 		}
 		if p.Strategy == PackTasks {
-			f.add("placement.spreadOver", "remove one of the two", "spreadOver does not go with strategy %s", PackTasks)
+			f.add("placement.spreadOver", "remove one of the two", "spreadOver cannot be combined with strategy %s", PackTasks)
 		}
 	}
 	if p.SlotGroup != "" {
@@ -130,12 +130,12 @@ func (j *Job) checkPlacement(f *findings) {
 		}
 	}
 	if err := CheckCores(p.PerTask.Cores); err != nil {
-		f.add("placement.perTask.cores", "write what one task keeps busy, such as 1 or 0.25", "cores %v", err)
+		f.add("placement.perTask.cores", "set the number of cores that one task uses, such as 1 or 0.25", "cores %v", err)
 	}
 	if err := CheckMemory(p.PerTask.Memory); err != nil {
-		f.add("placement.perTask.memory", "write what one task takes with its state, with a unit, such as 512MiB", "memory %v", err)
+		f.add("placement.perTask.memory", "set the memory for one task and its state, such as 512MiB", "memory %v", err)
 	}
 	if err := p.Labels.check(); err != nil {
-		f.add("placement.labels", "write them as TaskManagers have them, such as labels: {zone: a}", "placement: %v", err)
+		f.add("placement.labels", "use the TaskManagers' labels, such as labels: {zone: a}", "placement: %v", err)
 	}
 }

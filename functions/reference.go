@@ -37,7 +37,7 @@ func FromHost(dir string) Lookup {
 			}
 			return readReferenced(f)
 		}
-		return "", fmt.Errorf("no such kind of reference: %s", scheme)
+		return "", fmt.Errorf("unknown reference type: %s", scheme)
 	}
 }
 
@@ -51,15 +51,15 @@ func ForJobs(dir string, env func(name string) (value string, ok bool)) Lookup {
 	return func(scheme, name string) (string, error) {
 		switch {
 		case scheme == "env" && !strings.HasPrefix(name, SecretPrefix):
-			return "", fmt.Errorf("a job may refer to variables of the server that begin with %s; set %[1]s%s there", SecretPrefix, name)
+			return "", fmt.Errorf("a job can read only server environment variables that start with %s; set %[1]s%s there", SecretPrefix, name)
 		case scheme == "env":
 			value, ok := env(name)
 			if !ok {
-				return "", fmt.Errorf("environment variable %s of the server is not set", name)
+				return "", fmt.Errorf("environment variable %s is not set on the server", name)
 			}
 			return value, nil
 		case dir == "":
-			return "", errors.New("a job may refer to files in the server's directory of secrets, and it has none; name one with --secrets-dir")
+			return "", errors.New("a job can read only files in the server's secrets directory; set one with --secrets-dir")
 		}
 		if filepath.IsAbs(name) {
 			inside, err := filepath.Rel(dir, name)
@@ -70,7 +70,7 @@ func ForJobs(dir string, env func(name string) (value string, ok bool)) Lookup {
 		}
 		f, err := os.OpenInRoot(dir, name)
 		if err != nil {
-			return "", fmt.Errorf("in the server's directory of secrets: %w", err)
+			return "", fmt.Errorf("in the server's secrets directory: %w", err)
 		}
 		return readReferenced(f)
 	}

@@ -18,7 +18,7 @@ const (
 // Resources are cores and memory: those that a TaskManager offers, or that tasks need. They are counted where tasks are placed, and
 // limit nothing that runs.
 type Resources struct {
-	Cores  float64 `json:"cores,omitempty" doc:"counted in thousandths"`
+	Cores  float64 `json:"cores,omitempty" doc:"Number of CPU cores, in steps of 0.001."`
 	Memory int64   `json:"memoryBytes,omitempty"`
 }
 

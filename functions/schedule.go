@@ -57,7 +57,7 @@ func (p *parsing) schedule(o *object) {
 	}
 	target := o.field("target")
 	if !target.present() {
-		target.problem("name the function that gets the runs, such as reports/nightly", "target is missing")
+		target.problem("set the function to invoke, such as reports/nightly", "target is missing")
 	}
 	s.Target = convert(target, TypeName{}, ParseTypeName)
 	s.Key = o.field("key").text(s.ID)
@@ -77,14 +77,14 @@ func checkSchedule(f *findings, path string, s *Schedule) {
 		f.add(path+".schedule", scheduleForms, "schedule %q: %v", s.Schedule, err)
 	}
 	if _, err := parseZone(s.TimeZone); err != nil {
-		f.add(path+".timeZone", "write a name of the IANA database, such as Europe/Berlin, or UTC", "%v", err)
+		f.add(path+".timeZone", "use an IANA time zone name, such as Europe/Berlin, or UTC", "%v", err)
 	}
 	checkType(f, path+".target", s.Target)
 	if len(s.Key) == 0 || len(s.Key) > maxNameBytes {
-		f.add(path+".key", "", "key has %d bytes; it needs 1 to %d", len(s.Key), maxNameBytes)
+		f.add(path+".key", "", "key has %d bytes; it must have 1 to %d", len(s.Key), maxNameBytes)
 	}
 	if len(s.Value) > maxScheduleValue {
-		f.add(path+".value", "let the function look the rest up", "value has %d bytes; at most %d are taken", len(s.Value), maxScheduleValue)
+		f.add(path+".value", "keep larger data in the function's state", "value has %d bytes; the limit is %d", len(s.Value), maxScheduleValue)
 	}
 	checkValueType(f, path, s.ValueType)
 	if s.Jitter < 0 || s.Jitter > maxJitter {

@@ -15,16 +15,16 @@ func TestAStateThatCannotBeKeptIsRefused(t *testing.T) {
 		want    string
 	}{
 		"time to live of zero": {"int64", &functions.Expiry{After: functions.AfterWrite}, "has a time to live of 0 ms; it must be 1 ms to ten years\n" +
-			"  leave the time to live out for values that stay"},
+			"  omit the time to live to keep values forever"},
 		"time to live below zero":      {"int64", &functions.Expiry{After: functions.AfterUse, Millis: -5000}, "has a time to live of -5000 ms; it must be"},
 		"time to live in another unit": {"int64", &functions.Expiry{After: functions.AfterWrite, Millis: 24 * 3600 * 1e9}, "has a time to live of 86400000000000 ms; it must be"},
 		"expiry of another kind":       {"int64", &functions.Expiry{After: "read", Millis: 1}, "expires after \"read\"; want \"write\" or \"use\""},
-		"list that expires after use":  {"list[json]", &functions.Expiry{After: functions.AfterUse, Millis: 1}, "is list[json], and entries of lists expire after they were appended, not after use"},
+		"list that expires after use":  {"list[json]", &functions.Expiry{After: functions.AfterUse, Millis: 1}, "is list[json], but list entries cannot expire after use"},
 		"map with a time of zero":      {"map[string]json", &functions.Expiry{After: functions.AfterWrite}, "has a time to live of 0 ms; it must be"},
-		"broadcast state that expires": {"broadcast[string]json", &functions.Expiry{After: functions.AfterWrite, Millis: 1}, "is broadcast[string]json, and states that keys share have no time to live"},
-		"map of other keys":            {"map[json]json", nil, "is map[json]json; keys of a map are string or int64, and values of maps and lists have a type"},
-		"map of nothing":               {"map[string]", nil, "is map[string]; keys"},
-		"list of nothing":              {"list[]", nil, "is list[]; keys"},
+		"broadcast state that expires": {"broadcast[string]json", &functions.Expiry{After: functions.AfterWrite, Millis: 1}, "is broadcast[string]json, but shared state cannot have a time to live"},
+		"map of other keys":            {"map[json]json", nil, "is map[json]json; map keys must be string or int64, and maps and lists need a value type"},
+		"map of nothing":               {"map[string]", nil, "is map[string]; map keys"},
+		"list of nothing":              {"list[]", nil, "is list[]; map keys"},
 	} {
 		err := parsed(t, billing, nil).Bind([]*functions.Description{{Functions: []functions.FunctionSpec{{
 			Type:   functions.TypeName{Namespace: "ads", Name: "impression"},

@@ -27,7 +27,7 @@ type times struct {
 // minEvery is the resolution of schedules. Who needs more often has timers.
 const minEvery = time.Second
 
-const scheduleForms = `write minute, hour, day of month, month and day of week, such as "30 3 * * *", with seconds ahead if need be; or @daily, or "@every 10m"`
+const scheduleForms = `write minute, hour, day of month, month and day of week, such as "30 3 * * *", optionally preceded by seconds; or @daily, or "@every 10m"`
 
 // scheduleFields are the fields with their ranges, as errors tell them.
 var scheduleFields = [...]struct{ name, bounds string }{
@@ -67,7 +67,7 @@ func parseTimes(text string) (times, error) {
 		case every < minEvery:
 			return times{}, fmt.Errorf("%v is shorter than %v", every, minEvery)
 		case every%time.Second != 0:
-			return times{}, fmt.Errorf("%v are not whole seconds", every)
+			return times{}, fmt.Errorf("%v is not a whole number of seconds", every)
 		}
 		return times{every: every}, nil
 	}
@@ -76,11 +76,11 @@ func parseTimes(text string) (times, error) {
 	fields, isClock := parsed.(*cron.SpecSchedule)
 	switch {
 	case strings.Contains(text, "TZ="):
-		return times{}, errors.New("the time zone has a field of its own, timeZone")
+		return times{}, errors.New("set the time zone in the timeZone field")
 	case err != nil:
 		return times{}, wrongField(parser, text)
 	case !isClock || fields.Next(time.Unix(0, 0).UTC()).IsZero():
-		return times{}, errors.New("there is no such day, and it would never run")
+		return times{}, errors.New("this date never occurs")
 	}
 	return times{fields: fields}, nil
 }
@@ -89,20 +89,20 @@ func parseTimes(text string) (times, error) {
 func wrongField(parser cron.Parser, text string) error {
 	written := strings.Fields(text)
 	if strings.HasPrefix(text, "@") {
-		return errors.New("there is no such name; known are @hourly, @daily, @weekly, @monthly, @yearly and @every")
+		return errors.New("unknown shorthand; supported are @hourly, @daily, @weekly, @monthly, @yearly and @every")
 	}
 	if len(written) != 5 && len(written) != 6 {
-		return fmt.Errorf("it has %d fields and not 5 or 6", len(written))
+		return fmt.Errorf("it has %d fields; expected 5 or 6", len(written))
 	}
 	for i, field := range written {
 		alone := strings.Fields("* * * * * *")
 		at := i + len(alone) - len(written)
 		alone[at] = field
 		if _, err := parser.Parse(strings.Join(alone, " ")); err != nil {
-			return fmt.Errorf("%s %q cannot be read; it goes from %s", scheduleFields[at].name, field, scheduleFields[at].bounds)
+			return fmt.Errorf("%s %q is invalid; the range is %s", scheduleFields[at].name, field, scheduleFields[at].bounds)
 		}
 	}
-	return errors.New("it cannot be read")
+	return errors.New("invalid cron expression")
 }
 
 // Next is the first run after a moment, or the zero time when there is none.

@@ -87,7 +87,7 @@ func (j *Job) checkSettings(f *findings) {
 		f.add("name", "set spec.name of the "+kindJob+" document", "job name %q: %v", j.Name, err)
 	}
 	if len(j.Name) > maxJobNameBytes {
-		f.add("name", "", "the job name has %d bytes; at most %d fit", len(j.Name), maxJobNameBytes)
+		f.add("name", "", "the job name has %d bytes; the limit is %d", len(j.Name), maxJobNameBytes)
 	}
 	if err := checkName(j.Namespace); err != nil {
 		f.add("namespace", "", "namespace %q: %v", j.Namespace, err)
@@ -97,13 +97,13 @@ func (j *Job) checkSettings(f *findings) {
 	}
 	switch {
 	case j.KeyGroups < 1 || j.KeyGroups > MaxKeyGroups || bits.OnesCount(uint(j.KeyGroups)) != 1:
-		f.add("keyGroups", fmt.Sprintf("take a power of two from 1 to %d; %d suits most jobs", MaxKeyGroups, DefaultKeyGroups),
-			"keyGroups %d is not a power of two in range", j.KeyGroups)
+		f.add("keyGroups", fmt.Sprintf("use a power of two from 1 to %d; %d suits most jobs", MaxKeyGroups, DefaultKeyGroups),
+			"keyGroups %d is invalid", j.KeyGroups)
 	case j.Parallelism < 0:
 		f.add("parallelism", "", "parallelism %d is below 1", j.Parallelism)
 	case j.Parallelism > j.KeyGroups:
-		f.add("parallelism", "lower it, or raise keyGroups of a job that is not deployed yet",
-			"parallelism %d is above the %d key groups that tasks share", j.Parallelism, j.KeyGroups)
+		f.add("parallelism", "lower it, or raise keyGroups if the job is new",
+			"parallelism %d is above the %d key groups of the job", j.Parallelism, j.KeyGroups)
 	}
 	if c := j.Checkpoints; c.Interval != 0 && (c.Interval < minInterval || c.Interval > maxInterval) {
 		f.add("checkpoints.interval", "use auto, or a fixed interval in that range", "checkpoints.interval %v is not between %v and %v",
@@ -111,10 +111,10 @@ func (j *Job) checkSettings(f *findings) {
 	}
 	within(f, "checkpoints.retain", int64(j.Checkpoints.Retain), 1, MaxRetain)
 	if d := j.Checkpoints.RetainFor; d < 0 {
-		f.add("checkpoints.retainFor", "leave it out to keep checkpoints by their number alone", "checkpoints.retainFor %v is below 0", d)
+		f.add("checkpoints.retainFor", "omit it to retain checkpoints by count only", "checkpoints.retainFor %v is below 0", d)
 	}
 	if kind := j.State.Kind(); !slices.Contains(stateBackends, kind) {
-		f.add("state.backend", "choose among "+strings.Join(stateBackends, ", "), "state.backend %q is not known", kind)
+		f.add("state.backend", "use one of "+strings.Join(stateBackends, ", "), "state.backend %q is not known", kind)
 	}
 	oneOf(f, "delivery", string(j.Delivery), string(ExactlyOnce), string(AtLeastOnce))
 }
@@ -145,7 +145,7 @@ func (j *Job) checkRestart(f *findings) {
 func (j *Job) checkModule(f *findings, i int) {
 	m, path := &j.Modules[i], fmt.Sprintf("modules[%d]", i)
 	if m.File == "" {
-		f.add(path+".file", "name the .wasm file", "the module has no file")
+		f.add(path+".file", "set the path of the .wasm file", "the module has no file")
 	}
 	for k := range i {
 		if j.Modules[k].File == m.File {
@@ -163,7 +163,7 @@ func (j *Job) checkModule(f *findings, i int) {
 	for name, retry := range m.Overrides {
 		at := fmt.Sprintf("%s.overrides[%s]", path, name)
 		if _, err := ParseTypeName(name); err != nil {
-			f.add(at, "write namespace/name", "override of %v", err)
+			f.add(at, "write namespace/name", "overrides: %v", err)
 		}
 		checkRetry(f, at, retry)
 	}
@@ -183,7 +183,7 @@ func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 	checkID(f, path+".id", "ingress", in.ID)
 	checkCluster(f, path+".cluster", &in.Cluster)
 	if in.Group == "" || len(in.Group) > maxNameBytes {
-		f.add(path+".group", "", "consumerGroupId has %d bytes; it needs 1 to %d", len(in.Group), maxNameBytes)
+		f.add(path+".group", "", "consumerGroupId has %d bytes; it must have 1 to %d", len(in.Group), maxNameBytes)
 	}
 	if len(in.Topics) == 0 {
 		f.add(path+".topics", "list at least one topic", "ingress %s has no topic", in.ID)
@@ -213,7 +213,7 @@ func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 	case t.Topic != "" && t.Pattern != "":
 		f.add(at+".pattern", "keep one of the two", "topic and pattern are both set")
 	case t.Topic == "" && t.Pattern == "":
-		f.add(at+".topic", "set topic, or pattern", "an entry of topics names no topic")
+		f.add(at+".topic", "set topic, or pattern", "a topics entry has neither topic nor pattern")
 	case t.Topic != "":
 		checkTopic(f, at+".topic", t.Topic)
 	default:
@@ -221,7 +221,7 @@ func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 			f.add(at+".pattern", "write an RE2 expression that matches whole topic names", "pattern %q: %v", t.Pattern, err)
 		}
 		if t.Create != 0 {
-			f.add(at+".create", "name the topic to create it", "create does not go with a pattern")
+			f.add(at+".create", "use topic instead of pattern, or remove create", "create cannot be combined with a pattern")
 		}
 	}
 	for k := range i {
@@ -231,11 +231,11 @@ func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 	}
 	within(f, at+".create", int64(t.Create), 0, maxPartitions)
 	if len(t.KeyHeader) > maxNameBytes {
-		f.add(at+".keyHeader", "", "keyHeader has %d bytes; at most %d fit", len(t.KeyHeader), maxNameBytes)
+		f.add(at+".keyHeader", "", "keyHeader has %d bytes; the limit is %d", len(t.KeyHeader), maxNameBytes)
 	}
 	checkValueType(f, at, t.ValueType)
 	if len(t.Targets) == 0 {
-		f.add(at+".targets", "list the functions that get the records", "topic %s%s has no target", t.Topic, t.Pattern)
+		f.add(at+".targets", "list the functions that receive the records", "topic %s%s has no target", t.Topic, t.Pattern)
 	}
 	tooMany(f, at+".targets", len(t.Targets))
 	for k, target := range t.Targets {
@@ -280,12 +280,12 @@ func checkEgress(f *findings, path string, out *Egress) {
 		}
 	}
 	if !slices.Contains(out.Topics, out.Topic) {
-		f.add(path+".topics", "add it to topics", "topics does not hold the default topic %q", out.Topic)
+		f.add(path+".topics", "add it to topics", "topics does not include the default topic %q", out.Topic)
 	}
 	within(f, path+".create", int64(out.Create), 0, maxPartitions)
 	oneOf(f, path+".compression", out.Compression, compressions...)
 	if out.TxnTimeout < time.Second || out.TxnTimeout > maxTxnTimeout {
-		f.add(path+".transactionTimeout", "Kafka's own limit is transaction.max.timeout.ms of the broker",
+		f.add(path+".transactionTimeout", "the broker's transaction.max.timeout.ms also applies",
 			"transactionTimeout %v is not between 1s and %v", out.TxnTimeout, maxTxnTimeout)
 	}
 }
@@ -312,9 +312,9 @@ func checkTopic(f *findings, path, topic string) {
 	err := checkName(topic)
 	switch {
 	case topic == "." || topic == "..":
-		err = fmt.Errorf("it is a path, not a name")
+		err = fmt.Errorf("Kafka does not allow this name")
 	case len(topic) > maxTopicBytes:
-		err = fmt.Errorf("it has %d bytes; Kafka takes %d", len(topic), maxTopicBytes)
+		err = fmt.Errorf("it has %d bytes; Kafka's limit is %d", len(topic), maxTopicBytes)
 	}
 	if err != nil {
 		f.add(path, "", "topic %q: %v", topic, err)
@@ -335,7 +335,7 @@ func unique(f *findings, seen map[string]string, path, kind, id string) {
 
 func tooMany(f *findings, path string, n int) {
 	if n > maxParts {
-		f.add(path, "", "%s has %d entries; at most %d are taken", path, n, maxParts)
+		f.add(path, "", "%s has %d entries; the limit is %d", path, n, maxParts)
 	}
 }
 

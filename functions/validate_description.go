@@ -29,7 +29,7 @@ func (j *Job) checkDescriptions(f *findings) {
 		j.checkDescription(f, i, owners)
 	}
 	if len(owners) > maxFunctions {
-		f.add("modules", "split the job", "the modules hold %d function types; at most %d are taken", len(owners), maxFunctions)
+		f.add("modules", "split the job", "the modules have %d function types; the limit is %d", len(owners), maxFunctions)
 	}
 	if !complete {
 		return
@@ -64,7 +64,7 @@ func (j *Job) checkDescription(f *findings, i int, owners map[TypeName]int) {
 			continue
 		}
 		if first, twice := owners[spec.Type]; twice {
-			f.add(path, "a function type belongs to one module, once", "function %s of module %s is also in module %s",
+			f.add(path, "register each function type only once", "function %s of module %s is also in module %s",
 				spec.Type, m.File, j.Modules[first].File)
 			continue
 		}
@@ -81,7 +81,7 @@ func (j *Job) checkDescription(f *findings, i int, owners map[TypeName]int) {
 
 func checkStates(f *findings, path string, spec *FunctionSpec) {
 	if len(spec.States) > maxStates {
-		f.add(path, "keep fewer values together in one state", "function %s has %d states; at most %d are taken", spec.Type, len(spec.States), maxStates)
+		f.add(path, "combine several values into one state", "function %s has %d states; the limit is %d", spec.Type, len(spec.States), maxStates)
 	}
 	seen := map[string]bool{}
 	for _, state := range spec.States {
@@ -90,7 +90,7 @@ func checkStates(f *findings, path string, spec *FunctionSpec) {
 			f.add(path, "", "state %q of function %s: %v", state.Name, spec.Type, err)
 		}
 		if state.Type == "" || len(state.Type) > maxNameBytes {
-			f.add(path, "", "state %q of function %s has a type of %d bytes; it needs 1 to %d", state.Name, spec.Type, len(state.Type), maxNameBytes)
+			f.add(path, "", "state %q of function %s has a type of %d bytes; it must have 1 to %d", state.Name, spec.Type, len(state.Type), maxNameBytes)
 		}
 		checkExpiry(f, path, spec, &state)
 		checkMap(f, path, spec, &state)
@@ -102,7 +102,7 @@ func checkStates(f *findings, path string, spec *FunctionSpec) {
 	}
 	for _, name := range spec.Moves {
 		if !seen[name] {
-			f.add(path, "declare it as well", "function %s moves values of state %q, which it does not declare", spec.Type, name)
+			f.add(path, "declare the state", "function %s moves values of state %q, which it does not declare", spec.Type, name)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func checkExpiry(f *findings, path string, spec *FunctionSpec, state *StateSpec)
 		f.add(path, "", "state %q of function %s expires after %q; want %q or %q", state.Name, spec.Type, e.After, AfterWrite, AfterUse)
 	}
 	if e.Millis < 1 || e.Millis > maxExpiryMillis {
-		f.add(path, "leave the time to live out for values that stay", "state %q of function %s has a time to live of %d ms; it must be 1 ms to ten years",
+		f.add(path, "omit the time to live to keep values forever", "state %q of function %s has a time to live of %d ms; it must be 1 ms to ten years",
 			state.Name, spec.Type, e.Millis)
 	}
 }
@@ -125,20 +125,20 @@ func checkMap(f *findings, path string, spec *FunctionSpec, state *StateSpec) {
 	key, value, ok := state.Map()
 	if !ok {
 		if strings.Contains(state.Type, "[") && !Aggregated(state.Type) {
-			f.add(path, "give its codec a name without [", "state %q of function %s is %s, and there is no such kind of state", state.Name, spec.Type, state.Type)
+			f.add(path, "give its codec a name without [", "state %q of function %s is %s, which is not a known kind of state", state.Name, spec.Type, state.Type)
 		}
 		return
 	}
 	if key != "string" && key != "int64" && key != List || value == "" {
-		f.add(path, "", "state %q of function %s is %s; keys of a map are string or int64, and values of maps and lists have a type", state.Name, spec.Type, state.Type)
+		f.add(path, "", "state %q of function %s is %s; map keys must be string or int64, and maps and lists need a value type", state.Name, spec.Type, state.Type)
 	}
 	switch {
 	case state.Expires == nil:
 	case state.Shared():
-		f.add(path, "keep the time in the entries, and delete those that are over", "state %q of function %s is %s, and states that keys share have no time to live",
+		f.add(path, "store a timestamp in each entry and delete expired entries yourself", "state %q of function %s is %s, but shared state cannot have a time to live",
 			state.Name, spec.Type, state.Type)
 	case state.Expires.After == AfterUse && key == List:
-		f.add(path, "have them expire after write, or keep them in a map", "state %q of function %s is %s, and entries of lists expire after they were appended, not after use",
+		f.add(path, "use expiry after write, or a map", "state %q of function %s is %s, but list entries cannot expire after use",
 			state.Name, spec.Type, state.Type)
 	}
 }
@@ -176,8 +176,8 @@ func (j *Job) checkIngressNames(f *findings, i int) {
 			}
 		}
 		f.add(fmt.Sprintf("modules[%d]", i), fmt.Sprintf("add a document with kind %s and spec: {id: %s, address: …, topics: [{topic: %[2]s, targets: [%s]}]}, "+
-			"or take the topic out of the module", kindKafkaIngress, topic, strings.Join(targets, ", ")),
-			"module %s reads topic %q, which no ingress names", m.File, topic)
+			"or remove the topic from the module", kindKafkaIngress, topic, strings.Join(targets, ", ")),
+			"module %s reads topic %q, which no ingress lists", m.File, topic)
 	}
 }
 
