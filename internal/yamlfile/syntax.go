@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -23,7 +24,7 @@ func (d document) parse() (ast.Node, error) {
 	// The builder reports duplicate keys, with line numbers that count from the top of the file.
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
 	if syntax, ok := errors.AsType[yaml.Error](err); ok {
-		return nil, d.position(syntax.GetToken()).errorf("", "not valid YAML: %s", syntax.GetMessage())
+		return nil, d.position(syntax.GetToken()).errorf(d.syntaxHint(), "not valid YAML: %s", syntax.GetMessage())
 	}
 	switch {
 	case err != nil:
@@ -32,6 +33,21 @@ func (d document) parse() (ast.Node, error) {
 		return nil, nil
 	}
 	return file.Docs[0].Body, nil
+}
+
+// syntaxHint points out mistakes of copying and pasting that the parser's message does not explain.
+func (d document) syntaxHint() string {
+	for i, line := range d.lines {
+		switch number := d.offset + i + 1; {
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("line %d has a no-break space (U+00A0); replace it with a space", number)
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf("line %d starts with a tab; indent with spaces", number)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("remove the Markdown code fence on line %d", number)
+		}
+	}
+	return ""
 }
 
 // position returns where t is in the file. The parser counts past the end of some broken input.

@@ -102,6 +102,17 @@ func TestRefusalsUseBoundedMemory(t *testing.T) {
 	}
 }
 
+func TestPastedTextGetsAHint(t *testing.T) {
+	for source, want := range map[string]string{
+		"---\na:\u00a01\nb: 2": "line 2 has a no-break space", "a:\n\tb: 1": "line 2 starts with a tab", "```yaml\na: 1": "code fence",
+	} {
+		_, err := yamlfile.Parse([]byte(source))
+		if bad, ok := errors.AsType[*yamlfile.Error](err); !ok || !strings.Contains(bad.Hint, want) {
+			t.Errorf("%q: got %#v, want %s", source, err, want)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, c := range forms {
 		f.Add([]byte(c.source))
