@@ -55,6 +55,7 @@ func benchEngine(b *testing.B, module loaded, s shape) {
 			}
 		}
 		if fetches++; fetches%64 == 0 { // an epoch
+			t.runCommands() // acknowledges the output, so that its buffers are reused
 			t.output.Seal()
 			t.state.Seal().Release()
 		}

@@ -51,6 +51,7 @@ func BenchmarkKinds(b *testing.B) {
 				}
 			}
 			if fetches%64 == 0 { // an epoch
+				t.runCommands() // acknowledges the output, so that its buffers are reused
 				t.output.Seal()
 				t.state.Seal().Release()
 			}
