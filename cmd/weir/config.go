@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/knadh/koanf/providers/env/v2"
+	envprovider "github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/providers/posflag"
 	"github.com/knadh/koanf/providers/rawbytes"
 	"github.com/knadh/koanf/v2"
@@ -18,34 +19,39 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/flagfile"
+	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // Config is what a server process is told. A key of the file is the name of the flag; its environment variable is
 // WEIR_ and the name in capitals, with '_' for '-'. Flags win over the environment, and that over the file.
 type Config struct {
-	Listen         string `koanf:"listen"`          // control API, and /in forwarded
-	DataPlane      string `koanf:"data-plane"`      // invocations
-	InsecureListen bool   `koanf:"insecure-listen"` // allow addresses that others can reach
-	Data           string `koanf:"data"`            // directory of modules, checkpoints and the log
-	Kafka          string `koanf:"kafka"`           // broker of jobs that name none; in dev, where the embedded one listens
-	KafkaRecords   string `koanf:"kafka-records"`   // who fetches and writes those of jobs
-	KafkaPrefix    string `koanf:"kafka-prefix"`    // starts the Kafka names that Weir chooses
-	Slots          int    `koanf:"slots"`           // tasks that this process runs at most
-	StateMemory    string `koanf:"state-memory"`    // for the state of jobs that may have it on disk
-	SecretsDir     string `koanf:"secrets-dir"`     // files that jobs may refer to
+	Listen         string `koanf:"listen"`
+	DataPlane      string `koanf:"data-plane"`
+	InsecureListen bool   `koanf:"insecure-listen"`
+	Data           string `koanf:"data"`
+	Kafka          string `koanf:"kafka"`
+	KafkaRecords   string `koanf:"kafka-records"`
+	KafkaPrefix    string `koanf:"kafka-prefix"`
+	Slots          int    `koanf:"slots"`
+	StateMemory    string `koanf:"state-memory"`
+	SecretsDir     string `koanf:"secrets-dir"`
 	LogLevel       string `koanf:"log-level"`
 	LogFormat      string `koanf:"log-format"`
 
-	Metrics    bool    `koanf:"metrics"`     // measure, and serve /metrics
-	OTLP       string  `koanf:"otlp"`        // collector of metrics and traces; empty: none
-	TraceRatio float64 `koanf:"trace-ratio"` // of what begins without a trace context
-	PProf      string  `koanf:"pprof"`       // address of Go's profiles; empty: none
+	Metrics    bool    `koanf:"metrics"`
+	OTLP       string  `koanf:"otlp"`
+	TraceRatio float64 `koanf:"trace-ratio"`
+	PProf      string  `koanf:"pprof"`
 
-	access      access            // how the brokers of Kafka are reached
-	checkpoints checkpointStorage // where they are kept
-	redis       redisAccess       // state of jobs that want it there
-	member      membership        // of a cluster
+	access      access
+	checkpoints checkpointStorage
+	redis       redisAccess
+	member      membership
+
+	// ignored lists unknown environment variables that start with WEIR_.
+	ignored []string
 }
 
 const (
@@ -63,49 +69,64 @@ const (
 )
 
 // configFlags declares the flags of Config with their defaults.
-func configFlags(data, kafka, kafkaUse string) *pflag.FlagSet {
+func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("config", pflag.ContinueOnError)
-	flags.String("listen", "127.0.0.1:8088", "address of the control API")
-	flags.String("data-plane", "127.0.0.1:8089", "address that takes invocations with the least overhead")
-	flags.Bool("insecure-listen", false, "allow addresses that others can reach, although there is no authentication")
-	flags.String("data", data, "directory of modules, checkpoints and state")
-	flags.String("kafka", kafka, kafkaUse)
-	flags.String("kafka-records", ownRecords, "how jobs fetch and write records: "+ownRecords+", or "+libraryRecords+": by the consumer and producer of the Kafka client library, which is slower")
+	flags.String("listen", "127.0.0.1:8088", "listen address of the control API")
+	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations")
+	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses, although Weir has no authentication")
+	flags.String("data", data, "directory for modules, checkpoints and state")
+	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
-	flags.Int("slots", defaultSlots, "tasks that this process runs at most")
-	flags.String(keyStateMemory, defaultStateMemory, "memory that jobs with the state backend disk share, unless they reserve their own; what does not fit is on disk")
-	flags.String("secrets-dir", "", "directory of the files that jobs may refer to in credentials; without it none")
-	flags.String("log-level", "info", "debug, info, warn or error")
+	flags.Int("slots", defaultSlots, "maximum number of tasks per TaskManager")
+	flags.String(keyStateMemory, defaultStateMemory, "memory shared by jobs that use the disk state backend and reserve none of their own")
+	flags.String("secrets-dir", "", "directory of the credential files that jobs may read (default: none)")
+	flags.String("log-level", logLevel, "debug, info, warn or error")
 	flags.String("log-format", "text", "text or json")
-	flags.Bool("metrics", true, "measure, and serve the figures at /metrics of the control API")
-	flags.String("otlp", "", "URL of an OpenTelemetry collector (OTLP over HTTP) that takes metrics and traces")
-	flags.Float64("trace-ratio", 0, "part of the records, requests and checkpoints without a trace context that begin a trace, 0 to 1")
-	flags.String("pprof", "", "address of this machine that serves Go's profiles")
+	flags.Bool("metrics", true, "serve Prometheus metrics at /metrics of the control API")
+	flags.String("otlp", "", "OTLP/HTTP endpoint for metrics and traces")
+	flags.Float64("trace-ratio", 0, "sampling ratio, 0 to 1, for records, requests and checkpoints without a trace context")
+	flags.String("pprof", "", "loopback address for Go's pprof profiles")
 	addRedisFlags(flags)
 	return flags
 }
 
-// settings is a Config with what it came from.
-type settings struct {
-	Config
-	text    func(key string) string // of any key, as it was written
-	ignored []string                // environment variables with our prefix that nothing reads
+// Flags returns the settings of a cluster role, or of weir server if role is empty.
+func Flags(role string) *pflag.FlagSet {
+	flags := configFlags("weir-"+cmp.Or(role, "data"), "info")
+	flags.String("kafka", "", "bootstrap brokers of the default Kafka cluster, as host:port")
+	flags.AddFlagSet(accessFlags())
+	flags.String(keyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
+	flags.AddFlagSet(checkpointFlags())
+	if role != "" {
+		flags.AddFlagSet(memberFlags(role))
+	}
+	return flags
+}
+
+// DevFlags returns the settings of weir dev, which logs less because it prints its own progress.
+func DevFlags() *pflag.FlagSet {
+	flags := configFlags(".weir", "warn")
+	flags.String("kafka", "127.0.0.1:9092", "listen address of the embedded broker")
+	return flags
 }
 
 // loadConfig merges the file (unless its name is empty), the environment and the flags. References in values stay as they
 // are written until resolve: what they stand for may be a secret.
-func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error) {
+func loadConfig(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, error) {
 	known := func(key string) bool { return flags.Lookup(key) != nil }
-	set, merged := &settings{}, koanf.New(".")
+	c, merged := &Config{}, koanf.New(".")
 	var wrong error // the first variable that cannot be read
+	if file == "" {
+		file, _ = env.Lookup(variable("config"))
+	}
 	if file != "" {
-		if err := s.loadConfigFile(merged, file, flags); err != nil {
+		if err := loadConfigFile(env, merged, file, flags); err != nil {
 			return nil, err
 		}
 	}
-	environment := env.Provider(".", env.Opt{
+	environment := envprovider.Provider(".", envprovider.Opt{
 		Prefix:      envPrefix,
-		EnvironFunc: func() []string { return s.environ },
+		EnvironFunc: func() []string { return env.Vars },
 		TransformFunc: func(name, value string) (string, any) {
 			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")
 			if known(key) {
@@ -114,12 +135,12 @@ func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error)
 					return key, typed
 				}
 				if value != "" && wrong == nil && !flags.Changed(key) {
-					wrong = failed(fmt.Sprintf("configuration: environment variable %s is %q; %v", name, value, err))
+					wrong = usererr.New(fmt.Sprintf("configuration: environment variable %s is %q; %v", name, value, err))
 				}
 				return "", nil // an empty number or boolean counts as unset
 			}
 			if !slices.Contains([]string{"server", "config", "failpoint"}, key) && !strings.HasPrefix(name, functions.SecretPrefix) {
-				set.ignored = append(set.ignored, name)
+				c.ignored = append(c.ignored, name)
 			}
 			return "", nil
 		},
@@ -133,32 +154,34 @@ func (s *shell) loadConfig(file string, flags *pflag.FlagSet) (*settings, error)
 	if err := merged.Load(posflag.Provider(flags, ".", merged), nil); err != nil {
 		return nil, fmt.Errorf("read flags: %w", err)
 	}
-	if err := s.resolveEarly(merged); err != nil {
+	if err := resolveEarly(env, merged); err != nil {
 		return nil, err
 	}
-	if err := merged.UnmarshalWithConf("", &set.Config, koanf.UnmarshalConf{}); err != nil {
+	if err := merged.UnmarshalWithConf("", c, koanf.UnmarshalConf{}); err != nil {
 		reason := strings.Join(strings.Fields(err.Error()), " ")
-		return nil, failed("configuration: "+reason, "see weir server --help for keys and their types")
+		return nil, usererr.New("configuration: "+reason, "see weir server --help for keys and their types")
 	}
-	set.text = merged.String
 	var err error
-	if set.access, err = accessOf(merged.String); err != nil {
+	if c.access, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
-	set.checkpoints = checkpointStorageOf(merged.String, merged.Bool)
-	set.redis = redisAccessOf(merged.String)
-	return set, set.check()
+	c.checkpoints = checkpointStorageOf(merged.String, merged.Bool)
+	c.redis = redisAccessOf(merged.String)
+	if err = c.check(); err == nil && role != "" {
+		c.member, err = memberOf(role, merged.String)
+	}
+	return c, err
 }
 
 // resolveEarly replaces references in text settings that are checked at once and are never secret.
-func (s *shell) resolveEarly(merged *koanf.Koanf) error {
+func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
 		keyDriver, keyTaskManagers, keyIdle,
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
-			value, err := s.secret(text)
+			value, err := env.Expand(text)
 			if err == nil {
 				err = merged.Set(key, value)
 			}
@@ -170,10 +193,8 @@ func (s *shell) resolveEarly(merged *koanf.Koanf) error {
 	return nil
 }
 
-func (s *shell) loadConfigFile(into *koanf.Koanf, file string, flags *pflag.FlagSet) error {
-	if !filepath.IsAbs(file) {
-		file = filepath.Join(s.dir, file)
-	}
+func loadConfigFile(env hostenv.Env, into *koanf.Koanf, file string, flags *pflag.FlagSet) error {
+	file = env.Abs(file)
 	f, err := os.Open(file)
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
@@ -183,70 +204,71 @@ func (s *shell) loadConfigFile(into *koanf.Koanf, file string, flags *pflag.Flag
 	if err != nil {
 		return fmt.Errorf("read configuration %s: %w", file, err)
 	}
-	err = into.Load(rawbytes.Provider(text), flagfile.File{Name: filepath.Base(file), Flags: flags, Resolve: s.secret})
+	err = into.Load(rawbytes.Provider(text), flagfile.File{Name: filepath.Base(file), Flags: flags, Resolve: env.Expand})
 	var bad *flagfile.Error
 	if errors.As(err, &bad) {
-		return failed(bad.What, bad.Todo...)
+		return usererr.New(bad.What, bad.Todo...)
 	}
 	return err
 }
 
 // resolve replaces ${env:NAME} and ${file:PATH}, and makes the data directory absolute.
-func (s *shell) resolve(set *settings) error {
-	fields := append(set.redis.files(), &set.redis.address, &set.Listen, &set.DataPlane, &set.Data, &set.SecretsDir, &set.Kafka, &set.OTLP, &set.PProf,
-		&set.member.rpc, &set.member.rpcAddress, &set.member.ca, &set.member.cert, &set.member.key, &set.member.ha,
-		&set.member.etcd.ca, &set.member.etcd.cert, &set.member.etcd.key)
-	for _, field := range append(fields, set.checkpoints.texts()...) {
-		value, err := s.secret(*field)
+func (c *Config) resolve(env hostenv.Env) error {
+	c.member.fleet.heritage = heritage{values: c.values(), environ: env.Vars}
+	fields := append(c.redis.files(), &c.redis.address, &c.Listen, &c.DataPlane, &c.Data, &c.SecretsDir, &c.Kafka, &c.OTLP, &c.PProf,
+		&c.member.rpc, &c.member.rpcAddress, &c.member.ca, &c.member.cert, &c.member.key, &c.member.ha,
+		&c.member.etcd.ca, &c.member.etcd.cert, &c.member.etcd.key)
+	for _, field := range append(fields, c.checkpoints.texts()...) {
+		value, err := env.Expand(*field)
 		if err != nil {
 			return fmt.Errorf("configuration: %w", err)
 		}
 		*field = value
 	}
-	set.Data = s.path(set.Data)
-	for _, file := range append(set.redis.files(), &set.SecretsDir, &set.member.ca, &set.member.cert, &set.member.key, &set.member.etcd.ca, &set.member.etcd.cert, &set.member.etcd.key) {
+	c.Data = env.Abs(c.Data)
+	for _, file := range append(c.redis.files(), &c.SecretsDir, &c.member.ca, &c.member.cert, &c.member.key, &c.member.etcd.ca, &c.member.etcd.cert, &c.member.etcd.key) {
 		if *file != "" {
-			*file = s.path(*file)
+			*file = env.Abs(*file)
 		}
 	}
-	if path, ok := set.member.lockFile(); ok {
-		set.member.ha = haFile + s.path(path)
+	if path, ok := c.member.lockFile(); ok {
+		c.member.ha = haFile + env.Abs(path)
 	}
-	if set.checkpoints.isDirectory() {
-		set.checkpoints.address = s.path(strings.TrimPrefix(set.checkpoints.address, fileScheme))
+	if c.checkpoints.isDirectory() {
+		c.checkpoints.address = env.Abs(strings.TrimPrefix(c.checkpoints.address, fileScheme))
 	}
 	return nil
 }
 
-func (set *settings) check() error {
-	if set.Data == "" {
-		return failed("configuration: data is empty", "name a directory with --data")
+func (c *Config) check() error {
+	if c.Data == "" {
+		return usererr.New("configuration: data is empty", "set --data to a directory")
 	}
-	if set.Slots < 1 || set.Slots > maxSlots {
-		return failed(fmt.Sprintf("configuration: slots is %d; want 1 to %d", set.Slots, maxSlots))
+	if c.Slots < 1 || c.Slots > maxSlots {
+		return usererr.New(fmt.Sprintf("configuration: slots is %d; want 1 to %d", c.Slots, maxSlots))
 	}
-	if _, err := set.stateMemory(); err != nil {
+	if _, err := c.stateMemory(); err != nil {
 		return err
 	}
-	if _, err := set.level(); err != nil {
+	if _, err := c.level(); err != nil {
 		return err
 	}
-	if set.KafkaRecords != ownRecords && set.KafkaRecords != libraryRecords {
-		return failed(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", set.KafkaRecords, ownRecords, libraryRecords))
+	if c.KafkaRecords != ownRecords && c.KafkaRecords != libraryRecords {
+		return usererr.New(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", c.KafkaRecords, ownRecords, libraryRecords))
 	}
-	if err := functions.CheckKafkaPrefix(set.KafkaPrefix); err != nil {
-		return failed(fmt.Sprintf("configuration: kafka-prefix %q: %v", set.KafkaPrefix, err))
+	if err := functions.CheckKafkaPrefix(c.KafkaPrefix); err != nil {
+		return usererr.New(fmt.Sprintf("configuration: kafka-prefix %q: %v", c.KafkaPrefix, err))
 	}
-	if set.LogFormat != "text" && set.LogFormat != "json" {
-		return failed(fmt.Sprintf("configuration: log-format is %q; want text or json", set.LogFormat))
+	if c.LogFormat != "text" && c.LogFormat != "json" {
+		return usererr.New(fmt.Sprintf("configuration: log-format is %q; want text or json", c.LogFormat))
 	}
-	if err := set.checkpoints.check(set.Kafka); err != nil {
+	if err := c.checkpoints.check(c.Kafka); err != nil {
 		return err
 	}
-	if err := set.redis.check(); err != nil {
+	if err := c.redis.check(); err != nil {
 		return err
 	}
-	return set.checkTelemetry()
+	return c.checkTelemetry()
 }
 
 // values are the keys as they are printed.
@@ -272,22 +294,22 @@ func (c *Config) values() map[string]any {
 	return values
 }
 
-func (set *settings) level() (slog.Level, error) {
+func (c *Config) level() (slog.Level, error) {
 	var level slog.Level
-	if err := level.UnmarshalText([]byte(set.LogLevel)); err != nil {
-		return 0, failed(fmt.Sprintf("configuration: log-level is %q; want debug, info, warn or error", set.LogLevel))
+	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
+		return 0, usererr.New(fmt.Sprintf("configuration: log-level is %q; want debug, info, warn or error", c.LogLevel))
 	}
 	return level, nil
 }
 
 // logger writes where the configuration says.
-func (set *settings) logger(w io.Writer) *slog.Logger {
-	level, err := set.level()
+func (c *Config) logger(w io.Writer) *slog.Logger {
+	level, err := c.level()
 	if err != nil {
-		panic(fmt.Sprintf("weir: unchecked log level %q", set.LogLevel)) // check has accepted it
+		panic(fmt.Sprintf("weir: unchecked log level %q", c.LogLevel)) // check has accepted it
 	}
 	options := &slog.HandlerOptions{Level: level}
-	if set.LogFormat == "json" {
+	if c.LogFormat == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))

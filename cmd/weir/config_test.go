@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/usererr"
 )
 
 func TestCredentialsOfTheEnvironmentArePrintedAsReferencesToIt(t *testing.T) {
@@ -13,7 +15,7 @@ func TestCredentialsOfTheEnvironmentArePrintedAsReferencesToIt(t *testing.T) {
 	s := &shell{out: &out, err: &complaint, dir: t.TempDir(), environ: []string{
 		"WEIR_KAFKA=broker:9094", "WEIR_KAFKA_SASL_MECHANISM=PLAIN", "WEIR_KAFKA_SASL_USERNAME=weir", "WEIR_KAFKA_SASL_PASSWORD=hush",
 	}}
-	if code := s.run(t.Context(), []string{"server", "--print-config"}); code != exitDone {
+	if code := s.run(t.Context(), []string{"server", "--print-config"}); code != usererr.ExitOK {
 		t.Fatalf("exit %d: %s", code, &complaint)
 	}
 	for _, want := range []string{
@@ -45,7 +47,7 @@ func TestAVariableThatCannotBeReadIsNamed(t *testing.T) {
 		}
 	}
 	s := &shell{out: &bytes.Buffer{}, err: &bytes.Buffer{}, dir: t.TempDir(), environ: []string{"WEIR_SLOTS=x"}}
-	if code := s.run(t.Context(), []string{"server", "--print-config", "--slots", "3"}); code != exitDone {
+	if code := s.run(t.Context(), []string{"server", "--print-config", "--slots", "3"}); code != usererr.ExitOK {
 		t.Errorf("a flag wins over the environment: exit %d: %s", code, s.err)
 	}
 }
@@ -74,7 +76,7 @@ func TestAMembershipThatCannotWorkIsRefused(t *testing.T) {
 	} {
 		var out, complaint bytes.Buffer
 		s := &shell{out: &out, err: &complaint, dir: t.TempDir()}
-		if code := s.run(t.Context(), append(c.args, "--print-config")); code == exitDone || !strings.Contains(complaint.String(), c.want) {
+		if code := s.run(t.Context(), append(c.args, "--print-config")); code == usererr.ExitOK || !strings.Contains(complaint.String(), c.want) {
 			t.Errorf("%s: exit %d: %s", name, code, &complaint)
 		}
 		if strings.Contains(complaint.String(), "hunter2") {
@@ -106,7 +108,7 @@ func TestTheAddressThatOthersReach(t *testing.T) {
 func TestTheLogIsTextOrJSON(t *testing.T) {
 	for format, want := range map[string]string{"text": `level=WARN msg="it waits" job=a`, "json": `"level":"WARN","msg":"it waits","job":"a"}`} {
 		var out bytes.Buffer
-		var set settings
+		var set Config
 		set.LogFormat, set.LogLevel = format, "warn"
 		log := set.logger(&out)
 		log.Info("it runs")
@@ -134,7 +136,7 @@ func TestConfigFileForms(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		s := &shell{out: &out, err: &out, dir: t.TempDir(), environ: []string{"N=7", "WEIR_SLOTS="}}
-		if err := os.WriteFile(s.path("weir.yaml"), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(s.env().Abs("weir.yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if s.run(t.Context(), []string{"server", "--config", "weir.yaml", "--print-config"}); !strings.Contains(out.String(), want) {

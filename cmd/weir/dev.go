@@ -17,17 +17,13 @@ import (
 	"github.com/weir-run/weir/internal/project/watch"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
-
-// brokerFolder holds the log of the embedded broker, inside of the data directory.
-const brokerFolder = "kafka"
 
 // dev runs everything in one process, and deploys the function in a folder whenever its source changes.
 func (s *shell) dev() *cobra.Command {
 	var file string
-	flags := configFlags(".weir", "127.0.0.1:9092", "listen address of the embedded broker")
+	flags := DevFlags()
 	cmd := &cobra.Command{
 		Use:   "dev [FOLDER]",
 		Short: "Run a local server and broker, and redeploy on every save",
@@ -38,7 +34,7 @@ reloads and restarts. Not for production.`,
   weir dev ./counter --listen 127.0.0.1:9999`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			set, err := s.loadConfig(s.configFile(file), flags)
+			set, err := loadConfig(s.env(), "", file, flags)
 			if err != nil {
 				return err
 			}
@@ -52,48 +48,21 @@ reloads and restarts. Not for production.`,
 			return s.runDev(cmd.Context(), folder, set)
 		},
 	}
-	// What the lines on standard output tell need not be told twice.
-	flags.Lookup("log-level").DefValue = "warn"
-	if err := flags.Lookup("log-level").Value.Set("warn"); err != nil {
-		panic(fmt.Sprintf("weir: default of --log-level: %v", err))
-	}
 	cmd.Flags().AddFlagSet(flags)
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (environment: WEIR_CONFIG)")
 	return cmd
 }
 
-func (s *shell) runDev(ctx context.Context, folder string, set *settings) (err error) {
-	if err := s.resolve(set); err != nil {
-		return err
-	}
-	log := set.logger(s.err)
-	for _, name := range set.ignored {
-		log.Warn("ignoring unknown environment variable", "name", name)
-	}
-	held, err := lock(set.Data)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, held.Close()) }()
-	broker, err := kafkaio.StartEmbedded(ctx, kafkaio.EmbeddedConfig{
-		Dir: filepath.Join(set.Data, brokerFolder), Address: set.Kafka, Log: log,
-	})
-	if err != nil {
-		return portFailure(err, set.Kafka, "--kafka")
-	}
-	defer broker.Close()
-	p, err := s.openProcess(ctx, set, log, wiring{
-		Config: set.Config, Log: log, Broker: functions.Cluster{Address: broker.Address()}, Embedded: true, Tiered: true,
-		Secrets: s.secret, JobSecrets: s.jobSecrets(set.SecretsDir),
-	})
+func (s *shell) runDev(ctx context.Context, folder string, set *Config) (err error) {
+	p, err := s.openServer(ctx, set, true)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
 	d := &developer{
 		shell: s, folder: folder,
-		api:    apiclient.New("http://" + p.control.Addr()),
-		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.control.Addr(), p.dataPlane.Addr(), broker.Address()),
+		api:    apiclient.New("http://" + p.Addr()),
+		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.Addr(), p.Release().DataPlane, p.Release().Kafka),
 		data:   s.env().Rel(set.Data),
 		made:   []string{filepath.Clean(set.Data)},
 	}

@@ -29,7 +29,7 @@ func TestSettingsOfEtcdThatCannotWorkAreRefused(t *testing.T) {
 		"nothing to reach":      {[]string{"--high-availability=kafka", "--etcd-ca=ca.pem"}, "etcd-* is set, but high-availability does not use etcd"},
 		"half a certificate":    {[]string{etcd, "--etcd-cert=c.pem"}, "one of etcd-cert and etcd-key is missing"},
 		"half an identity":      {[]string{etcd, "--etcd-username=weir"}, "one of etcd-username and etcd-password is missing"},
-		"a password in clear":   {[]string{etcd, "--etcd-username=weir", "--etcd-password=hunter2"}, "etcd-password stands in clear"},
+		"a password in clear":   {[]string{etcd, "--etcd-username=weir", "--etcd-password=hunter2"}, "etcd-password must be a reference"},
 	} {
 		code, _, complaint := jobManagerConfig(t, nil, c.args...)
 		if code == usererr.ExitOK || !strings.Contains(complaint, c.want) || strings.Contains(complaint, "hunter2") {

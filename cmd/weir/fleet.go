@@ -39,7 +39,6 @@ type fleetSettings struct {
 type heritage struct {
 	values  map[string]any // settings as they were written: what a reference stands for may be a secret
 	environ []string
-	dir     string // where it was started, which relative paths are seen from
 }
 
 const (
@@ -62,8 +61,6 @@ const (
 	defaultTaskManagers = "0..4"
 	// maxTaskManagers is the size of cluster that one JobManager was made for.
 	maxTaskManagers = 100
-	// fleetFolder has the data directories of TaskManagers that are processes of this host.
-	fleetFolder = "taskmanagers"
 )
 
 // fleetFlags declares the flags of fleetSettings.
@@ -165,7 +162,7 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 			Lock: func(name string) string { return filepath.Join(data(name), lockName) },
 			Command: func(name string) *exec.Cmd {
 				cmd := exec.Command(self, f.arguments(name, data(name), address, fleet.Resources)...)
-				cmd.Dir, cmd.Env, cmd.Stderr = f.heritage.dir, f.environ(), os.Stderr
+				cmd.Dir, cmd.Env, cmd.Stderr = w.Env.Dir, f.environ(), os.Stderr
 				return cmd
 			},
 		})

@@ -26,24 +26,10 @@ func (s *shell) brokerFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// access is what flags say of reaching a broker, and the environment where they do not.
-func (s *shell) access(flags *pflag.FlagSet) (access, error) {
-	return accessOf(func(key string) string { return s.setting(flags, key) })
-}
-
-// setting is what a flag says, or its environment variable where it was not given.
-func (s *shell) setting(flags *pflag.FlagSet, key string) string {
-	flag := flags.Lookup(key)
-	if value, ok := s.env().Lookup(variable(key)); ok && !flag.Changed {
-		return fromEnvironment(key, value)
-	}
-	return flag.Value.String()
-}
-
 // broker connects to a Kafka cluster: the one that was named, or the server's own.
 func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Client, error) {
 	address := flags.Lookup("kafka").Value.String()
-	how, err := s.access(flags)
+	how, err := KafkaFromFlags(s.env(), flags)
 	if err != nil {
 		return nil, err
 	}
@@ -60,11 +46,11 @@ func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Clie
 			return nil, usererr.New("the server has no default Kafka cluster", "pass --kafka host:port")
 		}
 	}
-	cluster, err := s.cluster(address, how)
+	cluster, err := how.cluster(s.env(), address)
 	if err != nil {
 		return nil, err
 	}
-	client, err := kafkaio.OpenClient(cluster, s.secret, nil)
+	client, err := kafkaio.OpenClient(cluster, s.env().Expand, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
@@ -121,19 +123,19 @@ func accessOf(value func(key string) string) (access, error) {
 	}
 	switch {
 	case !slices.Contains(protocols(), a.protocol):
-		return a, failed(fmt.Sprintf("configuration: %s is %q; use %s", keyProtocol, a.protocol, alternatives(protocols())))
+		return a, usererr.New(fmt.Sprintf("configuration: %s is %q; use %s", keyProtocol, a.protocol, alternatives(protocols())))
 	case tls && !a.usesTLS():
-		return a, failed(fmt.Sprintf("configuration: %s is %s, but TLS settings are present", keyProtocol, a.protocol),
+		return a, usererr.New(fmt.Sprintf("configuration: %s is %s, but TLS settings are present", keyProtocol, a.protocol),
 			"remove kafka-ssl-..., or use "+protocolTLS+" or "+protocolSASLOnTLS)
 	case sasl && !a.usesSASL():
-		return a, failed(fmt.Sprintf("configuration: %s is %s, but SASL settings are present", keyProtocol, a.protocol),
+		return a, usererr.New(fmt.Sprintf("configuration: %s is %s, but SASL settings are present", keyProtocol, a.protocol),
 			"remove kafka-sasl-..., or use "+protocolSASLOnTLS)
 	case (a.tls.Cert == "") != (a.tls.Key == ""):
-		return a, failed("configuration: one of "+keyCert+" and "+keyKey+" is missing", "set both, or neither")
+		return a, usererr.New("configuration: one of "+keyCert+" and "+keyKey+" is missing", "set both, or neither")
 	case a.truststore != "" && a.tls.CA != "":
-		return a, failed("configuration: "+keyTruststore+" and "+keyCA+" are both set", "remove one of them")
+		return a, usererr.New("configuration: "+keyTruststore+" and "+keyCA+" are both set", "remove one of them")
 	case a.keystore != "" && a.tls.Cert != "":
-		return a, failed("configuration: "+keyKeystore+" and "+keyCert+" are both set", "remove one of them")
+		return a, usererr.New("configuration: "+keyKeystore+" and "+keyCert+" are both set", "remove one of them")
 	case !a.usesSASL():
 		return a, nil
 	}
@@ -142,7 +144,7 @@ func accessOf(value func(key string) string) (access, error) {
 		return a, nil // checked by cluster, once the URL is known
 	}
 	if err := a.sasl.Check(func(field string) string { return keys[field] }); err != nil {
-		return a, failed("configuration: "+err.Error(), "see docs/kafka.md#authentication")
+		return a, usererr.New("configuration: "+err.Error(), "see docs/kafka.md#authentication")
 	}
 	return a, nil
 }
@@ -164,7 +166,7 @@ func refers(value string) bool {
 
 // inClear refuses a secret that is no reference.
 func inClear(key string) error {
-	return failed("configuration: "+key+" must be a reference, because others can read flags and files", "use ${env:NAME} or ${file:PATH}, or set "+variable(key))
+	return usererr.New("configuration: "+key+" must be a reference, because others can read flags and files", "use ${env:NAME} or ${file:PATH}, or set "+variable(key))
 }
 
 // lookUp says whether references can be looked up: that is found out at the start, and not by the first connection.
@@ -206,12 +208,12 @@ func (a *access) addTo(values map[string]any) {
 
 // cluster combines an address with a. It resolves references in names. Credentials stay
 // references, but are looked up once so that a mistake shows at startup.
-func (s *shell) cluster(address string, a access) (functions.Cluster, error) {
+func (a access) cluster(env hostenv.Env, address string) (functions.Cluster, error) {
 	c, t := functions.Cluster{Address: address}, &a.tls
 	t.CA, t.Cert, t.Key = cmp.Or(t.CA, a.truststore), cmp.Or(t.Cert, a.keystore), cmp.Or(t.Key, a.keystore)
 	files := []*string{&t.CA, &t.Cert, &t.Key, &a.sasl.TokenEndpointCA}
 	for _, field := range append(files, &t.ServerName, &a.sasl.TokenEndpoint) {
-		value, err := s.secret(*field)
+		value, err := env.Expand(*field)
 		if err != nil {
 			return c, fmt.Errorf("configuration: %w", err)
 		}
@@ -219,33 +221,19 @@ func (s *shell) cluster(address string, a access) (functions.Cluster, error) {
 	}
 	for _, file := range files {
 		if *file != "" {
-			*file = s.path(*file)
+			*file = env.Abs(*file)
 		}
 	}
 	if a.usesTLS() {
 		c.TLS = t
 	}
 	if a.usesSASL() {
-		if _, err := a.sasl.Resolve(s.secret); err != nil {
+		if _, err := a.sasl.Resolve(env.Expand); err != nil {
 			return c, fmt.Errorf("configuration: %w", err)
 		}
 		c.SASL = &a.sasl
 	}
 	return c, nil
-}
-
-// secret resolves references in the environment and the files of the shell.
-func (s *shell) secret(ref string) (string, error) {
-	return functions.ResolveSecret(ref, func(scheme, name string) (string, error) {
-		if scheme != "env" {
-			return functions.FromHost(s.dir)(scheme, name)
-		}
-		value, ok := s.lookup(name)
-		if !ok {
-			return "", fmt.Errorf("environment variable %s is not set", name)
-		}
-		return value, nil
-	})
 }
 
 // remedy returns the hint that a command prints for a connection error.
@@ -273,4 +261,17 @@ func remedy(m kafkaio.Misfit) string {
 		return "check the --kafka-sasl-... settings and the identity provider; for AWS_MSK_IAM, the AWS credentials and AWS_REGION"
 	}
 	panic(fmt.Sprintf("weir: unknown misfit %d", m))
+}
+
+// KafkaFromFlags reads KafkaFlags for a command that has no configuration file.
+func KafkaFromFlags(env hostenv.Env, flags *pflag.FlagSet) (access, error) {
+	return accessOf(func(key string) string { return flagOrVariable(env, flags, key) })
+}
+
+func flagOrVariable(env hostenv.Env, flags *pflag.FlagSet, key string) string {
+	flag := flags.Lookup(key)
+	if value, ok := env.Lookup(variable(key)); ok && !flag.Changed {
+		return fromEnvironment(key, value)
+	}
+	return flag.Value.String()
 }

@@ -96,7 +96,7 @@ func TestABrokerThatIsAwayIsLookedForUntilItAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := away.Addr().String()
-	a := &adapters{wiring: wiring{Log: slog.New(slog.DiscardHandler), Broker: functions.Cluster{Address: address}}}
+	a := &adapters{Log: slog.New(slog.DiscardHandler), Broker: functions.Cluster{Address: address}}
 	found := make(chan error, 1)
 	go func() { found <- a.reach(t.Context(), functions.Cluster{Address: functions.EmbeddedCluster}) }()
 	connection, err := away.Accept()

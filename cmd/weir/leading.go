@@ -150,7 +150,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		return err
 	}
 	reign := &reign{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
-	a := &adapters{wiring: l.wiring}
+	a := l.adapters(nil)
 	others := []role{l.member.host, reign}
 	dismiss := func(context.Context) error { return nil }
 	if l.Config.member.resources == "" {

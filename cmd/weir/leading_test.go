@@ -73,7 +73,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 		t.Fatal(err)
 	}
 	close(lost)
-	if err := <-ended; !errors.Is(err, errNotLeading) || report(io.Discard, false, err) != usererr.ExitNotLeading {
+	if err := <-ended; !errors.Is(err, errNotLeading) || errNotLeading.Code != usererr.ExitNotLeading {
 		t.Error(err)
 	}
 	if err := decoder.Decode(&line); !errors.Is(err, io.EOF) {

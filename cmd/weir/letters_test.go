@@ -75,8 +75,8 @@ func TestTheNewestLettersOfAJobAreRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a := &adapters{wiring: wiring{Log: slog.New(slog.DiscardHandler), Broker: own}}
-	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "dead"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: embeddedAddress}}}}
+	a := &adapters{Log: slog.New(slog.DiscardHandler), Broker: own}
+	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "dead"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: functions.EmbeddedCluster}}}}
 	for _, address := range []string{own.Address, strings.Replace(own.Address, "127.0.0.1", "localhost", 1), own.Address + "," + own.Address} { // all one cluster
 		job.Ingresses = append(job.Ingresses, functions.Ingress{Cluster: functions.Cluster{Address: address}, Invalid: functions.Invalid{DeadLetter: "dead"}})
 	}
@@ -117,7 +117,7 @@ func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkai
 			t.Fatal(err)
 		}
 	}
-	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "large"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: embeddedAddress}}}}
+	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "large"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: functions.EmbeddedCluster}}}}
 	listed, err := a.letters(t.Context(), job, jobmanager.Selection{Newest: n})
 	if err != nil || len(listed) == 0 || base64.StdEncoding.EncodedLen(size)*len(listed) > apiclient.MaxResponseBytes {
 		t.Errorf("%d letters are listed: %v", len(listed), err)

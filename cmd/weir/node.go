@@ -7,47 +7,51 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/statestore/disk"
 	"github.com/weir-run/weir/statestore/redis"
 )
 
-// wiring is what wire gets to build a node from.
+// wiring holds the resources that the roles of a process share.
 type wiring struct {
-	Config Config
-	Log    *slog.Logger
-	// Telemetry takes what the roles measure and trace.
+	Config    Config
+	Env       hostenv.Env
+	Log       *slog.Logger
 	Telemetry *telemetryOut
-	// Broker is the Kafka cluster that jobs mean by the address "embedded": the embedded broker, or that of Config.Kafka,
-	// whose address is empty when there is none.
+	// Broker is the default Kafka cluster. Its address is empty if there is none.
 	Broker functions.Cluster
-	// Redis holds the state of jobs that want it there; nil without one. It is made and closed by openProcess.
-	Redis *redis.Store
-	// Embedded says that Broker is the embedded one, whose commits recovery must read back.
-	Embedded bool
-	// Tiered has modules run interpreted until they are compiled: soon, and slowly at first.
-	Tiered bool
-	// PrepareLimit bounds how long a deployment waits for its module, and the compiler takes for one; 0 is a minute.
+	Redis  *redis.Store // nil without --redis
+	// Secrets resolves the server's own credentials.
+	Secrets kafkaio.Secrets
+	// PrepareLimit overrides the time limit for compiling a module.
 	PrepareLimit time.Duration
-	// Secrets resolves the credentials of settings when a connection is made, and JobSecrets those that jobs name.
-	Secrets, JobSecrets kafkaio.Secrets
-	// Exit ends the process at once, whatever hangs in it.
-	Exit func(code int)
+	Dev          bool           // see Options
+	Exit         func(code int) // see Options
 }
 
-// node is the roles of one process, wired but not running. Its fields are set by wire and not changed.
+// adapters returns the adapters for the roles. space is nil if the process runs no tasks.
+func (w *wiring) adapters(space *disk.Space) *adapters {
+	return &adapters{
+		Config: w.Config, Log: w.Log, Broker: w.Broker, Embedded: w.Dev, Redis: w.Redis, space: space,
+		Secrets: w.Secrets, JobSecrets: jobSecrets(w.Env, w.Config.SecretsDir),
+	}
+}
+
+// node holds the assembled roles of one process.
 type node struct {
-	// Run runs the roles until ctx is done; then it takes a final checkpoint of every job, publishes what that holds, and
-	// returns nil. Any error ends the process.
+	// Run runs the roles until ctx is done, and then drains them. An error ends the process.
 	Run func(ctx context.Context) error
-	// Controller, Dispatch and Modules serve the API; they may be called before Run and then wait, or refuse.
-	// A TaskManager or ResourceManager of a cluster has no Controller, but Ready. A JobManager has one while it leads, and leads says which API then.
-	Controller deploy.Controller
-	Ready      func(context.Context) error
-	leads      *leading
-	RPC        string // where other processes reach it; empty outside of a cluster
-	Dispatch   router.Dispatch
-	Modules    *deploy.Modules
-	// Close gives back what wire opened, after Run returned or when it is never called.
+	// Close releases their resources, after Run or instead of it.
 	Close func() error
+
+	// Exactly one of these backs the control API.
+	Controller deploy.Controller           // a single server
+	Ready      func(context.Context) error // a TaskManager or ResourceManager
+	leads      *leading                    // a JobManager
+
+	RPC      string          // the advertised address; empty outside of a cluster
+	Dispatch router.Dispatch // nil if the process runs no tasks
+	Modules  *deploy.Modules
 }

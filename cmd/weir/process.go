@@ -4,164 +4,253 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
-	"runtime"
+	"os"
+	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
+	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/redis"
 )
 
-// process is a server: the roles, and the listeners in front of them. Everything is opened before anything runs, so that
-// a port in use ends it before a job starts.
+// Options are the inputs of a server that are not settings.
+type Options struct {
+	Env hostenv.Env
+	// Release identifies the binary. Open fills in the addresses.
+	Release   deploy.Release
+	LogOutput io.Writer
+	// Dev starts the embedded broker and runs modules interpreted until they are compiled.
+	Dev bool
+	// Exit ends the process immediately. A TaskManager calls it if a task hangs.
+	Exit func(code int)
+	// Assemble builds the roles. It is the function Assemble, except in tests.
+	Assemble func(context.Context, wiring) (*node, error)
+}
+
+// process is one server process: its roles, their listeners and the data directory lock.
 type process struct {
+	config    *Config
+	release   deploy.Release
+	log       *slog.Logger
+	lock      *os.File
+	broker    *kafkaio.Embedded // nil without Options.Dev
 	telemetry *telemetryOut
 	redis     *redis.Store // nil without --redis
 	node      *node
 	control   *deploy.Server
-	dataPlane *httpio.Server
+	dataPlane *httpio.Server // nil if the process runs no tasks
 	profile   *deploy.Server // nil without --pprof
 }
 
-// openProcess wires the roles and takes the ports; the caller holds the lock of the data directory, and runs or closes
-// what it returns.
-func (s *shell) openProcess(ctx context.Context, set *settings, log *slog.Logger, w wiring) (_ *process, err error) {
-	p := &process{}
+// openProcess resolves the references in c, locks the data directory, builds the roles and binds all
+// ports. No job starts before Run, so a failure here has no effect on jobs.
+func openProcess(ctx context.Context, c *Config, o Options) (_ *process, err error) {
+	if err := c.resolve(o.Env); err != nil {
+		return nil, err
+	}
+	s := &process{config: c, release: o.Release, log: c.member.mark(c.logger(o.LogOutput))}
+	if s.lock, err = lock(c.Data); err != nil {
+		return nil, err
+	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, p.close())
+			err = errors.Join(err, s.close())
 		}
 	}()
-	if p.telemetry, err = openTelemetry(ctx, &set.Config, set.member.marks(), log); err != nil {
+	for _, name := range c.ignored {
+		s.log.Warn("ignoring unknown environment variable", "name", name)
+	}
+	broker, err := s.openKafka(ctx, &o)
+	if err != nil {
 		return nil, err
 	}
-	w.Telemetry = p.telemetry
-	if p.redis, err = openRedis(&w); err != nil {
+	s.release.Kafka, s.release.Dev = broker.Address, o.Dev
+	if s.telemetry, err = openTelemetry(ctx, c, o.Release.Version, s.log); err != nil {
 		return nil, err
 	}
-	w.Redis = p.redis
-	if p.node, err = s.wire(ctx, w); err != nil {
+	w := wiring{Config: *c, Env: o.Env, Log: s.log, Telemetry: s.telemetry, Broker: broker, Dev: o.Dev, Secrets: o.Env.Expand, Exit: o.Exit}
+	if s.redis, err = openRedis(&w); err != nil {
+		return nil, err
+	}
+	w.Redis = s.redis
+	if s.node, err = o.Assemble(ctx, w); err != nil {
 		return nil, fmt.Errorf("start: %w", err)
 	}
-	if err := p.openControl(set, log, &w); err != nil {
+	if err := s.openControl(); err != nil {
 		return nil, err
 	}
-	if set.PProf != "" {
-		if p.profile, err = listenProfile(set.PProf, log); err != nil {
-			return nil, portFailure(err, set.PProf, "--pprof")
+	if c.PProf != "" {
+		if s.profile, err = listenProfile(c.PProf, s.log); err != nil {
+			return nil, portFailure(err, c.PProf, "--pprof")
 		}
-		log.Info("profiles are served", "address", p.profile.Addr())
+		s.log.Info("profiles are served", "address", s.profile.Addr())
 	}
-	return p, nil
+	return s, nil
 }
+
+// openKafka returns the default Kafka cluster, after starting it if it is the embedded broker.
+func (s *process) openKafka(ctx context.Context, o *Options) (cluster functions.Cluster, err error) {
+	c := s.config
+	if !o.Dev {
+		return defaultKafka(o.Env, c)
+	}
+	s.broker, err = kafkaio.StartEmbedded(ctx, kafkaio.EmbeddedConfig{Dir: filepath.Join(c.Data, brokerFolder), Address: c.Kafka, Log: s.log})
+	if err != nil {
+		return cluster, portFailure(err, c.Kafka, "--kafka")
+	}
+	return functions.Cluster{Address: s.broker.Address()}, nil
+}
+
+// Addr returns the address of the control API.
+func (s *process) Addr() string { return s.control.Addr() }
+
+// Release returns the server's version and its data plane and Kafka addresses.
+func (s *process) Release() deploy.Release { return s.release }
 
 // openControl takes the ports of the data plane and of the API. A JobManager has no data plane, a TaskManager no API but what tells how
 // it is, and a ResourceManager that alone.
-func (p *process) openControl(set *settings, log *slog.Logger, w *wiring) error {
-	front := httpio.Config{Address: set.DataPlane, InsecureListen: set.InsecureListen, Log: log, Meter: p.telemetry.meter, Tracing: p.telemetry.tracing}
-	release := deploy.Release{Version: releaseVersion(), Commit: releaseCommit(), Go: runtime.Version(), Kafka: w.Broker.Address, Dev: w.Embedded}
+func (s *process) openControl() error {
+	c, log := s.config, s.log
+	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.meter, Tracing: s.telemetry.tracing}
 	var err error
-	if p.node.Dispatch != nil {
-		if err := private(set.DataPlane, set.InsecureListen); err != nil {
-			return portFailure(err, set.DataPlane, "--data-plane")
+	if s.node.Dispatch != nil {
+		if err := private(c.DataPlane, c.InsecureListen); err != nil {
+			return portFailure(err, c.DataPlane, "--data-plane")
 		}
-		if p.dataPlane, err = httpio.New(front, p.node.Dispatch); err != nil {
-			return portFailure(err, set.DataPlane, "--data-plane")
+		if s.dataPlane, err = httpio.New(front, s.node.Dispatch); err != nil {
+			return portFailure(err, c.DataPlane, "--data-plane")
 		}
-		release.DataPlane = p.dataPlane.Addr().String()
+		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
-	config := deploy.Config{Modules: p.node.Modules, Release: release, Metrics: p.telemetry.scraped, Log: log}
-	front.Address = set.Listen
+	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.scraped, Log: log}
+	front.Address = c.Listen
 	serve := func(jobs deploy.Controller, dispatch router.Dispatch) (*deploy.API, error) {
-		config := config
+		apiConfig := apiConfig
 		var err error
-		if config.Invoke, err = httpio.NewHandler(front, dispatch); err != nil {
+		if apiConfig.Invoke, err = httpio.NewHandler(front, dispatch); err != nil {
 			return nil, err
 		}
-		return deploy.New(config, jobs)
+		return deploy.New(apiConfig, jobs)
 	}
 	var handler http.Handler
 	endStreams := func() {}
-	switch l := p.node.leads; {
+	switch l := s.node.leads; {
 	case l != nil:
-		l.standby = deploy.Standby(config, func(ctx context.Context) (*jobmanager.Leadership, error) {
+		l.standby = deploy.Standby(apiConfig, func(ctx context.Context) (*jobmanager.Leadership, error) {
 			return jobmanager.Leader(ctx, l.member.storage)
 		})
 		l.serve = func(jobs *jobmanager.Manager) (*deploy.API, error) { return serve(jobs, jobs.Call) }
 		handler, endStreams = l, l.endStreams
-	case p.node.Controller == nil:
-		handler = deploy.Status(config, p.node.Ready)
+	case s.node.Controller == nil:
+		handler = deploy.Status(apiConfig, s.node.Ready)
 	default:
-		api, err := serve(p.node.Controller, p.node.Dispatch)
+		api, err := serve(s.node.Controller, s.node.Dispatch)
 		if err != nil {
 			return err
 		}
 		handler, endStreams = api, api.EndStreams
 	}
-	if p.control, err = deploy.Listen(set.Listen, set.InsecureListen, handler, log); err != nil {
-		return portFailure(err, set.Listen, "--listen")
+	if s.control, err = deploy.Listen(c.Listen, c.InsecureListen, handler, log); err != nil {
+		return portFailure(err, c.Listen, "--listen")
 	}
-	p.control.OnShutdown(endStreams)
-	if l := p.node.leads; l != nil {
-		l.control = p.control.Addr()
+	s.control.OnShutdown(endStreams)
+	if l := s.node.leads; l != nil {
+		l.control = s.control.Addr()
 	}
 	return nil
 }
 
 // run serves until ctx is done. It drains from the outside in: listeners first, while the roles still answer what they
 // have taken; then the roles, which take a final checkpoint.
-func (p *process) run(ctx context.Context) error {
+func (s *process) run(ctx context.Context) error {
+	attributes := []any{"control", s.Addr()}
+	if s.dataPlane != nil {
+		attributes = append(attributes, "data_plane", s.release.DataPlane)
+	}
+	attributes = append(attributes, "data", s.config.Data)
+	if s.node.RPC != "" {
+		attributes = append(attributes, "rpc", s.node.RPC)
+	}
+	s.log.Info("server is listening", attributes...)
 	roles, endRoles := context.WithCancel(context.WithoutCancel(ctx))
 	defer endRoles()
 	all, failure := errgroup.WithContext(roles)
-	all.Go(func() error { return p.node.Run(roles) })
-	all.Go(func() error { p.telemetry.run(roles); return nil })
+	all.Go(func() error { return s.node.Run(roles) })
+	all.Go(func() error { s.telemetry.run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
 		front, stop := context.WithCancel(ctx)
 		defer stop()
 		defer context.AfterFunc(failure, stop)() // roles that fail take the listeners with them
 		listeners, front := errgroup.WithContext(front)
-		listeners.Go(func() error { return p.control.Run(front) })
-		if p.dataPlane != nil {
-			listeners.Go(func() error { return p.dataPlane.Run(front) })
+		listeners.Go(func() error { return s.control.Run(front) })
+		if s.dataPlane != nil {
+			listeners.Go(func() error { return s.dataPlane.Run(front) })
 		}
-		if p.profile != nil {
-			listeners.Go(func() error { return p.profile.Run(front) })
+		if s.profile != nil {
+			listeners.Go(func() error { return s.profile.Run(front) })
 		}
 		err := listeners.Wait()
-		p.telemetry.flush()
+		s.telemetry.flush()
 		return err
 	})
-	return all.Wait()
+	if err := all.Wait(); err != nil {
+		return err
+	}
+	s.log.Info("server has drained")
+	return nil
 }
 
 // close gives back everything that openProcess took. It is called once, after run or instead of it.
-func (p *process) close() error {
+func (s *process) close() error {
 	var errs []error
 	// Run has closed the listeners already when it was called.
-	if p.control != nil {
-		_ = p.control.Close()
+	if s.control != nil {
+		_ = s.control.Close()
 	}
-	if p.dataPlane != nil {
-		_ = p.dataPlane.Close()
+	if s.dataPlane != nil {
+		_ = s.dataPlane.Close()
 	}
-	if p.profile != nil {
-		_ = p.profile.Close()
+	if s.profile != nil {
+		_ = s.profile.Close()
 	}
-	if p.node != nil && p.node.Close != nil {
-		errs = append(errs, p.node.Close())
+	if s.node != nil && s.node.Close != nil {
+		errs = append(errs, s.node.Close())
 	}
-	if p.redis != nil {
-		errs = append(errs, p.redis.Close())
+	if s.redis != nil {
+		errs = append(errs, s.redis.Close())
 	}
-	if p.telemetry != nil {
-		p.telemetry.close()
+	if s.telemetry != nil {
+		s.telemetry.close()
 	}
-	return errors.Join(errs...)
+	if s.broker != nil {
+		s.broker.Close()
+	}
+	return errors.Join(append(errs, s.lock.Close())...)
+}
+
+// ownBroker is the cluster that the configuration names. Certificates that cannot be used are found before anything runs.
+func defaultKafka(env hostenv.Env, c *Config) (functions.Cluster, error) {
+	if c.Kafka == "" {
+		return functions.Cluster{}, nil
+	}
+	broker, err := c.access.cluster(env, c.Kafka)
+	if err != nil {
+		return broker, err
+	}
+	client, err := kafkaio.OpenClient(broker, env.Expand, nil)
+	if err != nil {
+		return broker, fmt.Errorf("configuration: %w", err)
+	}
+	client.Close()
+	return broker, nil
 }

@@ -60,22 +60,22 @@ func redisAccessOf(value func(key string) string) redisAccess {
 func (a *redisAccess) files() []*string { return []*string{&a.ca, &a.cert, &a.key} }
 
 // servers reads the address: which servers it means, and whether they are reached over TLS. It is not ok when it has none of redisForms.
-func (a *redisAccess) servers() (config redis.Config, encrypted, ok bool) {
+func (a *redisAccess) servers() (options redis.Config, encrypted, ok bool) {
 	scheme, rest, found := strings.Cut(a.address, "://")
 	if !found {
 		scheme, rest = redisClear, a.address
 	}
 	scheme, kind, _ := strings.Cut(scheme, "+")
 	addresses, master, _ := strings.Cut(rest, "/")
-	config = redis.Config{Addresses: strings.Split(addresses, ","), Master: master, Cluster: kind == redisCluster}
+	options = redis.Config{Addresses: strings.Split(addresses, ","), Master: master, Cluster: kind == redisCluster}
 	ok = (scheme == redisClear || scheme == redisTLS) && (master != "") == (kind == redisSentinel) && !strings.Contains(master, "/") &&
-		(config.Cluster || master != "" || kind == "" && len(config.Addresses) == 1)
-	for _, address := range config.Addresses {
+		(options.Cluster || master != "" || kind == "" && len(options.Addresses) == 1)
+	for _, address := range options.Addresses {
 		host, port, err := net.SplitHostPort(address)
 		_, errPort := strconv.ParseUint(port, 10, 16)
 		ok = ok && err == nil && host != "" && errPort == nil
 	}
-	return config, scheme == redisTLS, ok
+	return options, scheme == redisTLS, ok
 }
 
 func (a *redisAccess) check() error {
@@ -122,12 +122,12 @@ func openRedis(w *wiring) (*redis.Store, error) {
 	if err := lookUp(w.Secrets, a.username, a.password); err != nil {
 		return nil, err
 	}
-	config, encrypted, _ := a.servers()
-	config.Username, config.Password, config.Secrets, config.Log = a.username, a.password, w.Secrets, w.Log
+	options, encrypted, _ := a.servers()
+	options.Username, options.Password, options.Secrets, options.Log = a.username, a.password, w.Secrets, w.Log
 	if encrypted {
-		config.TLS = &functions.TLS{CA: a.ca, Cert: a.cert, Key: a.key}
+		options.TLS = &functions.TLS{CA: a.ca, Cert: a.cert, Key: a.key}
 	}
-	return redis.New(config)
+	return redis.New(options)
 }
 
 // forget removes what a deleted job has left in Redis.

@@ -53,10 +53,6 @@ func TestProcessesOfADriverShareTheirHost(t *testing.T) {
 	if err != nil || fleet.Resources != want || want.Cores == 0 {
 		t.Errorf("each has %s, want %s; error %v", fleet.Resources, want, err)
 	}
-	f := &fleetSettings{heritage: heritage{values: map[string]any{}}}
-	if got := f.arguments("tm-1", "", "host-1:6123", functions.Resources{Cores: 0.5, Memory: 1 << 30}); !slices.Contains(got, "--cores=0.5") || !slices.Contains(got, "--memory=1GiB") {
-		t.Errorf("%s", got)
-	}
 }
 
 func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
@@ -68,5 +64,12 @@ func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
 		if out, code := outcome(t, t.TempDir(), roleTaskManager, flag, "--print-config"); code == usererr.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("%s: exit %d: %s", flag, code, out)
 		}
+	}
+}
+
+func TestATaskManagerInheritsItsShareOfTheHost(t *testing.T) {
+	f := &fleetSettings{heritage: heritage{values: map[string]any{}}}
+	if got := f.arguments("tm-1", "", "host-1:6123", functions.Resources{Cores: 0.5, Memory: 1 << 30}); !slices.Contains(got, "--cores=0.5") || !slices.Contains(got, "--memory=1GiB") {
+		t.Errorf("%s", got)
 	}
 }

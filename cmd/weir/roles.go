@@ -91,7 +91,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	if err != nil {
 		return nil, errors.Join(err, m.close())
 	}
-	a := &adapters{wiring: w, space: space}
+	a := w.adapters(space)
 	tasks := taskmanager.New(m.host.Join(w.Config.member.name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: m.cache.Load,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -50,18 +52,19 @@ usable after its checksums are verified. Run the command again to finish an inte
 	cmd.Flags().StringVar(&to, "to", "", "destination storage")
 	cmd.Flags().String("kafka", broker, "bootstrap brokers for kafka:// storage, as host:port (environment: WEIR_KAFKA)")
 	cmd.Flags().AddFlagSet(accessFlags())
-	checkpointFlags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Name != keyCheckpoints {
-			cmd.Flags().AddFlag(flag)
-		}
-	})
+	cmd.Flags().AddFlagSet(checkpointFlags())
 	return cmd
 }
 
 func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
 	var storages [2]checkpoint.Storage
 	for i, address := range []string{from, to} {
-		storage, closeStorage, unopened := s.openNamed(ctx, flags, address, i == 0)
+		c, invalid := ForStorage(s.env(), flags, address)
+		if invalid != nil {
+			return nil, invalid
+		}
+		c.checkpoints.readOnly = i == 0
+		storage, closeStorage, unopened := OpenStorage(ctx, s.env(), c, c.logger(s.err))
 		if unopened != nil {
 			return nil, unopened
 		}
@@ -78,37 +81,38 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 	return copied, err
 }
 
-// openNamed opens a storage with the settings of flags, and of the environment where they say nothing.
-func (s *shell) openNamed(ctx context.Context, flags *pflag.FlagSet, address string, readOnly bool) (checkpoint.Storage, func() error, error) {
+// ForStorage returns the settings that a command needs to open the storage at address. flags must
+// include --kafka, KafkaFlags and StorageFlags.
+func ForStorage(env hostenv.Env, flags *pflag.FlagSet, address string) (c *Config, err error) {
 	text := func(key string) string {
 		if key == keyCheckpoints {
 			return address
 		}
-		return s.setting(flags, key)
+		return flagOrVariable(env, flags, key)
 	}
-	c := checkpointStorageOf(text, func(key string) bool { return text(key) == "true" })
-	c.readOnly = readOnly
-	_, inTopic := c.topic()
-	if !inTopic {
-		c.weak = "" // it is meant for the other one
+	c = &Config{LogLevel: "warn", checkpoints: checkpointStorageOf(text, func(key string) bool { return text(key) == "true" })}
+	if c.checkpoints.isDirectory() {
+		c.checkpoints.address = env.Abs(strings.TrimPrefix(address, fileScheme))
 	}
-	if err := c.check(text("kafka")); err != nil {
+	if _, isTopic := c.checkpoints.topic(); isTopic {
+		c.Kafka = text("kafka")
+		c.access, err = accessOf(text)
+	} else {
+		c.checkpoints.weak = "" // the flag is meant for the other storage of a copy
+	}
+	return c, cmp.Or(c.checkpoints.check(c.Kafka), err)
+}
+
+// OpenStorage opens checkpoint storage without starting a server. Call release after use.
+func OpenStorage(ctx context.Context, env hostenv.Env, c *Config, log *slog.Logger) (storage checkpoint.Storage, release func() error, err error) {
+	if c.checkpoints.isDirectory() {
+		return openBeside(c.checkpoints.address)
+	}
+	broker, err := defaultKafka(env, c)
+	if err != nil {
 		return nil, nil, err
 	}
-	if c.isDirectory() {
-		return openBeside(s.env().Abs(strings.TrimPrefix(address, fileScheme)))
-	}
-	w := &wiring{Config: Config{checkpoints: c}, Secrets: s.secret, Log: slog.New(slog.NewTextHandler(s.err, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-	if inTopic {
-		a, err := s.access(flags)
-		if err == nil {
-			w.Broker, err = s.cluster(text("kafka"), a)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	return openStorage(ctx, w)
+	return openStorage(ctx, &wiring{Config: *c, Broker: broker, Secrets: env.Expand, Log: log})
 }
 
 // openBeside opens a directory that servers, and other programs, may use meanwhile. Nobody may use the one in a server's data directory but that,

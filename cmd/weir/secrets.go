@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
 // jobSecrets resolves the credentials that jobs name, of which files are in dir.
-func (s *shell) jobSecrets(dir string) kafkaio.Secrets {
-	lookup := functions.ForJobs(dir, s.lookup)
+func jobSecrets(env hostenv.Env, dir string) kafkaio.Secrets {
+	lookup := functions.ForJobs(dir, env.Lookup)
 	return func(ref string) (string, error) { return functions.ResolveSecret(ref, lookup) }
 }
 

@@ -7,24 +7,25 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/router"
 )
 
 func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
-	s := &shell{dir: t.TempDir(), environ: []string{"WEIR_KAFKA_SASL_PASSWORD=hush", "WEIR_SECRET_KAFKA=staple"}}
+	env := hostenv.Env{Dir: t.TempDir(), Vars: []string{"WEIR_KAFKA_SASL_PASSWORD=hush", "WEIR_SECRET_KAFKA=staple"}}
 	named := func(password string) *functions.SASL {
 		return &functions.SASL{Mechanism: "PLAIN", Username: "ann", Password: password}
 	}
-	a := &adapters{wiring: wiring{
-		Log: slog.New(slog.DiscardHandler), Secrets: s.secret, JobSecrets: s.jobSecrets(""),
+	a := &adapters{
+		Log: slog.New(slog.DiscardHandler), Secrets: env.Expand, JobSecrets: jobSecrets(env, ""),
 		Broker: functions.Cluster{Address: "broker:9092", SASL: named("${env:WEIR_KAFKA_SASL_PASSWORD}")},
-	}}
+	}
 	for _, c := range []struct {
 		cluster functions.Cluster
 		want    string // or what is wrong
 	}{
-		{functions.Cluster{Address: embeddedAddress}, "hush"},
-		{functions.Cluster{Address: embeddedAddress, SASL: named("${env:WEIR_SECRET_KAFKA}")}, "staple"},
+		{functions.Cluster{Address: functions.EmbeddedCluster}, "hush"},
+		{functions.Cluster{Address: functions.EmbeddedCluster, SASL: named("${env:WEIR_SECRET_KAFKA}")}, "staple"},
 		{functions.Cluster{Address: "elsewhere:9092", SASL: named("${env:WEIR_SECRET_KAFKA}")}, "staple"},
 		{functions.Cluster{Address: "elsewhere:9092", SASL: named("${env:WEIR_KAFKA_SASL_PASSWORD}")}, "set WEIR_SECRET_WEIR_KAFKA_SASL_PASSWORD there"},
 		{functions.Cluster{Address: "elsewhere:9092", SASL: named("${file:/etc/passwd}")}, "--secrets-dir"},
@@ -50,10 +51,10 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 
 func TestJobCannotBorrowServerSecretsThroughMixedSettings(t *testing.T) {
 	const store, token = "${env:STORE}", "${env:TOKEN}"
-	s := &shell{dir: t.TempDir(), environ: []string{"STORE=a", "TOKEN=b"}}
-	a := &adapters{wiring: wiring{Secrets: s.secret, JobSecrets: s.jobSecrets(""), Broker: functions.Cluster{
+	env := hostenv.Env{Dir: t.TempDir(), Vars: []string{"STORE=a", "TOKEN=b"}}
+	a := &adapters{Secrets: env.Expand, JobSecrets: jobSecrets(env, ""), Broker: functions.Cluster{
 		TLS: &functions.TLS{KeystorePassword: store}, SASL: &functions.SASL{Token: token},
-	}}}
+	}}
 	for name, c := range map[string]struct {
 		cluster functions.Cluster
 		ref     string

@@ -13,9 +13,6 @@ const (
 	keyStateMemory = "state-memory"
 	// defaultStateMemory is disk.DefaultMemory.
 	defaultStateMemory = "512MiB"
-	// stateFolder, of a data directory, has state that does not fit into memory. What else is in it is removed when the process starts, and so it has a
-	// name that nobody gives to a folder of their own.
-	stateFolder = "state-on-disk"
 )
 
 // openSpace gives the state folder to this process, which holds the lock of its data directory.

@@ -40,7 +40,6 @@ const (
 // checkpointFlags declares the flags of checkpointStorage.
 func checkpointFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("checkpoints", pflag.ContinueOnError)
-	flags.String(keyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
 	flags.String(keyTopicAllow, "", "unsafe settings of the checkpoint topic to accept: "+strings.Join(weaknesses, ", "))
 	flags.String(keyS3Region, "", "bucket region (default: from the AWS configuration)")
 	flags.String(keyS3Endpoint, "", "URL of an S3-compatible service")

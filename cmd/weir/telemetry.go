@@ -37,9 +37,9 @@ const flushLimit = 3 * time.Second
 // telemetryOut is the way of metrics and traces out of the process: the one place that knows the SDK and its exporters. The
 // zero value is telemetry that is off.
 type telemetryOut struct {
-	meter   metric.Meter       // nil: nobody reads metrics
-	tracing *telemetry.Tracing // nil: nobody takes traces
-	scraped http.Handler       // of /metrics; nil: 404
+	meter   metric.Meter       // nil if metrics are off
+	tracing *telemetry.Tracing // nil if tracing is off
+	scraped http.Handler       // serves /metrics; nil with --metrics=false
 	spans   *spanQueue         // nil: no traces
 	log     *slog.Logger
 	flushes []func(context.Context) error
@@ -48,7 +48,7 @@ type telemetryOut struct {
 
 // openTelemetry makes what the configuration asks for. marks say whose telemetry it is. Exporters begin at once, and end with close. Beside the endpoint they
 // follow OpenTelemetry's own environment variables: headers, certificates, compression, intervals, resource attributes.
-func openTelemetry(ctx context.Context, c *Config, marks []attribute.KeyValue, log *slog.Logger) (_ *telemetryOut, err error) {
+func openTelemetry(ctx context.Context, c *Config, version string, log *slog.Logger) (_ *telemetryOut, err error) {
 	out := &telemetryOut{log: log}
 	if !c.Metrics && c.OTLP == "" {
 		return out, nil
@@ -61,22 +61,22 @@ func openTelemetry(ctx context.Context, c *Config, marks []attribute.KeyValue, l
 	}()
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("cannot export telemetry", "err", err) }))
 	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(), resource.WithProcessPID(),
-		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", releaseVersion())),
+		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", version)),
 		// Prometheus derives the instance label from this. Without it, the series of all processes collide.
 		resource.WithAttributes(attribute.String("service.instance.id", rand.Text())),
-		resource.WithAttributes(marks...), resource.WithFromEnv())
+		resource.WithAttributes(c.member.marks()...), resource.WithFromEnv())
 	if errors.Is(err, resource.ErrPartialResource) {
 		log.Warn("ignoring invalid resource attributes; check OTEL_RESOURCE_ATTRIBUTES", "err", err)
 	} else if err != nil {
 		return nil, err
 	}
-	if err := out.openMetrics(ctx, c, about); err != nil {
+	if err := out.openMetrics(ctx, c, version, about); err != nil {
 		return nil, err
 	}
 	return out, out.openTraces(ctx, c, about)
 }
 
-func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, about *resource.Resource) error {
+func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, version string, about *resource.Resource) error {
 	options := []sdkmetric.Option{
 		sdkmetric.WithResource(about),
 		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter),
@@ -101,7 +101,7 @@ func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, about *reso
 	}
 	provider := sdkmetric.NewMeterProvider(options...)
 	out.flushes, out.closers = append(out.flushes, provider.ForceFlush), append(out.closers, provider.Shutdown)
-	out.meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(releaseVersion()))
+	out.meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
 	observeProcess(out.meter)
 	return nil
 }

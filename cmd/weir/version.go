@@ -38,6 +38,10 @@ func releaseCommit() string {
 	return ""
 }
 
+func thisRelease() deploy.Release {
+	return deploy.Release{Version: releaseVersion(), Commit: releaseCommit(), Go: runtime.Version()}
+}
+
 // versions is the answer of weir version.
 type versions struct {
 	Client deploy.Release  `json:"client"`
@@ -53,7 +57,7 @@ func (s *shell) version() *cobra.Command {
   weir version --of-server -o json`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := versions{Client: deploy.Release{Version: releaseVersion(), Commit: releaseCommit(), Go: runtime.Version()}}
+			v := versions{Client: thisRelease()}
 			if server {
 				ctx, cancel := s.bounded(cmd)
 				defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -35,10 +36,11 @@ const (
 	checkpointFolder = "checkpoints"
 	moduleFolder     = "modules"
 	cacheFolder      = "cache"
+	brokerFolder     = "kafka"        // the log of the embedded broker
+	fleetFolder      = "taskmanagers" // data directories of TaskManagers that the process driver starts
+	// stateFolder is emptied at startup, so it has a name that users are unlikely to choose.
+	stateFolder = "state-on-disk"
 )
-
-// embeddedAddress is how jobs name the broker that the server itself brings or is told of.
-const embeddedAddress = "embedded"
 
 // wire names the implementation behind every contract.
 func wire(ctx context.Context, w wiring) (*node, error) {
@@ -68,7 +70,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 		return nil, errors.Join(err, closeStorage())
 	}
 	network := roles.Local()
-	a := &adapters{wiring: w, space: space}
+	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: cache.Load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
@@ -83,7 +85,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 		Run: func(ctx context.Context) error {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space) })
-			if w.Tiered {
+			if w.Dev {
 				group.Go(func() error { return cache.Run(ctx) })
 			}
 			return group.Wait()
@@ -97,7 +99,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 func openModules(w *wiring, shared checkpoint.Storage) (*modulecache.Cache, error) {
 	return modulecache.Open(modulecache.Config{
 		ModuleDir: filepath.Join(w.Config.Data, moduleFolder), CodeDir: filepath.Join(w.Config.Data, cacheFolder), Shared: shared,
-		Tiered: w.Tiered, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Log: w.Log,
+		Tiered: w.Dev, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Log: w.Log,
 	})
 }
 
@@ -142,16 +144,24 @@ func runRoles(ctx context.Context, first drainer, others ...role) error {
 	return group.Wait()
 }
 
-// adapters makes the adapters of jobs.
+// adapters creates and checks the ingresses, egresses and state backends of jobs.
 type adapters struct {
-	wiring
-	space *disk.Space // of all jobs whose state may be on disk
+	Config Config
+	Log    *slog.Logger
+	// Broker is the cluster that the address "embedded" refers to. Its address may be empty.
+	Broker functions.Cluster
+	// Embedded is true if Broker is the embedded broker, whose commits recovery must read back.
+	Embedded bool
+	Redis    *redis.Store // nil without --redis
+	space    *disk.Space  // shared by all jobs with the disk backend
+	// Secrets resolves the server's credentials, and JobSecrets those in a module.yaml.
+	Secrets, JobSecrets kafkaio.Secrets
 }
 
 // cluster replaces the address that stands for the server's own broker. What the job does not say of TLS and SASL is
 // as the server has it. It says whether the broker is the embedded one, by whatever address.
 func (a *adapters) cluster(c functions.Cluster) (functions.Cluster, bool, error) {
-	if c.Address != embeddedAddress {
+	if c.Address != functions.EmbeddedCluster {
 		return c, a.Embedded && reaches(c.Address, a.Broker.Address), nil
 	}
 	if a.Broker.Address == "" {
@@ -224,16 +234,16 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := kafkaio.EgressConfig{
+	options := kafkaio.EgressConfig{
 		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
 		Library: a.Config.KafkaRecords == libraryRecords, Shared: r.Tasks > 1,
 		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.ownTopics(),
 	}
 	for topic, create := range r.Topics {
-		config.Topics = append(config.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
+		options.Topics = append(options.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
 	}
-	slices.SortFunc(config.Topics, func(x, y kafkaio.EgressTopic) int { return strings.Compare(x.Name, y.Name) })
-	return kafkaio.OpenEgress(config)
+	slices.SortFunc(options.Topics, func(x, y kafkaio.EgressTopic) int { return strings.Compare(x.Name, y.Name) })
+	return kafkaio.OpenEgress(options)
 }
 
 // freeMemory gives back what a deployment or a burst has left: the runtime would take minutes.

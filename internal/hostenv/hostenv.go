@@ -59,3 +59,17 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	}
 	return data, err
 }
+
+// Expand replaces ${env:NAME} and ${file:PATH} in ref.
+func (e Env) Expand(ref string) (string, error) {
+	return functions.ResolveSecret(ref, func(scheme, name string) (string, error) {
+		if scheme != "env" {
+			return functions.FromHost(e.Dir)(scheme, name)
+		}
+		value, ok := e.Lookup(name)
+		if !ok {
+			return "", fmt.Errorf("environment variable %s is not set", name)
+		}
+		return value, nil
+	})
+}

@@ -9,14 +9,11 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
-const (
-	// DocumentName is the file that describes a job.
-	DocumentName = "module.yaml"
-	// maxDocumentBytes is the limit of functions.ParseJob.
-	maxDocumentBytes = 256 << 10
-)
+// DocumentName is the file that describes a job.
+const DocumentName = "module.yaml"
 
 var (
 	documentNames = regexp.MustCompile(`(?i)^module\.ya?ml$`)
@@ -62,6 +59,6 @@ func describesJob(path string) bool {
 	if stat, err := os.Stat(path); err != nil || !stat.Mode().IsRegular() {
 		return false
 	}
-	text, err := hostenv.ReadFile(path, maxDocumentBytes)
+	text, err := hostenv.ReadFile(path, yamlfile.MaxBytes)
 	return err == nil && jobKinds.Match(bytes.ReplaceAll(text, []byte{0}, nil))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 // Plan lists the modules to build and deploy. Its job comes from module.yaml or, without one, from
@@ -153,7 +154,7 @@ func LoadWithoutDocument(path string) (*Plan, error) {
 }
 
 func planDocument(env hostenv.Env, document string) (*Plan, error) {
-	source, err := hostenv.ReadFile(document, maxDocumentBytes)
+	source, err := hostenv.ReadFile(document, yamlfile.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
