@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/command"
@@ -157,9 +158,9 @@ func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
 		}
 		fleet.Name += "-" + host                         // JobManagers of other hosts have processes of their own
 		fleet.Resources = w.Config.member.offered(f.max) // each by itself would offer all of the host
-		data := func(name string) string { return filepath.Join(w.Config.Data, fleetFolder, name) }
+		data := func(name string) string { return filepath.Join(w.Config.Data, datadir.TaskManagers, name) }
 		fleet.Driver = subprocess.New(subprocess.Config{
-			Lock: func(name string) string { return filepath.Join(data(name), lockName) },
+			Lock: func(name string) string { return filepath.Join(data(name), datadir.LockFile) },
 			Command: func(name string) *exec.Cmd {
 				cmd := exec.Command(self, f.arguments(name, data(name), address, fleet.Resources)...)
 				cmd.Dir, cmd.Env, cmd.Stderr = w.Env.Dir, f.environ(), os.Stderr

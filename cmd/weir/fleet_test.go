@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -37,7 +38,7 @@ func fleetIn(t *testing.T, more ...string) (s *shell, arguments []string) {
 	s = shellIn(dir, wire)
 	s.environ = append(s.environ, "WEIR_JOIN_TOKEN=a token for tests that is long enough", "WEIR_DRIVER=process")
 	t.Cleanup(func() { // what a test leaves that has failed
-		left := subprocess.New(subprocess.Config{Lock: func(folder string) string { return filepath.Join(folder, lockName) }})
+		left := subprocess.New(subprocess.Config{Lock: func(folder string) string { return filepath.Join(folder, datadir.LockFile) }})
 		for _, folder := range taskManagers(t, dir) {
 			if err := left.Stop(context.Background(), folder); err != nil {
 				t.Error(err)
@@ -50,7 +51,7 @@ func fleetIn(t *testing.T, more ...string) (s *shell, arguments []string) {
 // taskManagers are the data directories of those that were ever started.
 func taskManagers(t *testing.T, dir string) []string {
 	t.Helper()
-	folders, err := filepath.Glob(filepath.Join(dir, "*", fleetFolder, "*"))
+	folders, err := filepath.Glob(filepath.Join(dir, "*", datadir.TaskManagers, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func TestTaskManagersComeForAJobAndGoWithIt(t *testing.T) {
 		t.Errorf("started were %s", folders)
 	}
 	for _, folder := range folders {
-		held, err := lock(folder)
+		held, err := datadir.Lock(folder)
 		if err != nil {
 			t.Errorf("a TaskManager is left: %v", err)
 			continue
@@ -144,7 +145,7 @@ func TestTaskManagersOutliveAJobManagerThatIsKilledAndAreTheNextOnes(t *testing.
 	inState(t, s.dir, "spread", to, jobmanager.Running)
 	processes := func() (ids []string) {
 		for _, folder := range taskManagers(t, s.dir) {
-			ids = append(ids, string(readFile(t, filepath.Join(folder, lockName))))
+			ids = append(ids, string(readFile(t, filepath.Join(folder, datadir.LockFile))))
 		}
 		return ids
 	}

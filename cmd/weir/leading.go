@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -65,7 +66,7 @@ func wireJobManager(ctx context.Context, w wiring) (*node, error) {
 func openElector(w *wiring, process string) (election.Elector, error) {
 	c := &w.Config.member
 	if path, ok := c.lockFile(); ok {
-		if own, err := filepath.Abs(filepath.Join(w.Config.Data, lockName)); err != nil || path == own {
+		if own, err := filepath.Abs(filepath.Join(w.Config.Data, datadir.LockFile)); err != nil || path == own {
 			return nil, usererr.New("configuration: "+keyHA+" cannot use the lock file of the data directory", "choose another file")
 		}
 		return election.File{Path: path, Log: w.Log}, nil
@@ -79,7 +80,7 @@ func openElector(w *wiring, process string) (election.Elector, error) {
 	if w.Broker.Address == "" {
 		return nil, usererr.New("configuration: "+keyHA+" is "+haKafka+", but no broker is configured", "set --kafka")
 	}
-	id, err := identity(w.Config.Data)
+	id, err := datadir.Identity(w.Config.Data)
 	if err != nil {
 		return nil, err
 	}

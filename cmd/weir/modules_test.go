@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -94,12 +95,12 @@ func deployedTo(t *testing.T, dir string) {
 func TestADamagedModuleFailsItsJobAndADeploymentMendsBoth(t *testing.T) {
 	dir := t.TempDir()
 	deployedTo(t, dir)
-	damage(t, filepath.Join(dir, "data", cacheFolder))
+	damage(t, filepath.Join(dir, "data", datadir.Cache))
 	to, end := serving(t, dir)
 	inState(t, dir, "control", to, jobmanager.Running) // compiled anew
 	end()
-	damage(t, filepath.Join(dir, "data", cacheFolder))
-	damage(t, filepath.Join(dir, "data", moduleFolder))
+	damage(t, filepath.Join(dir, "data", datadir.Cache))
+	damage(t, filepath.Join(dir, "data", datadir.Modules))
 	to, end = serving(t, dir)
 	out := inState(t, dir, "control", to, jobmanager.Failed)
 	for _, want := range []string{"module file", "is damaged", "deploy the same module again"} {
@@ -118,7 +119,7 @@ func TestCompiledCodeOfAModuleThatIsGoneLeavesAtTheStart(t *testing.T) {
 	dir := t.TempDir()
 	deployedTo(t, dir)
 	compiled := func() (files int) {
-		err := filepath.WalkDir(filepath.Join(dir, "data", cacheFolder), func(_ string, entry fs.DirEntry, err error) error {
+		err := filepath.WalkDir(filepath.Join(dir, "data", datadir.Cache), func(_ string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.Type().IsRegular() {
 				files++
 			}
@@ -132,7 +133,7 @@ func TestCompiledCodeOfAModuleThatIsGoneLeavesAtTheStart(t *testing.T) {
 	if compiled() != 2 {
 		t.Fatalf("%d files in the cache", compiled())
 	}
-	if err := os.RemoveAll(filepath.Join(dir, "data", moduleFolder)); err != nil {
+	if err := os.RemoveAll(filepath.Join(dir, "data", datadir.Modules)); err != nil {
 		t.Fatal(err)
 	}
 	_, end := serving(t, dir)

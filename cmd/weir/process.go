@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -58,7 +59,7 @@ func openProcess(ctx context.Context, c *Config, o Options) (_ *process, err err
 		return nil, err
 	}
 	s := &process{config: c, release: o.Release, log: c.member.mark(c.logger(o.LogOutput))}
-	if s.lock, err = lock(c.Data); err != nil {
+	if s.lock, err = datadir.Lock(c.Data); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -103,7 +104,7 @@ func (s *process) openKafka(ctx context.Context, o *Options) (cluster functions.
 	if !o.Dev {
 		return defaultKafka(o.Env, c)
 	}
-	s.broker, err = kafkaio.StartEmbedded(ctx, kafkaio.EmbeddedConfig{Dir: filepath.Join(c.Data, brokerFolder), Address: c.Kafka, Log: s.log})
+	s.broker, err = kafkaio.StartEmbedded(ctx, kafkaio.EmbeddedConfig{Dir: filepath.Join(c.Data, datadir.Broker), Address: c.Kafka, Log: s.log})
 	if err != nil {
 		return cluster, portFailure(err, c.Kafka, "--kafka")
 	}

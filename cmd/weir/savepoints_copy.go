@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -120,8 +121,8 @@ func OpenStorage(ctx context.Context, env hostenv.Env, c *Config, log *slog.Logg
 func openBeside(path string) (checkpoint.Storage, func() error, error) {
 	release := func() error { return nil }
 	data := filepath.Dir(filepath.Clean(path))
-	if _, err := os.Stat(filepath.Join(data, lockName)); err == nil && filepath.Base(path) == checkpointFolder {
-		held, err := keepOut(data)
+	if _, err := os.Stat(filepath.Join(data, datadir.LockFile)); err == nil && filepath.Base(path) == datadir.Checkpoints {
+		held, err := datadir.LockShared(data)
 		if err != nil {
 			return nil, nil, usererr.New(err.Error(), "stop that server, or use an intermediate directory and copy savepoints/NAME manually")
 		}

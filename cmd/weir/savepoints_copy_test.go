@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -48,7 +49,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 		{"kafka://first", "between", usererr.ExitOK, "copied  moved: "},
 		{"between", "kafka://second", usererr.ExitOK, "in 2 files, to kafka://second"},
 		{"kafka://first", "kafka://second", usererr.ExitFailed, "kafka://second already has a savepoint moved"},
-		{"between", "second/" + checkpointFolder, usererr.ExitFailed, "stop that server"},
+		{"between", "second/" + datadir.Checkpoints, usererr.ExitFailed, "stop that server"},
 	} {
 		out, code := outcome(t, dir, append([]string{"savepoints", "copy", "moved", "--from", c.from, "--to", c.to}, kafka...)...)
 		if code != c.exit || !strings.Contains(out, c.says) {
@@ -64,11 +65,11 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 
 func TestACopyChangesNothingButTheSavepointThatItMakes(t *testing.T) {
 	dir, old := t.TempDir(), time.Now().Add(-time.Hour).Truncate(time.Second)
-	source := filepath.Join(dir, "data", checkpointFolder)
+	source := filepath.Join(dir, "data", datadir.Checkpoints)
 	if err := os.CopyFS(filepath.Join(source, "savepoints", "s"), os.DirFS("../../runtime/testdata/savepoint-v1")); err != nil {
 		t.Fatal(err)
 	}
-	untouched := []string{filepath.Join(dir, "data", lockName), filepath.Join(source, ".tmp-weir-1"), filepath.Join(dir, ".tmp-1")}
+	untouched := []string{filepath.Join(dir, "data", datadir.LockFile), filepath.Join(source, ".tmp-weir-1"), filepath.Join(dir, ".tmp-1")}
 	for _, file := range untouched {
 		if err := errors.Join(os.WriteFile(file, nil, 0o400), os.Chtimes(file, old, old), os.Chtimes(source, old, old)); err != nil {
 			t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 )
@@ -156,7 +157,7 @@ func TestAServerThatCannotStartSaysWhyAndWhatToChange(t *testing.T) {
 	}
 	defer taken.Close()
 	dir := t.TempDir()
-	held, err := lock(filepath.Join(dir, "held"))
+	held, err := datadir.Lock(filepath.Join(dir, "held"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,26 +191,5 @@ func TestAServerThatCannotStartSaysWhyAndWhatToChange(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestADataDirectoryIsFreeAgainWhenItsProcessIsGone(t *testing.T) {
-	dir := t.TempDir()
-	first, err := lock(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := lock(dir); err == nil {
-		t.Fatal("two hold one directory")
-	}
-	if err := first.Close(); err != nil { // what the system does for a process that ends
-		t.Fatal(err)
-	}
-	second, err := lock(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := second.Close(); err != nil {
-		t.Fatal(err)
 	}
 }

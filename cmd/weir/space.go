@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/disk"
 )
@@ -21,7 +22,7 @@ func openSpace(w *wiring) (*disk.Space, error) {
 	if err != nil {
 		return nil, err
 	}
-	return disk.Open(filepath.Join(w.Config.Data, stateFolder), disk.Config{Memory: memory, Log: w.Log})
+	return disk.Open(filepath.Join(w.Config.Data, datadir.State), disk.Config{Memory: memory, Log: w.Log})
 }
 
 func (c *Config) stateMemory() (int64, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -161,7 +162,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 		}
 		return objects, objects.Close, nil
 	}
-	directory, err := checkpoint.Directory(filepath.Join(c.Data, checkpointFolder))
+	directory, err := checkpoint.Directory(filepath.Join(c.Data, datadir.Checkpoints))
 	if err == nil {
 		err = directory.Recycle() // the lock of the data directory keeps others out
 	}

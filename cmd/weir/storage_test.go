@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -48,7 +49,7 @@ func TestAServerFindsItsJobsInATopic(t *testing.T) {
 			t.Errorf("exit %d", code)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(dir, "data", checkpointFolder)); !os.IsNotExist(err) {
+	if _, err := os.Stat(filepath.Join(dir, "data", datadir.Checkpoints)); !os.IsNotExist(err) {
 		t.Errorf("there are checkpoints in the data directory: %v", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/modulecache"
+	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/cronio"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -29,17 +30,6 @@ import (
 	"github.com/weir-run/weir/statestore/disk"
 	"github.com/weir-run/weir/statestore/memory"
 	"github.com/weir-run/weir/statestore/redis"
-)
-
-// Folders of a data directory.
-const (
-	checkpointFolder = "checkpoints"
-	moduleFolder     = "modules"
-	cacheFolder      = "cache"
-	brokerFolder     = "kafka"        // the log of the embedded broker
-	fleetFolder      = "taskmanagers" // data directories of TaskManagers that the process driver starts
-	// stateFolder is emptied at startup, so it has a name that users are unlikely to choose.
-	stateFolder = "state-on-disk"
 )
 
 // wire names the implementation behind every contract.
@@ -98,7 +88,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 // openModules opens the module cache in the data directory. shared is nil outside of a cluster.
 func openModules(w *wiring, shared checkpoint.Storage) (*modulecache.Cache, error) {
 	return modulecache.Open(modulecache.Config{
-		ModuleDir: filepath.Join(w.Config.Data, moduleFolder), CodeDir: filepath.Join(w.Config.Data, cacheFolder), Shared: shared,
+		ModuleDir: filepath.Join(w.Config.Data, datadir.Modules), CodeDir: filepath.Join(w.Config.Data, datadir.Cache), Shared: shared,
 		Tiered: w.Dev, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Log: w.Log,
 	})
 }

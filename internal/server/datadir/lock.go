@@ -1,4 +1,4 @@
-package main
+package datadir
 
 import (
 	"errors"
@@ -13,27 +13,27 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-// lockName is the file in a data directory that its process holds locked. The lock ends with the process, however it
+// LockFile is the file in a data directory that its process holds locked. The lock ends with the process, however it
 // ends; the process id in the file is for people.
-const lockName = "lock"
+const LockFile = "lock"
 
 // maxLockBytes bounds what is read of another process's lock file.
 const maxLockBytes = 64
 
-// lock makes the data directory this process's own until the file is closed.
-func lock(dir string) (*os.File, error) {
+// Lock makes the data directory this process's own until the file is closed.
+func Lock(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, unusable(err)
 	}
-	file, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, unusable(err)
 	}
-	err = hold(file, syscall.LOCK_EX)
+	err = flock(file, syscall.LOCK_EX)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = held(dir, file)
+		err = inUseError(dir, file)
 	} else if err == nil {
-		err = sign(file)
+		err = writePID(file)
 	}
 	if err != nil {
 		_ = file.Close() // the error before it is the one that counts
@@ -42,18 +42,18 @@ func lock(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// keepOut keeps servers out of a data directory until the file is closed, and writes nothing.
-func keepOut(dir string) (*os.File, error) {
-	file, err := os.Open(filepath.Join(dir, lockName))
+// LockShared keeps servers out of a data directory until the file is closed, and writes nothing.
+func LockShared(dir string) (*os.File, error) {
+	file, err := os.Open(filepath.Join(dir, LockFile))
 	if err != nil {
 		return nil, err
 	}
-	if err = hold(file, syscall.LOCK_SH); err == nil {
+	if err = flock(file, syscall.LOCK_SH); err == nil {
 		return file, nil
 	}
 	defer file.Close() // it was only read
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, held(dir, file)
+		return nil, inUseError(dir, file)
 	}
 	return nil, err
 }
@@ -64,14 +64,14 @@ func unusable(err error) error {
 }
 
 const (
-	// lockPatience is how long a process that was just killed may take until the system has let go of its lock.
-	lockPatience = 2 * time.Second
-	lockRetry    = 10 * time.Millisecond
+	// lockTimeout is how long a process that was just killed may take until the system has let go of its lock.
+	lockTimeout = 2 * time.Second
+	lockRetry   = 10 * time.Millisecond
 )
 
-// hold locks the file, or returns EWOULDBLOCK when another process keeps it.
-func hold(file *os.File, how int) error {
-	for deadline := time.Now().Add(lockPatience); ; time.Sleep(lockRetry) {
+// flock locks the file, or returns EWOULDBLOCK when another process keeps it.
+func flock(file *os.File, how int) error {
+	for deadline := time.Now().Add(lockTimeout); ; time.Sleep(lockRetry) {
 		err := syscall.Flock(int(file.Fd()), how|syscall.LOCK_NB)
 		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(deadline) {
 			return err
@@ -79,8 +79,8 @@ func hold(file *os.File, how int) error {
 	}
 }
 
-// held says who holds a data directory.
-func held(dir string, file *os.File) error {
+// inUseError says who holds a data directory.
+func inUseError(dir string, file *os.File) error {
 	holder := "another process"
 	text, err := io.ReadAll(io.LimitReader(file, maxLockBytes))
 	if pid := strings.TrimSpace(string(text)); err == nil && pid != "" {
@@ -90,7 +90,7 @@ func held(dir string, file *os.File) error {
 		"stop it, or choose another directory with --data")
 }
 
-func sign(file *os.File) error {
+func writePID(file *os.File) error {
 	if err := file.Truncate(0); err != nil {
 		return fmt.Errorf("write lock file: %w", err)
 	}

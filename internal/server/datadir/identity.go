@@ -1,4 +1,4 @@
-package main
+package datadir
 
 import (
 	"crypto/rand"
@@ -18,8 +18,8 @@ const identityName = "id"
 
 const maxIdentityBytes = 4 << 10
 
-// identity reads the file, or makes it. The caller holds the lock.
-func identity(dir string) (string, error) {
+// Identity reads the file, or makes it. The caller holds the lock.
+func Identity(dir string) (string, error) {
 	path := filepath.Join(dir, identityName)
 	text, err := hostenv.ReadFile(path, maxIdentityBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -1,4 +1,4 @@
-package main
+package datadir
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 func TestADataDirectoryHasAnIdentityOfItsOwn(t *testing.T) {
 	read := func(dir string) string {
 		t.Helper()
-		id, err := identity(dir)
+		id, err := Identity(dir)
 		if err != nil || id == "" {
 			t.Fatalf("identity %q, %v", id, err)
 		}
