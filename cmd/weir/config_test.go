@@ -2,11 +2,11 @@ package main
 
 import (
 	"bytes"
-	"net"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -85,39 +85,6 @@ func TestAMembershipThatCannotWorkIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheAddressThatOthersReach(t *testing.T) {
-	bound := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4711}
-	for _, c := range []struct {
-		m    membership
-		want string // or what is wrong
-	}{
-		{membership{rpc: "host-2:6124"}, "host-2:4711"},
-		{membership{rpc: "localhost:0", jobManager: []string{"127.0.0.1:1"}}, "localhost:4711"},
-		{membership{rpc: "0.0.0.0:6124", rpcAddress: "outside:1"}, "outside:1"},
-		{membership{rpc: "0.0.0.0:6124"}, "is every address of this host"},
-		{membership{rpc: ":6124"}, "is every address of this host"},
-		{membership{rpc: "127.0.0.1:0", jobManager: []string{"localhost:1", "host-1:1"}}, "cannot be reached by other hosts"},
-	} {
-		got, err := c.m.advertised(bound)
-		if got != c.want && (err == nil || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%+v: %q, %v", c.m, got, err)
-		}
-	}
-}
-
-func TestTheLogIsTextOrJSON(t *testing.T) {
-	for format, want := range map[string]string{"text": `level=WARN msg="it waits" job=a`, "json": `"level":"WARN","msg":"it waits","job":"a"}`} {
-		var out bytes.Buffer
-		var set Config
-		set.LogFormat, set.LogLevel = format, "warn"
-		log := set.logger(&out)
-		log.Info("it runs")
-		if log.Warn("it waits", "job", "a"); !strings.HasSuffix(out.String(), want+"\n") || strings.Count(out.String(), "\n") != 1 {
-			t.Errorf("%s: %s, want one line that ends with %s", format, &out, want)
-		}
-	}
-}
-
 func TestConfigFileForms(t *testing.T) {
 	for text, want := range map[string]string{
 		"---\n# comment\n---\nslots: 3\n":        "slots: 3\n",
@@ -141,6 +108,18 @@ func TestConfigFileForms(t *testing.T) {
 		}
 		if s.run(t.Context(), []string{"server", "--config", "weir.yaml", "--print-config"}); !strings.Contains(out.String(), want) {
 			t.Errorf("%.40q: got %s, want %q", text, &out, want)
+		}
+	}
+}
+
+func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--cores=-2":    "configuration: cores: -2 is not between 0.001 and 4096\n  write a number such as 4 or 0.5",
+		"--memory=4096": "configuration: memory: 4KiB is not between 1MiB and 65536GiB\n  write a size such as 8GiB",
+		"--memory=8g":   `configuration: memory: "8g" is not a size`,
+	} {
+		if out, code := outcome(t, t.TempDir(), config.RoleTaskManager, flag, "--print-config"); code == usererr.ExitOK || !strings.Contains(out, want) {
+			t.Errorf("%s: exit %d: %s", flag, code, out)
 		}
 	}
 }

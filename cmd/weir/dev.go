@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/project/watch"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -23,7 +24,7 @@ import (
 // dev runs everything in one process, and deploys the function in a folder whenever its source changes.
 func (s *shell) dev() *cobra.Command {
 	var file string
-	flags := DevFlags()
+	flags := config.DevFlags()
 	cmd := &cobra.Command{
 		Use:   "dev [FOLDER]",
 		Short: "Run a local server and broker, and redeploy on every save",
@@ -34,7 +35,7 @@ reloads and restarts. Not for production.`,
   weir dev ./counter --listen 127.0.0.1:9999`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			set, err := loadConfig(s.env(), "", file, flags)
+			set, err := config.Load(s.env(), "", file, flags)
 			if err != nil {
 				return err
 			}
@@ -53,7 +54,7 @@ reloads and restarts. Not for production.`,
 	return cmd
 }
 
-func (s *shell) runDev(ctx context.Context, folder string, set *Config) (err error) {
+func (s *shell) runDev(ctx context.Context, folder string, set *config.Config) (err error) {
 	p, err := s.openServer(ctx, set, true)
 	if err != nil {
 		return err
@@ -66,8 +67,8 @@ func (s *shell) runDev(ctx context.Context, folder string, set *Config) (err err
 		data:   s.env().Rel(set.Data),
 		made:   []string{filepath.Clean(set.Data)},
 	}
-	if set.checkpoints.isDirectory() {
-		d.made = append(d.made, filepath.Clean(set.checkpoints.address))
+	if set.Checkpoints.IsDirectory() {
+		d.made = append(d.made, filepath.Clean(set.Checkpoints.Address))
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return p.run(ctx) })

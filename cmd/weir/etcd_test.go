@@ -51,12 +51,3 @@ func TestTheSettingsOfEtcdArePrintedWithoutItsPassword(t *testing.T) {
 		t.Errorf("exit %d: %s%s", code, out, complaint)
 	}
 }
-
-func TestCredentialsForEtcdGoOverTLSOnly(t *testing.T) {
-	if tls := (&etcdAccess{username: "weir", password: "${env:P}"}).tls(); tls == nil {
-		t.Error("a password would be sent in clear")
-	}
-	if tls := (&etcdAccess{}).tls(); tls != nil {
-		t.Errorf("TLS that nobody asked for: %+v", tls)
-	}
-}

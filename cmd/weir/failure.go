@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -38,7 +39,7 @@ func failures(err error) []*usererr.Error {
 	case errors.As(err, &parse):
 		return parseFailures(parse)
 	case errors.As(err, &connection):
-		return []*usererr.Error{{Code: usererr.ExitFailed, Message: connection.Error(), Hints: []string{remedy(connection.Misfit)}}}
+		return []*usererr.Error{{Code: usererr.ExitFailed, Message: connection.Error(), Hints: []string{config.ConnectionHint(connection.Misfit)}}}
 	case errors.Is(err, context.DeadlineExceeded):
 		return []*usererr.Error{{Code: usererr.ExitTimeout, Message: "timed out", Hints: []string{"use --timeout to wait longer"}}}
 	case errors.Is(err, context.Canceled):

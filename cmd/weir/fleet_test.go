@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
@@ -45,7 +46,7 @@ func fleetIn(t *testing.T, more ...string) (s *shell, arguments []string) {
 			}
 		}
 	})
-	return s, append([]string{roleJobManager, "--data=jm", "--checkpoint-storage=shared", "--listen=127.0.0.1:0", "--slots=1"}, more...)
+	return s, append([]string{config.RoleJobManager, "--data=jm", "--checkpoint-storage=shared", "--listen=127.0.0.1:0", "--slots=1"}, more...)
 }
 
 // taskManagers are the data directories of those that were ever started.
@@ -163,28 +164,6 @@ func TestTaskManagersOutliveAJobManagerThatIsKilledAndAreTheNextOnes(t *testing.
 	}
 }
 
-func TestATaskManagerHasTheSettingsOfItsJobManager(t *testing.T) {
-	f := &fleetSettings{heritage: heritage{
-		values: map[string]any{
-			"data": "jm", "listen": "127.0.0.1:8088", "slots": 3, "metrics": false, "kafka": "${env:BROKER}", keyJoinToken: "${env:TOKEN}",
-			keyRPC: "host-1:6123", keyHA: "kafka", keyDriver: driverProcess, keyTaskManagers: "0..3", keyEtcdCA: "ca.pem", "pprof": "127.0.0.1:6060",
-		},
-		environ: []string{"WEIR_CONFIG=weir.yaml", "WEIR_DRIVER=process", "WEIR_HIGH_AVAILABILITY=kafka", "WEIR_ETCD_PASSWORD=p", "BROKER=b:9092", "TOKEN=t", "WEIR_SLOTS=3"},
-	}}
-	want := "taskmanager --data=jm/taskmanagers/tm-1 --data-plane=127.0.0.1:0 --jobmanager=host-1:6123 --join-token=${env:TOKEN} --kafka=${env:BROKER} " +
-		"--listen=127.0.0.1:0 --metrics=false --name=tm-1 --pprof= --rpc=host-1:0 --rpc-address= --slots=3"
-	if got := strings.Join(f.arguments("tm-1", "jm/taskmanagers/tm-1", "host-1:6123", functions.Resources{}), " "); got != want {
-		t.Errorf("%s", got)
-	}
-	if got := f.environ(); !slices.Equal(got, []string{"BROKER=b:9092", "TOKEN=t", "WEIR_SLOTS=3"}) {
-		t.Errorf("%s", got)
-	}
-	f.jobManagers = "host-1:6123,host-2:6123"
-	if got := f.arguments("tm-1", "", "host-1:6123", functions.Resources{}); !slices.Contains(got, "--jobmanager=host-1:6123,host-2:6123") {
-		t.Errorf("%s", got)
-	}
-}
-
 func TestSettingsOfADriverThatCannotWorkAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		args []string
@@ -229,5 +208,15 @@ func TestADriverIsReadFromAFile(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in %s", want, out)
 		}
+	}
+}
+
+func TestProcessesOfADriverShareTheirHost(t *testing.T) {
+	w := &wiring{}
+	w.Config.Member = config.Membership{Offers: functions.Resources{Memory: 1 << 30}, Fleet: config.Fleet{Driver: config.DriverProcess, Max: 4}}
+	fleet, err := openFleet(w, "host-1:6123")
+	want := functions.Resources{Cores: w.Config.Member.Offered(1).Share(4).Cores, Memory: 1 << 30}
+	if err != nil || fleet.Resources != want || want.Cores == 0 {
+		t.Errorf("each has %s, want %s; error %v", fleet.Resources, want, err)
 	}
 }

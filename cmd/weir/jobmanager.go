@@ -1,10 +1,14 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/server/config"
+)
 
 // jobManagerCommand runs the JobManager of a cluster, with the ResourceManager inside.
 func (s *shell) jobManagerCommand() *cobra.Command {
-	return s.serving(roleJobManager, &cobra.Command{
+	return s.serving(config.RoleJobManager, &cobra.Command{
 		Use:   "jobmanager",
 		Short: "Run the JobManager of a cluster",
 		Long: `The JobManager serves the control API, coordinates jobs and forwards invocations to TaskManagers. It
@@ -21,7 +25,7 @@ leader instead.`,
 
 // taskManagerCommand runs a TaskManager of a cluster.
 func (s *shell) taskManagerCommand() *cobra.Command {
-	return s.serving(roleTaskManager, &cobra.Command{
+	return s.serving(config.RoleTaskManager, &cobra.Command{
 		Use:   "taskmanager",
 		Short: "Run a TaskManager of a cluster",
 		Long: `A TaskManager runs tasks in its slots, and accepts invocations for any function in the cluster. It

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -22,14 +23,14 @@ import (
 func (s *shell) brokerFlags(cmd *cobra.Command) *cobra.Command {
 	fallback, _ := s.env().Lookup("WEIR_KAFKA")
 	cmd.Flags().String("kafka", fallback, "bootstrap brokers, as host:port (default: WEIR_KAFKA, or else the server's)")
-	cmd.Flags().AddFlagSet(accessFlags())
+	cmd.Flags().AddFlagSet(config.KafkaFlags())
 	return cmd
 }
 
 // broker connects to a Kafka cluster: the one that was named, or the server's own.
 func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Client, error) {
 	address := flags.Lookup("kafka").Value.String()
-	how, err := KafkaFromFlags(s.env(), flags)
+	how, err := config.KafkaFromFlags(s.env(), flags)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (s *shell) broker(ctx context.Context, flags *pflag.FlagSet) (*kafkaio.Clie
 			return nil, usererr.New("the server has no default Kafka cluster", "pass --kafka host:port")
 		}
 	}
-	cluster, err := how.cluster(s.env(), address)
+	cluster, err := how.Cluster(s.env(), address)
 	if err != nil {
 		return nil, err
 	}

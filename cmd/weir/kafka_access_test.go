@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -83,7 +84,7 @@ func TestKafkaSecretsAreOnlyEverReferences(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		s := &shell{out: &out, err: &out, dir: t.TempDir(), environ: []string{
-			"WEIR_KAFKA_SASL_MECHANISM=oauthbearer", "WEIR_KAFKA_SASL_OAUTHBEARER_TOKEN=hush", variable(key) + "=hush",
+			"WEIR_KAFKA_SASL_MECHANISM=oauthbearer", "WEIR_KAFKA_SASL_OAUTHBEARER_TOKEN=hush", config.Variable(key) + "=hush",
 		}}
 		s.run(t.Context(), []string{"server", "--print-config"})
 		s.run(t.Context(), []string{"server", "--print-config", "--" + key, "hush"})

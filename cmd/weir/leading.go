@@ -7,17 +7,15 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/deploy"
-	"github.com/weir-run/weir/internal/server/datadir"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
-	"github.com/weir-run/weir/router/kafkaio"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -62,33 +60,6 @@ func wireJobManager(ctx context.Context, w wiring) (*node, error) {
 	return &node{Run: l.run, leads: l, Modules: m.cache.Store(), RPC: m.address, Close: m.close}, nil
 }
 
-// openElector makes what chooses the leader, and nothing for the only JobManager there is; process is how others see this one.
-func openElector(w *wiring, process string) (election.Elector, error) {
-	c := &w.Config.member
-	if path, ok := c.lockFile(); ok {
-		if own, err := filepath.Abs(filepath.Join(w.Config.Data, datadir.LockFile)); err != nil || path == own {
-			return nil, usererr.New("configuration: "+keyHA+" cannot use the lock file of the data directory", "choose another file")
-		}
-		return election.File{Path: path, Log: w.Log}, nil
-	}
-	if c.etcdMembers() != nil {
-		return openEtcdElector(w, process)
-	}
-	if c.ha != haKafka {
-		return nil, nil
-	}
-	if w.Broker.Address == "" {
-		return nil, usererr.New("configuration: "+keyHA+" is "+haKafka+", but no broker is configured", "set --kafka")
-	}
-	id, err := datadir.Identity(w.Config.Data)
-	if err != nil {
-		return nil, err
-	}
-	return kafkaio.NewElector(kafkaio.ElectorConfig{
-		Cluster: w.Broker, Name: w.Config.electionName(), Process: process, ID: id, Secrets: w.Secrets, Log: w.Log,
-	}), nil
-}
-
 // ServeHTTP answers as the JobManager that leads, or as one that stands by.
 func (l *leading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if api := l.api.Load(); api != nil {
@@ -113,7 +84,7 @@ func (l *leading) run(ctx context.Context) error {
 	}
 	for {
 		err := l.term(ctx)
-		if !errors.Is(err, errNotLeading) || l.Config.member.ha != haKafka {
+		if !errors.Is(err, errNotLeading) || l.Config.Member.HA != config.HAKafka {
 			return err
 		}
 		l.Log.Warn("jobmanager lost leadership and is now a standby")
@@ -130,11 +101,11 @@ func (l *leading) term(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		return usererr.New(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+keyHA+" and this process's permissions")
+		return usererr.New(fmt.Sprintf("cannot join the leader election: %v", err), "check --"+config.KeyHA+" and this process's permissions")
 	}
 	defer resign()
 	if l.member.rpc, err = net.Listen("tcp", bound); err != nil {
-		return portFailure(err, bound, "--"+keyRPC)
+		return portFailure(err, bound, "--"+config.KeyRPC)
 	}
 	return l.lead(ctx, lost)
 }
@@ -147,14 +118,14 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		return err
 	}
 	number := leadership.Number
-	if err := l.member.join(&l.wiring, fmt.Sprintf("%s-%d", roleJobManager, number)); err != nil {
+	if err := l.member.join(&l.wiring, fmt.Sprintf("%s-%d", config.RoleJobManager, number)); err != nil {
 		return err
 	}
 	reign := &reign{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
 	a := l.adapters(nil)
 	others := []role{l.member.host, reign}
 	dismiss := func(context.Context) error { return nil }
-	if l.Config.member.resources == "" {
+	if l.Config.Member.ResourceManager == "" {
 		resources := resourcemanager.New(l.member.host.Join(roles.LeaderName(roles.ResourceManager, number)), resourcemanager.Config{Log: l.Log, Fleet: l.fleet})
 		others, dismiss = append(others, resources), resources.Dismiss
 	}
@@ -162,7 +133,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
-		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.member.resourceEndpoint(),
+		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.tracing,
 	})
 	api, err := l.serve(jobs)

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -41,7 +42,7 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	var lost chan struct{}
 	l := &leading{
 		wiring: wiring{
-			Config:    Config{member: membership{id: "test", role: roleJobManager, ha: haKafka}},
+			Config:    config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager, HA: config.HAKafka}},
 			Telemetry: &telemetryOut{meter: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")},
 			Secrets:   func(string) (string, error) { return "a token that is long enough", nil },
 			Log:       slog.New(slog.DiscardHandler),

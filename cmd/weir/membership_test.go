@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/testenv/kafkabroker"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -31,11 +32,11 @@ func TestProcessesMeetByCertificateAndSayWhoTheyAre(t *testing.T) {
 	s := shellIn(dir, nil)
 	s.environ = append(s.environ, "WEIR_CHECKPOINT_STORAGE=shared", "WEIR_LISTEN=127.0.0.1:0",
 		"WEIR_CLUSTER_CA=certs/ca.pem", "WEIR_CLUSTER_CERT=certs/cert.pem", "WEIR_CLUSTER_KEY=certs/key.pem")
-	manager := launch(t, s, roleJobManager, "--data=jm", "--rpc="+rpc[0])
+	manager := launch(t, s, config.RoleJobManager, "--data=jm", "--rpc="+rpc[0])
 	api := "http://" + listensAs(t, manager, "role=jobmanager")
 	manager.until(t, "jobmanager leads")
 	follow(manager.lines)
-	host := launch(t, s, roleTaskManager, "--data=t1", "--name=t1", "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=2")
+	host := launch(t, s, config.RoleTaskManager, "--data=t1", "--name=t1", "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=2")
 	control := listensAs(t, host, "role=taskmanager process=t1")
 	follow(host.lines)
 	succeeds(t, dir, "deploy", "--server="+api)

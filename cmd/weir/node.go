@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/statestore/disk"
@@ -16,7 +17,7 @@ import (
 
 // wiring holds the resources that the roles of a process share.
 type wiring struct {
-	Config    Config
+	Config    config.Config
 	Env       hostenv.Env
 	Log       *slog.Logger
 	Telemetry *telemetryOut
@@ -35,7 +36,7 @@ type wiring struct {
 func (w *wiring) adapters(space *disk.Space) *adapters {
 	return &adapters{
 		Config: w.Config, Log: w.Log, Broker: w.Broker, Embedded: w.Dev, Redis: w.Redis, space: space,
-		Secrets: w.Secrets, JobSecrets: jobSecrets(w.Env, w.Config.SecretsDir),
+		Secrets: w.Secrets, JobSecrets: config.JobSecrets(w.Env, w.Config.SecretsDir),
 	}
 }
 

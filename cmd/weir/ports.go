@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -22,7 +23,7 @@ func portFailure(err error, address, flag string) error {
 			port = address
 		}
 		return usererr.New(fmt.Sprintf("port %s is in use: another process listens on %s", port, address),
-			"stop it, or choose another address with "+flag+" host:port or "+variable(strings.TrimPrefix(flag, "--"))+" (port 0 picks a free port)")
+			"stop it, or choose another address with "+flag+" host:port or "+config.Variable(strings.TrimPrefix(flag, "--"))+" (port 0 picks a free port)")
 	case errors.Is(err, deploy.ErrNotLoopback):
 		return usererr.New(fmt.Sprintf("%s %s is not a loopback address, and Weir has no authentication", flag, address),
 			"use 127.0.0.1, or accept the risk with --insecure-listen")

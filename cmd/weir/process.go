@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
@@ -39,7 +40,7 @@ type Options struct {
 
 // process is one server process: its roles, their listeners and the data directory lock.
 type process struct {
-	config    *Config
+	config    *config.Config
 	release   deploy.Release
 	log       *slog.Logger
 	lock      *os.File
@@ -54,11 +55,11 @@ type process struct {
 
 // openProcess resolves the references in c, locks the data directory, builds the roles and binds all
 // ports. No job starts before Run, so a failure here has no effect on jobs.
-func openProcess(ctx context.Context, c *Config, o Options) (_ *process, err error) {
-	if err := c.resolve(o.Env); err != nil {
+func openProcess(ctx context.Context, c *config.Config, o Options) (_ *process, err error) {
+	if err := c.Resolve(o.Env); err != nil {
 		return nil, err
 	}
-	s := &process{config: c, release: o.Release, log: c.member.mark(c.logger(o.LogOutput))}
+	s := &process{config: c, release: o.Release, log: c.Member.TagLogger(c.Logger(o.LogOutput))}
 	if s.lock, err = datadir.Lock(c.Data); err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func openProcess(ctx context.Context, c *Config, o Options) (_ *process, err err
 			err = errors.Join(err, s.close())
 		}
 	}()
-	for _, name := range c.ignored {
+	for _, name := range c.Ignored {
 		s.log.Warn("ignoring unknown environment variable", "name", name)
 	}
 	broker, err := s.openKafka(ctx, &o)
@@ -240,11 +241,11 @@ func (s *process) close() error {
 }
 
 // ownBroker is the cluster that the configuration names. Certificates that cannot be used are found before anything runs.
-func defaultKafka(env hostenv.Env, c *Config) (functions.Cluster, error) {
+func defaultKafka(env hostenv.Env, c *config.Config) (functions.Cluster, error) {
 	if c.Kafka == "" {
 		return functions.Cluster{}, nil
 	}
-	broker, err := c.access.cluster(env, c.Kafka)
+	broker, err := c.KafkaSecurity.Cluster(env, c.Kafka)
 	if err != nil {
 		return broker, err
 	}

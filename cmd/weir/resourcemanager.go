@@ -7,13 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/server/config"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 )
 
 // resourceManagerCommand runs the ResourceManager of a cluster alone.
 func (s *shell) resourceManagerCommand() *cobra.Command {
-	return s.serving(roleResourceManager, &cobra.Command{
+	return s.serving(config.RoleResourceManager, &cobra.Command{
 		Use:   "resourcemanager",
 		Short: "Run a standalone ResourceManager",
 		Long: `The ResourceManager allocates slots and, with --driver, starts and stops TaskManagers on demand. By
@@ -31,17 +32,17 @@ It stores no state. While it is unavailable, running jobs continue and requests 
 func wireResourceManager(w wiring) (*node, error) {
 	m := &member{}
 	var err error
-	if m.rpc, err = net.Listen("tcp", w.Config.member.rpc); err != nil {
-		return nil, portFailure(err, w.Config.member.rpc, "--"+keyRPC)
+	if m.rpc, err = net.Listen("tcp", w.Config.Member.RPC); err != nil {
+		return nil, portFailure(err, w.Config.Member.RPC, "--"+config.KeyRPC)
 	}
-	if m.address, err = w.Config.member.advertised(m.rpc.Addr()); err != nil {
+	if m.address, err = w.Config.Member.Advertised(m.rpc.Addr()); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
 	fleet, err := openFleet(&w, m.address)
 	if err != nil {
 		return nil, errors.Join(err, m.close())
 	}
-	if err := m.join(&w, w.Config.member.name); err != nil {
+	if err := m.join(&w, w.Config.Member.Name); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
 	resources := resourcemanager.New(m.host.Join(roles.ResourceManager), resourcemanager.Config{Log: w.Log, Fleet: fleet})

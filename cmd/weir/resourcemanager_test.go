@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -19,7 +20,7 @@ func TestAResourceManagerInAProcessOfItsOwnIsKilledAndFollowed(t *testing.T) {
 	}
 	s, arguments := fleetIn(t, "--rpc="+rpc[0], "--driver=", "--resourcemanager="+rpc[1])
 	resources := []string{
-		roleResourceManager, "--data=rm", "--checkpoint-storage=shared", "--listen=127.0.0.1:0", "--slots=1", "--rpc=" + rpc[1], "--jobmanager=" + rpc[0], "--taskmanagers=0..3",
+		config.RoleResourceManager, "--data=rm", "--checkpoint-storage=shared", "--listen=127.0.0.1:0", "--slots=1", "--rpc=" + rpc[1], "--jobmanager=" + rpc[0], "--taskmanagers=0..3",
 	}
 	first := launch(t, s, resources...)
 	first.until(t, "server is listening")

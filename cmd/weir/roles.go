@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/weir-run/weir/internal/modulecache"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -38,10 +39,10 @@ func openMember(ctx context.Context, w *wiring) (_ *member, err error) {
 	if m.cache, err = openModules(w, m.storage); err != nil {
 		return nil, err
 	}
-	if m.rpc, err = net.Listen("tcp", w.Config.member.rpc); err != nil {
-		return nil, portFailure(err, w.Config.member.rpc, "--"+keyRPC)
+	if m.rpc, err = net.Listen("tcp", w.Config.Member.RPC); err != nil {
+		return nil, portFailure(err, w.Config.Member.RPC, "--"+config.KeyRPC)
 	}
-	if m.address, err = w.Config.member.advertised(m.rpc.Addr()); err != nil {
+	if m.address, err = w.Config.Member.Advertised(m.rpc.Addr()); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -49,14 +50,14 @@ func openMember(ctx context.Context, w *wiring) (_ *member, err error) {
 
 // join makes the host of this process under a name.
 func (m *member) join(w *wiring, name string) error {
-	c := &w.Config.member
-	token, err := w.Secrets(c.token)
+	c := &w.Config.Member
+	token, err := w.Secrets(c.Token)
 	if err != nil {
-		return fmt.Errorf("configuration: %s: %w", keyJoinToken, err)
+		return fmt.Errorf("configuration: %s: %w", config.KeyJoinToken, err)
 	}
 	m.host, err = roles.Remote(roles.HostConfig{
-		Cluster: c.id, Role: c.role, Name: name, Address: m.address, Seeds: c.seeds(), Listener: m.rpc,
-		TLS: c.tls(), Token: roles.Token(token), Log: w.Log,
+		Cluster: c.ID, Role: c.Role, Name: name, Address: m.address, Seeds: c.Seeds(), Listener: m.rpc,
+		TLS: c.TLS(), Token: roles.Token(token), Log: w.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
@@ -84,7 +85,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := m.join(&w, w.Config.member.name); err != nil {
+	if err := m.join(&w, w.Config.Member.Name); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
 	space, err := openSpace(&w)
@@ -92,11 +93,11 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		return nil, errors.Join(err, m.close())
 	}
 	a := w.adapters(space)
-	tasks := taskmanager.New(m.host.Join(w.Config.member.name), taskmanager.Config{
+	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: m.cache.Load,
-		Host: m.host, Address: m.address, Labels: w.Config.member.labels, Offers: w.Config.member.offered(1),
-		Resources: w.Config.member.resourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
+		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
+		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
 	})
 	return &node{

@@ -1,20 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/weir-run/weir/internal/hostenv"
-	"github.com/weir-run/weir/internal/server/datadir"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -52,20 +46,20 @@ usable after its checksums are verified. Run the command again to finish an inte
 	cmd.Flags().StringVar(&from, "from", "", "source storage")
 	cmd.Flags().StringVar(&to, "to", "", "destination storage")
 	cmd.Flags().String("kafka", broker, "bootstrap brokers for kafka:// storage, as host:port (environment: WEIR_KAFKA)")
-	cmd.Flags().AddFlagSet(accessFlags())
-	cmd.Flags().AddFlagSet(checkpointFlags())
+	cmd.Flags().AddFlagSet(config.KafkaFlags())
+	cmd.Flags().AddFlagSet(config.StorageFlags())
 	return cmd
 }
 
 func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
 	var storages [2]checkpoint.Storage
 	for i, address := range []string{from, to} {
-		c, invalid := ForStorage(s.env(), flags, address)
+		c, invalid := config.ForStorage(s.env(), flags, address)
 		if invalid != nil {
 			return nil, invalid
 		}
-		c.checkpoints.readOnly = i == 0
-		storage, closeStorage, unopened := OpenStorage(ctx, s.env(), c, c.logger(s.err))
+		c.Checkpoints.ReadOnly = i == 0
+		storage, closeStorage, unopened := OpenStorage(ctx, s.env(), c, c.Logger(s.err))
 		if unopened != nil {
 			return nil, unopened
 		}
@@ -80,53 +74,4 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 		return nil, usererr.New(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list shows the savepoints of a server")
 	}
 	return copied, err
-}
-
-// ForStorage returns the settings that a command needs to open the storage at address. flags must
-// include --kafka, KafkaFlags and StorageFlags.
-func ForStorage(env hostenv.Env, flags *pflag.FlagSet, address string) (c *Config, err error) {
-	text := func(key string) string {
-		if key == keyCheckpoints {
-			return address
-		}
-		return flagOrVariable(env, flags, key)
-	}
-	c = &Config{LogLevel: "warn", checkpoints: checkpointStorageOf(text, func(key string) bool { return text(key) == "true" })}
-	if c.checkpoints.isDirectory() {
-		c.checkpoints.address = env.Abs(strings.TrimPrefix(address, fileScheme))
-	}
-	if _, isTopic := c.checkpoints.topic(); isTopic {
-		c.Kafka = text("kafka")
-		c.access, err = accessOf(text)
-	} else {
-		c.checkpoints.weak = "" // the flag is meant for the other storage of a copy
-	}
-	return c, cmp.Or(c.checkpoints.check(c.Kafka), err)
-}
-
-// OpenStorage opens checkpoint storage without starting a server. Call release after use.
-func OpenStorage(ctx context.Context, env hostenv.Env, c *Config, log *slog.Logger) (storage checkpoint.Storage, release func() error, err error) {
-	if c.checkpoints.isDirectory() {
-		return openBeside(c.checkpoints.address)
-	}
-	broker, err := defaultKafka(env, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	return openStorage(ctx, &wiring{Config: *c, Broker: broker, Secrets: env.Expand, Log: log})
-}
-
-// openBeside opens a directory that servers, and other programs, may use meanwhile. Nobody may use the one in a server's data directory but that,
-// which writes over files that it has deleted: its lock is taken.
-func openBeside(path string) (checkpoint.Storage, func() error, error) {
-	release := func() error { return nil }
-	data := filepath.Dir(filepath.Clean(path))
-	if _, err := os.Stat(filepath.Join(data, datadir.LockFile)); err == nil && filepath.Base(path) == datadir.Checkpoints {
-		held, err := datadir.LockShared(data)
-		if err != nil {
-			return nil, nil, usererr.New(err.Error(), "stop that server, or use an intermediate directory and copy savepoints/NAME manually")
-		}
-		release = held.Close
-	}
-	return checkpoint.DirectoryAsItIs(path), release, nil
 }

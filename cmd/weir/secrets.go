@@ -6,16 +6,9 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 )
-
-// jobSecrets resolves the credentials that jobs name, of which files are in dir.
-func jobSecrets(env hostenv.Env, dir string) kafkaio.Secrets {
-	lookup := functions.ForJobs(dir, env.Lookup)
-	return func(ref string) (string, error) { return functions.ResolveSecret(ref, lookup) }
-}
 
 // secrets returns the resolver for a cluster that adapters.cluster has returned. TLS and SASL may
 // each come from the server or from the job. A reference is unrestricted only if the server's

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/router"
 )
 
@@ -17,7 +18,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 		return &functions.SASL{Mechanism: "PLAIN", Username: "ann", Password: password}
 	}
 	a := &adapters{
-		Log: slog.New(slog.DiscardHandler), Secrets: env.Expand, JobSecrets: jobSecrets(env, ""),
+		Log: slog.New(slog.DiscardHandler), Secrets: env.Expand, JobSecrets: config.JobSecrets(env, ""),
 		Broker: functions.Cluster{Address: "broker:9092", SASL: named("${env:WEIR_KAFKA_SASL_PASSWORD}")},
 	}
 	for _, c := range []struct {
@@ -52,7 +53,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 func TestJobCannotBorrowServerSecretsThroughMixedSettings(t *testing.T) {
 	const store, token = "${env:STORE}", "${env:TOKEN}"
 	env := hostenv.Env{Dir: t.TempDir(), Vars: []string{"STORE=a", "TOKEN=b"}}
-	a := &adapters{Secrets: env.Expand, JobSecrets: jobSecrets(env, ""), Broker: functions.Cluster{
+	a := &adapters{Secrets: env.Expand, JobSecrets: config.JobSecrets(env, ""), Broker: functions.Cluster{
 		TLS: &functions.TLS{KeystorePassword: store}, SASL: &functions.SASL{Token: token},
 	}}
 	for name, c := range map[string]struct {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/server/config"
 )
 
 // serverCommand runs Weir for production: one process, jobs and state in its data directory, Kafka elsewhere.
@@ -31,10 +33,10 @@ See weir help configuration.`,
 func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 	var file string
 	var printConfig bool
-	flags := Flags(role)
+	flags := config.Flags(role)
 	cmd.Args = arguments(0, 0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		set, err := loadConfig(s.env(), role, file, flags)
+		set, err := config.Load(s.env(), role, file, flags)
 		if err != nil {
 			return err
 		}
@@ -55,11 +57,11 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 }
 
 // printConfig prints values as they were written: what a reference stands for may be a secret.
-func (s *shell) printConfig(set *Config) error {
-	for _, name := range set.ignored {
+func (s *shell) printConfig(set *config.Config) error {
+	for _, name := range set.Ignored {
 		fmt.Fprintf(s.err, "warning: ignoring unknown environment variable %s\n", name)
 	}
-	values := set.values()
+	values := set.Values()
 	if s.output != "table" {
 		return s.show(values, nil)
 	}
@@ -73,6 +75,6 @@ func (s *shell) printConfig(set *Config) error {
 	return nil
 }
 
-func (s *shell) openServer(ctx context.Context, c *Config, dev bool) (*process, error) {
+func (s *shell) openServer(ctx context.Context, c *config.Config, dev bool) (*process, error) {
 	return openProcess(ctx, c, Options{Env: s.env(), Release: thisRelease(), LogOutput: s.err, Dev: dev, Exit: s.exit, Assemble: s.wire})
 }

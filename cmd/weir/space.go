@@ -1,35 +1,40 @@
 package main
 
 import (
-	"fmt"
 	"path/filepath"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/disk"
-)
-
-const (
-	keyStateMemory = "state-memory"
-	// defaultStateMemory is disk.DefaultMemory.
-	defaultStateMemory = "512MiB"
+	"github.com/weir-run/weir/statestore/redis"
 )
 
 // openSpace gives the state folder to this process, which holds the lock of its data directory.
 func openSpace(w *wiring) (*disk.Space, error) {
-	memory, err := w.Config.stateMemory()
+	memory, err := w.Config.StateMemoryBytes()
 	if err != nil {
 		return nil, err
 	}
 	return disk.Open(filepath.Join(w.Config.Data, datadir.State), disk.Config{Memory: memory, Log: w.Log})
 }
 
-func (c *Config) stateMemory() (int64, error) {
-	bytes, err := functions.ParseSize(c.StateMemory)
-	if err != nil || bytes < disk.MinMemory {
-		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a size of %dKiB or more, such as %s", keyStateMemory, c.StateMemory,
-			disk.MinMemory>>10, defaultStateMemory))
+// openRedis makes what the state of jobs may live in; nil when none is named. It does not connect.
+func openRedis(w *wiring) (*redis.Store, error) {
+	a := &w.Config.Redis
+	if a.Address == "" {
+		return nil, nil
 	}
-	return bytes, nil
+	if err := a.Check(); err != nil { // what the address stood for is known by now
+		return nil, err
+	}
+	if err := config.CheckReferences(w.Secrets, a.Username, a.Password); err != nil {
+		return nil, err
+	}
+	options, encrypted, _ := a.Servers()
+	options.Username, options.Password, options.Secrets, options.Log = a.Username, a.Password, w.Secrets, w.Log
+	if encrypted {
+		options.TLS = &functions.TLS{CA: a.CA, Cert: a.Cert, Key: a.Key}
+	}
+	return redis.New(options)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -30,12 +31,12 @@ func TestTasksRunInTheProcessesThatTheirJobsAskFor(t *testing.T) {
 	write(t, dir, "control.wasm", string(small(t, "control")))
 	s := shellIn(dir, nil)
 	s.environ = append(s.environ, "WEIR_JOIN_TOKEN=a token for tests that is long enough", "WEIR_CHECKPOINT_STORAGE=shared", "WEIR_LISTEN=127.0.0.1:0")
-	manager := launch(t, s, roleJobManager, "--data=jm", "--rpc="+rpc[0])
+	manager := launch(t, s, config.RoleJobManager, "--data=jm", "--rpc="+rpc[0])
 	to := "--server=http://" + manager.until(t, `server is listening.* control=(\S+)`)[1]
 	manager.until(t, "jobmanager leads")
 	follow(manager.lines)
 	for name, labels := range map[string]string{"t1": "zone=a", "t2": "zone=b,disk=ssd"} {
-		host := launch(t, s, roleTaskManager, "--data="+name, "--name="+name, "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=6", "--cores=3", "--labels="+labels)
+		host := launch(t, s, config.RoleTaskManager, "--data="+name, "--name="+name, "--jobmanager="+rpc[0], "--data-plane=127.0.0.1:0", "--slots=6", "--cores=3", "--labels="+labels)
 		follow(host.lines)
 	}
 	deploy := func(name, placement string) string {

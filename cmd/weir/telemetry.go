@@ -23,8 +23,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/telemetry"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 // scopeName is what OpenTelemetry calls the library that measures.
@@ -48,7 +48,7 @@ type telemetryOut struct {
 
 // openTelemetry makes what the configuration asks for. marks say whose telemetry it is. Exporters begin at once, and end with close. Beside the endpoint they
 // follow OpenTelemetry's own environment variables: headers, certificates, compression, intervals, resource attributes.
-func openTelemetry(ctx context.Context, c *Config, version string, log *slog.Logger) (_ *telemetryOut, err error) {
+func openTelemetry(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *telemetryOut, err error) {
 	out := &telemetryOut{log: log}
 	if !c.Metrics && c.OTLP == "" {
 		return out, nil
@@ -64,7 +64,7 @@ func openTelemetry(ctx context.Context, c *Config, version string, log *slog.Log
 		resource.WithAttributes(attribute.String("service.name", "weir"), attribute.String("service.version", version)),
 		// Prometheus derives the instance label from this. Without it, the series of all processes collide.
 		resource.WithAttributes(attribute.String("service.instance.id", rand.Text())),
-		resource.WithAttributes(c.member.marks()...), resource.WithFromEnv())
+		resource.WithAttributes(c.Member.Attributes()...), resource.WithFromEnv())
 	if errors.Is(err, resource.ErrPartialResource) {
 		log.Warn("ignoring invalid resource attributes; check OTEL_RESOURCE_ATTRIBUTES", "err", err)
 	} else if err != nil {
@@ -76,7 +76,7 @@ func openTelemetry(ctx context.Context, c *Config, version string, log *slog.Log
 	return out, out.openTraces(ctx, c, about)
 }
 
-func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, version string, about *resource.Resource) error {
+func (out *telemetryOut) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
 	options := []sdkmetric.Option{
 		sdkmetric.WithResource(about),
 		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter),
@@ -85,7 +85,7 @@ func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, version str
 	if c.Metrics {
 		registry := prometheus.NewRegistry()
 		reader, err := scrape.New(scrape.WithRegisterer(registry), scrape.WithoutScopeInfo(),
-			scrape.WithResourceAsConstantLabels(attribute.NewAllowKeysFilter(keyRole, keyProcess)))
+			scrape.WithResourceAsConstantLabels(attribute.NewAllowKeysFilter(config.KeyRole, config.KeyProcess)))
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (out *telemetryOut) openMetrics(ctx context.Context, c *Config, version str
 }
 
 // openTraces sends spans to the collector. Who makes them has decided what is sampled: see telemetry.Tracing.
-func (out *telemetryOut) openTraces(ctx context.Context, c *Config, about *resource.Resource) error {
+func (out *telemetryOut) openTraces(ctx context.Context, c *config.Config, about *resource.Resource) error {
 	if c.OTLP == "" {
 		return nil
 	}
@@ -153,18 +153,4 @@ func (out *telemetryOut) finish(steps []func(context.Context) error) {
 			out.log.Warn("cannot export telemetry", "err", err)
 		}
 	}
-}
-
-// checkTelemetry validates the settings of telemetry.
-func (c *Config) checkTelemetry() error {
-	if u, err := url.Parse(c.OTLP); c.OTLP != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return usererr.New(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
-	}
-	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
-		return usererr.New("configuration: trace-ratio: " + err.Error())
-	}
-	if c.TraceRatio > 0 && c.OTLP == "" {
-		return usererr.New("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
-	}
-	return nil
 }

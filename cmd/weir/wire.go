@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/modulecache"
+	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/cronio"
@@ -25,21 +26,19 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
-	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/disk"
-	"github.com/weir-run/weir/statestore/memory"
 	"github.com/weir-run/weir/statestore/redis"
 )
 
 // wire names the implementation behind every contract.
 func wire(ctx context.Context, w wiring) (*node, error) {
-	switch w.Config.member.role {
-	case roleJobManager:
+	switch w.Config.Member.Role {
+	case config.RoleJobManager:
 		return wireJobManager(ctx, w)
-	case roleResourceManager:
+	case config.RoleResourceManager:
 		return wireResourceManager(w)
-	case roleTaskManager:
+	case config.RoleTaskManager:
 		return wireTaskManager(ctx, w)
 	}
 	return wireServer(ctx, w)
@@ -136,7 +135,7 @@ func runRoles(ctx context.Context, first drainer, others ...role) error {
 
 // adapters creates and checks the ingresses, egresses and state backends of jobs.
 type adapters struct {
-	Config Config
+	Config config.Config
 	Log    *slog.Logger
 	// Broker is the cluster that the address "embedded" refers to. Its address may be empty.
 	Broker functions.Cluster
@@ -183,27 +182,6 @@ func reaches(addresses, embedded string) bool {
 	return false
 }
 
-// state opens the backend that a job names.
-func (a *adapters) state(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
-	switch r.Backend {
-	case functions.MemoryState:
-		return memory.New(memory.Config{From: r.From, To: r.To, Undo: r.Undo}), nil
-	case functions.DiskState:
-		return a.space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
-	case functions.RedisState:
-		if a.Redis == nil {
-			return nil, withoutRedis
-		}
-		backend, err := a.Redis.Open(ctx, redis.Task{Job: r.Job, Attempt: r.Attempt, From: r.From, To: r.To, States: r.States})
-		if err != nil {
-			return nil, err
-		}
-		r.Go(backend.Run)
-		return backend, nil
-	}
-	return nil, fmt.Errorf("this release of weir has no state backend %q", r.Backend)
-}
-
 func (a *adapters) ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
 	if r.Schedule != nil {
 		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
@@ -214,8 +192,8 @@ func (a *adapters) ingress(r *taskmanager.IngressRequest) (router.Ingress, error
 		return nil, err
 	}
 	return kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: a.Config.ownTopics(), Secrets: a.secrets(spec.Cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == libraryRecords,
+		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: a.Config.OwnTopics(), Secrets: a.secrets(spec.Cluster), Log: r.Log,
+		Library: a.Config.KafkaRecords == config.LibraryRecords,
 	})
 }
 
@@ -226,8 +204,8 @@ func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	}
 	options := kafkaio.EgressConfig{
 		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == libraryRecords, Shared: r.Tasks > 1,
-		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.ownTopics(),
+		Library: a.Config.KafkaRecords == config.LibraryRecords, Shared: r.Tasks > 1,
+		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.OwnTopics(),
 	}
 	for topic, create := range r.Topics {
 		options.Topics = append(options.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})

@@ -1,4 +1,6 @@
-package main
+// Package config declares, merges and validates the settings of server processes. It opens no
+// connections and starts nothing.
+package config
 
 import (
 	"cmp"
@@ -6,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,8 +23,10 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/flagfile"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/internal/yamlfile"
+	"github.com/weir-run/weir/statestore/disk"
 )
 
 // Config is what a server process is told. A key of the file is the name of the flag; its environment variable is
@@ -45,13 +50,13 @@ type Config struct {
 	TraceRatio float64 `koanf:"trace-ratio"`
 	PProf      string  `koanf:"pprof"`
 
-	access      access
-	checkpoints checkpointStorage
-	redis       redisAccess
-	member      membership
+	KafkaSecurity KafkaSecurity
+	Checkpoints   Storage
+	Redis         Redis
+	Member        Membership
 
-	// ignored lists unknown environment variables that start with WEIR_.
-	ignored []string
+	// Ignored lists unknown environment variables that start with WEIR_.
+	Ignored []string
 }
 
 const (
@@ -65,7 +70,7 @@ const (
 // The values of kafka-records.
 const (
 	ownRecords     = "own"
-	libraryRecords = "library"
+	LibraryRecords = "library"
 )
 
 // configFlags declares the flags of Config with their defaults.
@@ -94,9 +99,9 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 func Flags(role string) *pflag.FlagSet {
 	flags := configFlags("weir-"+cmp.Or(role, "data"), "info")
 	flags.String("kafka", "", "bootstrap brokers of the default Kafka cluster, as host:port")
-	flags.AddFlagSet(accessFlags())
-	flags.String(keyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
-	flags.AddFlagSet(checkpointFlags())
+	flags.AddFlagSet(KafkaFlags())
+	flags.String(KeyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
+	flags.AddFlagSet(StorageFlags())
 	if role != "" {
 		flags.AddFlagSet(memberFlags(role))
 	}
@@ -110,14 +115,14 @@ func DevFlags() *pflag.FlagSet {
 	return flags
 }
 
-// loadConfig merges the file (unless its name is empty), the environment and the flags. References in values stay as they
+// Load merges the file (unless its name is empty), the environment and the flags. References in values stay as they
 // are written until resolve: what they stand for may be a secret.
-func loadConfig(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, error) {
+func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, error) {
 	known := func(key string) bool { return flags.Lookup(key) != nil }
 	c, merged := &Config{}, koanf.New(".")
 	var wrong error // the first variable that cannot be read
 	if file == "" {
-		file, _ = env.Lookup(variable("config"))
+		file, _ = env.Lookup(Variable("config"))
 	}
 	if file != "" {
 		if err := loadConfigFile(env, merged, file, flags); err != nil {
@@ -140,7 +145,7 @@ func loadConfig(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Conf
 				return "", nil // an empty number or boolean counts as unset
 			}
 			if !slices.Contains([]string{"server", "config", "failpoint"}, key) && !strings.HasPrefix(name, functions.SecretPrefix) {
-				c.ignored = append(c.ignored, name)
+				c.Ignored = append(c.Ignored, name)
 			}
 			return "", nil
 		},
@@ -162,13 +167,13 @@ func loadConfig(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Conf
 		return nil, usererr.New("configuration: "+reason, "see weir server --help for keys and their types")
 	}
 	var err error
-	if c.access, err = accessOf(merged.String); err != nil {
+	if c.KafkaSecurity, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
-	c.checkpoints = checkpointStorageOf(merged.String, merged.Bool)
-	c.redis = redisAccessOf(merged.String)
+	c.Checkpoints = checkpointStorageOf(merged.String, merged.Bool)
+	c.Redis = redisAccessOf(merged.String)
 	if err = c.check(); err == nil && role != "" {
-		c.member, err = memberOf(role, merged.String)
+		c.Member, err = memberOf(role, merged.String)
 	}
 	return c, err
 }
@@ -212,13 +217,13 @@ func loadConfigFile(env hostenv.Env, into *koanf.Koanf, file string, flags *pfla
 	return err
 }
 
-// resolve replaces ${env:NAME} and ${file:PATH}, and makes the data directory absolute.
-func (c *Config) resolve(env hostenv.Env) error {
-	c.member.fleet.heritage = heritage{values: c.values(), environ: env.Vars}
-	fields := append(c.redis.files(), &c.redis.address, &c.Listen, &c.DataPlane, &c.Data, &c.SecretsDir, &c.Kafka, &c.OTLP, &c.PProf,
-		&c.member.rpc, &c.member.rpcAddress, &c.member.ca, &c.member.cert, &c.member.key, &c.member.ha,
-		&c.member.etcd.ca, &c.member.etcd.cert, &c.member.etcd.key)
-	for _, field := range append(fields, c.checkpoints.texts()...) {
+// Resolve replaces ${env:NAME} and ${file:PATH}, and makes the data directory absolute.
+func (c *Config) Resolve(env hostenv.Env) error {
+	c.Member.Fleet.inherited = inherited{values: c.Values(), environ: env.Vars}
+	fields := append(c.Redis.files(), &c.Redis.Address, &c.Listen, &c.DataPlane, &c.Data, &c.SecretsDir, &c.Kafka, &c.OTLP, &c.PProf,
+		&c.Member.RPC, &c.Member.rpcAddress, &c.Member.ca, &c.Member.cert, &c.Member.key, &c.Member.HA,
+		&c.Member.Etcd.ca, &c.Member.Etcd.cert, &c.Member.Etcd.key)
+	for _, field := range append(fields, c.Checkpoints.texts()...) {
 		value, err := env.Expand(*field)
 		if err != nil {
 			return fmt.Errorf("configuration: %w", err)
@@ -226,16 +231,16 @@ func (c *Config) resolve(env hostenv.Env) error {
 		*field = value
 	}
 	c.Data = env.Abs(c.Data)
-	for _, file := range append(c.redis.files(), &c.SecretsDir, &c.member.ca, &c.member.cert, &c.member.key, &c.member.etcd.ca, &c.member.etcd.cert, &c.member.etcd.key) {
+	for _, file := range append(c.Redis.files(), &c.SecretsDir, &c.Member.ca, &c.Member.cert, &c.Member.key, &c.Member.Etcd.ca, &c.Member.Etcd.cert, &c.Member.Etcd.key) {
 		if *file != "" {
 			*file = env.Abs(*file)
 		}
 	}
-	if path, ok := c.member.lockFile(); ok {
-		c.member.ha = haFile + env.Abs(path)
+	if path, ok := c.Member.LockFile(); ok {
+		c.Member.HA = haFile + env.Abs(path)
 	}
-	if c.checkpoints.isDirectory() {
-		c.checkpoints.address = env.Abs(strings.TrimPrefix(c.checkpoints.address, fileScheme))
+	if c.Checkpoints.IsDirectory() {
+		c.Checkpoints.Address = env.Abs(strings.TrimPrefix(c.Checkpoints.Address, fileScheme))
 	}
 	return nil
 }
@@ -247,14 +252,14 @@ func (c *Config) check() error {
 	if c.Slots < 1 || c.Slots > maxSlots {
 		return usererr.New(fmt.Sprintf("configuration: slots is %d; want 1 to %d", c.Slots, maxSlots))
 	}
-	if _, err := c.stateMemory(); err != nil {
+	if _, err := c.StateMemoryBytes(); err != nil {
 		return err
 	}
 	if _, err := c.level(); err != nil {
 		return err
 	}
-	if c.KafkaRecords != ownRecords && c.KafkaRecords != libraryRecords {
-		return usererr.New(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", c.KafkaRecords, ownRecords, libraryRecords))
+	if c.KafkaRecords != ownRecords && c.KafkaRecords != LibraryRecords {
+		return usererr.New(fmt.Sprintf("configuration: kafka-records is %q; want %s or %s", c.KafkaRecords, ownRecords, LibraryRecords))
 	}
 	if err := functions.CheckKafkaPrefix(c.KafkaPrefix); err != nil {
 		return usererr.New(fmt.Sprintf("configuration: kafka-prefix %q: %v", c.KafkaPrefix, err))
@@ -262,17 +267,17 @@ func (c *Config) check() error {
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		return usererr.New(fmt.Sprintf("configuration: log-format is %q; want text or json", c.LogFormat))
 	}
-	if err := c.checkpoints.check(c.Kafka); err != nil {
+	if err := c.Checkpoints.check(c.Kafka); err != nil {
 		return err
 	}
-	if err := c.redis.check(); err != nil {
+	if err := c.Redis.Check(); err != nil {
 		return err
 	}
 	return c.checkTelemetry()
 }
 
-// values are the keys as they are printed.
-func (c *Config) values() map[string]any {
+// Values are the keys as they are printed.
+func (c *Config) Values() map[string]any {
 	values := map[string]any{
 		"listen": c.Listen, "data-plane": c.DataPlane, "insecure-listen": c.InsecureListen, "data": c.Data,
 		"kafka": c.Kafka, "slots": c.Slots, keyStateMemory: c.StateMemory, "log-level": c.LogLevel, "log-format": c.LogFormat,
@@ -287,10 +292,10 @@ func (c *Config) values() map[string]any {
 	if c.SecretsDir != "" {
 		values["secrets-dir"] = c.SecretsDir
 	}
-	c.access.addTo(values)
-	c.member.addTo(values)
-	c.checkpoints.addTo(values)
-	c.redis.addTo(values)
+	c.KafkaSecurity.addTo(values)
+	c.Member.addTo(values)
+	c.Checkpoints.addTo(values)
+	c.Redis.addTo(values)
 	return values
 }
 
@@ -302,8 +307,8 @@ func (c *Config) level() (slog.Level, error) {
 	return level, nil
 }
 
-// logger writes where the configuration says.
-func (c *Config) logger(w io.Writer) *slog.Logger {
+// Logger writes where the configuration says.
+func (c *Config) Logger(w io.Writer) *slog.Logger {
 	level, err := c.level()
 	if err != nil {
 		panic(fmt.Sprintf("weir: unchecked log level %q", c.LogLevel)) // check has accepted it
@@ -313,4 +318,33 @@ func (c *Config) logger(w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
+}
+
+const (
+	keyStateMemory = "state-memory"
+	// defaultStateMemory is disk.DefaultMemory.
+	defaultStateMemory = "512MiB"
+)
+
+func (c *Config) StateMemoryBytes() (int64, error) {
+	bytes, err := functions.ParseSize(c.StateMemory)
+	if err != nil || bytes < disk.MinMemory {
+		return 0, usererr.New(fmt.Sprintf("configuration: %s is %q; want a size of %dKiB or more, such as %s", keyStateMemory, c.StateMemory,
+			disk.MinMemory>>10, defaultStateMemory))
+	}
+	return bytes, nil
+}
+
+// checkTelemetry validates the settings of telemetry.
+func (c *Config) checkTelemetry() error {
+	if u, err := url.Parse(c.OTLP); c.OTLP != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
+		return usererr.New(fmt.Sprintf("configuration: otlp is %q; want the URL of a collector", c.OTLP), "use an OTLP/HTTP endpoint, such as http://127.0.0.1:4318")
+	}
+	if err := telemetry.CheckRatio(c.TraceRatio); err != nil {
+		return usererr.New("configuration: trace-ratio: " + err.Error())
+	}
+	if c.TraceRatio > 0 && c.OTLP == "" {
+		return usererr.New("configuration: trace-ratio is set, but no collector is configured", "set --otlp")
+	}
+	return nil
 }

@@ -1,13 +1,11 @@
-package main
+package config
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 func TestAMachineHasWhatItsCgroupsLeave(t *testing.T) {
@@ -45,31 +43,9 @@ func TestAMachineHasWhatItsCgroupsLeave(t *testing.T) {
 	}
 }
 
-func TestProcessesOfADriverShareTheirHost(t *testing.T) {
-	w := &wiring{}
-	w.Config.member = membership{offers: functions.Resources{Memory: 1 << 30}, fleet: fleetSettings{driver: driverProcess, max: 4}}
-	fleet, err := openFleet(w, "host-1:6123")
-	want := functions.Resources{Cores: w.Config.member.offered(1).Share(4).Cores, Memory: 1 << 30}
-	if err != nil || fleet.Resources != want || want.Cores == 0 {
-		t.Errorf("each has %s, want %s; error %v", fleet.Resources, want, err)
-	}
-}
-
-func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
-	for flag, want := range map[string]string{
-		"--cores=-2":    "configuration: cores: -2 is not between 0.001 and 4096\n  write a number such as 4 or 0.5",
-		"--memory=4096": "configuration: memory: 4KiB is not between 1MiB and 65536GiB\n  write a size such as 8GiB",
-		"--memory=8g":   `configuration: memory: "8g" is not a size`,
-	} {
-		if out, code := outcome(t, t.TempDir(), roleTaskManager, flag, "--print-config"); code == usererr.ExitOK || !strings.Contains(out, want) {
-			t.Errorf("%s: exit %d: %s", flag, code, out)
-		}
-	}
-}
-
 func TestATaskManagerInheritsItsShareOfTheHost(t *testing.T) {
-	f := &fleetSettings{heritage: heritage{values: map[string]any{}}}
-	if got := f.arguments("tm-1", "", "host-1:6123", functions.Resources{Cores: 0.5, Memory: 1 << 30}); !slices.Contains(got, "--cores=0.5") || !slices.Contains(got, "--memory=1GiB") {
+	f := &Fleet{inherited: inherited{values: map[string]any{}}}
+	if got := f.Arguments("tm-1", "", "host-1:6123", functions.Resources{Cores: 0.5, Memory: 1 << 30}); !slices.Contains(got, "--cores=0.5") || !slices.Contains(got, "--memory=1GiB") {
 		t.Errorf("%s", got)
 	}
 }

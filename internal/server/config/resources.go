@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ const (
 // addResourceFlags declares what a TaskManager offers, or each that the driver of another role starts.
 func addResourceFlags(flags *pflag.FlagSet, role string) {
 	whose := "of each TaskManager that the driver starts (process driver default: an equal share of the host)"
-	if role == roleTaskManager {
+	if role == RoleTaskManager {
 		whose = "available for task reservations (default: the machine's or cgroup's limit)"
 	}
 	flags.Float64(keyCores, 0, "CPU cores "+whose)
@@ -61,10 +61,10 @@ func resourceSettings(r functions.Resources) map[string]any {
 	return values
 }
 
-// offered is what each of so many TaskManagers on this machine offers: what the settings say, or else its share.
-func (m *membership) offered(among int) functions.Resources {
+// Offered is what each of so many TaskManagers on this machine offers: what the settings say, or else its share.
+func (m *Membership) Offered(among int) functions.Resources {
 	share := machine(os.DirFS("/"), runtime.GOMAXPROCS(0)).Share(among)
-	return functions.Resources{Cores: cmp.Or(m.offers.Cores, share.Cores), Memory: cmp.Or(m.offers.Memory, share.Memory)}
+	return functions.Resources{Cores: cmp.Or(m.Offers.Cores, share.Cores), Memory: cmp.Or(m.Offers.Memory, share.Memory)}
 }
 
 // machine is what a process may use that runs on so many processors: the least of what Linux says of the machine, of the process's cgroups,

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"cmp"
@@ -14,9 +14,9 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// access holds the TLS and SASL settings for --kafka, with references unresolved. Their names
+// KafkaSecurity holds the TLS and SASL settings for --kafka, with references unresolved. Their names
 // follow Kafka's client properties, with "kafka-" in front and '-' for '.'.
-type access struct {
+type KafkaSecurity struct {
 	protocol             string // never empty: accessOf fills in the default
 	tls                  functions.TLS
 	sasl                 functions.SASL
@@ -58,7 +58,7 @@ type accessSetting struct {
 	usage  string
 }
 
-func (a *access) settings() []accessSetting {
+func (a *KafkaSecurity) settings() []accessSetting {
 	const oauth = "kafka-sasl-oauthbearer-"
 	t, s := &a.tls, &a.sasl
 	return []accessSetting{
@@ -86,10 +86,10 @@ func (a *access) settings() []accessSetting {
 	}
 }
 
-// accessFlags declares the flags of access.
-func accessFlags() *pflag.FlagSet {
+// KafkaFlags declares the flags of access.
+func KafkaFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
-	for _, setting := range new(access).settings() {
+	for _, setting := range new(KafkaSecurity).settings() {
 		if setting.secret {
 			setting.usage += ", as ${env:NAME} or ${file:PATH}"
 		}
@@ -100,13 +100,13 @@ func accessFlags() *pflag.FlagSet {
 
 // accessOf reads and checks the settings. Credentials are sent without TLS only if the protocol
 // is explicitly SASL_PLAINTEXT.
-func accessOf(value func(key string) string) (access, error) {
-	var a access
+func accessOf(value func(key string) string) (KafkaSecurity, error) {
+	var a KafkaSecurity
 	keys := map[string]string{}
 	for _, setting := range a.settings() {
 		*setting.value, keys[setting.field] = value(setting.key), setting.key
-		if setting.secret && *setting.value != "" && !refers(*setting.value) {
-			return a, inClear(setting.key)
+		if setting.secret && *setting.value != "" && !isReference(*setting.value) {
+			return a, literalSecretError(setting.key)
 		}
 	}
 	a.sasl.Mechanism = strings.ToUpper(a.sasl.Mechanism)
@@ -154,51 +154,11 @@ func alternatives(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// variable is the environment variable of a setting.
-func variable(key string) string {
-	return envPrefix + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
-}
-
-// refers says whether a value is a reference and nothing else.
-func refers(value string) bool {
-	return (strings.HasPrefix(value, "${env:") || strings.HasPrefix(value, "${file:")) && strings.HasSuffix(value, "}")
-}
-
-// inClear refuses a secret that is no reference.
-func inClear(key string) error {
-	return usererr.New("configuration: "+key+" must be a reference, because others can read flags and files", "use ${env:NAME} or ${file:PATH}, or set "+variable(key))
-}
-
-// lookUp says whether references can be looked up: that is found out at the start, and not by the first connection.
-func lookUp(secrets func(string) (string, error), references ...string) error {
-	for _, reference := range references {
-		if _, err := secrets(reference); err != nil {
-			return fmt.Errorf("configuration: %w", err)
-		}
-	}
-	return nil
-}
-
-// fromEnvironment is the value of a setting as a variable gives it. Credentials become references to their variable, so
-// that they are looked up when a connection is made, and are in nothing that may be stored or printed.
-func fromEnvironment(key, value string) string {
-	secrets := []string{keyUsername, keyJoinToken, keyEtcdPassword, keyEtcdUsername, keyRedisPassword, keyRedisUsername}
-	for _, setting := range new(access).settings() {
-		if setting.secret {
-			secrets = append(secrets, setting.key)
-		}
-	}
-	if slices.Contains(secrets, key) && value != "" && !refers(value) {
-		return "${env:" + variable(key) + "}"
-	}
-	return value
-}
-
-func (a *access) usesTLS() bool  { return strings.HasSuffix(a.protocol, protocolTLS) }
-func (a *access) usesSASL() bool { return strings.HasPrefix(a.protocol, "SASL") }
+func (a *KafkaSecurity) usesTLS() bool  { return strings.HasSuffix(a.protocol, protocolTLS) }
+func (a *KafkaSecurity) usesSASL() bool { return strings.HasPrefix(a.protocol, "SASL") }
 
 // addTo adds the non-empty settings to values.
-func (a *access) addTo(values map[string]any) {
+func (a *KafkaSecurity) addTo(values map[string]any) {
 	for _, setting := range a.settings() {
 		if *setting.value != "" {
 			values[setting.key] = *setting.value
@@ -206,9 +166,9 @@ func (a *access) addTo(values map[string]any) {
 	}
 }
 
-// cluster combines an address with a. It resolves references in names. Credentials stay
+// Cluster combines an address with a. It resolves references in names. Credentials stay
 // references, but are looked up once so that a mistake shows at startup.
-func (a access) cluster(env hostenv.Env, address string) (functions.Cluster, error) {
+func (a KafkaSecurity) Cluster(env hostenv.Env, address string) (functions.Cluster, error) {
 	c, t := functions.Cluster{Address: address}, &a.tls
 	t.CA, t.Cert, t.Key = cmp.Or(t.CA, a.truststore), cmp.Or(t.Cert, a.keystore), cmp.Or(t.Key, a.keystore)
 	files := []*string{&t.CA, &t.Cert, &t.Key, &a.sasl.TokenEndpointCA}
@@ -236,8 +196,8 @@ func (a access) cluster(env hostenv.Env, address string) (functions.Cluster, err
 	return c, nil
 }
 
-// remedy returns the hint that a command prints for a connection error.
-func remedy(m kafkaio.Misfit) string {
+// ConnectionHint returns the hint that a command prints for a connection error.
+func ConnectionHint(m kafkaio.Misfit) string {
 	switch m {
 	case kafkaio.Untrusted:
 		return "pass the broker's CA with --" + keyCA + " or --" + keyTruststore
@@ -264,14 +224,6 @@ func remedy(m kafkaio.Misfit) string {
 }
 
 // KafkaFromFlags reads KafkaFlags for a command that has no configuration file.
-func KafkaFromFlags(env hostenv.Env, flags *pflag.FlagSet) (access, error) {
+func KafkaFromFlags(env hostenv.Env, flags *pflag.FlagSet) (KafkaSecurity, error) {
 	return accessOf(func(key string) string { return flagOrVariable(env, flags, key) })
-}
-
-func flagOrVariable(env hostenv.Env, flags *pflag.FlagSet, key string) string {
-	flag := flags.Lookup(key)
-	if value, ok := env.Lookup(variable(key)); ok && !flag.Changed {
-		return fromEnvironment(key, value)
-	}
-	return flag.Value.String()
 }

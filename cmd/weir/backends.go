@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/memory"
+	"github.com/weir-run/weir/statestore/redis"
+)
+
+// forget removes what a deleted job has left in Redis.
+func (a *adapters) forget(ctx context.Context, job string) error {
+	if a.Redis == nil {
+		return nil
+	}
+	return a.Redis.Forget(ctx, job)
+}
+
+// errNoRedis is what is wrong with a job that needs one.
+var errNoRedis = &router.Problem{Type: "no-redis", Title: "Redis is not configured", Status: http.StatusConflict,
+	Detail: "the job uses state.backend redis; start the server, or every JobManager and TaskManager, with --" + config.KeyRedis + " host:port"}
+
+// checkState refuses a job whose state cannot be where it wants it. A Redis that does not answer is waited for.
+func (a *adapters) checkState(ctx context.Context, job *functions.Job) (string, error) {
+	if job.State.Kind() != functions.RedisState {
+		return "", nil
+	}
+	if a.Redis == nil {
+		return "", errNoRedis
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	defer cancel()
+	switch err := a.Redis.Check(ctx); {
+	case errors.Is(err, redis.ErrUnfit):
+		return "", &router.Problem{Type: "bad-redis", Title: "Redis cannot store the job's state", Status: http.StatusUnprocessableEntity, Detail: err.Error()}
+	case err != nil:
+		return fmt.Sprintf("redis %s is unavailable: the job waits for it", a.Config.Redis.Address), nil
+	}
+	return "redis " + a.Config.Redis.Address + " can hold the state", nil
+}
+
+// state opens the backend that a job names.
+func (a *adapters) state(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
+	switch r.Backend {
+	case functions.MemoryState:
+		return memory.New(memory.Config{From: r.From, To: r.To, Undo: r.Undo}), nil
+	case functions.DiskState:
+		return a.space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
+	case functions.RedisState:
+		if a.Redis == nil {
+			return nil, errNoRedis
+		}
+		backend, err := a.Redis.Open(ctx, redis.Task{Job: r.Job, Attempt: r.Attempt, From: r.From, To: r.To, States: r.States})
+		if err != nil {
+			return nil, err
+		}
+		r.Go(backend.Run)
+		return backend, nil
+	}
+	return nil, fmt.Errorf("this release of weir has no state backend %q", r.Backend)
+}
