@@ -129,12 +129,12 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		resources := resourcemanager.New(l.member.host.Join(roles.LeaderName(roles.ResourceManager, number)), resourcemanager.Config{Log: l.Log, Fleet: l.fleet})
 		others, dismiss = append(others, resources), resources.Dismiss
 	}
-	meter, unregister := telemetry.Scoped(l.Telemetry.meter)
+	meter, unregister := telemetry.Scoped(l.Telemetry.Meter)
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Reach: a.look, Forget: a.forget, Letters: a.letters, Log: l.Log,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
-		Meter: meter, Tracing: l.Telemetry.tracing,
+		Meter: meter, Tracing: l.Telemetry.Tracing,
 	})
 	api, err := l.serve(jobs)
 	if err != nil {

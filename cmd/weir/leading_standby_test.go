@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -43,7 +44,7 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	l := &leading{
 		wiring: wiring{
 			Config:    config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager, HA: config.HAKafka}},
-			Telemetry: &telemetryOut{meter: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")},
+			Telemetry: &exporter.Exporter{Meter: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")},
 			Secrets:   func(string) (string, error) { return "a token that is long enough", nil },
 			Log:       slog.New(slog.DiscardHandler),
 		},

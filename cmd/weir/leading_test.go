@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	roles "github.com/weir-run/weir/runtime"
@@ -36,7 +37,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 	leads := make(chan struct{})
 	l := &leading{
 		wiring: wiring{
-			Config: config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager}}, Telemetry: &telemetryOut{}, Log: slog.New(slog.DiscardHandler),
+			Config: config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager}}, Telemetry: &exporter.Exporter{}, Log: slog.New(slog.DiscardHandler),
 			Secrets: func(string) (string, error) { return "a token that is long enough", nil },
 		},
 		member:  &member{storage: &checkpoint.MemoryStorage{}, rpc: rpc, address: rpc.Addr().String()},

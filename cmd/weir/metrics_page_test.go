@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 
+	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -35,7 +36,7 @@ func TestTheMetricsPageIsTrue(t *testing.T) {
 		metrics []telemetry.Metric
 	}{
 		{"Tasks, functions and ingresses", taskmanager.Metrics()}, {"Jobs and checkpoints", jobmanager.Metrics()},
-		{"HTTP", httpio.Metrics()}, {"The process", processMetrics()},
+		{"HTTP", httpio.Metrics()}, {"The process", exporter.ProcessMetrics()},
 	} {
 		fmt.Fprintf(&page, "\n## %s\n\n| OpenTelemetry | Prometheus | Kind | Unit | Attributes | Description | Equivalent |\n|---|---|---|---|---|---|---|\n", part.title)
 		for _, m := range part.metrics {
@@ -95,7 +96,7 @@ func scrapedName(t *testing.T, m telemetry.Metric) string {
 }
 
 func TestMetricsAreDeclaredOnceAndInFull(t *testing.T) {
-	all := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), httpio.Metrics(), processMetrics())
+	all := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics(), httpio.Metrics(), exporter.ProcessMetrics())
 	seen := map[string]bool{}
 	for _, m := range all {
 		if seen[m.Name] {

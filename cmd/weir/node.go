@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/statestore/disk"
@@ -20,7 +21,7 @@ type wiring struct {
 	Config    config.Config
 	Env       hostenv.Env
 	Log       *slog.Logger
-	Telemetry *telemetryOut
+	Telemetry *exporter.Exporter
 	// Broker is the default Kafka cluster. Its address is empty if there is none.
 	Broker functions.Cluster
 	Redis  *redis.Store // nil without --redis

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/internal/hostenv"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
+	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/httpio"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -45,7 +46,7 @@ type process struct {
 	log       *slog.Logger
 	lock      *os.File
 	broker    *kafkaio.Embedded // nil without Options.Dev
-	telemetry *telemetryOut
+	telemetry *exporter.Exporter
 	redis     *redis.Store // nil without --redis
 	node      *node
 	control   *deploy.Server
@@ -76,7 +77,7 @@ func openProcess(ctx context.Context, c *config.Config, o Options) (_ *process, 
 		return nil, err
 	}
 	s.release.Kafka, s.release.Dev = broker.Address, o.Dev
-	if s.telemetry, err = openTelemetry(ctx, c, o.Release.Version, s.log); err != nil {
+	if s.telemetry, err = exporter.Open(ctx, c, o.Release.Version, s.log); err != nil {
 		return nil, err
 	}
 	w := wiring{Config: *c, Env: o.Env, Log: s.log, Telemetry: s.telemetry, Broker: broker, Dev: o.Dev, Secrets: o.Env.Expand, Exit: o.Exit}
@@ -122,7 +123,7 @@ func (s *process) Release() deploy.Release { return s.release }
 // it is, and a ResourceManager that alone.
 func (s *process) openControl() error {
 	c, log := s.config, s.log
-	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.meter, Tracing: s.telemetry.tracing}
+	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	var err error
 	if s.node.Dispatch != nil {
 		if err := private(c.DataPlane, c.InsecureListen); err != nil {
@@ -133,7 +134,7 @@ func (s *process) openControl() error {
 		}
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
-	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.scraped, Log: log}
+	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Log: log}
 	front.Address = c.Listen
 	serve := func(jobs deploy.Controller, dispatch router.Dispatch) (*deploy.API, error) {
 		apiConfig := apiConfig
@@ -187,7 +188,7 @@ func (s *process) run(ctx context.Context) error {
 	defer endRoles()
 	all, failure := errgroup.WithContext(roles)
 	all.Go(func() error { return s.node.Run(roles) })
-	all.Go(func() error { s.telemetry.run(roles); return nil })
+	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
 		front, stop := context.WithCancel(ctx)
@@ -202,7 +203,7 @@ func (s *process) run(ctx context.Context) error {
 			listeners.Go(func() error { return s.profile.Run(front) })
 		}
 		err := listeners.Wait()
-		s.telemetry.flush()
+		s.telemetry.Flush()
 		return err
 	})
 	if err := all.Wait(); err != nil {
@@ -232,7 +233,7 @@ func (s *process) close() error {
 		errs = append(errs, s.redis.Close())
 	}
 	if s.telemetry != nil {
-		s.telemetry.close()
+		s.telemetry.Close()
 	}
 	if s.broker != nil {
 		s.broker.Close()

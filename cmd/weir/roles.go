@@ -98,7 +98,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: m.cache.Load,
 		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
 		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
-		Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing, Rested: freeMemory,
+		Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing, Rested: freeMemory,
 	})
 	return &node{
 		Run: func(ctx context.Context) error {

@@ -117,7 +117,7 @@ func servedRoles(t *testing.T) (*shell, *runtimetest.Cluster) {
 		if err != nil {
 			return nil, err
 		}
-		cluster.Meter, cluster.Tracing = w.Telemetry.meter, w.Telemetry.tracing
+		cluster.Meter, cluster.Tracing = w.Telemetry.Meter, w.Telemetry.Tracing
 		cluster.Start()
 		return &node{
 			Run:        func(ctx context.Context) error { <-ctx.Done(); cluster.Stop(); return nil },

@@ -62,13 +62,13 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: cache.Load, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Forget: a.forget, Dispatch: tasks.Dispatch, Letters: a.letters, Log: w.Log,
-		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.meter, Tracing: w.Telemetry.tracing,
+		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
 	return &node{
 		Run: func(ctx context.Context) error {

@@ -1,4 +1,6 @@
-package main
+// Package exporter sends a process's metrics and traces to Prometheus and OTLP collectors. It is
+// the only package that uses the OpenTelemetry SDK.
+package exporter
 
 import (
 	"context"
@@ -34,29 +36,29 @@ const scopeName = "github.com/weir-run/weir"
 // beyond the drain of jobs.
 const flushLimit = 3 * time.Second
 
-// telemetryOut is the way of metrics and traces out of the process: the one place that knows the SDK and its exporters. The
+// Exporter is the way of metrics and traces out of the process: the one place that knows the SDK and its exporters. The
 // zero value is telemetry that is off.
-type telemetryOut struct {
-	meter   metric.Meter       // nil if metrics are off
-	tracing *telemetry.Tracing // nil if tracing is off
-	scraped http.Handler       // serves /metrics; nil with --metrics=false
-	spans   *spanQueue         // nil: no traces
-	log     *slog.Logger
-	flushes []func(context.Context) error
-	closers []func(context.Context) error
+type Exporter struct {
+	Meter          metric.Meter       // nil if metrics are off
+	Tracing        *telemetry.Tracing // nil if tracing is off
+	MetricsHandler http.Handler       // serves /metrics; nil with --metrics=false
+	spans          *spanQueue         // nil: no traces
+	log            *slog.Logger
+	flushes        []func(context.Context) error
+	closers        []func(context.Context) error
 }
 
-// openTelemetry makes what the configuration asks for. marks say whose telemetry it is. Exporters begin at once, and end with close. Beside the endpoint they
+// Open makes what the configuration asks for. marks say whose telemetry it is. Exporters begin at once, and end with close. Beside the endpoint they
 // follow OpenTelemetry's own environment variables: headers, certificates, compression, intervals, resource attributes.
-func openTelemetry(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *telemetryOut, err error) {
-	out := &telemetryOut{log: log}
+func Open(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *Exporter, err error) {
+	out := &Exporter{log: log}
 	if !c.Metrics && c.OTLP == "" {
 		return out, nil
 	}
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("telemetry: %w", err)
-			out.close()
+			out.Close()
 		}
 	}()
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("cannot export telemetry", "err", err) }))
@@ -76,7 +78,7 @@ func openTelemetry(ctx context.Context, c *config.Config, version string, log *s
 	return out, out.openTraces(ctx, c, about)
 }
 
-func (out *telemetryOut) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
+func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version string, about *resource.Resource) error {
 	options := []sdkmetric.Option{
 		sdkmetric.WithResource(about),
 		sdkmetric.WithExemplarFilter(exemplar.AlwaysOffFilter),
@@ -90,7 +92,7 @@ func (out *telemetryOut) openMetrics(ctx context.Context, c *config.Config, vers
 			return err
 		}
 		options = append(options, sdkmetric.WithReader(reader))
-		out.scraped = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+		out.MetricsHandler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	}
 	if c.OTLP != "" {
 		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint(c.OTLP, "v1/metrics")))
@@ -101,13 +103,13 @@ func (out *telemetryOut) openMetrics(ctx context.Context, c *config.Config, vers
 	}
 	provider := sdkmetric.NewMeterProvider(options...)
 	out.flushes, out.closers = append(out.flushes, provider.ForceFlush), append(out.closers, provider.Shutdown)
-	out.meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
-	observeProcess(out.meter)
+	out.Meter = provider.Meter(scopeName, metric.WithInstrumentationVersion(version))
+	observeProcess(out.Meter)
 	return nil
 }
 
 // openTraces sends spans to the collector. Who makes them has decided what is sampled: see telemetry.Tracing.
-func (out *telemetryOut) openTraces(ctx context.Context, c *config.Config, about *resource.Resource) error {
+func (out *Exporter) openTraces(ctx context.Context, c *config.Config, about *resource.Resource) error {
 	if c.OTLP == "" {
 		return nil
 	}
@@ -118,7 +120,7 @@ func (out *telemetryOut) openTraces(ctx context.Context, c *config.Config, about
 	out.spans = newSpanQueue(exporter, out.log)
 	provider := sdktrace.NewTracerProvider(sdktrace.WithResource(about), sdktrace.WithSampler(sdktrace.AlwaysSample()), sdktrace.WithSpanProcessor(out.spans))
 	out.closers = append(out.closers, provider.Shutdown)
-	out.tracing = &telemetry.Tracing{Tracer: provider.Tracer(scopeName), Ratio: c.TraceRatio}
+	out.Tracing = &telemetry.Tracing{Tracer: provider.Tracer(scopeName), Ratio: c.TraceRatio}
 	return nil
 }
 
@@ -131,21 +133,21 @@ func endpoint(base, path string) string {
 	return u.JoinPath(path).String()
 }
 
-// run sends spans until ctx is done.
-func (out *telemetryOut) run(ctx context.Context) {
+// Run sends spans until ctx is done.
+func (out *Exporter) Run(ctx context.Context) {
 	if out.spans != nil {
 		out.spans.run(ctx)
 	}
 }
 
-// flush sends what has been measured, while tasks still run: what they count goes with them.
-func (out *telemetryOut) flush() { out.finish(out.flushes) }
+// Flush sends what has been measured, while tasks still run: what they count goes with them.
+func (out *Exporter) Flush() { out.finish(out.flushes) }
 
-// close sends what is left, and ends the exporters. It is called once.
-func (out *telemetryOut) close() { out.finish(out.closers) }
+// Close sends what is left, and ends the exporters. It is called once.
+func (out *Exporter) Close() { out.finish(out.closers) }
 
 // finish warns of what a collector does not take: a process does not fail for that.
-func (out *telemetryOut) finish(steps []func(context.Context) error) {
+func (out *Exporter) finish(steps []func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(context.Background(), flushLimit)
 	defer cancel()
 	for _, step := range steps {

@@ -1,4 +1,4 @@
-package main
+package exporter
 
 import (
 	"os"
@@ -20,8 +20,8 @@ const (
 	semanticGo = "OpenTelemetry's conventions for Go"
 )
 
-// processMetrics are those of the process as a whole.
-func processMetrics() []telemetry.Metric {
+// ProcessMetrics are those of the process as a whole.
+func ProcessMetrics() []telemetry.Metric {
 	return []telemetry.Metric{
 		{Name: "process.memory.usage", Kind: telemetry.Gauge, Unit: "By", Help: "Resident memory of the process (Linux only).", Known: semantic},
 		{Name: "process.cpu.time", Kind: telemetry.Counter, Unit: "s", Help: "CPU time of the process.", Attributes: []string{string(cpuModeKey)}, Known: semantic},
@@ -35,7 +35,7 @@ func processMetrics() []telemetry.Metric {
 
 // observeProcess tells the numbers of this process whenever metrics are collected.
 func observeProcess(meter metric.Meter) {
-	set := telemetry.NewSet(meter, processMetrics())
+	set := telemetry.NewSet(meter, ProcessMetrics())
 	resident, files, goroutines, held := set.Gauge("process.memory.usage"), set.Gauge("process.unix.file_descriptor.count"),
 		set.Gauge("go.goroutine.count"), set.Gauge("go.memory.used")
 	cpu, allocated := set.Sum("process.cpu.time"), set.Count("go.memory.allocated")
