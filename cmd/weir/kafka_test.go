@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"regexp"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -87,37 +85,6 @@ func (late) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 func TestABrokerThatDoesNotAnswerWithinTheTimeOfACommandIsATimeout(t *testing.T) {
 	if err := dialAny(late{t.Context()}, "127.0.0.1:1"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v", err)
-	}
-}
-
-func TestABrokerThatIsAwayIsLookedForUntilItAnswers(t *testing.T) {
-	away, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := away.Addr().String()
-	a := &adapters{Log: slog.New(slog.DiscardHandler), Broker: functions.Cluster{Address: address}}
-	found := make(chan error, 1)
-	go func() { found <- a.reach(t.Context(), functions.Cluster{Address: functions.EmbeddedCluster}) }()
-	connection, err := away.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(connection.Close(), away.Close()); err != nil {
-		t.Fatal(err)
-	}
-	broker, err := kafkaio.StartEmbedded(t.Context(), kafkaio.EmbeddedConfig{Dir: t.TempDir(), Address: address})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer broker.Close()
-	if err := <-found; err != nil {
-		t.Error(err)
-	}
-	ended, end := context.WithCancel(t.Context())
-	end()
-	if a.reach(ended, functions.Cluster{Address: address}) == nil {
-		t.Error("it answers when nobody waits")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server/adapters"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/router"
@@ -34,9 +35,9 @@ type wiring struct {
 }
 
 // adapters returns the adapters for the roles. space is nil if the process runs no tasks.
-func (w *wiring) adapters(space *disk.Space) *adapters {
-	return &adapters{
-		Config: w.Config, Log: w.Log, Broker: w.Broker, Embedded: w.Dev, Redis: w.Redis, space: space,
+func (w *wiring) adapters(space *disk.Space) *adapters.Set {
+	return &adapters.Set{
+		Config: w.Config, Log: w.Log, Broker: w.Broker, Embedded: w.Dev, Redis: w.Redis, Space: space,
 		Secrets: w.Secrets, JobSecrets: config.JobSecrets(w.Env, w.Config.SecretsDir),
 	}
 }

@@ -3,32 +3,20 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
-	"net"
-	"net/http"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
-	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/cronio"
-	"github.com/weir-run/weir/router/kafkaio"
 	roles "github.com/weir-run/weir/runtime"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
-	"github.com/weir-run/weir/statestore/disk"
-	"github.com/weir-run/weir/statestore/redis"
 )
 
 // wire names the implementation behind every contract.
@@ -62,12 +50,12 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.state, Ingress: a.ingress, Egress: a.egress, Reach: a.reach, Watch: a.watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
+		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
-		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.check, ClusterID: a.clusterID, Forget: a.forget, Dispatch: tasks.Dispatch, Letters: a.letters, Log: w.Log,
+		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Log: w.Log,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
 	return &node{
@@ -131,87 +119,6 @@ func runRoles(ctx context.Context, first drainer, others ...role) error {
 		}
 	})
 	return group.Wait()
-}
-
-// adapters creates and checks the ingresses, egresses and state backends of jobs.
-type adapters struct {
-	Config config.Config
-	Log    *slog.Logger
-	// Broker is the cluster that the address "embedded" refers to. Its address may be empty.
-	Broker functions.Cluster
-	// Embedded is true if Broker is the embedded broker, whose commits recovery must read back.
-	Embedded bool
-	Redis    *redis.Store // nil without --redis
-	space    *disk.Space  // shared by all jobs with the disk backend
-	// Secrets resolves the server's credentials, and JobSecrets those in a module.yaml.
-	Secrets, JobSecrets kafkaio.Secrets
-}
-
-// cluster replaces the address that stands for the server's own broker. What the job does not say of TLS and SASL is
-// as the server has it. It says whether the broker is the embedded one, by whatever address.
-func (a *adapters) cluster(c functions.Cluster) (functions.Cluster, bool, error) {
-	if c.Address != functions.EmbeddedCluster {
-		return c, a.Embedded && reaches(c.Address, a.Broker.Address), nil
-	}
-	if a.Broker.Address == "" {
-		return c, false, &router.Problem{Type: "no-broker", Title: "no Kafka cluster is configured", Status: http.StatusConflict,
-			Detail: "the job uses the server's default Kafka cluster, but there is none: set spec.address in module.yaml, or start weir server with --kafka"}
-	}
-	c.Address = a.Broker.Address
-	if c.TLS == nil {
-		c.TLS = a.Broker.TLS
-	}
-	if c.SASL == nil {
-		c.SASL = a.Broker.SASL
-	}
-	return c, a.Embedded, nil
-}
-
-// reaches says whether one of some addresses is that of the embedded broker, which listens on a loopback address.
-func reaches(addresses, embedded string) bool {
-	_, port, err := net.SplitHostPort(embedded)
-	if err != nil {
-		panic(fmt.Sprintf("weir: address of the embedded broker %q: %v", embedded, err))
-	}
-	for address := range strings.SplitSeq(addresses, ",") {
-		address = strings.TrimSpace(address)
-		if address == embedded || strings.EqualFold(address, net.JoinHostPort("localhost", port)) {
-			return true
-		}
-	}
-	return false
-}
-
-func (a *adapters) ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
-	if r.Schedule != nil {
-		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
-	}
-	spec := *r.Spec
-	var err error
-	if spec.Cluster, _, err = a.cluster(spec.Cluster); err != nil {
-		return nil, err
-	}
-	return kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: a.Config.OwnTopics(), Secrets: a.secrets(spec.Cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == config.LibraryRecords,
-	})
-}
-
-func (a *adapters) egress(r *taskmanager.EgressRequest) (router.Egress, error) {
-	cluster, embedded, err := a.cluster(r.Cluster)
-	if err != nil {
-		return nil, err
-	}
-	options := kafkaio.EgressConfig{
-		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == config.LibraryRecords, Shared: r.Tasks > 1,
-		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.OwnTopics(),
-	}
-	for topic, create := range r.Topics {
-		options.Topics = append(options.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
-	}
-	slices.SortFunc(options.Topics, func(x, y kafkaio.EgressTopic) int { return strings.Compare(x.Name, y.Name) })
-	return kafkaio.OpenEgress(options)
 }
 
 // freeMemory gives back what a deployment or a burst has left: the runtime would take minutes.

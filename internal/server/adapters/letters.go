@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"cmp"
@@ -27,8 +27,8 @@ const (
 	lettersApart = 256
 )
 
-// letters reads dead letters of a job.
-func (a *adapters) letters(ctx context.Context, job *functions.Job, which jobmanager.Selection) ([]jobmanager.Letter, error) {
+// Letters reads dead letters of a job.
+func (a *Set) Letters(ctx context.Context, job *functions.Job, which jobmanager.Selection) ([]jobmanager.Letter, error) {
 	ctx, cancel := context.WithTimeout(ctx, lettersLimit)
 	defer cancel()
 	found := newestLetters{limit: which.Newest, maxBytes: lettersBytes}
@@ -50,7 +50,7 @@ func (a *adapters) letters(ctx context.Context, job *functions.Job, which jobman
 	return found.inOrder(), nil
 }
 
-func (a *adapters) lettersIn(ctx context.Context, job string, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {
+func (a *Set) lettersIn(ctx context.Context, job string, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {
 	client, err := a.open(in.cluster)
 	if err != nil {
 		return err

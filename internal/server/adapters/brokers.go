@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"context"
@@ -31,8 +31,8 @@ const (
 	topicRequired
 )
 
-// check looks for the topics of a job.
-func (a *adapters) check(ctx context.Context, job *functions.Job) ([]string, error) {
+// Check looks for the topics of a job.
+func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	var clusters []functions.Cluster
 	need := map[string]map[string]topicNeed{} // by address and topic
 	add := func(c functions.Cluster, topic string, create int, level topicNeed) error {
@@ -87,7 +87,7 @@ func (a *adapters) check(ctx context.Context, job *functions.Job) ([]string, err
 	return checked, nil
 }
 
-func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics map[string]topicNeed) (string, error) {
+func (a *Set) checkCluster(ctx context.Context, c functions.Cluster, topics map[string]topicNeed) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
 	if err := a.checkSecrets(c); err != nil {
@@ -98,13 +98,13 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 		return "", &router.Problem{Type: "bad-cluster", Title: "the Kafka cluster cannot be used", Status: http.StatusUnprocessableEntity, Detail: err.Error()}
 	}
 	defer client.Close()
-	if err := a.unfit(c.Address, client.Reach(ctx)); err != nil {
+	if err := a.connectionProblem(c.Address, client.Reach(ctx)); err != nil {
 		return "", err
 	}
 	result := "topics exist on " + c.Address
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		there, near, err := client.Exists(ctx, topic)
-		if err := a.unfit(c.Address, err); err != nil {
+		if err := a.connectionProblem(c.Address, err); err != nil {
 			return "", err
 		}
 		switch {
@@ -119,8 +119,8 @@ func (a *adapters) checkCluster(ctx context.Context, c functions.Cluster, topics
 	return result, nil
 }
 
-// clusterID returns the ID of the Kafka cluster that a job names.
-func (a *adapters) clusterID(ctx context.Context, c functions.Cluster) (string, error) {
+// ClusterID returns the ID of the Kafka cluster that a job names.
+func (a *Set) ClusterID(ctx context.Context, c functions.Cluster) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
 	client, err := a.open(c)
@@ -132,7 +132,7 @@ func (a *adapters) clusterID(ctx context.Context, c functions.Cluster) (string, 
 }
 
 // open makes a client of a cluster as a job names it.
-func (a *adapters) open(c functions.Cluster) (*kafkaio.Client, error) {
+func (a *Set) open(c functions.Cluster) (*kafkaio.Client, error) {
 	c, _, err := a.cluster(c)
 	if err != nil {
 		return nil, err
@@ -140,16 +140,16 @@ func (a *adapters) open(c functions.Cluster) (*kafkaio.Client, error) {
 	return kafkaio.OpenClient(c, a.secrets(c), a.Log)
 }
 
-// watch tells whether a cluster answers, until ctx ends. The embedded broker always does, and what keeps a client from being made ends the attempts that need one.
-func (a *adapters) watch(ctx context.Context, c functions.Cluster, tell func(error)) {
+// Watch tells whether a cluster answers, until ctx ends. The embedded broker always does, and what keeps a client from being made ends the attempts that need one.
+func (a *Set) Watch(ctx context.Context, c functions.Cluster, tell func(error)) {
 	c, embedded, err := a.cluster(c)
 	if err == nil && !embedded {
 		_ = kafkaio.Watch(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)}, tell)
 	}
 }
 
-// look is one look of watch.
-func (a *adapters) look(ctx context.Context, c functions.Cluster) error {
+// Probe is one look of watch.
+func (a *Set) Probe(ctx context.Context, c functions.Cluster) error {
 	c, _, err := a.cluster(c)
 	if err != nil {
 		return err
@@ -157,8 +157,8 @@ func (a *adapters) look(ctx context.Context, c functions.Cluster) error {
 	return kafkaio.Look(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)})
 }
 
-// reach looks for a cluster until it answers, or until ctx ends: then it says what was wrong last.
-func (a *adapters) reach(ctx context.Context, c functions.Cluster) error {
+// Reach looks for a cluster until it answers, or until ctx ends: then it says what was wrong last.
+func (a *Set) Reach(ctx context.Context, c functions.Cluster) error {
 	client, err := a.open(c)
 	if err != nil {
 		return err
@@ -183,8 +183,8 @@ func (a *adapters) reach(ctx context.Context, c functions.Cluster) error {
 	}
 }
 
-// unfit is the problem of a broker that is there but refuses the settings it is reached with, or nil.
-func (a *adapters) unfit(address string, err error) error {
+// connectionProblem is the problem of a broker that is there but refuses the settings it is reached with, or nil.
+func (a *Set) connectionProblem(address string, err error) error {
 	place := "check tls and sasl of the ingress or egress in module.yaml"
 	if address == a.Broker.Address {
 		place = "check the server's --kafka-* settings, and tls and sasl in module.yaml"

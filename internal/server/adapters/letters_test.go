@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"encoding/base64"
@@ -75,7 +75,7 @@ func TestTheNewestLettersOfAJobAreRead(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a := &adapters{Log: slog.New(slog.DiscardHandler), Broker: own}
+	a := &Set{Log: slog.New(slog.DiscardHandler), Broker: own}
 	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "dead"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: functions.EmbeddedCluster}}}}
 	for _, address := range []string{own.Address, strings.Replace(own.Address, "127.0.0.1", "localhost", 1), own.Address + "," + own.Address} { // all one cluster
 		job.Ingresses = append(job.Ingresses, functions.Ingress{Cluster: functions.Cluster{Address: address}, Invalid: functions.Invalid{DeadLetter: "dead"}})
@@ -91,7 +91,7 @@ func TestTheNewestLettersOfAJobAreRead(t *testing.T) {
 		{jobmanager.Selection{IDs: []string{"dead[0]@5", "dead[0]@0"}, Bare: true}, []string{"dead[0]@0", "dead[0]@5"}},
 		{jobmanager.Selection{IDs: []string{"dead[0]@3", "dead[0]@99", "dead[7]@0", "other[0]@0", "dead"}}, nil}, // of another job, or of none
 	} {
-		letters, err := a.letters(t.Context(), job, c.which)
+		letters, err := a.Letters(t.Context(), job, c.which)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestTheNewestLettersOfAJobAreRead(t *testing.T) {
 	largeLettersAreListedAsFarAsTheyFitAndFoundAll(t, client, a)
 }
 
-func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkaio.Client, a *adapters) {
+func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkaio.Client, a *Set) {
 	const n, size = 60, 900_000 // more than maxAnswerBytes in base64
 	if err := client.Create(t.Context(), "large", 1, nil); err != nil {
 		t.Fatal(err)
@@ -118,15 +118,15 @@ func largeLettersAreListedAsFarAsTheyFitAndFoundAll(t *testing.T, client *kafkai
 		}
 	}
 	job := &functions.Job{Name: "ads", Modules: []functions.Module{{DeadLetter: "large"}}, Egresses: []functions.Egress{{Cluster: functions.Cluster{Address: functions.EmbeddedCluster}}}}
-	listed, err := a.letters(t.Context(), job, jobmanager.Selection{Newest: n})
+	listed, err := a.Letters(t.Context(), job, jobmanager.Selection{Newest: n})
 	if err != nil || len(listed) == 0 || base64.StdEncoding.EncodedLen(size)*len(listed) > apiclient.MaxResponseBytes {
 		t.Errorf("%d letters are listed: %v", len(listed), err)
 	}
-	all, err := a.letters(t.Context(), job, jobmanager.Selection{Newest: n, Bare: true})
+	all, err := a.Letters(t.Context(), job, jobmanager.Selection{Newest: n, Bare: true})
 	if err != nil || len(all) != n {
 		t.Fatalf("%d letters are found: %v", len(all), err)
 	}
-	oldest, err := a.letters(t.Context(), job, jobmanager.Selection{IDs: []string{all[0].ID}})
+	oldest, err := a.Letters(t.Context(), job, jobmanager.Selection{IDs: []string{all[0].ID}})
 	if err != nil || len(oldest) != 1 || len(oldest[0].Value) != size {
 		t.Errorf("%d letters are read by the id of the oldest: %v", len(oldest), err)
 	}

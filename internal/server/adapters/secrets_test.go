@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 	named := func(password string) *functions.SASL {
 		return &functions.SASL{Mechanism: "PLAIN", Username: "ann", Password: password}
 	}
-	a := &adapters{
+	a := &Set{
 		Log: slog.New(slog.DiscardHandler), Secrets: env.Expand, JobSecrets: config.JobSecrets(env, ""),
 		Broker: functions.Cluster{Address: "broker:9092", SASL: named("${env:WEIR_KAFKA_SASL_PASSWORD}")},
 	}
@@ -44,7 +44,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 		}
 		var p *router.Problem
 		job := &functions.Job{Egresses: []functions.Egress{{Cluster: c.cluster, Topics: []string{"counts"}}}}
-		if _, err := a.check(t.Context(), job); !errors.As(err, &p) || p.Type != "kafka-credentials" || !strings.Contains(p.Detail, c.want) {
+		if _, err := a.Check(t.Context(), job); !errors.As(err, &p) || p.Type != "kafka-credentials" || !strings.Contains(p.Detail, c.want) {
 			t.Errorf("a deployment with %+v: %v", c.cluster.SASL, err)
 		}
 	}
@@ -53,7 +53,7 @@ func TestCredentialsOfTheServerAreForItsOwnBroker(t *testing.T) {
 func TestJobCannotBorrowServerSecretsThroughMixedSettings(t *testing.T) {
 	const store, token = "${env:STORE}", "${env:TOKEN}"
 	env := hostenv.Env{Dir: t.TempDir(), Vars: []string{"STORE=a", "TOKEN=b"}}
-	a := &adapters{Secrets: env.Expand, JobSecrets: config.JobSecrets(env, ""), Broker: functions.Cluster{
+	a := &Set{Secrets: env.Expand, JobSecrets: config.JobSecrets(env, ""), Broker: functions.Cluster{
 		TLS: &functions.TLS{KeystorePassword: store}, SASL: &functions.SASL{Token: token},
 	}}
 	for name, c := range map[string]struct {

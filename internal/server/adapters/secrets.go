@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 // secrets returns the resolver for a cluster that adapters.cluster has returned. TLS and SASL may
 // each come from the server or from the job. A reference is unrestricted only if the server's
 // settings contain it and the job's do not.
-func (a *adapters) secrets(c functions.Cluster) kafkaio.Secrets {
+func (a *Set) secrets(c functions.Cluster) kafkaio.Secrets {
 	return func(ref string) (string, error) {
 		inTLS, inSASL := slices.Contains(c.TLS.References(), ref), slices.Contains(c.SASL.References(), ref)
 		fromJob := inTLS && c.TLS != a.Broker.TLS || inSASL && c.SASL != a.Broker.SASL
@@ -25,7 +25,7 @@ func (a *adapters) secrets(c functions.Cluster) kafkaio.Secrets {
 }
 
 // checkSecrets resolves a cluster's credentials, so that a deployment fails before it connects.
-func (a *adapters) checkSecrets(c functions.Cluster) error {
+func (a *Set) checkSecrets(c functions.Cluster) error {
 	if c.SASL == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package adapters
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 	"github.com/weir-run/weir/statestore/redis"
 )
 
-// forget removes what a deleted job has left in Redis.
-func (a *adapters) forget(ctx context.Context, job string) error {
+// Forget removes what a deleted job has left in Redis.
+func (a *Set) Forget(ctx context.Context, job string) error {
 	if a.Redis == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ var errNoRedis = &router.Problem{Type: "no-redis", Title: "Redis is not configur
 	Detail: "the job uses state.backend redis; start the server, or every JobManager and TaskManager, with --" + config.KeyRedis + " host:port"}
 
 // checkState refuses a job whose state cannot be where it wants it. A Redis that does not answer is waited for.
-func (a *adapters) checkState(ctx context.Context, job *functions.Job) (string, error) {
+func (a *Set) checkState(ctx context.Context, job *functions.Job) (string, error) {
 	if job.State.Kind() != functions.RedisState {
 		return "", nil
 	}
@@ -46,13 +46,13 @@ func (a *adapters) checkState(ctx context.Context, job *functions.Job) (string, 
 	return "redis " + a.Config.Redis.Address + " can hold the state", nil
 }
 
-// state opens the backend that a job names.
-func (a *adapters) state(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
+// State opens the backend that a job names.
+func (a *Set) State(ctx context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 	switch r.Backend {
 	case functions.MemoryState:
 		return memory.New(memory.Config{From: r.From, To: r.To, Undo: r.Undo}), nil
 	case functions.DiskState:
-		return a.space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
+		return a.Space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
 	case functions.RedisState:
 		if a.Redis == nil {
 			return nil, errNoRedis
