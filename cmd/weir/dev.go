@@ -59,7 +59,7 @@ func (s *shell) runDev(ctx context.Context, folder string, set *config.Config) (
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.close()) }()
+	defer func() { err = errors.Join(err, p.Close()) }()
 	d := &developer{
 		shell: s, folder: folder,
 		api:    apiclient.New("http://" + p.Addr()),
@@ -71,7 +71,7 @@ func (s *shell) runDev(ctx context.Context, folder string, set *config.Config) (
 		d.made = append(d.made, filepath.Clean(set.Checkpoints.Address))
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return p.run(ctx) })
+	group.Go(func() error { return p.Run(ctx) })
 	group.Go(func() error { return d.run(ctx) })
 	return group.Wait()
 }

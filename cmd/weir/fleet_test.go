@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/loopback"
@@ -36,7 +36,7 @@ func fleetIn(t *testing.T, more ...string) (s *shell, arguments []string) {
 	dir := t.TempDir()
 	write(t, dir, "control.wasm", string(small(t, "control")))
 	write(t, dir, "module.yaml", spreadDocument)
-	s = shellIn(dir, wire)
+	s = shellIn(dir, server.Assemble)
 	s.environ = append(s.environ, "WEIR_JOIN_TOKEN=a token for tests that is long enough", "WEIR_DRIVER=process")
 	t.Cleanup(func() { // what a test leaves that has failed
 		left := subprocess.New(subprocess.Config{Lock: func(folder string) string { return filepath.Join(folder, datadir.LockFile) }})
@@ -208,15 +208,5 @@ func TestADriverIsReadFromAFile(t *testing.T) {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not in %s", want, out)
 		}
-	}
-}
-
-func TestProcessesOfADriverShareTheirHost(t *testing.T) {
-	w := &wiring{}
-	w.Config.Member = config.Membership{Offers: functions.Resources{Memory: 1 << 30}, Fleet: config.Fleet{Driver: config.DriverProcess, Max: 4}}
-	fleet, err := openFleet(w, "host-1:6123")
-	want := functions.Resources{Cores: w.Config.Member.Offered(1).Share(4).Cores, Memory: 1 << 30}
-	if err != nil || fleet.Resources != want || want.Cores == 0 {
-		t.Errorf("each has %s, want %s; error %v", fleet.Resources, want, err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/server"
 )
 
 func main() {
@@ -36,7 +37,7 @@ func main() {
 		environ:  os.Environ(),
 		dir:      dir,
 		terminal: term.IsTerminal(int(os.Stderr.Fd())),
-		wire:     wire,
+		assemble: server.Assemble,
 		silence:  time.Second,
 		exit:     os.Exit,
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/usererr"
@@ -43,7 +44,7 @@ func damage(t *testing.T, folder string) {
 // serving starts a server on dir/data. It returns the flag that leads commands to it, and what ends it.
 func serving(t *testing.T, dir string) (to string, end func()) {
 	t.Helper()
-	server := begin(t, shellIn(dir, wire), "stderr", "server", "--data", "data", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0")
+	server := begin(t, shellIn(dir, server.Assemble), "stderr", "server", "--data", "data", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0")
 	to = "--server=http://" + server.until(t, `server is listening.* control=(\S+)`)[1]
 	go func() { // ends with the server, which waits for who reads its log
 		for server.lines.Scan() {
@@ -164,9 +165,9 @@ func TestDevKeepsStateFromInterpretedToCompiledCodeAndOverAReload(t *testing.T) 
 	write(t, dir, "module.yaml", strings.NewReplacer("example/counter", "test/counter", "cp source.txt", "cp source").Replace(devDocument))
 	write(t, dir, "source", string(b))
 	log := &decided{Handler: slog.DiscardHandler, modules: make(chan struct{}, 8)}
-	s := shellIn(dir, func(ctx context.Context, w wiring) (*node, error) {
+	s := shellIn(dir, func(ctx context.Context, w server.Resources) (*server.Node, error) {
 		w.Log, w.PrepareLimit = slog.New(log), patience
-		return wire(ctx, w)
+		return server.Assemble(ctx, w)
 	})
 	dev := begin(t, s, "stdout", "dev", "--listen", "127.0.0.1:0", "--data-plane", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--timeout", patience.String())
 	api := dev.until(t, `^  api +(http://127\.0\.0\.1:\d+) `)[1]

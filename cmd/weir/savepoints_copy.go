@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -59,7 +60,7 @@ func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, f
 			return nil, invalid
 		}
 		c.Checkpoints.ReadOnly = i == 0
-		storage, closeStorage, unopened := OpenStorage(ctx, s.env(), c, c.Logger(s.err))
+		storage, closeStorage, unopened := server.OpenStorage(ctx, s.env(), c, c.Logger(s.err))
 		if unopened != nil {
 			return nil, unopened
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -27,7 +28,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 	write(t, dir, "module.yaml", spreadDocument)
 	kafka := []string{"--kafka=" + broker.ListenAddrs()[0], "--checkpoint-topic-allow=min.insync.replicas"}
 	serve := func(topic string) (to string) {
-		server := begin(t, shellIn(dir, wire), "stderr", append([]string{
+		server := begin(t, shellIn(dir, server.Assemble), "stderr", append([]string{
 			"server", "--listen=127.0.0.1:0", "--data-plane=127.0.0.1:0", "--data=" + topic, "--checkpoint-storage=kafka://" + topic,
 		}, kafka...)...)
 		to = "--server=http://" + server.until(t, `server is listening.* control=(\S+)`)[1]

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -130,7 +131,9 @@ func newStage(t *testing.T) *stage {
 	s.shell = &shell{
 		in: strings.NewReader("from stdin"), dir: s.dir,
 		environ: []string{"WEIR_SERVER=" + s.server.URL, "WEIR_SLOTS=5"},
-		wire:    func(context.Context, wiring) (*node, error) { return nil, fmt.Errorf("not in this test") },
+		assemble: func(context.Context, server.Resources) (*server.Node, error) {
+			return nil, fmt.Errorf("not in this test")
+		},
 	}
 	return s
 }

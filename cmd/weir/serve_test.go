@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/deploy/deploytest"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
@@ -79,13 +80,13 @@ func (r *running) end() int {
 }
 
 // wireFake makes nodes around a controller in memory.
-func wireFake(t *testing.T, controller *deploytest.Controller, ran func(ctx context.Context) error) func(context.Context, wiring) (*node, error) {
-	return func(_ context.Context, w wiring) (*node, error) {
+func wireFake(t *testing.T, controller *deploytest.Controller, ran func(ctx context.Context) error) func(context.Context, server.Resources) (*server.Node, error) {
+	return func(_ context.Context, w server.Resources) (*server.Node, error) {
 		modules, err := deploy.OpenModules(filepath.Join(w.Config.Data, "modules"), prepareFake)
 		if err != nil {
 			return nil, err
 		}
-		return &node{
+		return &server.Node{
 			Run: ran, Controller: controller, Modules: modules,
 			Dispatch: func(context.Context, *router.Call) (router.Answer, error) {
 				return router.Answer{Status: http.StatusOK, Body: []byte("7"), Epoch: 42}, nil
@@ -101,8 +102,8 @@ func untilDone(ctx context.Context) error {
 	return nil
 }
 
-func shellIn(dir string, wire func(context.Context, wiring) (*node, error)) *shell {
-	return &shell{in: strings.NewReader(""), out: io.Discard, err: io.Discard, environ: os.Environ(), dir: dir, wire: wire}
+func shellIn(dir string, wire func(context.Context, server.Resources) (*server.Node, error)) *shell {
+	return &shell{in: strings.NewReader(""), out: io.Discard, err: io.Discard, environ: os.Environ(), dir: dir, assemble: wire}
 }
 
 func TestAServerAnswersAndDrainsBeforeItsRolesEnd(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/config"
 )
 
@@ -48,7 +49,7 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return errors.Join(p.run(cmd.Context()), p.close())
+		return errors.Join(p.Run(cmd.Context()), p.Close())
 	}
 	cmd.Flags().AddFlagSet(flags)
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (environment: WEIR_CONFIG)")
@@ -75,6 +76,6 @@ func (s *shell) printConfig(set *config.Config) error {
 	return nil
 }
 
-func (s *shell) openServer(ctx context.Context, c *config.Config, dev bool) (*process, error) {
-	return openProcess(ctx, c, Options{Env: s.env(), Release: thisRelease(), LogOutput: s.err, Dev: dev, Exit: s.exit, Assemble: s.wire})
+func (s *shell) openServer(ctx context.Context, c *config.Config, dev bool) (*server.Server, error) {
+	return server.Open(ctx, c, server.Options{Env: s.env(), Release: thisRelease(), LogOutput: s.err, Dev: dev, Exit: s.exit, Assemble: s.assemble})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -25,7 +26,7 @@ type shell struct {
 	environ  []string // KEY=value
 	dir      string   // working directory
 	terminal bool     // err is a terminal
-	wire     func(context.Context, wiring) (*node, error)
+	assemble func(context.Context, server.Resources) (*server.Node, error)
 	exit     func(code int) // ends the process at once
 	silence  time.Duration  // how long work may take before the user is told what it is; 0 is for ever
 

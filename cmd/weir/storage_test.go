@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -28,7 +29,7 @@ func TestAServerFindsItsJobsInATopic(t *testing.T) {
 		"--checkpoint-storage=kafka://weir-checkpoints",
 	}
 
-	s := shellIn(dir, wire)
+	s := shellIn(dir, server.Assemble)
 	var stderr bytes.Buffer
 	s.err = &stderr
 	if code := s.run(t.Context(), arguments); code != usererr.ExitFailed || !strings.Contains(stderr.String(), "--checkpoint-topic-allow min.insync.replicas") {
@@ -37,7 +38,7 @@ func TestAServerFindsItsJobsInATopic(t *testing.T) {
 
 	arguments = append(arguments, "--checkpoint-topic-allow=min.insync.replicas")
 	for round := range 2 {
-		server := begin(t, shellIn(dir, wire), "stderr", arguments...)
+		server := begin(t, shellIn(dir, server.Assemble), "stderr", arguments...)
 		to := "--server=http://" + server.until(t, `server is listening.* control=(\S+)`)[1]
 		follow(server.lines) // else it waits for a reader
 		if round == 0 {

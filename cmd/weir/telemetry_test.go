@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
@@ -112,14 +113,14 @@ var greeter = runtimetest.Module{{Type: "example/greeter", States: []string{"las
 func servedRoles(t *testing.T) (*shell, *runtimetest.Cluster) {
 	cluster := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
 	cluster.Modules["v1"] = greeter
-	return shellIn(t.TempDir(), func(_ context.Context, w wiring) (*node, error) {
+	return shellIn(t.TempDir(), func(_ context.Context, w server.Resources) (*server.Node, error) {
 		modules, err := deploy.OpenModules(filepath.Join(w.Config.Data, "modules"), prepareFake)
 		if err != nil {
 			return nil, err
 		}
 		cluster.Meter, cluster.Tracing = w.Telemetry.Meter, w.Telemetry.Tracing
 		cluster.Start()
-		return &node{
+		return &server.Node{
 			Run:        func(ctx context.Context) error { <-ctx.Done(); cluster.Stop(); return nil },
 			Controller: cluster.Jobs, Dispatch: cluster.Tasks.Dispatch, Modules: modules, Close: func() error { return nil },
 		}, nil

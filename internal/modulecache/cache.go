@@ -100,7 +100,7 @@ func (c *Cache) Load(ctx context.Context, m *functions.Module) (taskmanager.Modu
 	return c.load(ctx, m)
 }
 
-// loadedModule is a module from which instances are made. users and closed are guarded by moduleCache.mu.
+// loadedModule is a module from which instances are made. users and closed are guarded by Cache.mu.
 type loadedModule struct {
 	key         moduleKey
 	users       int

@@ -17,7 +17,8 @@ type Evictor struct {
 	Cache *Cache
 }
 
-// Run evicts until ctx is done. Not at once: tasks of a process that was away for long have not come back yet.
+// Run evicts modules until ctx is done. It waits before the first pass, so that tasks can return to
+// a restarted process.
 func (e Evictor) Run(ctx context.Context) error {
 	ticker := time.NewTicker(evictEvery)
 	defer ticker.Stop()

@@ -18,7 +18,7 @@ import (
 // 10 MB.
 const keptDrafts = 4
 
-// interpretedCode is what a loaded module begins with when it is not compiled. moduleCache.mu guards all.
+// interpretedCode is what a loaded module begins with when it is not compiled. Cache.mu guards all.
 type interpretedCode struct {
 	module    *wasm.Module // nil when it is closed
 	instances int          // of module
@@ -75,8 +75,8 @@ func (c *Cache) interpret(ctx context.Context, key moduleKey) (*interpretedCode,
 	return &interpretedCode{module: module}, nil
 }
 
-// Run compiles what runs interpreted, one module at a time, the last one first, until ctx is done. A compiler that works for
-// a module that nobody uses any more is ended.
+// Run compiles interpreted modules one at a time, newest first, until ctx is done. It cancels a
+// compilation if the module is no longer used.
 func (c *Cache) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if l, turn := c.next(ctx); l != nil {
@@ -170,7 +170,7 @@ func (c *Cache) closeInterpreted(l *loadedModule) error {
 	return err
 }
 
-// notify has run look at what there is to do.
+// notify wakes Run.
 func (c *Cache) notify() {
 	select {
 	case c.wake <- struct{}{}:

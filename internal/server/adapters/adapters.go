@@ -34,8 +34,8 @@ type Set struct {
 	Secrets, JobSecrets kafkaio.Secrets
 }
 
-// cluster replaces the address that stands for the server's own broker. What the job does not say of TLS and SASL is
-// as the server has it. It says whether the broker is the embedded one, by whatever address.
+// cluster resolves the address "embedded" to the default cluster, whose TLS and SASL settings apply
+// unless the job has its own. It also reports whether the result is the embedded broker.
 func (a *Set) cluster(c functions.Cluster) (functions.Cluster, bool, error) {
 	if c.Address != functions.EmbeddedCluster {
 		return c, a.Embedded && reaches(c.Address, a.Broker.Address), nil
@@ -69,6 +69,7 @@ func reaches(addresses, embedded string) bool {
 	return false
 }
 
+// Ingress opens a schedule or a Kafka ingress.
 func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
 	if r.Schedule != nil {
 		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
@@ -84,6 +85,7 @@ func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
 	})
 }
 
+// Egress opens a Kafka egress.
 func (a *Set) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
 	cluster, embedded, err := a.cluster(r.Cluster)
 	if err != nil {

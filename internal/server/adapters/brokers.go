@@ -31,7 +31,7 @@ const (
 	topicRequired
 )
 
-// Check looks for the topics of a job.
+// Check verifies a job's topics, credentials and state backend, and returns a summary for the user.
 func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	var clusters []functions.Cluster
 	need := map[string]map[string]topicNeed{} // by address and topic
@@ -140,7 +140,7 @@ func (a *Set) open(c functions.Cluster) (*kafkaio.Client, error) {
 	return kafkaio.OpenClient(c, a.secrets(c), a.Log)
 }
 
-// Watch tells whether a cluster answers, until ctx ends. The embedded broker always does, and what keeps a client from being made ends the attempts that need one.
+// Watch reports the availability of a cluster until ctx ends. It skips the embedded broker.
 func (a *Set) Watch(ctx context.Context, c functions.Cluster, tell func(error)) {
 	c, embedded, err := a.cluster(c)
 	if err == nil && !embedded {
@@ -148,7 +148,7 @@ func (a *Set) Watch(ctx context.Context, c functions.Cluster, tell func(error)) 
 	}
 }
 
-// Probe is one look of watch.
+// Probe checks once whether a cluster is available.
 func (a *Set) Probe(ctx context.Context, c functions.Cluster) error {
 	c, _, err := a.cluster(c)
 	if err != nil {
@@ -157,7 +157,7 @@ func (a *Set) Probe(ctx context.Context, c functions.Cluster) error {
 	return kafkaio.Look(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)})
 }
 
-// Reach looks for a cluster until it answers, or until ctx ends: then it says what was wrong last.
+// Reach waits for a cluster. If ctx ends first, it returns the last connection error.
 func (a *Set) Reach(ctx context.Context, c functions.Cluster) error {
 	client, err := a.open(c)
 	if err != nil {
@@ -183,7 +183,7 @@ func (a *Set) Reach(ctx context.Context, c functions.Cluster) error {
 	}
 }
 
-// connectionProblem is the problem of a broker that is there but refuses the settings it is reached with, or nil.
+// connectionProblem returns a problem if the broker rejected the TLS or SASL settings, or else nil.
 func (a *Set) connectionProblem(address string, err error) error {
 	place := "check tls and sasl of the ingress or egress in module.yaml"
 	if address == a.Broker.Address {

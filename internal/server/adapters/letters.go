@@ -21,7 +21,7 @@ import (
 const (
 	// lettersLimit bounds the reading of dead-letter topics for one request.
 	lettersLimit = 30 * time.Second
-	// lettersBytes bounds the dead letters that one request has in memory: a list of them, whose values are base64, is within maxAnswerBytes.
+	// lettersBytes bounds the dead letters that one request has in memory: a list of them, whose values are base64, is within the client limit.
 	lettersBytes = 40 << 20
 	// lettersApart is how far letters of one partition may be from each other to be read together, with what is between them.
 	lettersApart = 256

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// secrets returns the resolver for a cluster that adapters.cluster has returned. TLS and SASL may
+// secrets returns the resolver for a cluster that Set.cluster has returned. TLS and SASL may
 // each come from the server or from the job. A reference is unrestricted only if the server's
 // settings contain it and the job's do not.
 func (a *Set) secrets(c functions.Cluster) kafkaio.Secrets {

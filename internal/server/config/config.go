@@ -29,8 +29,7 @@ import (
 	"github.com/weir-run/weir/statestore/disk"
 )
 
-// Config is what a server process is told. A key of the file is the name of the flag; its environment variable is
-// WEIR_ and the name in capitals, with '_' for '-'. Flags win over the environment, and that over the file.
+// Config holds the settings of a server process. The flag definitions describe the fields.
 type Config struct {
 	Listen         string `koanf:"listen"`
 	DataPlane      string `koanf:"data-plane"`
@@ -115,8 +114,8 @@ func DevFlags() *pflag.FlagSet {
 	return flags
 }
 
-// Load merges the file (unless its name is empty), the environment and the flags. References in values stay as they
-// are written until resolve: what they stand for may be a secret.
+// Load merges the file, the environment and the flags, in rising precedence. If file is empty,
+// WEIR_CONFIG names it. References that may be secret stay unresolved.
 func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, error) {
 	known := func(key string) bool { return flags.Lookup(key) != nil }
 	c, merged := &Config{}, koanf.New(".")
@@ -217,7 +216,7 @@ func loadConfigFile(env hostenv.Env, into *koanf.Koanf, file string, flags *pfla
 	return err
 }
 
-// Resolve replaces ${env:NAME} and ${file:PATH}, and makes the data directory absolute.
+// Resolve replaces references in addresses and paths, and makes paths absolute.
 func (c *Config) Resolve(env hostenv.Env) error {
 	c.Member.Fleet.inherited = inherited{values: c.Values(), environ: env.Vars}
 	fields := append(c.Redis.files(), &c.Redis.Address, &c.Listen, &c.DataPlane, &c.Data, &c.SecretsDir, &c.Kafka, &c.OTLP, &c.PProf,
@@ -276,7 +275,7 @@ func (c *Config) check() error {
 	return c.checkTelemetry()
 }
 
-// Values are the keys as they are printed.
+// Values returns the settings by key, for printing.
 func (c *Config) Values() map[string]any {
 	values := map[string]any{
 		"listen": c.Listen, "data-plane": c.DataPlane, "insecure-listen": c.InsecureListen, "data": c.Data,
@@ -307,7 +306,7 @@ func (c *Config) level() (slog.Level, error) {
 	return level, nil
 }
 
-// Logger writes where the configuration says.
+// Logger returns a logger with the configured level and format.
 func (c *Config) Logger(w io.Writer) *slog.Logger {
 	level, err := c.level()
 	if err != nil {
@@ -326,6 +325,7 @@ const (
 	defaultStateMemory = "512MiB"
 )
 
+// StateMemoryBytes returns the parsed state-memory setting.
 func (c *Config) StateMemoryBytes() (int64, error) {
 	bytes, err := functions.ParseSize(c.StateMemory)
 	if err != nil || bytes < disk.MinMemory {

@@ -10,10 +10,10 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-// Etcd is how the members of etcd are reached that choose the leader, as it was written: credentials stay references.
+// Etcd holds the etcd connection settings, with credentials unresolved.
 type Etcd struct{ ca, cert, key, Username, Password string }
 
-// The settings of etcdAccess.
+// The settings of Etcd.
 const (
 	keyEtcdCA       = "etcd-ca"
 	keyEtcdCert     = "etcd-cert"
@@ -22,7 +22,7 @@ const (
 	keyEtcdPassword = "etcd-password"
 )
 
-// addEtcdFlags declares the flags of etcdAccess.
+// addEtcdFlags declares the flags of Etcd.
 func addEtcdFlags(flags *pflag.FlagSet) {
 	flags.String(keyEtcdCA, "", "PEM file of trusted CAs for etcd (default: the system's)")
 	flags.String(keyEtcdCert, "", "PEM file of the client certificate for etcd")
@@ -50,7 +50,7 @@ func (a *Etcd) check(chosen bool) error {
 	return nil
 }
 
-// TLS are the certificates; nil without. Credentials go over TLS, also where nothing is said of it.
+// TLS returns the TLS settings, or nil. Credentials always enable TLS.
 func (a *Etcd) TLS() *functions.TLS {
 	if a.ca+a.cert+a.Username == "" {
 		return nil
@@ -58,7 +58,7 @@ func (a *Etcd) TLS() *functions.TLS {
 	return &functions.TLS{CA: a.ca, Cert: a.cert, Key: a.key}
 }
 
-// EtcdMembers are the members of etcd that choose the leader; nil when something else does.
+// EtcdMembers returns the endpoints of an etcd election, or nil.
 func (m *Membership) EtcdMembers() []string {
 	list, ok := strings.CutPrefix(m.HA, haEtcd)
 	if !ok {

@@ -17,20 +17,20 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager/command"
 )
 
-// Fleet are how the process of a ResourceManager has TaskManagers started and stopped; the zero value has none.
+// Fleet configures the autoscaling of TaskManagers. The zero value disables it.
 type Fleet struct {
-	Driver      string // driverProcess or driverExec
+	Driver      string // DriverProcess or DriverExec
 	count       string // as it is written
 	Min, Max    int
 	Spare       int // slots that are to be free
 	Idle        time.Duration
-	Start, Stop string // commands of driverExec
-	jobManagers string // where the processes of driverProcess look for JobManagers; empty is here
+	Start, Stop string // commands of DriverExec
+	jobManagers string // where the processes of DriverProcess look for JobManagers; empty is here
 	standalone  bool   // the process is a ResourceManager alone
 	inherited   inherited
 }
 
-// inherited is what processes that a JobManager starts have of it.
+// inherited holds the settings and variables that child TaskManagers receive.
 type inherited struct {
 	values  map[string]any // settings as they were written: what a reference stands for may be a secret
 	environ []string
@@ -58,7 +58,7 @@ const (
 	maxTaskManagers = 100
 )
 
-// fleetFlags declares the flags of fleetSettings.
+// fleetFlags declares the flags of Fleet.
 func fleetFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
 	flags.String(keyDriver, "", "autoscale TaskManagers: process (on this host) or exec (with commands)")
@@ -130,7 +130,7 @@ func (f *Fleet) addTo(values map[string]any) {
 	}
 }
 
-// Arguments are those of a TaskManager on this host: the settings of this process, which others reach at an address, but for what is each one's own.
+// Arguments returns the command line of a child TaskManager that connects to address.
 func (f *Fleet) Arguments(name, data, address string, offers functions.Resources) []string {
 	values := maps.Clone(f.inherited.values)
 	for _, key := range jobManagerOnlyKeys() {
@@ -155,7 +155,7 @@ func (f *Fleet) Arguments(name, data, address string, offers functions.Resources
 	return arguments
 }
 
-// Environ is this process's environment, without the settings that a TaskManager does not know.
+// Environ returns the environment of a child TaskManager.
 func (f *Fleet) Environ() []string {
 	return slices.DeleteFunc(slices.Clone(f.inherited.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")

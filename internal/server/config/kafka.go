@@ -23,7 +23,7 @@ type KafkaSecurity struct {
 	truststore, keystore string
 }
 
-// The settings of access.
+// The settings of KafkaSecurity.
 const (
 	keyProtocol   = "kafka-security-protocol"
 	keyMechanism  = "kafka-sasl-mechanism"
@@ -49,7 +49,7 @@ func protocols() []string {
 	return []string{protocolPlain, protocolTLS, protocolSASL, protocolSASLOnTLS}
 }
 
-// accessSetting ties a flag to a field of access.
+// accessSetting ties a flag to a field of KafkaSecurity.
 type accessSetting struct {
 	key    string
 	value  *string
@@ -86,7 +86,7 @@ func (a *KafkaSecurity) settings() []accessSetting {
 	}
 }
 
-// KafkaFlags declares the flags of access.
+// KafkaFlags declares the flags of KafkaSecurity.
 func KafkaFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
 	for _, setting := range new(KafkaSecurity).settings() {

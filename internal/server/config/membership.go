@@ -18,9 +18,9 @@ import (
 	roles "github.com/weir-run/weir/runtime"
 )
 
-// Membership is how a process is part of a cluster; the zero value is a process by itself.
+// Membership describes a process's place in a cluster. The zero value is a single server.
 type Membership struct {
-	Role            string // roleJobManager, roleResourceManager or roleTaskManager
+	Role            string // RoleJobManager, RoleResourceManager or RoleTaskManager
 	ID              string // of the cluster
 	Name            string // of the process
 	RPC             string // where it listens for the others
@@ -80,7 +80,7 @@ const (
 	defaultResources = "127.0.0.1:6124"
 )
 
-// memberFlags declares the flags of membership.
+// memberFlags declares the flags of Membership.
 func memberFlags(role string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("cluster", pflag.ContinueOnError)
 	flags.String(keyCluster, defaultCluster, "cluster ID; processes with another ID cannot join")
@@ -150,7 +150,7 @@ func memberOf(role string, value func(key string) string) (Membership, error) {
 	return m, m.check(value(KeyCheckpoints))
 }
 
-// Seeds are the processes that this one looks for.
+// Seeds returns the addresses that the process connects to at startup.
 func (m *Membership) Seeds() []string {
 	if m.ResourceManager == "" {
 		return m.jobManager
@@ -197,8 +197,8 @@ func (m *Membership) check(checkpoints string) error {
 	return m.Etcd.check(m.EtcdMembers() != nil)
 }
 
-// Advertised is where other processes reach the one that listens at bound: the host as it was written, because certificates
-// are for names, and the port that it got.
+// Advertised returns the address for other processes: the configured host, which certificates must
+// match, and the bound port.
 func (m *Membership) Advertised(bound net.Addr) (string, error) {
 	if m.rpcAddress != "" {
 		return m.rpcAddress, nil
@@ -223,7 +223,7 @@ func (m *Membership) Advertised(bound net.Addr) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// Attributes say whose telemetry and lines of a log something is: several processes of a cluster may write to one place.
+// Attributes identify the process in logs and telemetry.
 func (m *Membership) Attributes() []attribute.KeyValue {
 	switch m.Role {
 	case "":
@@ -234,7 +234,7 @@ func (m *Membership) Attributes() []attribute.KeyValue {
 	return []attribute.KeyValue{attribute.String(KeyRole, m.Role)}
 }
 
-// TagLogger has every line of a log begin with the marks.
+// TagLogger adds Attributes to every line of log.
 func (m *Membership) TagLogger(log *slog.Logger) *slog.Logger {
 	for _, mark := range m.Attributes() {
 		log = log.With(string(mark.Key), mark.Value.AsString())
@@ -242,7 +242,7 @@ func (m *Membership) TagLogger(log *slog.Logger) *slog.Logger {
 	return log
 }
 
-// LockFile is the file whose lock makes a JobManager the leader; false when something else chooses.
+// LockFile returns the path of a file election.
 func (m *Membership) LockFile() (path string, ok bool) { return strings.CutPrefix(m.HA, haFile) }
 
 func (m *Membership) haKnown() bool {
@@ -253,7 +253,7 @@ func (m *Membership) haKnown() bool {
 	return ok && path != "" || m.HA == HAKafka
 }
 
-// ElectionName is what the processes have in common of which one is chosen.
+// ElectionName names the election's topic and group in Kafka.
 func (c *Config) ElectionName() string { return c.KafkaPrefix + c.Member.ElectionKey() }
 
 // ElectionKey names the election in etcd, where the Kafka prefix does not apply.
@@ -279,7 +279,7 @@ func (m *Membership) addTo(values map[string]any) {
 	}
 }
 
-// TLS are the certificates between processes; nil without.
+// TLS returns the certificates for cluster connections, or nil.
 func (m *Membership) TLS() *functions.TLS {
 	if m.ca == "" {
 		return nil

@@ -12,11 +12,10 @@ import (
 	"github.com/weir-run/weir/statestore/redis"
 )
 
-// Redis is how the Redis is reached that holds the state of jobs with state.backend redis, as it was written: credentials
-// stay references.
+// Redis holds the settings of the Redis state backend, with credentials unresolved.
 type Redis struct{ Address, CA, Cert, Key, Username, Password string }
 
-// The settings of redisAccess.
+// The settings of Redis.
 const (
 	KeyRedis         = "redis"
 	keyRedisCA       = "redis-ca"
@@ -37,7 +36,7 @@ const (
 // redisForms is what a person is told who has written something else.
 const redisForms = "host:port, redis+sentinel://host:port,host:port/MASTER or redis+cluster://host:port,host:port; use rediss for TLS"
 
-// addRedisFlags declares the flags of redisAccess.
+// addRedisFlags declares the flags of Redis.
 func addRedisFlags(flags *pflag.FlagSet) {
 	flags.String(KeyRedis, "", "Redis for jobs with state.backend redis: "+redisForms)
 	flags.String(keyRedisCA, "", "PEM file of trusted CAs for Redis (default: the system's)")
@@ -54,7 +53,7 @@ func redisAccessOf(value func(key string) string) Redis {
 // files are the settings that name files.
 func (a *Redis) files() []*string { return []*string{&a.CA, &a.Cert, &a.Key} }
 
-// Servers reads the address: which servers it means, and whether they are reached over TLS. It is not ok when it has none of redisForms.
+// Servers parses the address. ok is false if it is malformed.
 func (a *Redis) Servers() (options redis.Config, encrypted, ok bool) {
 	scheme, rest, found := strings.Cut(a.Address, "://")
 	if !found {
@@ -73,6 +72,7 @@ func (a *Redis) Servers() (options redis.Config, encrypted, ok bool) {
 	return options, scheme == redisTLS, ok
 }
 
+// Check validates the settings. Call it again after the address is resolved.
 func (a *Redis) Check() error {
 	_, encrypted, ok := a.Servers()
 	switch {

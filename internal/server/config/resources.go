@@ -61,7 +61,8 @@ func resourceSettings(r functions.Resources) map[string]any {
 	return values
 }
 
-// Offered is what each of so many TaskManagers on this machine offers: what the settings say, or else its share.
+// Offered returns the configured resources of a TaskManager, or else its share of a machine that
+// runs among TaskManagers.
 func (m *Membership) Offered(among int) functions.Resources {
 	share := machine(os.DirFS("/"), runtime.GOMAXPROCS(0)).Share(among)
 	return functions.Resources{Cores: cmp.Or(m.Offers.Cores, share.Cores), Memory: cmp.Or(m.Offers.Memory, share.Memory)}

@@ -13,7 +13,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-// Variable is the environment variable of a setting.
+// Variable returns the name of a setting's environment variable.
 func Variable(key string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 }
@@ -28,7 +28,7 @@ func literalSecretError(key string) error {
 	return usererr.New("configuration: "+key+" must be a reference, because others can read flags and files", "use ${env:NAME} or ${file:PATH}, or set "+Variable(key))
 }
 
-// CheckReferences says whether references can be looked up: that is found out at the start, and not by the first connection.
+// CheckReferences resolves references once, so that a mistake shows at startup.
 func CheckReferences(secrets func(string) (string, error), references ...string) error {
 	for _, reference := range references {
 		if _, err := secrets(reference); err != nil {
@@ -61,7 +61,8 @@ func flagOrVariable(env hostenv.Env, flags *pflag.FlagSet, key string) string {
 	return flag.Value.String()
 }
 
-// JobSecrets resolves the credentials that jobs name, of which files are in dir.
+// JobSecrets returns the restricted resolver for credentials in a module.yaml. Files must be in
+// dir.
 func JobSecrets(env hostenv.Env, dir string) kafkaio.Secrets {
 	lookup := functions.ForJobs(dir, env.Lookup)
 	return func(ref string) (string, error) { return functions.ResolveSecret(ref, lookup) }

@@ -14,8 +14,7 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint/s3"
 )
 
-// Storage is where checkpoints are kept, as it was written. It has no credentials: those of S3 are found where AWS's
-// own programs find them.
+// Storage describes the checkpoint storage. S3 credentials come from the AWS SDK's default chain.
 type Storage struct {
 	Address   string // a directory, s3://bucket/prefix or kafka://topic; empty: the data directory
 	weak      string // settings of that topic that are put up with, comma separated
@@ -25,7 +24,7 @@ type Storage struct {
 	ReadOnly  bool // no setting: of the source of a copy
 }
 
-// The settings of checkpointStorage.
+// The settings of Storage.
 const (
 	KeyCheckpoints = "checkpoint-storage"
 	KeyTopicAllow  = "checkpoint-topic-allow"
@@ -34,7 +33,7 @@ const (
 	keyS3PathStyle = "s3-path-style"
 )
 
-// StorageFlags declares the flags of checkpointStorage.
+// StorageFlags returns the options of Kafka and S3 checkpoint storage.
 func StorageFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("checkpoints", pflag.ContinueOnError)
 	flags.String(KeyTopicAllow, "", "unsafe settings of the checkpoint topic to accept: "+strings.Join(UnsafeTopicSettings, ", "))
@@ -57,20 +56,20 @@ const fileScheme = "file://"
 // topicScheme stands before a topic.
 const topicScheme = "kafka://"
 
-// UnsafeTopicSettings are the settings of a topic that somebody may put up with.
+// UnsafeTopicSettings are the values that --checkpoint-topic-allow accepts.
 var UnsafeTopicSettings = []string{kafkaio.SettingInSync, kafkaio.SettingUnclean}
 
-// Topic is that of checkpoints in Kafka.
+// Topic returns the topic of kafka:// storage.
 func (c *Storage) Topic() (name string, ok bool) {
 	return strings.CutPrefix(c.Address, topicScheme)
 }
 
-// Allowed are the settings in weak.
+// Allowed returns the unsafe topic settings that the operator accepts.
 func (c *Storage) Allowed() []string {
 	return strings.FieldsFunc(c.weak, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// IsDirectory says whether the address is that of a directory, which other processes may share.
+// IsDirectory reports whether the address is a directory.
 func (c *Storage) IsDirectory() bool {
 	return c.Address != "" && (strings.HasPrefix(c.Address, fileScheme) || !strings.Contains(c.Address, "://")) && !isReference(c.Address)
 }

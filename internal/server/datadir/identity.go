@@ -18,7 +18,8 @@ const identityName = "id"
 
 const maxIdentityBytes = 4 << 10
 
-// Identity reads the file, or makes it. The caller holds the lock.
+// Identity returns the directory's unique ID, and creates it on first use. The caller holds the
+// lock.
 func Identity(dir string) (string, error) {
 	path := filepath.Join(dir, identityName)
 	text, err := hostenv.ReadFile(path, maxIdentityBytes)

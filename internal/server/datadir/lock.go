@@ -13,14 +13,13 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-// LockFile is the file in a data directory that its process holds locked. The lock ends with the process, however it
-// ends; the process id in the file is for people.
+// LockFile is locked by the process that uses the directory. It contains that process's ID.
 const LockFile = "lock"
 
 // maxLockBytes bounds what is read of another process's lock file.
 const maxLockBytes = 64
 
-// Lock makes the data directory this process's own until the file is closed.
+// Lock creates dir and locks it exclusively until the returned file is closed.
 func Lock(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, unusable(err)
@@ -42,7 +41,7 @@ func Lock(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// LockShared keeps servers out of a data directory until the file is closed, and writes nothing.
+// LockShared keeps servers out of dir until the returned file is closed. It writes nothing.
 func LockShared(dir string) (*os.File, error) {
 	file, err := os.Open(filepath.Join(dir, LockFile))
 	if err != nil {

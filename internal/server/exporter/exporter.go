@@ -36,8 +36,7 @@ const scopeName = "github.com/weir-run/weir"
 // beyond the drain of jobs.
 const flushLimit = 3 * time.Second
 
-// Exporter is the way of metrics and traces out of the process: the one place that knows the SDK and its exporters. The
-// zero value is telemetry that is off.
+// Exporter owns the meter and tracer of a process. The zero value exports nothing.
 type Exporter struct {
 	Meter          metric.Meter       // nil if metrics are off
 	Tracing        *telemetry.Tracing // nil if tracing is off
@@ -48,8 +47,7 @@ type Exporter struct {
 	closers        []func(context.Context) error
 }
 
-// Open makes what the configuration asks for. marks say whose telemetry it is. Exporters begin at once, and end with close. Beside the endpoint they
-// follow OpenTelemetry's own environment variables: headers, certificates, compression, intervals, resource attributes.
+// Open starts the configured exporters. They also follow the standard OTEL_* environment variables.
 func Open(ctx context.Context, c *config.Config, version string, log *slog.Logger) (_ *Exporter, err error) {
 	out := &Exporter{log: log}
 	if !c.Metrics && c.OTLP == "" {
@@ -140,10 +138,10 @@ func (out *Exporter) Run(ctx context.Context) {
 	}
 }
 
-// Flush sends what has been measured, while tasks still run: what they count goes with them.
+// Flush exports metrics. Call it before tasks stop, because their counters disappear with them.
 func (out *Exporter) Flush() { out.finish(out.flushes) }
 
-// Close sends what is left, and ends the exporters. It is called once.
+// Close exports the remaining data and stops the exporters. Call it once.
 func (out *Exporter) Close() { out.finish(out.closers) }
 
 // finish warns of what a collector does not take: a process does not fail for that.

@@ -20,7 +20,7 @@ const (
 	semanticGo = "OpenTelemetry's conventions for Go"
 )
 
-// ProcessMetrics are those of the process as a whole.
+// ProcessMetrics declares the process-wide metrics.
 func ProcessMetrics() []telemetry.Metric {
 	return []telemetry.Metric{
 		{Name: "process.memory.usage", Kind: telemetry.Gauge, Unit: "By", Help: "Resident memory of the process (Linux only).", Known: semantic},

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-// portFailure tells the user of an address that could not be taken which flag changes it.
+// portFailure explains a failure to listen on address, and names the flag that changes it.
 func portFailure(err error, address, flag string) error {
 	switch {
 	case err == nil:
@@ -31,8 +31,8 @@ func portFailure(err error, address, flag string) error {
 	return err
 }
 
-// private is ErrNotLoopback for an address that others can reach, unless that is accepted.
-func private(address string, insecure bool) error {
+// requireLoopback returns deploy.ErrNotLoopback for any other address, unless insecure is set.
+func requireLoopback(address string, insecure bool) error {
 	loopback, err := deploy.IsLoopback(address)
 	if err == nil && !loopback && !insecure {
 		err = deploy.ErrNotLoopback

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"path/filepath"
@@ -11,7 +11,7 @@ import (
 )
 
 // openSpace gives the state folder to this process, which holds the lock of its data directory.
-func openSpace(w *wiring) (*disk.Space, error) {
+func openSpace(w *Resources) (*disk.Space, error) {
 	memory, err := w.Config.StateMemoryBytes()
 	if err != nil {
 		return nil, err
@@ -19,8 +19,8 @@ func openSpace(w *wiring) (*disk.Space, error) {
 	return disk.Open(filepath.Join(w.Config.Data, datadir.State), disk.Config{Memory: memory, Log: w.Log})
 }
 
-// openRedis makes what the state of jobs may live in; nil when none is named. It does not connect.
-func openRedis(w *wiring) (*redis.Store, error) {
+// openRedis returns nil without --redis. It does not connect.
+func openRedis(w *Resources) (*redis.Store, error) {
 	a := &w.Config.Redis
 	if a.Address == "" {
 		return nil, nil

@@ -1,4 +1,6 @@
-package main
+// Package server assembles and runs one Weir process: a single server, or one role of a cluster.
+// It selects the checkpoint storage, the leader election and the TaskManager driver.
+package server
 
 import (
 	"context"
@@ -36,11 +38,11 @@ type Options struct {
 	// Exit ends the process immediately. A TaskManager calls it if a task hangs.
 	Exit func(code int)
 	// Assemble builds the roles. It is the function Assemble, except in tests.
-	Assemble func(context.Context, wiring) (*node, error)
+	Assemble func(context.Context, Resources) (*Node, error)
 }
 
-// process is one server process: its roles, their listeners and the data directory lock.
-type process struct {
+// Server is one server process: its roles, their listeners and the data directory lock.
+type Server struct {
 	config    *config.Config
 	release   deploy.Release
 	log       *slog.Logger
@@ -48,25 +50,25 @@ type process struct {
 	broker    *kafkaio.Embedded // nil without Options.Dev
 	telemetry *exporter.Exporter
 	redis     *redis.Store // nil without --redis
-	node      *node
+	node      *Node
 	control   *deploy.Server
 	dataPlane *httpio.Server // nil if the process runs no tasks
 	profile   *deploy.Server // nil without --pprof
 }
 
-// openProcess resolves the references in c, locks the data directory, builds the roles and binds all
+// Open resolves the references in c, locks the data directory, builds the roles and binds all
 // ports. No job starts before Run, so a failure here has no effect on jobs.
-func openProcess(ctx context.Context, c *config.Config, o Options) (_ *process, err error) {
+func Open(ctx context.Context, c *config.Config, o Options) (_ *Server, err error) {
 	if err := c.Resolve(o.Env); err != nil {
 		return nil, err
 	}
-	s := &process{config: c, release: o.Release, log: c.Member.TagLogger(c.Logger(o.LogOutput))}
+	s := &Server{config: c, release: o.Release, log: c.Member.TagLogger(c.Logger(o.LogOutput))}
 	if s.lock, err = datadir.Lock(c.Data); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.close())
+			err = errors.Join(err, s.Close())
 		}
 	}()
 	for _, name := range c.Ignored {
@@ -80,7 +82,7 @@ func openProcess(ctx context.Context, c *config.Config, o Options) (_ *process, 
 	if s.telemetry, err = exporter.Open(ctx, c, o.Release.Version, s.log); err != nil {
 		return nil, err
 	}
-	w := wiring{Config: *c, Env: o.Env, Log: s.log, Telemetry: s.telemetry, Broker: broker, Dev: o.Dev, Secrets: o.Env.Expand, Exit: o.Exit}
+	w := Resources{Config: *c, Env: o.Env, Log: s.log, Telemetry: s.telemetry, Broker: broker, Dev: o.Dev, Secrets: o.Env.Expand, Exit: o.Exit}
 	if s.redis, err = openRedis(&w); err != nil {
 		return nil, err
 	}
@@ -101,7 +103,7 @@ func openProcess(ctx context.Context, c *config.Config, o Options) (_ *process, 
 }
 
 // openKafka returns the default Kafka cluster, after starting it if it is the embedded broker.
-func (s *process) openKafka(ctx context.Context, o *Options) (cluster functions.Cluster, err error) {
+func (s *Server) openKafka(ctx context.Context, o *Options) (cluster functions.Cluster, err error) {
 	c := s.config
 	if !o.Dev {
 		return defaultKafka(o.Env, c)
@@ -114,19 +116,19 @@ func (s *process) openKafka(ctx context.Context, o *Options) (cluster functions.
 }
 
 // Addr returns the address of the control API.
-func (s *process) Addr() string { return s.control.Addr() }
+func (s *Server) Addr() string { return s.control.Addr() }
 
 // Release returns the server's version and its data plane and Kafka addresses.
-func (s *process) Release() deploy.Release { return s.release }
+func (s *Server) Release() deploy.Release { return s.release }
 
-// openControl takes the ports of the data plane and of the API. A JobManager has no data plane, a TaskManager no API but what tells how
-// it is, and a ResourceManager that alone.
-func (s *process) openControl() error {
+// openControl binds the data plane and the control API. TaskManagers and ResourceManagers serve
+// only status and metrics on the latter.
+func (s *Server) openControl() error {
 	c, log := s.config, s.log
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	var err error
 	if s.node.Dispatch != nil {
-		if err := private(c.DataPlane, c.InsecureListen); err != nil {
+		if err := requireLoopback(c.DataPlane, c.InsecureListen); err != nil {
 			return portFailure(err, c.DataPlane, "--data-plane")
 		}
 		if s.dataPlane, err = httpio.New(front, s.node.Dispatch); err != nil {
@@ -172,9 +174,9 @@ func (s *process) openControl() error {
 	return nil
 }
 
-// run serves until ctx is done. It drains from the outside in: listeners first, while the roles still answer what they
-// have taken; then the roles, which take a final checkpoint.
-func (s *process) run(ctx context.Context) error {
+// Run serves until ctx is done. It drains the listeners first, while the roles can still finish
+// open requests, and then the roles, which take a final checkpoint.
+func (s *Server) Run(ctx context.Context) error {
 	attributes := []any{"control", s.Addr()}
 	if s.dataPlane != nil {
 		attributes = append(attributes, "data_plane", s.release.DataPlane)
@@ -213,8 +215,8 @@ func (s *process) run(ctx context.Context) error {
 	return nil
 }
 
-// close gives back everything that openProcess took. It is called once, after run or instead of it.
-func (s *process) close() error {
+// Close releases everything that Open acquired. Call it once, after Run or instead of it.
+func (s *Server) Close() error {
 	var errs []error
 	// Run has closed the listeners already when it was called.
 	if s.control != nil {
@@ -241,7 +243,7 @@ func (s *process) close() error {
 	return errors.Join(append(errs, s.lock.Close())...)
 }
 
-// ownBroker is the cluster that the configuration names. Certificates that cannot be used are found before anything runs.
+// defaultKafka returns the cluster of --kafka, and checks that its certificates are usable.
 func defaultKafka(env hostenv.Env, c *config.Config) (functions.Cluster, error) {
 	if c.Kafka == "" {
 		return functions.Cluster{}, nil

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -19,8 +19,8 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint/s3"
 )
 
-// openStorage opens where checkpoints are kept; close gives back what that took.
-func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, close func() error, err error) {
+// openStorage opens the configured checkpoint storage.
+func openStorage(ctx context.Context, w *Resources) (storage checkpoint.Storage, close func() error, err error) {
 	c := &w.Config
 	if c.Checkpoints.IsDirectory() {
 		directory, err := checkpoint.Directory(c.Checkpoints.Address)
@@ -60,7 +60,7 @@ func openStorage(ctx context.Context, w *wiring) (storage checkpoint.Storage, cl
 }
 
 // openTopic opens a storage in a topic of the server's own broker.
-func openTopic(ctx context.Context, w *wiring, topic string) (checkpoint.Storage, func() error, error) {
+func openTopic(ctx context.Context, w *Resources, topic string) (checkpoint.Storage, func() error, error) {
 	journal, err := kafkaio.OpenJournal(ctx, kafkaio.JournalConfig{
 		Cluster: w.Broker, Topic: topic, Partitions: kafka.Partitions, Weak: w.Config.Checkpoints.Allowed(), Secrets: w.Secrets, Log: w.Log,
 		ReadOnly: w.Config.Checkpoints.ReadOnly,
@@ -92,11 +92,11 @@ func OpenStorage(ctx context.Context, env hostenv.Env, c *config.Config, log *sl
 	if err != nil {
 		return nil, nil, err
 	}
-	return openStorage(ctx, &wiring{Config: *c, Broker: broker, Secrets: env.Expand, Log: log})
+	return openStorage(ctx, &Resources{Config: *c, Broker: broker, Secrets: env.Expand, Log: log})
 }
 
-// openSharedDirectory opens a directory that servers, and other programs, may use meanwhile. Nobody may use the one in a server's data directory but that,
-// which writes over files that it has deleted: its lock is taken.
+// openSharedDirectory opens a checkpoint directory that other processes may be using. One inside a
+// data directory must be locked, because its server overwrites deleted files.
 func openSharedDirectory(path string) (checkpoint.Storage, func() error, error) {
 	release := func() error { return nil }
 	data := filepath.Dir(filepath.Clean(path))

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 	"github.com/weir-run/weir/statestore/redis"
 )
 
-// wiring holds the resources that the roles of a process share.
-type wiring struct {
+// Resources holds the resources that the roles of a process share.
+type Resources struct {
 	Config    config.Config
 	Env       hostenv.Env
 	Log       *slog.Logger
@@ -35,15 +35,15 @@ type wiring struct {
 }
 
 // adapters returns the adapters for the roles. space is nil if the process runs no tasks.
-func (w *wiring) adapters(space *disk.Space) *adapters.Set {
+func (w *Resources) adapters(space *disk.Space) *adapters.Set {
 	return &adapters.Set{
 		Config: w.Config, Log: w.Log, Broker: w.Broker, Embedded: w.Dev, Redis: w.Redis, Space: space,
 		Secrets: w.Secrets, JobSecrets: config.JobSecrets(w.Env, w.Config.SecretsDir),
 	}
 }
 
-// node holds the assembled roles of one process.
-type node struct {
+// Node holds the assembled roles of one process.
+type Node struct {
 	// Run runs the roles until ctx is done, and then drains them. An error ends the process.
 	Run func(ctx context.Context) error
 	// Close releases their resources, after Run or instead of it.

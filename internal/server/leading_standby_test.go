@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	var lost chan struct{}
 	l := &leading{
-		wiring: wiring{
+		Resources: Resources{
 			Config:    config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager, HA: config.HAKafka}},
 			Telemetry: &exporter.Exporter{Meter: sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")},
 			Secrets:   func(string) (string, error) { return "a token that is long enough", nil },

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"fmt"
@@ -13,8 +13,8 @@ import (
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
 )
 
-// openFleet makes what starts TaskManagers for a process that others reach at an address.
-func openFleet(w *wiring, address string) (resourcemanager.Fleet, error) {
+// openFleet creates the driver that starts TaskManagers, which will connect to address.
+func openFleet(w *Resources, address string) (resourcemanager.Fleet, error) {
 	f := &w.Config.Member.Fleet
 	fleet := resourcemanager.Fleet{Name: config.RoleTaskManager, Min: f.Min, Max: f.Max, Slots: w.Config.Slots, Spare: f.Spare, Idle: f.Idle, Labels: w.Config.Member.Labels}
 	switch f.Driver {

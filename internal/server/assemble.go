@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -19,21 +19,21 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// wire names the implementation behind every contract.
-func wire(ctx context.Context, w wiring) (*node, error) {
+// Assemble builds the roles that the configuration selects.
+func Assemble(ctx context.Context, w Resources) (*Node, error) {
 	switch w.Config.Member.Role {
 	case config.RoleJobManager:
-		return wireJobManager(ctx, w)
+		return assembleJobManager(ctx, w)
 	case config.RoleResourceManager:
-		return wireResourceManager(w)
+		return assembleResourceManager(w)
 	case config.RoleTaskManager:
-		return wireTaskManager(ctx, w)
+		return assembleTaskManager(ctx, w)
 	}
-	return wireServer(ctx, w)
+	return assembleStandalone(ctx, w)
 }
 
-// wireServer makes all roles in one process.
-func wireServer(ctx context.Context, w wiring) (*node, error) {
+// assembleStandalone builds all roles in one process.
+func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	space, err := openSpace(&w)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Log: w.Log,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
-	return &node{
+	return &Node{
 		Run: func(ctx context.Context) error {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space) })
@@ -73,7 +73,7 @@ func wireServer(ctx context.Context, w wiring) (*node, error) {
 }
 
 // openModules opens the module cache in the data directory. shared is nil outside of a cluster.
-func openModules(w *wiring, shared checkpoint.Storage) (*modulecache.Cache, error) {
+func openModules(w *Resources, shared checkpoint.Storage) (*modulecache.Cache, error) {
 	return modulecache.Open(modulecache.Config{
 		ModuleDir: filepath.Join(w.Config.Data, datadir.Modules), CodeDir: filepath.Join(w.Config.Data, datadir.Cache), Shared: shared,
 		Tiered: w.Dev, Profiled: w.Config.PProf != "", PrepareLimit: w.PrepareLimit, Log: w.Log,
@@ -85,7 +85,7 @@ type role interface {
 	Run(ctx context.Context) error
 }
 
-// drainer is a role that has something to bring to its end before.
+// drainer is a role that must finish its work before the process stops.
 type drainer interface {
 	role
 	Drain(ctx context.Context) error
@@ -100,7 +100,7 @@ func runAll(ctx context.Context, roles ...role) error {
 	return group.Wait()
 }
 
-// runRoles runs all until ctx is done and the first has drained, which takes the others.
+// runRoles runs all roles until ctx is done and first has drained, for which it needs the others.
 func runRoles(ctx context.Context, first drainer, others ...role) error {
 	serving, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -121,7 +121,8 @@ func runRoles(ctx context.Context, first drainer, others ...role) error {
 	return group.Wait()
 }
 
-// freeMemory gives back what a deployment or a burst has left: the runtime would take minutes.
+// freeMemory returns garbage to the OS after a deployment or a burst. The runtime would take
+// minutes.
 func freeMemory() {
 	runtime.GC() // what waits to be used again outlives one collection
 	debug.FreeOSMemory()

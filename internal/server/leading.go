@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -31,7 +31,7 @@ var errNotLeading = &usererr.Error{
 
 // leading runs a JobManager as a standby or as the leader.
 type leading struct {
-	wiring
+	Resources
 	member  *member
 	elector election.Elector // nil: there is no other JobManager
 	fleet   resourcemanager.Fleet
@@ -41,13 +41,14 @@ type leading struct {
 	api     atomic.Pointer[deploy.API]
 }
 
-// wireJobManager makes the JobManager of a cluster, and the ResourceManager unless that is a process of its own.
-func wireJobManager(ctx context.Context, w wiring) (*node, error) {
+// assembleJobManager builds a JobManager, with a ResourceManager unless the cluster has a
+// standalone one.
+func assembleJobManager(ctx context.Context, w Resources) (*Node, error) {
 	m, err := openMember(ctx, &w)
 	if err != nil {
 		return nil, err
 	}
-	l := &leading{wiring: w, member: m}
+	l := &leading{Resources: w, member: m}
 	if l.elector, err = openElector(&w, m.address); err != nil {
 		return nil, errors.Join(err, m.close())
 	}
@@ -57,7 +58,7 @@ func wireJobManager(ctx context.Context, w wiring) (*node, error) {
 	if err := m.cache.Store().ShareAll(ctx); err != nil { // those of a server that is of a cluster now
 		return nil, errors.Join(err, m.close())
 	}
-	return &node{Run: l.run, leads: l, Modules: m.cache.Store(), RPC: m.address, Close: m.close}, nil
+	return &Node{Run: l.run, leads: l, Modules: m.cache.Store(), RPC: m.address, Close: m.close}, nil
 }
 
 // ServeHTTP answers as the JobManager that leads, or as one that stands by.
@@ -118,10 +119,10 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		return err
 	}
 	number := leadership.Number
-	if err := l.member.join(&l.wiring, fmt.Sprintf("%s-%d", config.RoleJobManager, number)); err != nil {
+	if err := l.member.join(&l.Resources, fmt.Sprintf("%s-%d", config.RoleJobManager, number)); err != nil {
 		return err
 	}
-	reign := &reign{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
+	reign := &leadershipMonitor{lost: lost, storage: l.member.storage, number: number, over: make(chan struct{}), log: l.Log}
 	a := l.adapters(nil)
 	others := []role{l.member.host, reign}
 	dismiss := func(context.Context) error { return nil }
@@ -153,12 +154,12 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	return runAll(ctx, append(others, jobs)...)
 }
 
-// reignLook is how often a JobManager that leads looks whether another one does: what an election does not tell it, such as that
-// two were started where there is to be one. One listing of the storage each.
-const reignLook = 10 * time.Second
+// leadershipCheckInterval is how often the leader lists the storage to detect a newer leader. This
+// also catches two JobManagers that were started without an election.
+const leadershipCheckInterval = 10 * time.Second
 
-// reign ends a leadership when it is over.
-type reign struct {
+// leadershipMonitor ends a term when the election or the storage shows a newer leader.
+type leadershipMonitor struct {
 	lost    <-chan struct{} // nil: nobody chooses
 	storage checkpoint.Storage
 	number  uint64
@@ -168,7 +169,7 @@ type reign struct {
 }
 
 // superseded says whether a later leadership than this one has begun, and ends this one.
-func (r *reign) superseded(ctx context.Context) (bool, error) {
+func (r *leadershipMonitor) superseded(ctx context.Context) (bool, error) {
 	last, err := jobmanager.LatestLeadership(ctx, r.storage)
 	over := last > r.number
 	if over {
@@ -178,8 +179,8 @@ func (r *reign) superseded(ctx context.Context) (bool, error) {
 }
 
 // Run returns errNotLeading, or nil when ctx is done before.
-func (r *reign) Run(ctx context.Context) error {
-	look := time.NewTicker(reignLook)
+func (r *leadershipMonitor) Run(ctx context.Context) error {
+	look := time.NewTicker(leadershipCheckInterval)
 	defer look.Stop()
 	for {
 		select {
@@ -191,7 +192,7 @@ func (r *reign) Run(ctx context.Context) error {
 			return errNotLeading
 		case <-look.C:
 		}
-		within, cancel := context.WithTimeout(ctx, reignLook)
+		within, cancel := context.WithTimeout(ctx, leadershipCheckInterval)
 		_, err := r.superseded(within)
 		cancel()
 		if err != nil && ctx.Err() == nil {

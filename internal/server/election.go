@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"path/filepath"
@@ -11,8 +11,8 @@ import (
 	"github.com/weir-run/weir/runtime/election/etcd"
 )
 
-// openEtcdElector makes the elector of a cluster whose leader etcd chooses; process is how others see this one.
-func openEtcdElector(w *wiring, process string) (election.Elector, error) {
+// openEtcdElector returns an elector for --high-availability etcd://.
+func openEtcdElector(w *Resources, process string) (election.Elector, error) {
 	c := &w.Config.Member
 	if err := config.CheckReferences(w.Secrets, c.Etcd.Username, c.Etcd.Password); err != nil {
 		return nil, err
@@ -23,8 +23,9 @@ func openEtcdElector(w *wiring, process string) (election.Elector, error) {
 	})
 }
 
-// openElector makes what chooses the leader, and nothing for the only JobManager there is; process is how others see this one.
-func openElector(w *wiring, process string) (election.Elector, error) {
+// openElector returns nil without --high-availability. process identifies this candidate to the
+// others.
+func openElector(w *Resources, process string) (election.Elector, error) {
 	c := &w.Config.Member
 	if path, ok := c.LockFile(); ok {
 		if own, err := filepath.Abs(filepath.Join(w.Config.Data, datadir.LockFile)); err != nil || path == own {

@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 	}
 	leads := make(chan struct{})
 	l := &leading{
-		wiring: wiring{
+		Resources: Resources{
 			Config: config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager}}, Telemetry: &exporter.Exporter{}, Log: slog.New(slog.DiscardHandler),
 			Secrets: func(string) (string, error) { return "a token that is long enough", nil },
 		},
@@ -85,7 +85,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 
 // The election never tells it that its lease is over. The bubble's clock stands still while a wish is answered.
 func TestAJobManagerThatTakesItsLeaseForValidWhileAnotherLeadsEndsWhateverItsClockDoes(t *testing.T) {
-	for name, takes := range map[string]time.Duration{"it stands still, and somebody deploys": 0, "it goes on, and nobody asks": reignLook} {
+	for name, takes := range map[string]time.Duration{"it stands still, and somebody deploys": 0, "it goes on, and nobody asks": leadershipCheckInterval} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { leadsBesideAnother(t, takes) }) })
 	}
 }
@@ -96,7 +96,7 @@ func leadsBesideAnother(t *testing.T, takes time.Duration) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reign{lost: make(chan struct{}), storage: storage, number: first.Number, over: make(chan struct{}), log: log}
+	r := &leadershipMonitor{lost: make(chan struct{}), storage: storage, number: first.Number, over: make(chan struct{}), log: log}
 	jobs := jobmanager.New(roles.Local().Join(roles.LeaderName(roles.JobManager, first.Number)), jobmanager.Config{
 		Storage: storage, Superseded: r.superseded, Log: log,
 		Check: func(context.Context, *functions.Job) ([]string, error) {

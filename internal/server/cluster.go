@@ -1,4 +1,4 @@
-package main
+package server
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
 	roles "github.com/weir-run/weir/runtime"
+	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -26,7 +27,7 @@ type member struct {
 }
 
 // openMember opens what a process of a cluster works with.
-func openMember(ctx context.Context, w *wiring) (_ *member, err error) {
+func openMember(ctx context.Context, w *Resources) (_ *member, err error) {
 	m := &member{}
 	defer func() {
 		if err != nil {
@@ -49,7 +50,7 @@ func openMember(ctx context.Context, w *wiring) (_ *member, err error) {
 }
 
 // join makes the host of this process under a name.
-func (m *member) join(w *wiring, name string) error {
+func (m *member) join(w *Resources, name string) error {
 	c := &w.Config.Member
 	token, err := w.Secrets(c.Token)
 	if err != nil {
@@ -79,8 +80,8 @@ func (m *member) close() error {
 	return errors.Join(errs...)
 }
 
-// wireTaskManager makes a TaskManager of a cluster.
-func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
+// assembleTaskManager makes a TaskManager of a cluster.
+func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	m, err := openMember(ctx, &w)
 	if err != nil {
 		return nil, err
@@ -100,7 +101,7 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing, Rested: freeMemory,
 	})
-	return &node{
+	return &Node{
 		Run: func(ctx context.Context) error {
 			return runRoles(ctx, tasks, m.host, space, modulecache.Evictor{Cache: m.cache})
 		},
@@ -111,5 +112,30 @@ func wireTaskManager(ctx context.Context, w wiring) (*node, error) {
 			return nil
 		},
 		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), RPC: m.address, Close: m.close,
+	}, nil
+}
+
+// assembleResourceManager makes the ResourceManager of a cluster.
+func assembleResourceManager(w Resources) (*Node, error) {
+	m := &member{}
+	var err error
+	if m.rpc, err = net.Listen("tcp", w.Config.Member.RPC); err != nil {
+		return nil, portFailure(err, w.Config.Member.RPC, "--"+config.KeyRPC)
+	}
+	if m.address, err = w.Config.Member.Advertised(m.rpc.Addr()); err != nil {
+		return nil, errors.Join(err, m.close())
+	}
+	fleet, err := openFleet(&w, m.address)
+	if err != nil {
+		return nil, errors.Join(err, m.close())
+	}
+	if err := m.join(&w, w.Config.Member.Name); err != nil {
+		return nil, errors.Join(err, m.close())
+	}
+	resources := resourcemanager.New(m.host.Join(roles.ResourceManager), resourcemanager.Config{Log: w.Log, Fleet: fleet})
+	return &Node{
+		Run:   func(ctx context.Context) error { return runAll(ctx, m.host, resources) },
+		Ready: func(context.Context) error { return resources.Ready() },
+		RPC:   m.address, Close: m.close,
 	}, nil
 }
