@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/project"
 )
 
-func (s *shell) build() *cobra.Command {
+func buildCommand(s *shell) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use:   "build [FOLDER]",
@@ -32,7 +32,7 @@ module.yaml, compiles the Go package in FOLDER to FOLDER.wasm.`,
 			plan := project.LoadForBuild(s.env(), folder, file)
 			s.warn(plan.Warnings...)
 			var all []project.Built
-			err := s.during("compiling "+filepath.Base(folder), func() (err error) {
+			err := s.withProgress("compiling "+filepath.Base(folder), func() (err error) {
 				all, err = plan.Build(cmd.Context(), s.environ)
 				return err
 			})

@@ -13,21 +13,21 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) checkpoints() *cobra.Command {
-	return s.group("checkpoints", "Inspect the checkpoints of a job",
+func checkpointsCommand(s *shell) *cobra.Command {
+	return parentCommand("checkpoints", "Inspect the checkpoints of a job",
 		"A job recovers from its latest checkpoint. You can inspect, verify and compare retained checkpoints.",
 		"  weir checkpoints list ad-billing",
-		s.checkpointsList(), s.checkpointsDescribe(), s.checkpointsVerify(), s.checkpointsDiff())
+		checkpointsListCommand(s), checkpointsDescribeCommand(s), checkpointsVerifyCommand(s), checkpointsDiffCommand(s))
 }
 
-func (s *shell) checkpointsList() *cobra.Command {
+func checkpointsListCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list JOB",
 		Short:             "List retained checkpoints",
 		Example:           "  weir checkpoints list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var kept []jobmanager.CheckpointView
 			if err := api.Get(ctx, &kept, "v1", "jobs", args[0], "checkpoints"); err != nil {
 				return err
@@ -58,7 +58,7 @@ func checkpointNumber(arg string) (string, error) {
 	return arg, nil
 }
 
-func (s *shell) checkpointsDescribe() *cobra.Command {
+func checkpointsDescribeCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "describe JOB CHECKPOINT",
 		Short:             "Show a checkpoint's files, Kafka offsets and unpublished output",
@@ -70,7 +70,7 @@ func (s *shell) checkpointsDescribe() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
@@ -104,14 +104,14 @@ func checkpointRows(t *table, d *jobmanager.CheckpointDetail) {
 	}
 }
 
-func (s *shell) checkpointsVerify() *cobra.Command {
+func checkpointsVerifyCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "verify JOB [CHECKPOINT]",
 		Short:             "Verify the checksums of a checkpoint (default: the latest)",
 		Example:           "  weir checkpoints verify ad-billing",
 		Args:              arguments(1, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var number string
 			var err error
 			if len(args) == 2 {
@@ -125,7 +125,7 @@ func (s *shell) checkpointsVerify() *cobra.Command {
 				return err
 			}
 			var c jobmanager.CheckpointView
-			err = s.during("reading checkpoint "+number, func() error {
+			err = s.withProgress("reading checkpoint "+number, func() error {
 				return api.Call(ctx, http.MethodPost, apiclient.Path("v1", "jobs", args[0], "checkpoints", number)+":verify", nil, &c)
 			})
 			if err != nil {
@@ -138,7 +138,7 @@ func (s *shell) checkpointsVerify() *cobra.Command {
 	}
 }
 
-func (s *shell) checkpointsDiff() *cobra.Command {
+func checkpointsDiffCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "diff JOB FROM TO",
 		Short:             "Count the state values that differ between two checkpoints",
@@ -154,14 +154,14 @@ func (s *shell) checkpointsDiff() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
 				return err
 			}
 			var d jobmanager.CheckpointDiff
-			err = s.during("comparing", func() error {
+			err = s.withProgress("comparing", func() error {
 				return api.Call(ctx, http.MethodGet, apiclient.Path("v1", "jobs", args[0], "checkpoints", to, "diff")+"?from="+from, nil, &d)
 			})
 			if err != nil {

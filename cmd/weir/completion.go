@@ -6,9 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) completion() *cobra.Command {
+func completionCommand(s *shell) *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
 		Use:       "completion SHELL",
@@ -46,10 +47,10 @@ func (s *shell) completeFunctions(cmd *cobra.Command, args []string, _ string) (
 	if len(args) > 0 {
 		return completed(nil, nil)
 	}
-	return completed(s.deployedFunctions(cmd.Context()))
+	return completed(deployedFunctions(cmd.Context(), s))
 }
 
-func (s *shell) deployedFunctions(ctx context.Context) ([]string, error) {
+func deployedFunctions(ctx context.Context, s *shell) ([]string, error) {
 	api, err := s.api()
 	if err != nil {
 		return nil, err
@@ -75,4 +76,54 @@ func (s *shell) completeTopics(cmd *cobra.Command, args []string, _ string) ([]s
 		names = append(names, topics[i].Name)
 	}
 	return completed(names, err)
+}
+
+// completeJobs offers the names of jobs to the shell.
+func (s *shell) completeJobs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return s.completeNames(cmd, args, "jobs")
+}
+
+// completeNames offers the names of one of the API's collections.
+func (s *shell) completeNames(cmd *cobra.Command, args []string, collection string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	api, err := s.api()
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	var all []struct {
+		Name string `json:"name"`
+	}
+	if err := api.Get(cmd.Context(), &all, "v1", collection); err != nil {
+		return nil, cobra.ShellCompDirectiveError
+	}
+	names := make([]string, 0, len(all))
+	for _, one := range all {
+		names = append(names, one.Name)
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeNamespaces offers the namespaces that have a quota or a job.
+func (s *shell) completeNamespaces(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return completed(nil, nil)
+	}
+	api, err := s.api()
+	if err != nil {
+		return completed(nil, err)
+	}
+	var all []jobmanager.QuotaView
+	err = api.Get(cmd.Context(), &all, "v1", "quotas")
+	names := make([]string, 0, len(all))
+	for i := range all {
+		names = append(names, all[i].Namespace)
+	}
+	return completed(names, err)
+}
+
+// completeSavepoints offers the names of savepoints to the shell.
+func (s *shell) completeSavepoints(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return s.completeNames(cmd, args, "savepoints")
 }

@@ -26,7 +26,7 @@ type consumed struct {
 	Headers   map[string]recordtext.Bytes `json:"headers,omitempty"`
 }
 
-func (s *shell) consume() *cobra.Command {
+func consumeCommand(s *shell) *cobra.Command {
 	var from string
 	var toEnd bool
 	what := kafkaio.Consumption{}
@@ -46,7 +46,7 @@ func (s *shell) consume() *cobra.Command {
 			}
 			what.Topic, what.Offset, what.Follow = args[0], offset, !toEnd
 			patient := what.Follow && !cmd.Flags().Changed("timeout")
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			if patient {
 				ctx, cancel = context.WithCancel(cmd.Context())
 			}
@@ -59,7 +59,7 @@ func (s *shell) consume() *cobra.Command {
 			if err := needTopic(ctx, broker, what.Topic); err != nil {
 				return err
 			}
-			err = broker.Consume(ctx, what, s.printRecord)
+			err = broker.Consume(ctx, what, func(r *kafkaio.ConsumedRecord) error { return printRecord(s, r) })
 			if patient && what.Count == 0 && errors.Is(err, context.Canceled) {
 				return nil // interrupting is how it ends
 			}
@@ -89,7 +89,7 @@ func offsetOf(from string) (int64, error) {
 }
 
 // printRecord writes one record on one line; as YAML, as one element of a list.
-func (s *shell) printRecord(r *kafkaio.ConsumedRecord) error {
+func printRecord(s *shell, r *kafkaio.ConsumedRecord) error {
 	if s.output == "table" {
 		_, err := fmt.Fprintf(s.out, "%s  %s\n", bytesText(r.Key, recordtext.FormatKey), bytesText(r.Value, printable))
 		return err

@@ -39,7 +39,7 @@ type deployed struct {
 	job *functions.Job
 }
 
-func (s *shell) deploy() *cobra.Command {
+func deployCommand(s *shell) *cobra.Command {
 	var file string
 	var noConfig bool
 	var options jobmanager.DeployOptions
@@ -69,7 +69,7 @@ checkpoint and keeps its state.`,
 			if noConfig && !project.IsModule(path) {
 				return usererr.Usagef("--no-config requires a .wasm file")
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
@@ -85,18 +85,18 @@ checkpoint and keeps its state.`,
 				return err
 			}
 			s.warn(plan.Warnings...)
-			if err := s.during("compiling", func() error { _, err := plan.Build(ctx, s.environ); return err }); err != nil {
+			if err := s.withProgress("compiling", func() error { _, err := plan.Build(ctx, s.environ); return err }); err != nil {
 				return err
 			}
 			var d deployed
-			err = s.during("deploying", func() error { d, err = deployPlan(ctx, api, plan, &options, false); return err })
+			err = s.withProgress("deploying", func() error { d, err = deployPlan(ctx, api, plan, &options, false); return err })
 			if err != nil {
 				return err
 			}
 			if err := s.show(d, func(t *table) { deployedRows(t, &d) }); err != nil {
 				return err
 			}
-			return d.arrived()
+			return d.checkOutcome()
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the module.yaml to deploy, instead of PATH")
@@ -108,7 +108,8 @@ checkpoint and keeps its state.`,
 	return cmd
 }
 
-// deployPlan uploads the modules of a plan, has everything checked, and makes it the next version. It waits for that as settled does.
+// deployPlan uploads the modules, validates the job with a dry run, deploys it and waits for it to
+// start.
 func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
 	var d deployed
 	var digests []string
@@ -203,12 +204,12 @@ func upload(ctx context.Context, api *apiclient.Client, m *project.Module) (depl
 	return uploaded, err
 }
 
-// arrived is an error when the version neither runs, nor has finished, nor waits.
-func (d *deployed) arrived() error {
+// checkOutcome is an error when the version neither runs, nor has finished, nor waits.
+func (d *deployed) checkOutcome() error {
 	if d.State == "" {
 		return nil
 	}
-	return arrived("run", &jobmanager.JobView{Name: d.Job, State: jobmanager.JobState(d.State), Error: d.Error})
+	return checkOutcome("run", &jobmanager.JobView{Name: d.Job, State: jobmanager.JobState(d.State), Error: d.Error})
 }
 
 func deployedRows(t *table, d *deployed) {

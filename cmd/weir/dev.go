@@ -21,8 +21,8 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// dev runs everything in one process, and deploys the function in a folder whenever its source changes.
-func (s *shell) dev() *cobra.Command {
+// devCommand runs everything in one process, and deploys the function in a folder whenever its source changes.
+func devCommand(s *shell) *cobra.Command {
 	var file string
 	flags := config.DevFlags()
 	cmd := &cobra.Command{
@@ -46,7 +46,7 @@ reloads and restarts. Not for production.`,
 			if err := project.CheckFolder(s.env(), folder); err != nil {
 				return err
 			}
-			return s.runDev(cmd.Context(), folder, set)
+			return runDev(cmd.Context(), s, folder, set)
 		},
 	}
 	cmd.Flags().AddFlagSet(flags)
@@ -54,7 +54,7 @@ reloads and restarts. Not for production.`,
 	return cmd
 }
 
-func (s *shell) runDev(ctx context.Context, folder string, set *config.Config) (err error) {
+func runDev(ctx context.Context, s *shell, folder string, set *config.Config) (err error) {
 	p, err := s.openServer(ctx, set, true)
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 		}
 	}
 	var all []project.Built
-	err = d.during("compiling "+p.Modules[0].Name(), func() error {
+	err = d.withProgress("compiling "+p.Modules[0].Name(), func() error {
 		all, err = p.Build(ctx, d.environ)
 		return err
 	})
@@ -183,7 +183,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	}
 	compiled := time.Now()
 	var done deployed
-	err = d.during("preparing "+p.Modules[0].Name(), func() error {
+	err = d.withProgress("preparing "+p.Modules[0].Name(), func() error {
 		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
 		return err
 	})

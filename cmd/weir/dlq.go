@@ -15,10 +15,10 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) dlq() *cobra.Command {
-	return s.group("dlq", "List and redrive dead letters",
+func dlqCommand(s *shell) *cobra.Command {
+	return parentCommand("dlq", "List and redrive dead letters",
 		"A message that exhausts its retries goes to the job's dead-letter topic.",
-		"  weir dlq list ad-billing", s.dlqList(), s.dlqRedrive())
+		"  weir dlq list ad-billing", dlqListCommand(s), dlqRedriveCommand(s))
 }
 
 // shownLetter is a dead letter whose value is text where it can be, as weir consume shows it.
@@ -27,7 +27,7 @@ type shownLetter struct {
 	Value recordtext.Bytes `json:"value,omitempty"`
 }
 
-func (s *shell) dlqList() *cobra.Command {
+func dlqListCommand(s *shell) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:               "list JOB",
@@ -35,7 +35,7 @@ func (s *shell) dlqList() *cobra.Command {
 		Example:           "  weir dlq list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var letters []jobmanager.DeadLetterView
 			path := apiclient.Path("v1", "jobs", args[0], "dead-letters") + "?limit=" + strconv.Itoa(limit)
 			if err := api.Call(ctx, http.MethodGet, path, nil, &letters); err != nil {
@@ -77,7 +77,7 @@ func redriven(l *jobmanager.DeadLetterView) string {
 	}
 }
 
-func (s *shell) dlqRedrive() *cobra.Command {
+func dlqRedriveCommand(s *shell) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "redrive JOB [ID...]",
@@ -90,7 +90,7 @@ func (s *shell) dlqRedrive() *cobra.Command {
 			if all == (len(args) > 1) {
 				return usererr.Usagef("pass either the IDs of dead letters or --all")
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
@@ -98,7 +98,7 @@ func (s *shell) dlqRedrive() *cobra.Command {
 			}
 			var done jobmanager.RedriveView
 			request := map[string][]string{"ids": args[1:]}
-			err = s.during("redriving", func() error { return api.Post(ctx, apiclient.JobAction(args[0], "redrive"), request, &done) })
+			err = s.withProgress("redriving", func() error { return api.Post(ctx, apiclient.JobAction(args[0], "redrive"), request, &done) })
 			if err != nil {
 				return err
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) events() *cobra.Command {
+func eventsCommand(s *shell) *cobra.Command {
 	var follow bool
 	var after uint64
 	cmd := &cobra.Command{
@@ -30,7 +30,7 @@ Events survive server restarts. See docs/monitoring.md#event-kinds.`,
 			if follow {
 				return stream(s, cmd, path+"&follow=true", true, eventText)
 			}
-			return s.asking(func(ctx context.Context, api *apiclient.Client, _ []string) error {
+			return s.withAPI(func(ctx context.Context, api *apiclient.Client, _ []string) error {
 				var events []jobmanager.Event
 				if err := api.Call(ctx, http.MethodGet, path, nil, &events); err != nil {
 					return err

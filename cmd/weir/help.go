@@ -13,8 +13,8 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-// help shows a command, or a page of the documentation: errors name pages, and whoever has the binary alone has no file.
-func (s *shell) help() *cobra.Command {
+// helpCommand shows a command, or a page of the documentation: errors name pages, and whoever has the binary alone has no file.
+func helpCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND... | PAGE [HEADING]]",
 		Short: "Show help for a command, or a page of the manual",

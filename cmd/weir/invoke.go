@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-func (s *shell) invoke() *cobra.Command {
+func invokeCommand(s *shell) *cobra.Command {
 	var in apiclient.Invocation
 	cmd := &cobra.Command{
 		Use:   "invoke NAMESPACE/FUNCTION KEY [BODY]",
@@ -29,7 +29,7 @@ is read from standard input. If the job is starting or recovering, the command r
 				return usererr.Usagef("%v", err)
 			}
 			in.Function, in.Key = function, args[1]
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			if len(args) == 3 {
 				if in.Body, err = s.argument(ctx, args[2]); err != nil {
@@ -41,14 +41,14 @@ is read from standard input. If the job is starting or recovering, the command r
 				return err
 			}
 			var got apiclient.Reply
-			err = s.during("waiting for the reply of "+args[0], func() error {
+			err = s.withProgress("waiting for the reply of "+args[0], func() error {
 				got, err = api.Invoke(ctx, s.timeout, &in)
 				return err
 			})
 			if err != nil {
 				return err
 			}
-			return s.showReply(got, in.ExactFuel)
+			return showReply(s, got, in.ExactFuel)
 		},
 	}
 	cmd.Flags().StringVar(&in.Tenant, "tenant", "", "namespace of the job, if it is not the default one")
@@ -60,7 +60,7 @@ is read from standard input. If the job is starting or recovering, the command r
 }
 
 // showReply prints the bytes of a reply as they are; a line ends behind them. What else there is to tell goes elsewhere.
-func (s *shell) showReply(got apiclient.Reply, verbose bool) error {
+func showReply(s *shell, got apiclient.Reply, verbose bool) error {
 	if s.output != "table" {
 		return s.show(got, nil)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -10,11 +9,10 @@ import (
 
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
-	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) jobs() *cobra.Command {
+func jobsCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "jobs [JOB]",
 		Short: "List jobs, or describe one",
@@ -24,9 +22,9 @@ counts the dead letters of the current attempt; weir dlq list also shows earlier
   weir jobs ad-billing -o json`,
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(args) == 1 {
-				return s.describeJob(ctx, api, args[0])
+				return describeJob(ctx, s, api, args[0])
 			}
 			var jobs []jobmanager.JobView
 			if err := api.Get(ctx, &jobs, "v1", "jobs"); err != nil {
@@ -67,7 +65,7 @@ type jobDescription struct {
 	Events   []jobmanager.Event       `json:"events"`
 }
 
-func (s *shell) describeJob(ctx context.Context, api *apiclient.Client, name string) error {
+func describeJob(ctx context.Context, s *shell, api *apiclient.Client, name string) error {
 	var d jobDescription
 	if err := api.Get(ctx, &d.JobView, "v1", "jobs", name); err != nil {
 		return err
@@ -160,122 +158,4 @@ func mark(current bool) string {
 		return "  current"
 	}
 	return ""
-}
-
-// change is a command that changes a job by a verb of the API.
-func (s *shell) change(verb, short, long, done string) *cobra.Command {
-	return s.changeBy(verb, short, long, done, func() string { return "" })
-}
-
-// changeBy is change with a query behind the verb.
-func (s *shell) changeBy(verb, short, long, done string, query func() string) *cobra.Command {
-	return &cobra.Command{
-		Use: verb + " JOB", Short: short, Long: strings.TrimSpace(short + ".\n\n" + long),
-		Example:           "  weir " + verb + " ad-billing",
-		Args:              arguments(1, 1),
-		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
-			var job jobmanager.JobView
-			var savepoint string
-			err := s.during("waiting for "+args[0]+" to "+verb, func() error {
-				if err := api.Post(ctx, apiclient.JobAction(args[0], verb)+query(), nil, &job); err != nil {
-					return err
-				}
-				savepoint = job.Savepoint
-				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
-				job, job.Savepoint = settled, savepoint
-				return err
-			})
-			if errors.Is(err, context.DeadlineExceeded) {
-				return pending(verb, &jobmanager.JobView{Name: args[0]})
-			}
-			if err == nil {
-				err = arrived(verb, &job)
-			}
-			if err != nil {
-				return err
-			}
-			return s.show(job, func(t *table) {
-				if job.Waiting != "" {
-					defer t.row("waiting", job.Waiting)
-				}
-				t.row(done, fmt.Sprintf("%s version %d, %s, checkpoint %s", job.Name, job.Version, job.State, count(job.Checkpoint)))
-				if savepoint != "" {
-					t.row("saved", savepoint)
-				}
-			})
-		}),
-	}
-}
-
-// arrived is an error when a job is not where a verb leads to.
-func arrived(verb string, job *jobmanager.JobView) error {
-	wanted := jobmanager.Running
-	switch verb {
-	case "pause":
-		wanted = jobmanager.Suspended
-	case "stop":
-		wanted = jobmanager.Finished
-	case "cancel", "discard-output":
-		wanted = jobmanager.Canceled
-	}
-	switch job.State {
-	case wanted:
-		return nil
-	case jobmanager.Failed, jobmanager.Suspended, jobmanager.Finished, jobmanager.Canceled:
-		if wanted == jobmanager.Running && job.State == jobmanager.Finished { // its ingresses had an end
-			return nil
-		}
-		what := fmt.Sprintf("%s is %s, not %s", job.Name, job.State, wanted)
-		if job.Error != "" {
-			what += ": " + job.Error
-		}
-		return usererr.New(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
-	}
-	if wanted == jobmanager.Running && job.Waiting != "" {
-		return nil // it goes on by itself, and is told
-	}
-	return pending(verb, job)
-}
-
-// pending is a change that was asked for and not seen done. A server that has taken it goes on with it: the wish is stored.
-func pending(verb string, job *jobmanager.JobView) error {
-	what := fmt.Sprintf("job %s: %s is still pending and may take effect later", job.Name, verb)
-	if job.State == "" || apiclient.Transitional(job.State) { // it was waited for
-		what = "timed out: " + what
-	}
-	if job.Error != "" {
-		what += "; the last attempt failed: " + job.Error
-	}
-	return &usererr.Error{
-		Code: usererr.ExitTimeout, Message: what,
-		Hints: []string{"weir jobs " + job.Name + " shows its current state", "use --timeout to wait longer"},
-	}
-}
-
-// completeJobs offers the names of jobs to the shell.
-func (s *shell) completeJobs(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return s.completeNames(cmd, args, "jobs")
-}
-
-// completeNames offers the names of one of the API's collections.
-func (s *shell) completeNames(cmd *cobra.Command, args []string, collection string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	api, err := s.api()
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	var all []struct {
-		Name string `json:"name"`
-	}
-	if err := api.Get(cmd.Context(), &all, "v1", collection); err != nil {
-		return nil, cobra.ShellCompDirectiveError
-	}
-	names := make([]string, 0, len(all))
-	for _, one := range all {
-		names = append(names, one.Name)
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
 }

@@ -130,7 +130,7 @@ func TestAChangeIsWaitedForThroughAttemptsThatFail(t *testing.T) {
 			t.Errorf("%+v: %+v, %v", c, job, err)
 		}
 	}
-	err := arrived("restart", &passes[1])
+	err := checkOutcome("restart", &passes[1])
 	if err == nil || !strings.HasPrefix(err.Error(), "timed out: ") || !strings.HasSuffix(err.Error(), lost) {
 		t.Errorf("%v", err)
 	}

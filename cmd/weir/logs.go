@@ -20,7 +20,7 @@ import (
 // maxLineBytes bounds one line of a stream: two values of a state, of the largest size and in base64.
 const maxLineBytes = 48 << 20
 
-func (s *shell) logs() *cobra.Command {
+func logsCommand(s *shell) *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
 		Use:   "logs JOB",
@@ -43,7 +43,7 @@ func (s *shell) logs() *cobra.Command {
 
 // stream prints an answer of one JSON object per line. One that follows something lasts until it is interrupted.
 func stream[V any](s *shell, cmd *cobra.Command, path string, follow bool, text func(*V) string) error {
-	ctx, cancel := s.bounded(cmd)
+	ctx, cancel := s.withTimeout(cmd)
 	if follow && !cmd.Flags().Changed("timeout") {
 		ctx, cancel = context.WithCancel(cmd.Context())
 	}
@@ -98,7 +98,7 @@ func logText(line *jobmanager.LogLine) string {
 	return fmt.Sprintf("%s  %-5s  %s%s", clock(line.Time), line.Level, address, printable(line.Text))
 }
 
-// incompleteOutput says of an answer that was printed as it came that the server did not end it.
+// incompleteOutput explains a streamed response that ended early.
 func incompleteOutput(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return &usererr.Error{Code: usererr.ExitUnreachable, Message: "the response ended early, so the output is incomplete", Hints: []string{"try again, and check the server log"}}

@@ -1,10 +1,8 @@
-// Command weir is the whole platform in one binary: the server, the tool that builds and deploys functions, and the one
-// that looks into running jobs.
+// Command weir runs Weir servers, and builds, deploys and inspects jobs.
 //
-// It hides which implementation stands behind each contract (wire.go names them all) and how a process starts, drains
-// and ends. Its invariants: nothing but the answer goes to standard output, and the exit code says how it went
-// (failure.go). Every verb has a file of its own and works through a shell, never through the process's globals, so that
-// tests run it in place. It holds no logic of jobs: those verbs speak to the control API like any other client.
+// This package only parses command lines and prints results. To add a command, write a function
+// that returns it and list that in rootCommand. Commands use a shell instead of process globals, so
+// tests can run them in-process. Only results go to standard output.
 package main
 
 import (
@@ -34,12 +32,12 @@ func main() {
 	}
 	s := &shell{
 		in: os.Stdin, out: os.Stdout, err: os.Stderr,
-		environ:  os.Environ(),
-		dir:      dir,
-		terminal: term.IsTerminal(int(os.Stderr.Fd())),
-		assemble: server.Assemble,
-		silence:  time.Second,
-		exit:     os.Exit,
+		environ:       os.Environ(),
+		dir:           dir,
+		terminal:      term.IsTerminal(int(os.Stderr.Fd())),
+		assemble:      server.Assemble,
+		progressDelay: time.Second,
+		exit:          os.Exit,
 	}
 	os.Exit(s.run(ctx, os.Args[1:]))
 }

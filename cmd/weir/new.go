@@ -7,7 +7,7 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 )
 
-func (s *shell) newCommand() *cobra.Command {
+func newCommand(s *shell) *cobra.Command {
 	var language string
 	cmd := &cobra.Command{
 		Use:     "new NAME",

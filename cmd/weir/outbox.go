@@ -9,21 +9,21 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) outbox() *cobra.Command {
-	return s.group("outbox", "Inspect exactly-once output that is waiting to be published",
+func outboxCommand(s *shell) *cobra.Command {
+	return parentCommand("outbox", "Inspect exactly-once output that is waiting to be published",
 		`Each lane publishes committed output in order. If a broker permanently rejects a record, its lane
 stops until you fix the cause or divert the record.`,
-		"  weir outbox list ad-billing", s.outboxList(), s.outboxDivert())
+		"  weir outbox list ad-billing", outboxListCommand(s), outboxDivertCommand(s))
 }
 
-func (s *shell) outboxList() *cobra.Command {
+func outboxListCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list JOB",
 		Short:             "List the lanes of a job",
 		Example:           "  weir outbox list ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var lanes []jobmanager.LaneView
 			if err := api.Get(ctx, &lanes, "v1", "jobs", args[0], "outbox"); err != nil {
 				return err
@@ -33,14 +33,14 @@ func (s *shell) outboxList() *cobra.Command {
 	}
 }
 
-func (s *shell) outboxDivert() *cobra.Command {
+func outboxDivertCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "divert JOB LANE",
 		Short:             "Move a lane's rejected record to the dead-letter topic",
 		Example:           "  weir outbox divert ad-billing lane-0",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var lane jobmanager.LaneView
 			if err := api.Post(ctx, apiclient.JobAction(args[0], "divert"), map[string]string{"lane": args[1]}, &lane); err != nil {
 				return err

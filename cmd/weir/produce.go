@@ -41,7 +41,7 @@ type producedLines struct {
 	Tombstones int    `json:"tombstones"`
 }
 
-func (s *shell) produce() *cobra.Command {
+func produceCommand(s *shell) *cobra.Command {
 	var headers []string
 	var record kafkaio.ProducedRecord
 	var lines recordtext.Lines
@@ -77,7 +77,7 @@ value is a tombstone. All input (at most 1 GiB) is parsed before the first recor
 	}
 	encoding := acceptKeys(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		ctx, cancel := s.bounded(cmd)
+		ctx, cancel := s.withTimeout(cmd)
 		defer cancel()
 		record.Topic, lines.KeyEncoding = args[0], *encoding
 		if len(args) == 3 {
@@ -97,10 +97,10 @@ value is a tombstone. All input (at most 1 GiB) is parsed before the first recor
 			return err
 		}
 		if lines.Format != "" {
-			return s.produceLines(ctx, lines, &batchProducer{broker: broker, template: record})
+			return produceLines(ctx, s, lines, &batchProducer{broker: broker, template: record})
 		}
 		record.Key = []byte(args[1])
-		return s.produceOne(ctx, broker, &record)
+		return produceOne(ctx, s, broker, &record)
 	}
 	cmd.Flags().StringVar(&lines.Format, "stdin", "", "read one record per line from standard input; --stdin=json or --stdin=text forces the format")
 	cmd.Flags().Lookup("stdin").NoOptDefVal = recordtext.DetectFormat
@@ -121,7 +121,7 @@ func parseHeaders(texts []string) (headers []router.Header, err error) {
 	return headers, nil
 }
 
-func (s *shell) produceOne(ctx context.Context, broker *kafkaio.Client, record *kafkaio.ProducedRecord) (err error) {
+func produceOne(ctx context.Context, s *shell, broker *kafkaio.Client, record *kafkaio.ProducedRecord) (err error) {
 	p := produced{Topic: record.Topic, Tombstone: record.Value == nil}
 	if p.Partition, p.Offset, err = broker.Produce(ctx, record); err != nil {
 		return unknownTopic(err, record.Topic)
@@ -135,7 +135,7 @@ func (s *shell) produceOne(ctx context.Context, broker *kafkaio.Client, record *
 
 // produceLines parses all input before it writes, so that running the command again after fixing a
 // bad line duplicates nothing.
-func (s *shell) produceLines(ctx context.Context, lines recordtext.Lines, producer *batchProducer) error {
+func produceLines(ctx context.Context, s *shell, lines recordtext.Lines, producer *batchProducer) error {
 	spool, err := os.CreateTemp("", "weir-produce-")
 	if err != nil {
 		return fmt.Errorf("buffer standard input: %w", err)

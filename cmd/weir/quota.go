@@ -51,7 +51,7 @@ func (l *limited) share(v *jobmanager.QuotaView, between string) string {
 	return l.show(&v.Used) + between + l.show(&v.Limits)
 }
 
-func (s *shell) quota() *cobra.Command {
+func quotaCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quota [NAMESPACE]",
 		Short: "Show the resource usage and quotas of namespaces",
@@ -59,7 +59,7 @@ func (s *shell) quota() *cobra.Command {
   weir quota set ads --slots 4 --state 10GiB`,
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeNamespaces,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(args) == 1 {
 				var one jobmanager.QuotaView
 				if err := api.Get(ctx, &one, "v1", "quotas", args[0]); err != nil {
@@ -74,7 +74,7 @@ func (s *shell) quota() *cobra.Command {
 			return s.show(all, func(t *table) { quotaTable(t, all) })
 		}),
 	}
-	cmd.AddCommand(s.quotaSet())
+	cmd.AddCommand(quotaSetCommand(s))
 	return cmd
 }
 
@@ -130,7 +130,7 @@ func (f *limitFlag) Set(text string) error {
 	return nil
 }
 
-func (s *shell) quotaSet() *cobra.Command {
+func quotaSetCommand(s *shell) *cobra.Command {
 	var changes []func(*functions.Quota)
 	cmd := &cobra.Command{
 		Use:   "set NAMESPACE",
@@ -141,7 +141,7 @@ rejected.`,
 		Example:           "  weir quota set ads --slots 4 --state 10GiB",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeNamespaces,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if len(changes) == 0 {
 				return usererr.Usagef("pass at least one limit, such as --slots 4")
 			}
@@ -164,22 +164,4 @@ rejected.`,
 		cmd.Flags().Var(&limitFlag{l, &changes}, l.flag, l.help)
 	}
 	return cmd
-}
-
-// completeNamespaces offers the namespaces that have a quota or a job.
-func (s *shell) completeNamespaces(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return completed(nil, nil)
-	}
-	api, err := s.api()
-	if err != nil {
-		return completed(nil, err)
-	}
-	var all []jobmanager.QuotaView
-	err = api.Get(cmd.Context(), &all, "v1", "quotas")
-	names := make([]string, 0, len(all))
-	for i := range all {
-		names = append(names, all[i].Namespace)
-	}
-	return completed(names, err)
 }

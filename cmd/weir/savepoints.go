@@ -14,18 +14,18 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) savepoints() *cobra.Command {
-	return s.group("savepoints", "Manage savepoints",
+func savepointsCommand(s *shell) *cobra.Command {
+	return parentCommand("savepoints", "Manage savepoints",
 		`A savepoint is a self-contained copy of a checkpoint that is kept until you delete it. Use weir
 deploy --savepoint to restore a job, clone it or move it to another cluster.`,
 		"  weir savepoints create ad-billing --name before-the-sale",
-		s.savepointsCreate(), s.savepointsList(),
-		s.savepoint("describe", "Describe a savepoint", http.MethodGet, ""),
-		s.savepoint("verify", "Verify the checksums of a savepoint", http.MethodPost, ":verify"),
-		s.savepointsCopy(), s.savepointsDelete())
+		savepointsCreateCommand(s), savepointsListCommand(s),
+		savepointViewCommand(s, "describe", "Describe a savepoint", http.MethodGet, ""),
+		savepointViewCommand(s, "verify", "Verify the checksums of a savepoint", http.MethodPost, ":verify"),
+		savepointsCopyCommand(s), savepointsDeleteCommand(s))
 }
 
-func (s *shell) savepointsCreate() *cobra.Command {
+func savepointsCreateCommand(s *shell) *cobra.Command {
 	var name string
 	var migrate bool
 	cmd := &cobra.Command{
@@ -35,14 +35,14 @@ func (s *shell) savepointsCreate() *cobra.Command {
 		Example:           "  weir savepoints create ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if migrate {
-				if err := s.migrateAll(ctx, api, args[0]); err != nil {
+				if err := migrateAll(ctx, s, api, args[0]); err != nil {
 					return err
 				}
 			}
 			var made jobmanager.SavepointView
-			err := s.during("saving "+args[0], func() error {
+			err := s.withProgress("saving "+args[0], func() error {
 				return api.Post(ctx, apiclient.JobAction(args[0], "savepoint"), map[string]string{"name": name}, &made)
 			})
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -61,7 +61,7 @@ func (s *shell) savepointsCreate() *cobra.Command {
 }
 
 // migrateAll moves the state of every function of a job that declares such moves. Where some is left there is to be no savepoint, which would have it in its old form.
-func (s *shell) migrateAll(ctx context.Context, api *apiclient.Client, job string) error {
+func migrateAll(ctx context.Context, s *shell, api *apiclient.Client, job string) error {
 	spec, err := api.CurrentSpec(ctx, job)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (s *shell) migrateAll(ctx context.Context, api *apiclient.Client, job strin
 			if len(f.Moves) == 0 {
 				continue
 			}
-			migrated, err := s.migrate(ctx, api, job, f.Type.String())
+			migrated, err := migrate(ctx, s, api, job, f.Type.String())
 			if err != nil {
 				return err
 			}
@@ -87,14 +87,14 @@ func savedRows(t *table, v *jobmanager.SavepointView) {
 	t.row("saved", fmt.Sprintf("%s: checkpoint %s of %s version %d, %s in %s", v.Name, count(v.Checkpoint), v.Job, v.Version, size(v.Bytes), plural(v.Files, "file")))
 }
 
-func (s *shell) savepointsList() *cobra.Command {
+func savepointsListCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "list [JOB]",
 		Short:             "List all savepoints, or those of one job",
 		Example:           "  weir savepoints list",
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var all []jobmanager.SavepointView
 			if err := api.Get(ctx, &all, "v1", "savepoints"); err != nil {
 				return err
@@ -116,17 +116,17 @@ func (s *shell) savepointsList() *cobra.Command {
 	}
 }
 
-// savepoint is a command that shows one savepoint.
-func (s *shell) savepoint(use, short, method, verb string) *cobra.Command {
+// savepointViewCommand is a command that shows one savepoint.
+func savepointViewCommand(s *shell, use, short, method, verb string) *cobra.Command {
 	return &cobra.Command{
 		Use:               use + " SAVEPOINT",
 		Short:             short,
 		Example:           "  weir savepoints " + use + " before-the-sale",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeSavepoints,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var v jobmanager.SavepointView
-			err := s.during("reading "+args[0], func() error {
+			err := s.withProgress("reading "+args[0], func() error {
 				return api.Call(ctx, method, apiclient.Path("v1", "savepoints", args[0])+verb, nil, &v)
 			})
 			if err != nil {
@@ -159,23 +159,18 @@ func savepointRows(t *table, v *jobmanager.SavepointView) {
 	}
 }
 
-func (s *shell) savepointsDelete() *cobra.Command {
+func savepointsDeleteCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete SAVEPOINT",
 		Short:             "Delete a savepoint that no job uses",
 		Example:           "  weir savepoints delete before-the-sale",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeSavepoints,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			if err := api.Call(ctx, http.MethodDelete, apiclient.Path("v1", "savepoints", args[0]), nil, nil); err != nil {
 				return err
 			}
 			return s.show(map[string]string{"deleted": args[0]}, func(t *table) { t.row("deleted", args[0]) })
 		}),
 	}
-}
-
-// completeSavepoints offers the names of savepoints to the shell.
-func (s *shell) completeSavepoints(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return s.completeNames(cmd, args, "savepoints")
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// savepointsCopy opens both storages itself: a cluster knows its own alone, and may be gone by the time of a move.
-func (s *shell) savepointsCopy() *cobra.Command {
+// savepointsCopyCommand opens both storages itself: a cluster knows its own alone, and may be gone by the time of a move.
+func savepointsCopyCommand(s *shell) *cobra.Command {
 	var from, to string
 	cmd := &cobra.Command{
 		Use:   "copy SAVEPOINT --from STORAGE --to STORAGE",
@@ -28,11 +28,11 @@ usable after its checksums are verified. Run the command again to finish an inte
 			if from == "" || to == "" {
 				return usererr.Usagef("--from and --to are required; each is a directory, s3://bucket/prefix or kafka://topic")
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			var copied *checkpoint.Savepoint
-			err := s.during("copying "+args[0], func() (err error) {
-				copied, err = s.copySavepoint(ctx, cmd.Flags(), args[0], from, to)
+			err := s.withProgress("copying "+args[0], func() (err error) {
+				copied, err = copySavepoint(ctx, s, cmd.Flags(), args[0], from, to)
 				return err
 			})
 			if err != nil {
@@ -52,7 +52,7 @@ usable after its checksums are verified. Run the command again to finish an inte
 	return cmd
 }
 
-func (s *shell) copySavepoint(ctx context.Context, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
+func copySavepoint(ctx context.Context, s *shell, flags *pflag.FlagSet, name, from, to string) (_ *checkpoint.Savepoint, err error) {
 	var storages [2]checkpoint.Storage
 	for i, address := range []string{from, to} {
 		c, invalid := config.ForStorage(s.env(), flags, address)

@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) scale() *cobra.Command {
+func scaleCommand(s *shell) *cobra.Command {
 	var parallelism int
 	var dryRun bool
 	cmd := &cobra.Command{
@@ -27,7 +27,7 @@ parallelism unless module.yaml sets it.`,
 			if parallelism < 1 {
 				return usererr.Usagef("--parallelism is required and must be at least 1")
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			api, err := s.api()
 			if err != nil {
@@ -47,7 +47,7 @@ parallelism unless module.yaml sets it.`,
 					return err
 				}
 			}
-			err = s.during("scaling "+args[0], func() error {
+			err = s.withProgress("scaling "+args[0], func() error {
 				if err := api.Call(ctx, http.MethodPost, path, wanted, &d.DeployedView); err != nil {
 					return err
 				}
@@ -70,7 +70,7 @@ parallelism unless module.yaml sets it.`,
 			if err != nil {
 				return err
 			}
-			return d.arrived()
+			return d.checkOutcome()
 		},
 	}
 	cmd.Flags().IntVar(&parallelism, "parallelism", 0, "number of tasks")

@@ -304,9 +304,9 @@ func TestOnlyATerminalGetsColourAndNotWithNoColor(t *testing.T) {
 func TestOnlyWorkThatTakesLongIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
-		s := &shell{err: &said, silence: time.Second}
+		s := &shell{err: &said, progressDelay: time.Second}
 		for _, takes := range []time.Duration{time.Second / 2, 2 * time.Second} {
-			if err := s.during(takes.String(), func() error { time.Sleep(takes); return nil }); err != nil {
+			if err := s.withProgress(takes.String(), func() error { time.Sleep(takes); return nil }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -318,7 +318,7 @@ func TestOnlyWorkThatTakesLongIsNamed(t *testing.T) {
 
 func TestEveryCommandHasAnExample(t *testing.T) {
 	s := newStage(t)
-	root := s.shell.root()
+	root := rootCommand(s.shell)
 	commands := root.Commands()
 	for len(commands) > 0 {
 		cmd := commands[0]

@@ -15,8 +15,8 @@ import (
 )
 
 // serverCommand runs Weir for production: one process, jobs and state in its data directory, Kafka elsewhere.
-func (s *shell) serverCommand() *cobra.Command {
-	return s.serving("", &cobra.Command{
+func serverCommand(s *shell) *cobra.Command {
+	return withServer(s, "", &cobra.Command{
 		Use:   "server",
 		Short: "Run all roles in one process",
 		Long: `Runs a single-process server for production. Checkpoints are stored in the data directory unless
@@ -30,10 +30,11 @@ See weir help configuration.`,
 	})
 }
 
-// serving gives a command that runs a server, or a role of a cluster, its flags and what it does.
-func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
+// withServer adds the flags and the action of a server process to cmd. role is empty for weir
+// server.
+func withServer(s *shell, role string, cmd *cobra.Command) *cobra.Command {
 	var file string
-	var printConfig bool
+	var printOnly bool
 	flags := config.Flags(role)
 	cmd.Args = arguments(0, 0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -41,8 +42,8 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if printConfig {
-			return s.printConfig(set)
+		if printOnly {
+			return printConfig(s, set)
 		}
 		signal.Ignore(syscall.SIGPIPE) // it outlives whoever reads its log
 		p, err := s.openServer(cmd.Context(), set, false)
@@ -53,12 +54,12 @@ func (s *shell) serving(role string, cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.Flags().AddFlagSet(flags)
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (environment: WEIR_CONFIG)")
-	cmd.Flags().BoolVar(&printConfig, "print-config", false, "print the effective configuration and exit")
+	cmd.Flags().BoolVar(&printOnly, "print-config", false, "print the effective configuration and exit")
 	return cmd
 }
 
 // printConfig prints values as they were written: what a reference stands for may be a secret.
-func (s *shell) printConfig(set *config.Config) error {
+func printConfig(s *shell, set *config.Config) error {
 	for _, name := range set.Ignored {
 		fmt.Fprintf(s.err, "warning: ignoring unknown environment variable %s\n", name)
 	}

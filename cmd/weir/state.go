@@ -24,16 +24,17 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) state() *cobra.Command {
-	return s.group("state", "Query and edit function state", "Single keys are read and edited in the running job. Listings are read from a checkpoint.",
+func stateCommand(s *shell) *cobra.Command {
+	return parentCommand("state", "Query and edit function state", "Single keys are read and edited in the running job. Listings are read from a checkpoint.",
 		`  weir state get example/counter ann
   weir state scan example/counter --prefix a`,
-		s.stateGet(), s.stateKeys("list", "List keys of a function", false), s.stateKeys("scan", "List keys of a function with their state", true),
-		s.stateCount(), s.stateExport(), s.stateSet(), s.stateDelete(), s.stateMigrate(), s.stateDrop(), s.stateDiff())
+		stateGetCommand(s), stateKeysCommand(s, "list", "List keys of a function", false), stateKeysCommand(s, "scan", "List keys of a function with their state", true),
+		stateCountCommand(s), stateExportCommand(s), stateSetCommand(s), stateDeleteCommand(s), stateMigrateCommand(s), stateDropCommand(s), stateDiffCommand(s))
 }
 
-// of is a command about the state of a function: do gets the path of that.
-func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *apiclient.Client, path string, args []string) error) *cobra.Command {
+// withFunctionState makes cmd call do with the API path of the state of the function in its first
+// argument.
+func withFunctionState(s *shell, cmd *cobra.Command, do func(ctx context.Context, api *apiclient.Client, path string, args []string) error) *cobra.Command {
 	var job string
 	cmd.ValidArgsFunction = s.completeFunctions
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -41,7 +42,7 @@ func (s *shell) of(cmd *cobra.Command, do func(ctx context.Context, api *apiclie
 		if err != nil {
 			return usererr.Usagef("%v", err)
 		}
-		return s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		return s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			owner, err := api.JobOf(ctx, job, function)
 			if err != nil {
 				return err
@@ -58,7 +59,7 @@ func cutFlag(cmd *cobra.Command, at *string) {
 	cmd.Flags().StringVar(at, "at", "", "read from this checkpoint number or savepoint name")
 }
 
-func (s *shell) stateGet() *cobra.Command {
+func stateGetCommand(s *shell) *cobra.Command {
 	var name, at string
 	var committed, raw bool
 	cmd := &cobra.Command{
@@ -73,14 +74,14 @@ func (s *shell) stateGet() *cobra.Command {
 	cmd.Flags().BoolVar(&raw, "raw", false, "print the stored bytes of one state")
 	acceptKeys(cmd)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
+	return withFunctionState(s, cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		consistency := ""
 		if committed {
 			consistency = "committed"
 		}
 		path += apiclient.Path(args[0]) + apiclient.Query("state", name, "at", at, "consistency", consistency)
 		if raw {
-			return s.copyState(ctx, api, path, string(jobmanager.FormStored))
+			return copyState(ctx, s, api, path, string(jobmanager.FormStored))
 		}
 		var state jobmanager.StateView
 		if err := api.Call(ctx, http.MethodGet, path, nil, &state); err != nil {
@@ -91,7 +92,7 @@ func (s *shell) stateGet() *cobra.Command {
 }
 
 // copyState writes an answer as it comes.
-func (s *shell) copyState(ctx context.Context, api *apiclient.Client, path, accept string) error {
+func copyState(ctx context.Context, s *shell, api *apiclient.Client, path, accept string) error {
 	response, err := api.Open(ctx, http.MethodGet, path, http.Header{"Accept": {accept}}, nil)
 	if err != nil {
 		return err
@@ -125,7 +126,7 @@ func stateText(value any) string {
 	return string(document)
 }
 
-func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
+func stateKeysCommand(s *shell, use, short string, values bool) *cobra.Command {
 	var prefix, after, at string
 	var limit int
 	cmd := &cobra.Command{
@@ -140,7 +141,7 @@ func (s *shell) stateKeys(use, short string, values bool) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of keys, 1 to 10000")
 	acceptKeys(cmd, &prefix, &after)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
+	return withFunctionState(s, cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
 		if limit < 1 {
 			return usererr.Usagef("--limit %d: want 1 to 10000", limit)
 		}
@@ -200,7 +201,7 @@ func keyText(k *jobmanager.KeyView) string {
 	return recordtext.FormatKey(cmp.Or(string(k.Bytes), k.Key))
 }
 
-func (s *shell) stateCount() *cobra.Command {
+func stateCountCommand(s *shell) *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:               "count JOB",
@@ -208,9 +209,9 @@ func (s *shell) stateCount() *cobra.Command {
 		Example:           "  weir state count ad-billing",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var counts jobmanager.StateCounts
-			err := s.during("reading the state of "+args[0], func() error {
+			err := s.withProgress("reading the state of "+args[0], func() error {
 				return api.Call(ctx, http.MethodGet, apiclient.Path("v1", "jobs", args[0], "state")+apiclient.Query("at", at), nil, &counts)
 			})
 			if err != nil {
@@ -228,7 +229,7 @@ func (s *shell) stateCount() *cobra.Command {
 	return cmd
 }
 
-func (s *shell) stateExport() *cobra.Command {
+func stateExportCommand(s *shell) *cobra.Command {
 	var prefix, at string
 	cmd := &cobra.Command{
 		Use:     "export NAMESPACE/FUNCTION",
@@ -240,12 +241,12 @@ func (s *shell) stateExport() *cobra.Command {
 	cmd.Flags().StringVar(&prefix, "prefix", "", "include only keys with this prefix")
 	acceptKeys(cmd, &prefix)
 	cutFlag(cmd, &at)
-	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
-		return s.copyState(ctx, api, path+apiclient.Query("prefix", prefix, "at", at, "values", "true"), "application/x-ndjson")
+	return withFunctionState(s, cmd, func(ctx context.Context, api *apiclient.Client, path string, _ []string) error {
+		return copyState(ctx, s, api, path+apiclient.Query("prefix", prefix, "at", at, "values", "true"), "application/x-ndjson")
 	})
 }
 
-func (s *shell) stateSet() *cobra.Command {
+func stateSetCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAMESPACE/FUNCTION KEY STATE VALUE",
 		Short: "Set one state value of a key",
@@ -256,16 +257,16 @@ standard input.`,
 		Args:    arguments(4, 4),
 	}
 	acceptKeys(cmd)
-	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
+	return withFunctionState(s, cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		value, err := s.argument(ctx, args[2])
 		if err != nil {
 			return err
 		}
-		return s.edit(ctx, api, http.MethodPut, path+apiclient.Path(args[0])+apiclient.Query("state", args[1]), bytes.NewReader(value))
+		return editState(ctx, s, api, http.MethodPut, path+apiclient.Path(args[0])+apiclient.Query("state", args[1]), bytes.NewReader(value))
 	})
 }
 
-func (s *shell) stateDelete() *cobra.Command {
+func stateDeleteCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete NAMESPACE/FUNCTION KEY [STATE]",
 		Short:   "Delete one state of a key, or all of its state",
@@ -273,28 +274,28 @@ func (s *shell) stateDelete() *cobra.Command {
 		Args:    arguments(2, 3),
 	}
 	acceptKeys(cmd)
-	return s.of(cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
+	return withFunctionState(s, cmd, func(ctx context.Context, api *apiclient.Client, path string, args []string) error {
 		name := ""
 		if len(args) == 2 {
 			if name = args[1]; name == "" {
 				return usererr.Usagef("STATE is empty; pass a state name, or omit it to delete all state of the key")
 			}
 		}
-		return s.edit(ctx, api, http.MethodDelete, path+apiclient.Path(args[0])+apiclient.Query("state", name), nil)
+		return editState(ctx, s, api, http.MethodDelete, path+apiclient.Path(args[0])+apiclient.Query("state", name), nil)
 	})
 }
 
-// edit changes state, and shows what there is then.
-func (s *shell) edit(ctx context.Context, api *apiclient.Client, method, path string, value io.Reader) error {
+// editState changes state, and shows what there is then.
+func editState(ctx context.Context, s *shell, api *apiclient.Client, method, path string, value io.Reader) error {
 	var state jobmanager.StateView
-	if err := s.alter(ctx, api, method, path, value, &state); err != nil {
+	if err := sendEdit(ctx, s, api, method, path, value, &state); err != nil {
 		return err
 	}
 	return s.show(state, func(t *table) { stateRows(t, &state) })
 }
 
-// alter sends a request that says who asks.
-func (s *shell) alter(ctx context.Context, api *apiclient.Client, method, path string, value io.Reader, answer any) error {
+// sendEdit sends a state change with the user's name, for the job's event log.
+func sendEdit(ctx context.Context, s *shell, api *apiclient.Client, method, path string, value io.Reader, answer any) error {
 	header := http.Header{}
 	if value != nil {
 		header.Set("Content-Type", string(jobmanager.FormText))
@@ -305,7 +306,7 @@ func (s *shell) alter(ctx context.Context, api *apiclient.Client, method, path s
 	return api.Do(ctx, method, path, header, value, answer)
 }
 
-func (s *shell) stateMigrate() *cobra.Command {
+func stateMigrateCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "migrate JOB NAMESPACE/FUNCTION",
 		Short: "Run a function's state migrations for all keys",
@@ -314,8 +315,8 @@ running. If the command is interrupted, run it again to continue.`,
 		Example:           "  weir state migrate ad-billing ads/impression",
 		Args:              arguments(2, 2),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
-			migrated, err := s.migrate(ctx, api, args[0], args[1])
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			migrated, err := migrate(ctx, s, api, args[0], args[1])
 			if err != nil {
 				return err
 			}
@@ -327,9 +328,9 @@ running. If the command is interrupted, run it again to continue.`,
 	}
 }
 
-func (s *shell) migrate(ctx context.Context, api *apiclient.Client, job, function string) (migrated jobmanager.MigratedState, err error) {
-	err = s.during("migrating "+function, func() error {
-		return s.alter(ctx, api, http.MethodPost, apiclient.StatePath(job, function), nil, &migrated)
+func migrate(ctx context.Context, s *shell, api *apiclient.Client, job, function string) (migrated jobmanager.MigratedState, err error) {
+	err = s.withProgress("migrating "+function, func() error {
+		return sendEdit(ctx, s, api, http.MethodPost, apiclient.StatePath(job, function), nil, &migrated)
 	})
 	return migrated, err
 }
@@ -342,7 +343,7 @@ func unmoved(m *jobmanager.MigratedState) error {
 	return usererr.New("state of "+plural(int64(m.Left), "key")+" of "+m.Function+" was not migrated", "check the server log; a key is also skipped while one of its messages is being retried")
 }
 
-func (s *shell) stateDrop() *cobra.Command {
+func stateDropCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drop JOB NAMESPACE/FUNCTION STATE",
 		Short: "Delete an undeclared state from all keys",
@@ -352,10 +353,10 @@ again to continue.`,
 		Example:           "  weir state drop ad-billing ads/impression seen",
 		Args:              arguments(3, 3),
 		ValidArgsFunction: s.completeJobs,
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, args []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var dropped jobmanager.DroppedState
-			err := s.during("deleting state "+args[2], func() error {
-				return s.alter(ctx, api, http.MethodDelete, apiclient.StatePath(args[0], args[1])+apiclient.Query("state", args[2]), nil, &dropped)
+			err := s.withProgress("deleting state "+args[2], func() error {
+				return sendEdit(ctx, s, api, http.MethodDelete, apiclient.StatePath(args[0], args[1])+apiclient.Query("state", args[2]), nil, &dropped)
 			})
 			if err != nil {
 				return err
@@ -367,7 +368,7 @@ again to continue.`,
 	}
 }
 
-func (s *shell) stateDiff() *cobra.Command {
+func stateDiffCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff JOB FROM [TO]",
 		Short: "List the values that differ between two checkpoints or savepoints",

@@ -12,13 +12,13 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-func (s *shell) taskManagers() *cobra.Command {
+func taskManagersCommand(s *shell) *cobra.Command {
 	return &cobra.Command{
 		Use:     "taskmanagers",
 		Short:   "List TaskManagers, with their slots, cores, memory, labels and jobs",
 		Example: "  weir taskmanagers",
 		Args:    arguments(0, 0),
-		RunE: s.asking(func(ctx context.Context, api *apiclient.Client, _ []string) error {
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, _ []string) error {
 			var all []jobmanager.TaskManagerView
 			if err := api.Get(ctx, &all, "v1", "taskmanagers"); err != nil {
 				return err

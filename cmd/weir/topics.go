@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 )
 
-func (s *shell) topics() *cobra.Command {
+func topicsCommand(s *shell) *cobra.Command {
 	var partitions int
 	cmd := &cobra.Command{
 		Use:   "topics [TOPIC]",
@@ -26,7 +26,7 @@ number of records.`,
 			if cmd.Flags().Changed("create") && (len(args) == 0 || partitions < 1) {
 				return usererr.Usagef("--create requires a topic name and at least 1 partition")
 			}
-			ctx, cancel := s.bounded(cmd)
+			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			broker, err := s.broker(ctx, cmd.Flags())
 			if err != nil {
@@ -34,14 +34,14 @@ number of records.`,
 			}
 			defer broker.Close()
 			if len(args) == 0 {
-				return s.listTopics(ctx, broker)
+				return listTopics(ctx, s, broker)
 			}
 			if partitions > 0 {
 				if err := createTopic(ctx, broker, args[0], partitions); err != nil {
 					return err
 				}
 			}
-			return s.describeTopic(ctx, broker, args[0])
+			return describeTopic(ctx, s, broker, args[0])
 		},
 	}
 	cmd.Flags().IntVar(&partitions, "create", 0, "create TOPIC with this many partitions")
@@ -59,7 +59,7 @@ func createTopic(ctx context.Context, broker *kafkaio.Client, topic string, part
 	return broker.Create(ctx, topic, partitions, nil)
 }
 
-func (s *shell) listTopics(ctx context.Context, broker *kafkaio.Client) error {
+func listTopics(ctx context.Context, s *shell, broker *kafkaio.Client) error {
 	all, err := broker.Topics(ctx)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func offsets(d *kafkaio.TopicDescription) (n int64) {
 	return n
 }
 
-func (s *shell) describeTopic(ctx context.Context, broker *kafkaio.Client, topic string) error {
+func describeTopic(ctx context.Context, s *shell, broker *kafkaio.Client, topic string) error {
 	if err := needTopic(ctx, broker, topic); err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ type versions struct {
 	Server *deploy.Release `json:"server,omitempty"`
 }
 
-func (s *shell) version() *cobra.Command {
+func versionCommand(s *shell) *cobra.Command {
 	var server bool
 	cmd := &cobra.Command{
 		Use:   "version",
@@ -59,7 +59,7 @@ func (s *shell) version() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := versions{Client: thisRelease()}
 			if server {
-				ctx, cancel := s.bounded(cmd)
+				ctx, cancel := s.withTimeout(cmd)
 				defer cancel()
 				api, err := s.api()
 				if err != nil {

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+func cancelCommand(s *shell) *cobra.Command {
+	cmd := jobActionCommand(s, "cancel", "Stop a job without a final checkpoint",
+		`After weir restart, the job processes input again from its last checkpoint.
+
+Committed output is still published. If the broker is permanently lost, use --discard-output; weir
+jobs JOB then reports the discarded output.`,
+		"canceled")
+	discard := cmd.Flags().Bool("discard-output", false, "discard committed output that has not been published")
+	cancel, drop := cmd.RunE, jobActionCommand(s, "discard-output", "", "", "canceled").RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *discard {
+			return drop(cmd, args)
+		}
+		return cancel(cmd, args)
+	}
+	return cmd
+}
+
+func deleteCommand(s *shell) *cobra.Command {
+	return &cobra.Command{
+		Use:               "delete JOB",
+		Short:             "Delete a stopped job with its versions, state and checkpoints",
+		Example:           "  weir stop ad-billing && weir delete ad-billing",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: s.completeJobs,
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if err := api.Call(ctx, http.MethodDelete, apiclient.Path("v1", "jobs", args[0]), nil, nil); err != nil {
+				return err
+			}
+			return s.show(map[string]string{"deleted": args[0]}, func(t *table) { t.row("deleted", args[0]) })
+		}),
+	}
+}
+
+func pauseCommand(s *shell) *cobra.Command {
+	return jobActionCommand(s, "pause", "Take a final checkpoint and pause the job",
+		"The job releases its slots and keeps its state. Use weir resume to continue.",
+		"paused")
+}
+
+func restartCommand(s *shell) *cobra.Command {
+	return jobActionCommand(s, "restart", "Restart a job from a checkpoint",
+		"A running job takes a final checkpoint first. Any other job resumes from its last checkpoint.",
+		"restarted")
+}
+
+func resumeCommand(s *shell) *cobra.Command {
+	return jobActionCommand(s, "resume", "Resume a paused or stopped job",
+		"",
+		"resumed")
+}
+
+func rollbackCommand(s *shell) *cobra.Command {
+	return jobActionCommand(s, "rollback", "Roll a job back to its previous version",
+		"Switches to the previous version at the next checkpoint. State is not rolled back.",
+		"rolled back")
+}
+
+func stopCommand(s *shell) *cobra.Command {
+	var savepoint bool
+	var name string
+	cmd := jobActionWithQuery(s, "stop", "Take a final checkpoint and stop the job",
+		`Publishes all committed output before the job stops. Pending messages stay in the checkpoint: weir
+restart processes them, and weir delete discards them.`,
+		"stopped", func() string {
+			if !savepoint && name == "" {
+				return ""
+			}
+			return "?" + url.Values{"savepoint": {"true"}, "savepointName": {name}}.Encode()
+		})
+	cmd.Flags().BoolVar(&savepoint, "savepoint", false, "create a savepoint from the final checkpoint")
+	cmd.Flags().StringVar(&name, "name", "", "savepoint name (default: the job name and the time)")
+	return cmd
+}
+
+// jobActionCommand returns a command that posts an action to a job and waits for the outcome.
+func jobActionCommand(s *shell, verb, short, long, done string) *cobra.Command {
+	return jobActionWithQuery(s, verb, short, long, done, func() string { return "" })
+}
+
+// jobActionWithQuery is jobActionCommand with a query string, which is built after flags are
+// parsed.
+func jobActionWithQuery(s *shell, verb, short, long, done string, query func() string) *cobra.Command {
+	return &cobra.Command{
+		Use: verb + " JOB", Short: short, Long: strings.TrimSpace(short + ".\n\n" + long),
+		Example:           "  weir " + verb + " ad-billing",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: s.completeJobs,
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			var job jobmanager.JobView
+			var savepoint string
+			err := s.withProgress("waiting for "+args[0]+" to "+verb, func() error {
+				if err := api.Post(ctx, apiclient.JobAction(args[0], verb)+query(), nil, &job); err != nil {
+					return err
+				}
+				savepoint = job.Savepoint
+				settled, err := api.WaitForJob(ctx, settleTimeout, args[0], false)
+				job, job.Savepoint = settled, savepoint
+				return err
+			})
+			if errors.Is(err, context.DeadlineExceeded) {
+				return pending(verb, &jobmanager.JobView{Name: args[0]})
+			}
+			if err == nil {
+				err = checkOutcome(verb, &job)
+			}
+			if err != nil {
+				return err
+			}
+			return s.show(job, func(t *table) {
+				if job.Waiting != "" {
+					defer t.row("waiting", job.Waiting)
+				}
+				t.row(done, fmt.Sprintf("%s version %d, %s, checkpoint %s", job.Name, job.Version, job.State, count(job.Checkpoint)))
+				if savepoint != "" {
+					t.row("saved", savepoint)
+				}
+			})
+		}),
+	}
+}
+
+// checkOutcome returns an error unless the job is in the state that verb should lead to.
+func checkOutcome(verb string, job *jobmanager.JobView) error {
+	wanted := jobmanager.Running
+	switch verb {
+	case "pause":
+		wanted = jobmanager.Suspended
+	case "stop":
+		wanted = jobmanager.Finished
+	case "cancel", "discard-output":
+		wanted = jobmanager.Canceled
+	}
+	switch job.State {
+	case wanted:
+		return nil
+	case jobmanager.Failed, jobmanager.Suspended, jobmanager.Finished, jobmanager.Canceled:
+		if wanted == jobmanager.Running && job.State == jobmanager.Finished { // its ingresses had an end
+			return nil
+		}
+		what := fmt.Sprintf("%s is %s, not %s", job.Name, job.State, wanted)
+		if job.Error != "" {
+			what += ": " + job.Error
+		}
+		return usererr.New(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
+	}
+	if wanted == jobmanager.Running && job.Waiting != "" {
+		return nil // it goes on by itself, and is told
+	}
+	return pending(verb, job)
+}
+
+// pending returns the error for an unfinished action. The server has stored it and will continue.
+func pending(verb string, job *jobmanager.JobView) error {
+	what := fmt.Sprintf("job %s: %s is still pending and may take effect later", job.Name, verb)
+	if job.State == "" || apiclient.Transitional(job.State) { // it was waited for
+		what = "timed out: " + what
+	}
+	if job.Error != "" {
+		what += "; the last attempt failed: " + job.Error
+	}
+	return &usererr.Error{
+		Code: usererr.ExitTimeout, Message: what,
+		Hints: []string{"weir jobs " + job.Name + " shows its current state", "use --timeout to wait longer"},
+	}
+}
