@@ -233,7 +233,7 @@ func (s *sender) identify(ctx context.Context) error {
 			return nil
 		}
 		if err := kconn.Retry(ctx, n, err); err != nil {
-			return fmt.Errorf("ask for a producer id: %w", kconn.AuthError(err))
+			return fmt.Errorf("request a producer ID: %w", kconn.AuthError(err))
 		}
 	}
 }
@@ -256,7 +256,7 @@ func (s *sender) look(ctx context.Context) {
 		s.e.delays.clear(s)
 	} else if s.stale = true; s.looks == stuckTries {
 		s.e.delays.set(s, fmt.Errorf("topic %s is missing or has a partition without a leader", name))
-		s.e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", name, "err", errors.Join(err, s.e.unsure(name)))
+		s.e.cfg.Log.Warn("records are waiting for a topic or partition leader", "topic", name, "err", errors.Join(err, s.e.unsure(name)))
 	}
 	s.lookAfter = time.Now().Add(kconn.Backoff(s.looks))
 	token(s.wake)

@@ -76,7 +76,7 @@ type Lane struct {
 // Lane implements router.Egress.
 func (e *Egress) Lane(id string) (router.Lane, error) {
 	if id == "" {
-		return nil, errors.New("open lane: it has no id")
+		return nil, errors.New("open lane: the ID is empty")
 	}
 	if e.cfg.DeadLettersOnly {
 		return &fallbackLane{Lane: newLane(e, id)}, nil
@@ -164,9 +164,9 @@ func (l *Lane) recover(ctx context.Context, known bool, last uint64, cookie []by
 	case err != nil:
 		return err
 	case found && marker > last:
-		return fmt.Errorf("%w: marker is %d, manifest %d", router.ErrMarker, marker, last)
+		return fmt.Errorf("%w: the marker is %d but the checkpoint is %d", router.ErrMarker, marker, last)
 	case !found && known && (!l.e.cfg.Embedded || len(cookie) == 0): // the cookie says as much as the marker
-		return fmt.Errorf("%w: there is none, manifest %d names the lane", router.ErrMarker, last)
+		return fmt.Errorf("%w: checkpoint %d lists the lane but its marker is missing", router.ErrMarker, last)
 	}
 	l.done, l.base, l.owed = marker, cookie, pending
 	if err := l.mend(ctx, cookie, pending); err != nil {
@@ -249,7 +249,7 @@ func (l *Lane) Prepare(ctx context.Context, number uint64, outbox [][]byte) {
 	l.head = 0
 	l.markers.begin()
 	if err := l.write(ctx, number, outbox); err != nil {
-		l.e.cfg.Log.Debug("outbox is not prepared", "lane", l.id, "number", number, "err", err)
+		l.e.cfg.Log.Debug("cannot prepare outbox", "lane", l.id, "number", number, "err", err)
 		return
 	}
 	l.head = number
@@ -320,7 +320,7 @@ func (e *Egress) implicit(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 		if err := kconn.Retry(ctx, n, err); err != nil {
-			return false, fmt.Errorf("ask for the transaction version: %w", err)
+			return false, fmt.Errorf("read the transaction version: %w", err)
 		}
 	}
 }

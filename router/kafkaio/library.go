@@ -32,7 +32,7 @@ const (
 )
 
 // errRunRefused reports records that are refused as they were written, and are to be written otherwise.
-var errRunRefused = errors.New("a run of records is refused")
+var errRunRefused = errors.New("the broker rejected a group of records")
 
 // libraryOptions are those of every client whose consumer or producer is used: it finds a new leader as soon as discovery does.
 func libraryOptions() []kgo.Opt {
@@ -219,8 +219,8 @@ func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered 
 		case <-stuck:
 			for n, k := range run {
 				if !answered[n].Load() {
-					w.log.Warn("records wait for a partition", "topic", k.Topic)
-					defer w.log.Info("records wait no longer", "topic", k.Topic)
+					w.log.Warn("records are waiting for a partition", "topic", k.Topic)
+					defer w.log.Info("writes to the topic resumed", "topic", k.Topic)
 					break
 				}
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 // errRenewed reports a transaction during which the library took a new epoch without a word: that aborts what was written before.
-var errRenewed = errors.New("the producer was initialised anew within a transaction")
+var errRenewed = errors.New("the producer was reinitialised during a transaction")
 
 // handOver gives the first hand to a new producer of the client library, if that is what the lane writes with. The caller reads the marker
 // before anything is written.

@@ -125,7 +125,7 @@ func (s *librarySender) insist(ctx context.Context, encoded ...[]byte) error {
 		case kconn.IsAuth(err), errors.Is(err, router.ErrOutbox), !kconn.Retriable(err) && n >= transactTries:
 			return fmt.Errorf("send: %w", kconn.AuthError(err))
 		case n == stuckTries:
-			s.e.cfg.Log.Warn("records are not taken, sent again", "err", err)
+			s.e.cfg.Log.Warn("cannot write records; retrying", "err", err)
 		}
 		s.e.delays.set(s, err)
 		if err := kconn.Pause(ctx, n); err != nil {

@@ -198,7 +198,7 @@ func TestALaneThatWaitsForAPartitionSaysSo(t *testing.T) {
 				t.Fatal(err)
 			}
 			said := log.String()
-			if strings.Count(said, "output waits for a partition") != 1 || strings.Count(said, "output goes on") != 1 || !strings.Contains(said, fault.Err.Message) {
+			if strings.Count(said, "output is waiting for a partition") != 1 || strings.Count(said, "output resumed") != 1 || !strings.Contains(said, fault.Err.Message) {
 				t.Errorf("%s: it says\n%s", fault.Err.Message, said)
 			}
 		}

@@ -281,12 +281,12 @@ func TestBatchesThatCannotBeReadAreNamed(t *testing.T) {
 		p    *kmsg.FetchResponseTopicPartition
 		want string
 	}{
-		"TooMany":     {more, "read t[0]: batch at offset 7: damaged record batch"},
-		"Checksum":    {flipped, "damaged record batch"},
+		"TooMany":     {more, "read t[0]: batch at offset 7: corrupt record batch"},
+		"Checksum":    {flipped, "corrupt record batch"},
 		"OldFormat":   {old, "older than Kafka 0.11"},
-		"FallOffsets": {fetchOf(t, stored{base: 7, span: 2, records: falling}), "read t[0]: batch at offset 7: damaged record batch"},
+		"FallOffsets": {fetchOf(t, stored{base: 7, span: 2, records: falling}), "read t[0]: batch at offset 7: corrupt record batch"},
 		"Packed":      {packed, "batch at offset 0: decompress"},
-		"TooFew":      {fetchOf(t, stored{span: 9, records: append(plainRecords(1, 1, 20), kmsg.Record{OffsetDelta: 30})}), "damaged record batch"},
+		"TooFew":      {fetchOf(t, stored{span: 9, records: append(plainRecords(1, 1, 20), kmsg.Record{OffsetDelta: 30})}), "corrupt record batch"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in, src := single(t)

@@ -61,7 +61,7 @@ func (e *Egress) bound(ctx context.Context, key partitionKey, list func(context.
 			err = kconn.Retry(ctx, n, err)
 		}
 		if err != nil {
-			return 0, fmt.Errorf("ask for offsets of %s[%d]: %w", key.topic, key.id, err)
+			return 0, fmt.Errorf("list offsets of %s[%d]: %w", key.topic, key.id, err)
 		}
 	}
 }

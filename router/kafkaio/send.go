@@ -209,7 +209,7 @@ func (s *sender) refresh(t *sendTopic) {
 // append puts a record into the batch of its partition. size is that of its encoding.
 func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index int32, out *outgoing) {
 	if size > kconn.MaxRequestBytes && size > t.maxBytes {
-		s.refuse(out, index, t.name, fmt.Errorf("%w: it takes %d bytes, the record has %d", router.ErrTooLarge, t.maxBytes, size))
+		s.refuse(out, index, t.name, fmt.Errorf("%w: the limit is %d bytes and the record has %d", router.ErrTooLarge, t.maxBytes, size))
 		return
 	}
 	p := t.part(r, size)

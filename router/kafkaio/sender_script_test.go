@@ -197,7 +197,7 @@ func TestAnEpochThatIsUsedUpAsksForAnotherProducer(t *testing.T) {
 	sc.answer(sc.flights()[0], kerr.UnknownProducerID)
 	sc.s.topics["out"].parts[0].stale = false
 	if p := sc.s.plan(sc.now.Add(2 * time.Hour)); !p.identify || len(p.flights) > 0 {
-		t.Errorf("plan %+v, want to ask for a producer id", p)
+		t.Errorf("plan %+v, want to request a producer ID", p)
 	}
 	sc.s.who = recordbatch.Producer{ID: 8, Epoch: 0}
 	sc.wantFlights(sc.flights(), "1:0=1@0/0")

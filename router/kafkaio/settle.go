@@ -19,7 +19,7 @@ import (
 const stuckTries = 14
 
 // errSilent reports a batch that an answer does not mention.
-var errSilent = errors.New("broker answered without naming the partition")
+var errSilent = errors.New("the produce response omits the partition")
 
 // settle takes the answer to a flight: what is acknowledged leaves its queue, the rest stays at the head of it.
 func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, err error) {
@@ -115,7 +115,7 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 func (s *sender) passed(c *cargo) {
 	p := c.part
 	if p.failures >= stuckTries {
-		s.e.cfg.Log.Info("partition takes records again", "topic", p.topic.name, "partition", p.id)
+		s.e.cfg.Log.Info("writes to the partition resumed", "topic", p.topic.name, "partition", p.id)
 	}
 	s.resetFailures(p)
 	p.sequence = (p.sequence + c.b.Count) & math.MaxInt32 // as brokers wrap it
@@ -152,7 +152,7 @@ func (s *sender) delay(p *sendPart, err error) {
 		s.e.delays.set(p, fmt.Errorf("cannot write to %s[%d]: %w", p.topic.name, p.id, err))
 	}
 	if p.failures == stuckTries {
-		s.e.cfg.Log.Warn("records wait for a partition", "topic", p.topic.name, "partition", p.id, "err", err)
+		s.e.cfg.Log.Warn("records are waiting for a partition", "topic", p.topic.name, "partition", p.id, "err", err)
 	}
 }
 

@@ -78,7 +78,7 @@ func (e *Egress) destination(ctx context.Context, r *router.EgressRecord, index 
 	case errors.Is(err, router.ErrUnknownTopic), errors.Is(err, kerr.TopicAuthorizationFailed):
 		return nil, &router.Refused{Record: index, Topic: string(r.Topic), Err: err}
 	}
-	return nil, fmt.Errorf("look for topic %s: %w", r.Topic, err) // it says nothing of the record
+	return nil, fmt.Errorf("look up topic %s: %w", r.Topic, err) // it says nothing of the record
 }
 
 // topic is the topic of a record, waited for while it is unknown: a broker that has just started knows few.
@@ -100,7 +100,7 @@ func (e *Egress) topic(ctx context.Context, name []byte) (*topic, error) {
 		if err = errors.Join(err, e.unsure(string(name))); err == nil { // else nobody has answered
 			missing++
 		} else if n == stuckTries {
-			e.cfg.Log.Warn("records wait for a topic or a leader of it", "topic", string(name), "err", err)
+			e.cfg.Log.Warn("records are waiting for a topic or partition leader", "topic", string(name), "err", err)
 		}
 		if err := kconn.Pause(ctx, n); err != nil {
 			return nil, err

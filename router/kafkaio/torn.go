@@ -21,7 +21,7 @@ type cookie struct {
 }
 
 // errTorn reports that what the broker holds fits no way in which a commit can be torn. Nothing is guessed.
-var errTorn = errors.New("committed records fit no outbox")
+var errTorn = errors.New("the committed records match no pending outbox")
 
 // bake makes the cookie of the next outbox.
 func (l *Lane) bake() {

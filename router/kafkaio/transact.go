@@ -308,7 +308,7 @@ func (l *Lane) send(ctx context.Context) error {
 		}
 		if soft == nil && len(requests) > 0 {
 			if failures >= stuckTries {
-				l.e.cfg.Log.Info("exactly-once output goes on", "lane", l.id)
+				l.e.cfg.Log.Info("exactly-once output resumed", "lane", l.id)
 			}
 			failures, unknown = 0, 0
 			continue
@@ -320,7 +320,7 @@ func (l *Lane) send(ctx context.Context) error {
 			l.e.delays.set(l, soft)
 		}
 		if failures++; failures == stuckTries {
-			l.e.cfg.Log.Warn("exactly-once output waits for a partition", "lane", l.id, "err", soft)
+			l.e.cfg.Log.Warn("exactly-once output is waiting for a partition", "lane", l.id, "err", soft)
 		}
 		if errors.Is(soft, kerr.UnknownTopicOrPartition) || errors.Is(soft, kerr.UnknownTopicID) || kconn.IsAuth(soft) {
 			if unknown++; unknown >= unknownTries {

@@ -44,7 +44,7 @@ func Start(ctx context.Context, dir, address string, log *slog.Logger) (*Broker,
 		return nil, err
 	}
 	if !addr.IP.IsLoopback() {
-		return nil, errors.New("it has no authentication and takes a loopback address only")
+		return nil, errors.New("the broker has no authentication; use a loopback address")
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func (g *guard) Accept() (net.Conn, error) {
 		if !full {
 			return conn, nil
 		}
-		g.log.Warn("embedded kafka has too many connections, one is closed", "limit", maxGuarded)
+		g.log.Warn("embedded kafka has too many connections; closed one", "limit", maxGuarded)
 		_ = c.Close() // nothing was sent on it
 	}
 }
@@ -113,7 +113,7 @@ func (c *guarded) next() error {
 	}
 	size, err := checkFrame(head)
 	if err != nil {
-		c.g.log.Warn("embedded kafka closes a connection", "client", c.RemoteAddr().String(), "err", err)
+		c.g.log.Warn("embedded kafka closed a connection after an invalid request", "client", c.RemoteAddr().String(), "err", err)
 		return err
 	}
 	c.head, c.left = head, size-(frameHead-4)

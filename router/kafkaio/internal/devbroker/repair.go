@@ -70,13 +70,13 @@ func repairSegment(path string, log *slog.Logger) error {
 	}
 	switch batches - entries {
 	case 1:
-		log.Info("embedded kafka drops a batch that it had not acknowledged when it was killed", "log", path)
+		log.Info("embedded kafka dropped an unacknowledged batch after a crash", "log", path)
 		return os.Truncate(path, lastAt)
 	case 0:
 		return nil
 	}
 	if batches > entries {
-		log.Warn("embedded kafka has a log whose index is too short, which is left alone", "log", path, "batches", batches, "entries", entries)
+		log.Warn("embedded kafka cannot repair a log with a truncated index", "log", path, "batches", batches, "entries", entries)
 	}
 	return nil // entries without a batch are dropped by the broker
 }

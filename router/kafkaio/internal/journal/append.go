@@ -18,7 +18,7 @@ import (
 )
 
 // errUnclear says that records may be in the log, or may come to be.
-var errUnclear = errors.New("it is unclear whether the broker has taken it")
+var errUnclear = errors.New("the write may or may not have succeeded")
 
 // appender appends to one partition of a journal: one batch at a time, with what came meanwhile in the next. So many callers
 // wait for two round trips at most, and a sequence number is enough for a broker to take a batch once.
@@ -172,7 +172,7 @@ func (p *appender) produce(ctx context.Context, b *recordbatch.Builder) (int64, 
 	}
 }
 
-var errForgotten = errors.New("the broker has forgotten this producer")
+var errForgotten = errors.New("the broker no longer knows this producer ID")
 
 // doubtful says that a batch may be in the log in spite of err. There was no answer, or one that a broker also gives when it has
 // appended the batch, and is deposed or loses its disk while it waits for the other replicas.
@@ -194,7 +194,7 @@ func (p *appender) try(ctx context.Context, b *recordbatch.Builder) (int64, erro
 	if p.who == recordbatch.NoProducer {
 		who, err := topiclog.NewProducer(ctx, p.journal.cl)
 		if err != nil {
-			return 0, fmt.Errorf("ask for a producer id: %w", err)
+			return 0, fmt.Errorf("request a producer ID: %w", err)
 		}
 		p.who, p.counter = who, 0
 	}

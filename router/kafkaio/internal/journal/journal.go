@@ -118,7 +118,7 @@ func Open(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 	}
 }
 
-var errNoTopic = errors.New("it does not exist")
+var errNoTopic = errors.New("the topic does not exist")
 
 // prepare finds or makes the topic, and looks at its settings.
 func (j *Journal) prepare(ctx context.Context) error {
@@ -168,7 +168,7 @@ func (j *Journal) create(ctx context.Context) error {
 	}
 	err := admin.CreateDurable(ctx, j.adm, spec)
 	if errors.Is(err, kerr.InvalidReplicationFactor) && spec.MinReplicas > 1 {
-		return &JournalError{j.cfg.Topic, admin.SettingInSync, "1 at most, with one broker", fmt.Sprint(admin.DurableInSync, " or more")}
+		return &JournalError{j.cfg.Topic, admin.SettingInSync, "at most 1 on a single broker", fmt.Sprint(admin.DurableInSync, " or more")}
 	}
 	return err
 }
@@ -220,7 +220,7 @@ func (j *Journal) look(ctx context.Context) error {
 		return seen.Err
 	}
 	if seen.ID != now.ID || len(seen.Leaders) < len(j.parts) {
-		return fmt.Errorf("%w since this process began: %s", router.ErrTopicGone, j.cfg.Topic)
+		return fmt.Errorf("%w after this process started: %s", router.ErrTopicGone, j.cfg.Topic)
 	}
 	j.now.Store(&topiclog.Topic{Name: now.Name, ID: now.ID, Leaders: seen.Leaders})
 	return nil
@@ -285,12 +285,12 @@ func (j *Journal) offset(ctx context.Context, partition int, at, least int64) (o
 		offset = resp.Topics[0].Partitions[0].Offset
 		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		if err == nil && offset < least {
-			err = fmt.Errorf("%w: it ends at %d, and went up to %d before", router.ErrTruncated, offset, least)
+			err = fmt.Errorf("%w: the log ends at offset %d but previously reached %d", router.ErrTruncated, offset, least)
 		}
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("ask for the bounds of %s[%d]: %w", j.cfg.Topic, partition, err)
+		return 0, fmt.Errorf("list offsets of %s[%d]: %w", j.cfg.Topic, partition, err)
 	}
 	return offset, nil
 }

@@ -247,7 +247,7 @@ func takeOwn(records []byte) (delta int64, body, rest []byte) {
 	delta, n = binary.Varint(body)
 	_, m := binary.Varint(body[n:])
 	if n <= 0 || m <= 0 {
-		panic(fmt.Sprintf("kafkaio: record %x of an own batch is damaged", body))
+		panic(fmt.Sprintf("kafkaio: record %x in a batch under construction is corrupt", body))
 	}
 	return delta, body[n+m:], rest
 }

@@ -89,5 +89,5 @@ func ParseCodec(name string) (kgo.CompressionCodec, error) {
 	case "zstd":
 		return kgo.ZstdCompression(), nil
 	}
-	return kgo.CompressionCodec{}, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", name)
+	return kgo.CompressionCodec{}, fmt.Errorf("unknown compression %q; use none, gzip, snappy, lz4 or zstd", name)
 }

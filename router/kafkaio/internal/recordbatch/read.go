@@ -31,8 +31,8 @@ const (
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	ErrCorrupt   = errors.New("damaged record batch")
-	ErrOldFormat = errors.New("message format is older than Kafka 0.11: write the topic again with a producer of today")
+	ErrCorrupt   = errors.New("corrupt record batch")
+	ErrOldFormat = errors.New("message format is older than Kafka 0.11: rewrite the topic with a current producer")
 )
 
 // View is a record batch as the broker holds it; the layout stands at batch.

@@ -26,7 +26,7 @@ func ProduceOne(ctx context.Context, leader kconn.Requester, t *Topic, partition
 		return 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the broker's answer names no partition")
+		return 0, errors.New("the produce response omits the partition")
 	}
 	answer := &resp.Topics[0].Partitions[0]
 	return answer.BaseOffset, b.HandleResponse(answer.ErrorCode)
