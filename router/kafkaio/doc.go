@@ -1,27 +1,43 @@
-// Package kafkaio is Kafka as ingress and egress, the broker that weir dev embeds, and what the command line asks of a
-// Kafka cluster.
+// Package kafkaio connects Weir to Kafka. It implements the ingress and the egress, and exposes the
+// admin client, checkpoint journal, leader election and development broker of its internal packages.
 //
-// It hides the Kafka protocol and its client library, of which it is the only home. Its invariants:
+// # Guarantees
 //
-//   - An ingress starts exactly where the checkpoint says or ends with an error that names topic, partition and offset:
-//     no offset is ever reset, no truncated or re-created log skipped.
-//   - A lane's output is visible to read_committed readers once, in the order of epochs: an outbox and its marker are
-//     one transaction, and after anything unclear the marker is read again before anything is sent again.
-//   - What Send was given is in the log at least once, each partition's in order, or Send says why not.
+//   - An ingress resumes exactly at its checkpointed offsets, or fails with an error that names the
+//     topic, partition and offset. It never resets a checkpointed offset.
+//   - A lane's output is visible to read_committed consumers once, in epoch order. An outbox and its
+//     marker are one transaction, and after any unclear outcome the lane reads the marker before it
+//     writes again. EgressConfig.DeadLettersOnly describes the one exception.
+//   - Send writes each record at least once, in order within a partition, or reports an error.
 //
-// An ingress reads record batches where they lie in the answers of brokers: one fetcher per broker asks for the partitions
-// that it leads, Poll walks what came. The bytes of a fetch belong to the task until the Poll after the last of its records.
-// Lanes and Send build record batches themselves, straight from encoded records, and own producer id, epoch and sequences; the
-// client library keeps connections, coordinators and retries of single requests. The marker of a lane is a record of the
-// compacted topic weir-markers: key is the lane's id, value is
+// # Reading and writing
 //
-//	0 u64 number of the outbox, big-endian
+// An ingress runs one fetcher per broker, and Poll decodes the responses in place. Records are valid
+// until the next Poll. Lanes and Send build record batches directly from encoded records and manage
+// producer IDs, epochs and sequences. The client library, franz-go, manages connections and
+// coordinators and retries single requests.
 //
-// A record with an empty key is nobody's marker. A lane that recovers writes one to learn where the partition ends.
+// With Library set, franz-go's consumer and producer handle the records instead (library*.go).
+// Offsets, markers and recovery are shared, so a job can switch between the two.
 //
-// With Library in their configuration, ingress and egress have a slow twin of all that touches the records of a job: the consumer and
-// the producer of the client library (library*.go). Positions, markers and recovery are shared, so either goes on where the other ended.
+// # Markers
 //
-// Goroutines belong to Run of an Ingress or Egress and are joined by it; what the client library starts for itself ends
-// with Run or Close. It is not where positions are kept (statestore/checkpoint), and it decides nothing about epochs.
+// A marker is a record in the compacted topic weir-markers, whose name may have a prefix. Its key is
+// the lane ID and its value is the outbox number as a big-endian uint64. A recovering lane also
+// writes a record with an empty key, to learn the end of the partition.
+//
+// # Internal packages
+//
+//	auth         SASL mechanisms
+//	kconn        client options, TLS, retries, metadata, outage and throttle detection
+//	recordbatch  the record batch format
+//	bypass       reusable buffers for fetch responses
+//	topiclog     single Fetch and Produce requests
+//	admin        topic creation and the command line's client
+//	journal      the checkpoint topic
+//	elector      leader election
+//	devbroker    the broker of weir dev
+//
+// Run of an Ingress or Egress joins the goroutines that it starts. Those of the client library end
+// with Run or Close.
 package kafkaio

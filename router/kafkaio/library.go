@@ -102,7 +102,7 @@ type libraryWriter struct {
 type caution struct {
 	runs  []int    // lengths of the first
 	step  int      // length of the others; 0: all that is left
-	dated []string // topics whose records get the present time: see batch.answer
+	dated []string // topics whose records get the present time: see recordbatch.Builder.HandleResponse
 }
 
 // write returns when all records are acknowledged, or with the first error. With an error comes the record, when that one is refused for

@@ -76,7 +76,7 @@ func TestARunThatWaitsSaysSo(t *testing.T) {
 		if err := l.Publish(t.Context(), 1, [][]byte{box}); err != nil {
 			t.Fatal(err)
 		}
-		if said := log.String(); strings.Count(said, `wait for a partition" lane=lane topic=stuck`) != 1 || strings.Count(said, "wait no longer") != 1 {
+		if said := log.String(); strings.Count(said, `waiting for a partition" lane=lane topic=stuck`) != 1 || strings.Count(said, "topic resumed") != 1 {
 			t.Errorf("it says\n%s", said)
 		}
 	})

@@ -166,8 +166,9 @@ func rest(cl *kgo.Client, topic string, at, until map[int32]int64) {
 	}
 }
 
-// RemoveExhausted takes the partitions out of until that hold no record between at and there. A consumer does not hear of it when compaction
-// has emptied the end of a log, or an unclean election has cut it off, and a leader that hangs is as silent.
+// RemoveExhausted deletes from until the partitions that have no record between at and until. A
+// consumer cannot tell that apart from a slow leader if compaction or an unclean election has
+// removed the end of the log.
 func RemoveExhausted(ctx context.Context, cl *kgo.Client, what *Consumption, at, until map[int32]int64) error {
 	adm := kadm.NewClient(cl)
 	ends, err := listOffsets(ctx, adm.ListEndOffsets, what.Topic) // waits for the leaders

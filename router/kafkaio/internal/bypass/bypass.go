@@ -28,9 +28,10 @@ const (
 
 var errTicket = errors.New("the connection closed before its fetch response was decoded")
 
-// Pool brings the answers to fetches past the client library, into memory that is used again: the library makes each anew, which is most of the
-// garbage of a job (docs/decisions/056). A connection keeps such an answer here, and hands on its beginning and a ticket; where the library then
-// has that decoded, a Response takes the whole. All fetches of a client with such connections have to be bypassedRequests.
+// Pool holds the buffers for one client's fetch responses, which would otherwise be most of a job's
+// garbage. A wrapped connection reads each response into a buffer and shows the client library only
+// its header and a ticket, which Response redeems. Every fetch of that client must therefore be a
+// Request. The zero value is ready to use.
 type Pool struct {
 	free sync.Pool // of *[]byte
 
@@ -39,7 +40,7 @@ type Pool struct {
 	kept    map[uint64]*[]byte
 }
 
-// Wrap makes connections of dial pass their answers by.
+// Wrap returns a dialer whose connections read fetch responses into the pool.
 func (b *Pool) Wrap(dial kconn.Dial) kconn.Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -55,7 +56,7 @@ func (b *Pool) Wrap(dial kconn.Dial) kconn.Dial {
 	}
 }
 
-// Buffer is memory for an answer, until it is put back.
+// Buffer returns a buffer of size bytes.
 func (b *Pool) Buffer(size int) *[]byte {
 	room := new([]byte)
 	if size >= keptAnswerBytes {
@@ -67,7 +68,7 @@ func (b *Pool) Buffer(size int) *[]byte {
 	return room
 }
 
-// Put takes the memory of an answer back, of which nobody has a view any more; there may be none.
+// Put recycles a buffer that is no longer referenced. It accepts nil.
 func (b *Pool) Put(room *[]byte) {
 	if room == nil {
 		return
@@ -179,7 +180,7 @@ func (c *bypassedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Request is a fetch whose answer is a *Response.
+// Request is a fetch whose response is a *Response.
 type Request struct {
 	kmsg.Request
 	Pool *Pool
@@ -193,7 +194,7 @@ func (r Request) ResponseKind() kmsg.Response {
 // Timeout implements kmsg.TimeoutRequest: the library gives a request whose type it does not know no time to wait at the broker.
 func (Request) Timeout() int32 { return int32(kconn.FetchWait.Milliseconds()) }
 
-// Response is the answer to a fetch, as views of room.
+// Response is a fetch response whose records refer to Buffer.
 type Response struct {
 	*kmsg.FetchResponse
 	bypass *Pool

@@ -132,7 +132,7 @@ func (e *Elector) prepare(ctx context.Context, client *kgo.Client) error {
 			e.config.Log.Warn("leader election is waiting for kafka", "topic", e.config.Name, "err", err)
 		}
 		if kconn.Pause(ctx, n) != nil {
-			return fmt.Errorf("create topic %s for the election: %w", e.config.Name, err)
+			return fmt.Errorf("prepare election %s: %w", e.config.Name, err)
 		}
 	}
 }

@@ -80,9 +80,9 @@ func (e *JournalError) Error() string {
 	return fmt.Sprintf("topic %s may lose records: its %s is %s, want %s", e.Topic, e.Setting, e.Value, e.Want)
 }
 
-// Journal is a compacted topic in which Weir keeps records of its own. A record that was appended has an offset, by which it is
-// read as long as no later one has its key. Its calls are safe from several goroutines, wait for brokers that are away until ctx ends,
-// and end with an error when the topic was made anew.
+// Journal is a compacted topic. A record can be read at its offset until a later record has the
+// same key. Methods are safe for concurrent use, wait for unavailable brokers until ctx ends, and
+// fail if the topic has been re-created.
 type Journal struct {
 	cfg     JournalConfig
 	cl      *kgo.Client
@@ -93,8 +93,8 @@ type Journal struct {
 	sending sync.WaitGroup // of parts
 }
 
-// Open makes the topic unless it exists, and refuses one that may lose records with a JournalError. A broker that is
-// away is waited for.
+// Open opens the topic, and creates it if it is missing. It returns a *JournalError if the topic
+// could lose records.
 func Open(ctx context.Context, cfg JournalConfig) (*Journal, error) {
 	j := &Journal{cfg: cfg, watch: kconn.NewMonitor(cfg.Log)}
 	opts, err := kconn.Options(cfg.Cluster, cfg.Secrets, "weir-journal", j.watch, nil)
@@ -195,11 +195,10 @@ func (j *Journal) check(ctx context.Context) error {
 // Partitions is how many the topic has.
 func (j *Journal) Partitions() int { return len(j.parts) }
 
-// Lag is how long a record is found at least after a later one of its key was written, and Retention how long that one is, when it
-// has no value.
+// Lag returns how long a record stays readable after it has been superseded.
 func (j *Journal) Lag() time.Duration { return journalLag }
 
-// Retention is told at Lag.
+// Retention returns how long a tombstone stays readable.
 func (j *Journal) Retention() time.Duration { return journalRetention }
 
 // Close ends what is under way.
@@ -295,8 +294,8 @@ func (j *Journal) offset(ctx context.Context, partition int, at, least int64) (o
 	return offset, nil
 }
 
-// Read visits the records from an offset on, which is below the end: about as many as have so many bytes, and at least one unless
-// compaction has left none. Keys and values are views that end with the visit. It returns where to go on.
+// Read visits about bytes bytes of records, starting at an offset below End, and returns the next
+// offset. It retries an empty response. Keys and values are valid only during the visit.
 func (j *Journal) Read(ctx context.Context, partition int, from int64, bytes int, visit func(offset int64, key, value []byte)) (next int64, err error) {
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(partition), from, int32(min(bytes, math.MaxInt32))

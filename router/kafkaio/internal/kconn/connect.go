@@ -32,7 +32,7 @@ type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 // Secrets resolves a credential reference such as ${env:NAME} when a connection is made.
 type Secrets func(ref string) (string, error)
 
-// Options are those that every client of a cluster has. Nothing connects before the first request.
+// Options returns the options that all clients of a cluster share. It does not connect.
 func Options(c functions.Cluster, secrets Secrets, clientID string, w *Monitor, dial Dial) ([]kgo.Opt, error) {
 	seeds := Seeds(c)
 	if len(seeds) == 0 {
@@ -58,6 +58,7 @@ func Options(c functions.Cluster, secrets Secrets, clientID string, w *Monitor, 
 	return opts, nil
 }
 
+// Seeds returns the bootstrap addresses of a cluster.
 func Seeds(c functions.Cluster) (seeds []string) {
 	for s := range strings.SplitSeq(c.Address, ",") {
 		if s = strings.TrimSpace(s); s != "" {
@@ -88,8 +89,9 @@ const (
 	unfit         // it does, but the broker and the settings do not fit
 )
 
-// Monitor tells once when a broker cannot be reached or used, and once when it can be again. A refusal of the credentials
-// is kept for the owner, because no retry heals it, and so is the first misfit, for those who do not wait.
+// Monitor observes the connections of one or more clients. It logs each outage and recovery once,
+// tracks throttling, and reports the first authentication failure and the first ConnectionError on
+// its channels.
 type Monitor struct {
 	throttles throttles
 
@@ -102,6 +104,7 @@ type Monitor struct {
 	fitted map[string]bool // those that were reached once: settings do not change, so that what ends a connection is no misfit
 }
 
+// NewMonitor returns a Monitor to pass to Options.
 func NewMonitor(log *slog.Logger) *Monitor {
 	return &Monitor{log: log, Refused: make(chan error, 1), Misfits: make(chan *ConnectionError, 1), states: map[string]reach{}, fitted: map[string]bool{}}
 }

@@ -20,7 +20,7 @@ type TopicMetadata struct {
 	Replicas int     // of partition 0
 }
 
-// Unsure says that the answer does not tell whether the topic is there, as while it is being created or something is wrong with the broker.
+// Unsure reports whether the response leaves open if the topic exists.
 func (s TopicMetadata) Unsure() bool {
 	return s.Err != nil && !IsAuth(s.Err) && !errors.Is(s.Err, kerr.UnknownTopicOrPartition) && !errors.Is(s.Err, kerr.InvalidTopicException)
 }

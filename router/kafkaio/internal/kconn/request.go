@@ -16,8 +16,8 @@ import (
 // MaxRequestBytes bounds one produce request, far below the broker's socket.request.max.bytes of 100 MiB.
 const MaxRequestBytes = 16 << 20
 
-// FetchWait is how long a broker holds a fetch for which it has nothing. It answers as soon as one byte is there, so
-// a long wait costs no latency and makes idle partitions free; a change of partitions cuts it short.
+// FetchWait is how long a broker holds a fetch that has no data. It responds as soon as data
+// arrives, so a long wait adds no latency.
 const FetchWait = 5 * time.Second
 
 // Requester is a client or one of its brokers.
@@ -41,7 +41,8 @@ func Request[R kmsg.Response](ctx context.Context, to Requester, req kmsg.Reques
 	return resp.(R), nil
 }
 
-// Retry waits before try n+1 when err heals by itself: an outage is waited for until ctx ends. Otherwise it returns err.
+// Retry waits after failed attempt n and returns nil if err is retriable. Otherwise, or if ctx has
+// ended, it returns an error.
 func Retry(ctx context.Context, n int, err error) error {
 	if ctx.Err() != nil || !Retriable(err) {
 		return err
@@ -49,14 +50,15 @@ func Retry(ctx context.Context, n int, err error) error {
 	return Pause(ctx, n)
 }
 
-// Retriable says whether the same request may succeed later: the cluster says so, or no answer came at all.
+// Retriable reports whether the same request may succeed later: the error code is retriable, or
+// there was no response.
 func Retriable(err error) bool {
 	if IsAuth(err) || errors.Is(err, kgo.ErrClientClosed) {
 		return false
 	}
 	var said *kerr.Error
 	if errors.As(err, &said) {
-		return said.Retriable || said == kerr.ConcurrentTransactions || said == kerr.InvalidTimestamp // see batch.answer
+		return said.Retriable || said == kerr.ConcurrentTransactions || said == kerr.InvalidTimestamp // see recordbatch.Builder.HandleResponse
 	}
 	return true
 }
@@ -72,6 +74,7 @@ func Backoff(n int) time.Duration {
 // Pause waits before retry n, or ends with ctx.
 func Pause(ctx context.Context, n int) error { return Sleep(ctx, Backoff(n)) }
 
+// Sleep waits for d or until ctx ends.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -83,7 +86,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// IsAuth says whether err means that this identity may not do what it asked for.
+// IsAuth reports whether err is an authentication or authorization failure.
 func IsAuth(err error) bool {
 	for _, e := range []error{
 		router.ErrAuth, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState,
@@ -97,7 +100,7 @@ func IsAuth(err error) bool {
 	return false
 }
 
-// AuthError makes a refused identity a router.ErrAuth, once. Other errors, and a refused record, stay what they are.
+// AuthError wraps such a failure in router.ErrAuth, unless it is a refused record.
 func AuthError(err error) error {
 	if !IsAuth(err) || errors.Is(err, router.ErrAuth) || errors.Is(err, router.ErrRefused) {
 		return err

@@ -46,6 +46,7 @@ type Builder struct {
 	latest int64 // largest timestamp
 }
 
+// Reset empties b and keeps its memory. It must be called before the first Add.
 func (b *Builder) Reset() {
 	b.plain = append(b.plain[:0], make([]byte, HeaderSize)...)
 	b.Index, b.Count, b.Bytes = b.Index[:0], 0, nil
@@ -60,9 +61,9 @@ func RecordBound(r *router.EgressRecord) int {
 	return n
 }
 
-// Add appends r, which is record number index of its outbox, and returns true: unless the batch would then have more than
-// limit bytes. Its first record a batch takes at any size. A later one with key and value, without headers, and whose numbers are all
-// short is written here, in two thirds of the instructions (BenchmarkOutboxIntoBatches); any other by addAny.
+// Add appends r, whose position in its outbox is index, and reports whether it fit within limit
+// bytes. The first record always fits. The common case (key, value, no headers, short varints) is
+// inlined, which saves a third of the instructions in BenchmarkOutboxIntoBatches.
 func (b *Builder) Add(r *router.EgressRecord, index int32, limit int) bool {
 	time, count, key, value := uint(zigzag(r.Time-b.first)), 2*uint(b.Count), uint(len(r.Key)), uint(len(r.Value))
 	size := 2 + shortSize(time) + shortSize(count) + shortSize(2*key) + key + shortSize(2*value) + value // with attributes and the number of headers
@@ -178,8 +179,8 @@ func nullable(v []byte) int64 {
 // bytesSize is the number of bytes of a nullable run of bytes, with its length.
 func bytesSize(v []byte) int { return varintSize(nullable(v)) + len(v) }
 
-// Finish compresses, if c is not nil and it helps, and fills what does not depend on the producer. attributes are those of
-// the batch but its codec.
+// Finish sets Bytes. It compresses the records if c is not nil and that saves space, and writes the
+// header fields that do not depend on the producer.
 func (b *Builder) Finish(c kgo.Compressor, attributes uint16) {
 	b.Bytes = b.plain
 	if c != nil {
@@ -201,7 +202,7 @@ func (b *Builder) Finish(c kgo.Compressor, attributes uint16) {
 	be.PutUint32(b.Bytes[57:], uint32(b.Count))
 }
 
-// Seal fills what the producer says, and the checksum. It may be called again for another producer epoch.
+// Seal writes the producer, the sequence and the checksum. It may be called again for a retry.
 func (b *Builder) Seal(p Producer, sequence int32) {
 	be := binary.BigEndian
 	be.PutUint64(b.Bytes[43:], uint64(p.ID))
@@ -210,14 +211,14 @@ func (b *Builder) Seal(p Producer, sequence int32) {
 	be.PutUint32(b.Bytes[17:], Checksum(b.Bytes[21:]))
 }
 
-// Detach is told when a request with the batch ended without an answer: the connection may still be about to write
-// it, so the next try gets bytes of its own.
+// Detach must be called after a request with this batch got no response. The connection may still
+// read the old bytes, so the retry gets a copy.
 func (b *Builder) Detach() {
 	b.Bytes, b.Shared = slices.Clone(b.Bytes), true
 }
 
-// HandleResponse is what a broker says of the batch. One whose times it does not take gets the present one, for the next try: the clock of this host was wrong, or the
-// batch has waited for longer than its topic allows.
+// HandleResponse returns the error for a produce response code. After INVALID_TIMESTAMP it gives
+// all records the current time for the retry.
 func (b *Builder) HandleResponse(code int16) error {
 	err := kerr.ErrorForCode(code)
 	if errors.Is(err, kerr.InvalidTimestamp) {

@@ -19,8 +19,8 @@ const (
 	slack = 512
 )
 
-// Arena is where batches are decompressed, one behind the other, until all that was handed out is given
-// back. It implements kgo.PoolDecompressBytes: the library asks it for where to write. It belongs to the task.
+// Arena holds decompressed batches until Reset. It implements kgo.PoolDecompressBytes and is not
+// safe for concurrent use.
 type Arena struct {
 	b     []byte // its length is what is in use
 	lent  []byte // what the library was given last
@@ -33,13 +33,13 @@ func (p *Arena) estimate(packed []byte) int {
 	return max(usual, min(p.ratio*len(packed), plainBytes)) + slack
 }
 
-// Reset takes all room back.
+// Reset invalidates everything that Decompress has returned.
 func (p *Arena) Reset() { p.b = p.b[:0] }
 
-// Fits says whether a batch is likely to fit behind those in use.
+// Fits reports whether a batch is likely to fit in the free space.
 func (p *Arena) Fits(packed []byte) bool { return cap(p.b)-len(p.b) >= p.estimate(packed) }
 
-// Release gives back what a large batch took, when nothing is in use.
+// Release is Reset that also frees an unusually large buffer.
 func (p *Arena) Release() {
 	if p.Reset(); cap(p.b) > plainBytes {
 		p.b = nil
@@ -76,6 +76,7 @@ func (p *Arena) GetDecompressBytes(packed []byte, _ kgo.CompressionCodecType) []
 // PutDecompressBytes implements kgo.PoolDecompressBytes: the library gives back what it could not decompress into.
 func (p *Arena) PutDecompressBytes([]byte) {}
 
+// ParseCodec returns the compression codec with this name. The empty name means none.
 func ParseCodec(name string) (kgo.CompressionCodec, error) {
 	switch name {
 	case "", "none":

@@ -35,7 +35,7 @@ var (
 	ErrOldFormat = errors.New("message format is older than Kafka 0.11: rewrite the topic with a current producer")
 )
 
-// View is a record batch as the broker holds it; the layout stands at batch.
+// View is a parsed batch that refers to the fetched bytes. Builder documents the layout.
 type View struct {
 	Base, Next int64 // offsets of the first record and after the last
 	first      int64 // timestamp of the first record, unix ms
@@ -47,8 +47,13 @@ type View struct {
 	Records    []byte // still compressed
 }
 
-func (v *View) Control() bool       { return v.Attributes&AttrControl != 0 }
+// Control reports whether the batch holds a commit or abort record.
+func (v *View) Control() bool { return v.Attributes&AttrControl != 0 }
+
+// Transactional reports whether the batch is part of a transaction.
 func (v *View) Transactional() bool { return v.Attributes&AttrTransactional != 0 }
+
+// Codec returns the compression of the records.
 func (v *View) Codec() kgo.CompressionCodecType {
 	return kgo.CompressionCodecType(v.Attributes & attrCodec)
 }
@@ -128,9 +133,8 @@ func (w *Iterator) Start(v *View, plain []byte) {
 	}
 }
 
-// Next reads one record into r, as views, all but its headers: those come back as the bytes of their number and of what
-// follows. One with key and value whose numbers are all short is read here, in half the instructions (BenchmarkPoll); any other, and
-// what is damaged, by nextAny.
+// Next reads one record into r without copying, and returns its encoded headers, starting with
+// their count. The common case is inlined, which halves the instructions in BenchmarkPoll.
 func (w *Iterator) Next(r *router.Record) (headers []byte, err error) {
 	b := w.All[w.at:]
 	if len(b) < len(shortHead{}) {
@@ -197,8 +201,8 @@ func TakeHeader(b []byte) (key, value, rest []byte, ok bool) {
 	return key, value, b[at:], true
 }
 
-// VarintAt reads the varint of up to so many bits at a place of b, and says where it ends. That is negative when it is damaged, and stays
-// so through this and bytesAt: a record is checked once, behind all of its fields.
+// VarintAt decodes a varint of at most bits bits at b[at:] and returns its end. The end is negative
+// for corrupt input or a negative at, so a caller can check once after several fields.
 func VarintAt(b []byte, at int, bits uint) (v int64, end int) {
 	for u, shift := uint64(0), uint(0); uint(at) < uint(len(b)) && shift < bits; shift += 7 {
 		c := uint64(b[at])
@@ -223,27 +227,27 @@ func bytesAt(b []byte, at int, size int64) (v []byte, end int) {
 	return b[at:end:end], end
 }
 
-// aborts leaves out what read_committed does not show: the batches of transactions that were aborted.
-type aborts struct {
+// Aborts leaves out what read_committed does not show: the batches of transactions that were aborted.
+type Aborts struct {
 	ahead []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
 	void  map[int64]bool                                       // producers inside of an aborted transaction
 }
 
 // NewAborts takes the list that a fetch brought, in any order.
-func NewAborts(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) aborts {
+func NewAborts(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) Aborts {
 	if len(list) == 0 {
-		return aborts{}
+		return Aborts{}
 	}
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1))
 	})
-	return aborts{list, map[int64]bool{}}
+	return Aborts{list, map[int64]bool{}}
 }
 
-// Hides says whether v is no committed data: a marker, or a batch of an aborted transaction. It is asked once for each
-// batch, in order.
-func (a *aborts) Hides(v *View) bool {
+// Hides reports whether v is a control batch or part of an aborted transaction. It must be called
+// once for each batch, in order.
+func (a *Aborts) Hides(v *View) bool {
 	for len(a.ahead) > 0 && a.ahead[0].FirstOffset < v.Next {
 		a.void[a.ahead[0].ProducerID] = true
 		a.ahead = a.ahead[1:]
@@ -255,6 +259,7 @@ func (a *aborts) Hides(v *View) bool {
 	return v.Transactional() && a.void[v.Producer.ID]
 }
 
+// Checksum returns the CRC-32C of b.
 func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 // Producer is the identity under which a transaction is written.
@@ -263,6 +268,7 @@ type Producer struct {
 	Epoch int16
 }
 
+// NoProducer is the identity of a producer that has no ID yet.
 var NoProducer = Producer{-1, -1}
 
 // Walk visits the batches of a fetch that skip does not reject, and returns the offset after the last one.

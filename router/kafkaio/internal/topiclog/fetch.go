@@ -14,7 +14,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// FetchBytes bounds one fetch of one broker, and so what is buffered: one fetch per broker and the one in work.
+// FetchBytes bounds one fetch response, and so the memory buffered per broker.
 const FetchBytes = 8 << 20
 
 // FetchPartitionBytes is the protocol's usual share of one partition; a larger batch still comes whole.
@@ -83,7 +83,7 @@ type namedRequest struct{ *kmsg.FetchRequest }
 
 func (namedRequest) MaxVersion() int16 { return namedFetch }
 
-// Addressed is req as it is sent: by the names of its topics when one has no id.
+// Addressed returns req, limited to a version with topic names if any of its topics has no ID.
 func Addressed(req *kmsg.FetchRequest) kmsg.Request {
 	for i := range req.Topics {
 		if req.Topics[i].TopicID == [16]byte{} {

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
-// ProduceTimeoutMillis is how long the broker waits for its replicas before it says so.
+// ProduceTimeoutMillis is how long a leader waits for its replicas.
 const ProduceTimeoutMillis = 10_000
 
 // ProduceOne sends a batch to one partition, and returns the offset of its first record when all replicas in sync have it.
@@ -47,7 +47,7 @@ func AddBatch(req *kmsg.ProduceRequest, t *Topic, partition int32, records []byt
 	req.Topics = append(req.Topics, rt)
 }
 
-// NewProducer asks for a producer id: one that is nobody else's, and needs no transactional id.
+// NewProducer requests a new ID for an idempotent, non-transactional producer.
 func NewProducer(ctx context.Context, cl *kgo.Client) (recordbatch.Producer, error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID, req.ProducerEpoch = recordbatch.NoProducer.ID, recordbatch.NoProducer.Epoch
