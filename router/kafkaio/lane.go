@@ -340,7 +340,7 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 		if err == nil {
 			break
 		}
-		err = l.publishError(number, err)
+		err = publishError(l.id, number, err)
 		l.e.delays.set(l, err)
 		var split *splitError
 		var wait time.Duration
@@ -372,11 +372,11 @@ func (l *Lane) publish(ctx context.Context, number uint64, outbox [][]byte) erro
 }
 
 // publishError adds the outbox and the lane to err.
-func (l *Lane) publishError(number uint64, err error) error {
+func publishError(lane string, number uint64, err error) error {
 	if record := (*router.Refused)(nil); errors.As(err, &record) {
 		record.Number = number
 	}
-	return fmt.Errorf("publish outbox %d of lane %s: %w", number, l.id, err)
+	return fmt.Errorf("publish outbox %d of lane %s: %w", number, lane, err)
 }
 
 // again initialises both producers anew, which ends what they left open and waits until commits are told, and says whether the

@@ -59,7 +59,7 @@ func (f *fallbackLane) Publish(ctx context.Context, number uint64, outbox [][]by
 		return f.Lane.Publish(ctx, number, outbox)
 	}
 	if err := f.plain.insist(ctx, outbox...); err != nil {
-		return sizeError(f.publishError(number, err))
+		return sizeError(publishError(f.id, number, err))
 	}
 	return nil
 }

@@ -92,6 +92,7 @@ func libraryRecord(r *router.EgressRecord, partition int32) *kgo.Record {
 type libraryWriter struct {
 	cl       *kgo.Client // nil: there is none
 	log      *slog.Logger
+	delays   *delays
 	runBytes int       // of a run, for cutTime after one was too large
 	cut      time.Time // when that was
 	caution
@@ -221,6 +222,8 @@ func (w *libraryWriter) attend(ctx context.Context, run []*kgo.Record, answered 
 				if !answered[n].Load() {
 					w.log.Warn("records are waiting for a partition", "topic", k.Topic)
 					defer w.log.Info("writes to the topic resumed", "topic", k.Topic)
+					w.delays.set(w, fmt.Errorf("records for topic %s are not acknowledged", k.Topic))
+					defer w.delays.clear(w)
 					break
 				}
 			}

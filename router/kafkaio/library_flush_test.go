@@ -31,7 +31,7 @@ func TestARecordThatLeavesEarlyDoesNotSpeakForItsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := libraryWriter{cl: cl, log: slog.New(slog.DiscardHandler)}
+		w := libraryWriter{cl: cl, delays: &delays{}, log: slog.New(slog.DiscardHandler)}
 		defer w.close()
 		if _, err := w.flush(t.Context(), []*kgo.Record{{Topic: "there"}, {Topic: "absent"}}); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			t.Errorf("flush: %v, want %v", err, kerr.UnknownTopicOrPartition)

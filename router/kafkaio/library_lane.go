@@ -33,7 +33,7 @@ func (l *Lane) handOver(ctx context.Context) error {
 		cl.Close()
 		return err
 	}
-	l.library.cl, l.library.log = cl, l.e.cfg.Log.With("lane", l.id)
+	l.library.cl, l.library.log, l.library.delays = cl, l.e.cfg.Log.With("lane", l.id), &l.e.delays
 	return nil
 }
 

@@ -33,7 +33,7 @@ type librarySend struct {
 }
 
 func newLibrarySender(e *Egress) *librarySender {
-	return &librarySender{e: e, wake: make(chan struct{}, 1), writer: libraryWriter{log: e.cfg.Log}, stop: func() {}}
+	return &librarySender{e: e, wake: make(chan struct{}, 1), writer: libraryWriter{log: e.cfg.Log, delays: &e.delays}, stop: func() {}}
 }
 
 func (s *librarySender) accept(encoded []byte, done func(error)) {

@@ -172,9 +172,14 @@ func TestThrottleIsReportedAndWaitedOut(t *testing.T) {
 }
 
 func TestDelayNamesTheErrorThatIsRetried(t *testing.T) {
+	testDelay(t, false, "out[0]: NOT_ENOUGH_REPLICAS")
+	testDelay(t, true, "topic out")
+}
+
+func testDelay(t *testing.T, library bool, want string) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dial := kafkatest.Virtual(t, kfake.SeedTopics(1, "out"))
-		e, box := startEgress(t, EgressConfig{Dial: dial}), outboxOf("out", 1, 1)
+		e, box := startEgress(t, EgressConfig{Dial: dial, Library: library}), outboxOf("out", 1, 1)
 		l := startLane(t, e, "lane")
 		for _, write := range []func() error{
 			func() error { return l.Publish(t.Context(), 1, box) },
@@ -183,7 +188,7 @@ func TestDelayNamesTheErrorThatIsRetried(t *testing.T) {
 			fault, during := refusing(c, kmsg.Produce, "out", kerr.NotEnoughReplicas), make(chan string, 1)
 			time.AfterFunc(10*time.Second, func() { during <- e.Delay(); fault.Remove() })
 			must(t, write())
-			if got := <-during; !strings.Contains(got, "out[0]: NOT_ENOUGH_REPLICAS") || e.Delay() != "" {
+			if got := <-during; !strings.Contains(got, want) || e.Delay() != "" {
 				t.Errorf("delay is %q during the failure and %q after it", got, e.Delay())
 			}
 		}

@@ -236,8 +236,8 @@ func (c *Client) Create(ctx context.Context, topic string, partitions int, confi
 	for k, v := range configs {
 		values[k] = &v
 	}
-	if _, err := c.adm.CreateTopic(ctx, int32(partitions), -1, values, topic); err != nil {
-		return fmt.Errorf("create topic %s: %w", topic, named(err))
+	if resp, err := c.adm.CreateTopic(ctx, int32(partitions), -1, values, topic); err != nil {
+		return creationError(topic, named(err), resp.ErrMessage)
 	}
 	return nil
 }

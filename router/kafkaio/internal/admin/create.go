@@ -69,12 +69,18 @@ func CreateDurable(ctx context.Context, adm *kadm.Client, spec TopicSpec) error 
 			spec.InSync = nil
 		case rejected && replicas != brokerDefault && spec.MinReplicas <= 1:
 			replicas = brokerDefault
-		case resp.ErrMessage != "":
-			return fmt.Errorf("create topic %s: %w (broker: %q)", spec.Name, err, resp.ErrMessage)
 		default:
-			return fmt.Errorf("create topic %s: %w", spec.Name, err)
+			return creationError(spec.Name, err, resp.ErrMessage)
 		}
 	}
+}
+
+// creationError includes the broker's message, which names the setting that it rejects.
+func creationError(topic string, err error, message string) error {
+	if message == "" {
+		return fmt.Errorf("create topic %s: %w", topic, err)
+	}
+	return fmt.Errorf("create topic %s: %w (broker: %q)", topic, err, message)
 }
 
 func (s *TopicSpec) configs(replicas int) map[string]*string {
