@@ -49,13 +49,13 @@ type Config struct {
 	TraceRatio float64 `koanf:"trace-ratio"`
 	PProf      string  `koanf:"pprof"`
 
-	KafkaSecurity KafkaSecurity
-	Checkpoints   Storage
-	Redis         Redis
-	Member        Membership
+	KafkaSecurity KafkaSecurity `koanf:"-"`
+	Checkpoints   Storage       `koanf:"-"`
+	Redis         Redis         `koanf:"-"`
+	Member        Membership    `koanf:"-"`
 
 	// Ignored lists unknown environment variables that start with WEIR_.
-	Ignored []string
+	Ignored []string `koanf:"-"`
 }
 
 const (

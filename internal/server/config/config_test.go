@@ -19,8 +19,8 @@ func TestTheAddressThatOthersReach(t *testing.T) {
 		{Membership{RPC: "host-2:6124"}, "host-2:4711"},
 		{Membership{RPC: "localhost:0", jobManager: []string{"127.0.0.1:1"}}, "localhost:4711"},
 		{Membership{RPC: "0.0.0.0:6124", rpcAddress: "outside:1"}, "outside:1"},
-		{Membership{RPC: "0.0.0.0:6124"}, "is every address of this host"},
-		{Membership{RPC: ":6124"}, "is every address of this host"},
+		{Membership{RPC: "0.0.0.0:6124"}, "is a wildcard address"},
+		{Membership{RPC: ":6124"}, "is a wildcard address"},
 		{Membership{RPC: "127.0.0.1:0", jobManager: []string{"localhost:1", "host-1:1"}}, "cannot be reached by other hosts"},
 	} {
 		got, err := c.m.Advertised(bound)
