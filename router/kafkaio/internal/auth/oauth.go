@@ -39,7 +39,8 @@ var (
 )
 
 // tokenCache holds the access token that a client's connections share. It renews the token after
-// half its lifetime, and keeps using it until it expires if the endpoint fails.
+// half its lifetime, and if that fails, uses it up to 80% of its lifetime. The margin allows for
+// clock skew: a rejected token restarts the job, whereas a missing one only delays it.
 type tokenCache struct {
 	now func() time.Time
 
@@ -80,7 +81,7 @@ func (c *tokenCache) get(ctx context.Context, s *functions.SASL) (string, error)
 		c.err, c.requested = err, c.now()
 		c.renewAt = c.requested.Add(max(lifetime/2, retryInterval))
 		if err == nil {
-			c.token, c.expires = token, c.requested.Add(lifetime)
+			c.token, c.expires = token, c.requested.Add(lifetime-lifetime/5)
 		}
 	}
 	if c.err != nil && !c.now().Before(c.expires) {

@@ -70,7 +70,7 @@ func TestTokenIsCachedRenewedAndKeptDuringAnOutage(t *testing.T) {
 	expect(20*time.Minute, "t2")
 	down.Store(true)
 	expect(40*time.Minute, "t2")
-	expect(40*time.Minute, "")
+	expect(19*time.Minute, "") // the broker may already consider it expired
 	down.Store(false)
 	expect(0, "") // too soon to ask again
 	expect(retryInterval, "t3")
