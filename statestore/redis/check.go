@@ -38,7 +38,7 @@ func (s *Store) Check(ctx context.Context) error {
 		return err
 	}
 	for server, key := range servers { // each has users of its own
-		if err := tryRights(ctx, server, key); err != nil {
+		if err := s.tryRights(ctx, server, key); err != nil {
 			return s.failure("try to read and write", err)
 		}
 	}
@@ -151,20 +151,24 @@ func unfit(info map[string]string, cluster bool) string {
 		return "it is part of a Redis Cluster; write redis+cluster://host:port"
 	case info["role"] != "master":
 		return "it is a replica, and takes no writes; name its primary"
-	case info["maxmemory_policy"] != "noeviction":
-		return fmt.Sprintf("its maxmemory-policy is %s, which throws state away; redis-cli CONFIG SET maxmemory-policy noeviction, and in its file",
+	// The volatile policies evict only keys with a TTL, and Weir sets none.
+	case info["maxmemory_policy"] != "noeviction" && !strings.HasPrefix(info["maxmemory_policy"], "volatile-"):
+		return fmt.Sprintf("its maxmemory-policy is %s, which can evict state; set it to noeviction or a volatile-* policy in redis.conf or your provider's settings",
 			info["maxmemory_policy"])
 	}
 	return ""
 }
 
 // tryRights does once, on a key of its own, all that a backend does.
-func tryRights(ctx context.Context, server *redis.Client, key string) error {
+func (s *Store) tryRights(ctx context.Context, server *redis.Client, key string) error {
 	pipe := server.Pipeline()
 	pipe.Eval(ctx, beginScript, []string{key}, 1)
 	pipe.Eval(ctx, writeScript, []string{key}, 1, 1, 0, 1, "0:a", "1", "0:b")
 	pipe.HMGet(ctx, key, markField, "0:a")
 	pipe.HScan(ctx, key, 0, "", 1)
+	if s.config.Cluster {
+		pipe.Do(ctx, "asking") // needed while a slot migrates
+	}
 	pipe.Unlink(ctx, key)
 	_, err := pipe.Exec(ctx)
 	return err
@@ -172,7 +176,7 @@ func tryRights(ctx context.Context, server *redis.Client, key string) error {
 
 // explained adds the remedy to errors that only a person can end.
 func explained(err error) error {
-	const rights = "its user lacks a right: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +cluster|info +cluster|slots +cluster|shards"
+	const rights = "its user lacks a right: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards"
 	remedies := []struct {
 		says, remedy string
 		passes       bool // it may, while an attempt waits

@@ -40,7 +40,7 @@ func TestTheBackendMeetsTheContractOnARealRedis(t *testing.T) {
 // documented are the rights that docs/state.md names, and ofCluster those that a cluster takes too.
 const (
 	documented = "~weir:* +@hash +@scripting +unlink +exists +info +ping"
-	ofCluster  = " +cluster|info +cluster|slots +cluster|shards"
+	ofCluster  = " +asking +cluster|info +cluster|slots +cluster|shards"
 )
 
 func TestAUserNeedsTheDocumentedRights(t *testing.T) {

@@ -181,7 +181,7 @@ func TestARedisThatCannotHoldStateIsRefused(t *testing.T) {
 		{"7.0.15", "5.0.14", `its version is "5.0.14"; it needs 6.2 or later`},
 		{"7.0.15", "6.0.9", `its version is "6.0.9"`},
 		{"role:master", "role:slave", "it is a replica, and takes no writes; name its primary"},
-		{"noeviction", "allkeys-lru", "its maxmemory-policy is allkeys-lru, which throws state away; redis-cli CONFIG SET maxmemory-policy noeviction"},
+		{"noeviction", "allkeys-lru", "its maxmemory-policy is allkeys-lru, which can evict state; set it to noeviction"},
 		{"standalone", "cluster", "it is part of a Redis Cluster; write redis+cluster://host:port"},
 		{"standalone", "sentinel", "it is a Sentinel; write redis+sentinel://host:port/NAME"},
 	} {
