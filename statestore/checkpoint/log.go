@@ -390,14 +390,8 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 	if err := l.Sync(ctx); err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
-	for _, name := range l.leftover() {
-		if named[name] || inUse(name) || !l.isDoomed(name) {
-			continue
-		}
-		if err := l.storage.Delete(ctx, name); err != nil {
-			return fmt.Errorf("sweep manifest log: %w", err)
-		}
-		l.spare(name)
+	if err := l.deleteUnused(ctx, func(name string) bool { return named[name] || inUse(name) }); err != nil {
+		return fmt.Errorf("sweep manifest log: %w", err)
 	}
 	return nil
 }

@@ -62,8 +62,10 @@ func fateOf(err error) fate {
 	switch status := answer.HTTPStatusCode(); {
 	case status == http.StatusPreconditionFailed:
 		return taken
-	case status == http.StatusNotFound && code != "NoSuchBucket":
+	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchUpload" || isHead(err)):
 		return missing
+	case status == http.StatusNotFound && code != "NoSuchBucket":
+		return rejected // by a proxy that has no route to the server
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout:
 		return rejected
 	// Amazon's 409 for a conditional write says that a deletion came between, and asks to send it again.
@@ -75,6 +77,13 @@ func fateOf(err error) fate {
 		return unclear
 	}
 	return refused
+}
+
+// isHead reports whether err came from a HEAD request, whose response has no error code. Callers
+// therefore never take its 404 as proof that an object does not exist.
+func isHead(err error) bool {
+	var operation *smithy.OperationError
+	return errors.As(err, &operation) && operation.Operation() == "HeadObject"
 }
 
 // attempt sends a request once, within its time. Of one whose time is over the SDK only says that.

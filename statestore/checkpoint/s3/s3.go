@@ -57,8 +57,10 @@ const (
 	scheme = "s3://"
 	// otherRegion is what every S3 but Amazon's takes for a region.
 	otherRegion = "us-east-1"
-	// maxIdle is how many connections stay open: beside the parts of one file there are a few small requests.
-	maxIdle = 16
+	// maxDeletes lets a sweep delete one checkpoint of 64 TaskManagers per round trip.
+	maxDeletes = 64
+	// maxIdle keeps enough connections open for a sweep and a multipart upload.
+	maxIdle = maxDeletes + 16
 	// idleTimeout is below the time after which servers and load balancers close an idle connection, tens of seconds: a
 	// write on one that is being closed is lost.
 	idleTimeout = 15 * time.Second
@@ -214,6 +216,9 @@ func (s *Storage) Delete(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// DeleteConcurrency implements checkpoint.ConcurrentDeleter.
+func (s *Storage) DeleteConcurrency() int { return maxDeletes }
 
 func (s *Storage) remove(ctx context.Context, name string) error {
 	err := s.retry(ctx, func(ctx context.Context) error {

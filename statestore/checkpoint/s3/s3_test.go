@@ -155,7 +155,7 @@ func TestASmallFileIsRemovedAtOnceWhileItIsRead(t *testing.T) {
 		case r.Method == http.MethodDelete:
 			removed.Store(true)
 		case removed.Load():
-			w.WriteHeader(http.StatusNotFound)
+			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
 		default:
 			http.ServeContent(w, r, "", time.Time{}, strings.NewReader(want))
 		}
