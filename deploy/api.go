@@ -113,7 +113,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.cfg.Invoke.ServeHTTP(w, r)
 		return
 	}
-	a.mux.ServeHTTP(w, r)
+	a.mux.ServeHTTP(w, guardKey(r))
 }
 
 // EndStreams ends every stream that follows something, so that a server that stops need not wait for their clients.
@@ -126,8 +126,9 @@ func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {
 }
 
 func notFound(w http.ResponseWriter, r *http.Request) {
+	path, _, _ := strings.Cut(r.RequestURI, "?")
 	problem := newProblem(http.StatusNotFound, "no-such-route", "no such route",
-		fmt.Sprintf("%s %s is not part of this API; /v1/openapi.json lists what is", r.Method, r.URL.Path))
+		fmt.Sprintf("%s %.512s is not part of this API; /v1/openapi.json lists the routes", r.Method, path))
 	problem.write(w)
 }
 

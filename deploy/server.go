@@ -18,8 +18,8 @@ const (
 	headerTimeout = 5 * time.Second
 	// idleTimeout is longer than the time between a person's commands, so that tools keep their connection.
 	idleTimeout = 2 * time.Minute
-	// maxHeaderBytes is ample: the API reads four headers.
-	maxHeaderBytes = 16 << 10
+	// maxHeaderBytes fits two percent-encoded keys of 32 KiB: a listing takes prefix and after.
+	maxHeaderBytes = 208 << 10
 	// drainTimeout is how long requests that run may go on when the server stops: as long as on the data plane.
 	drainTimeout = 10 * time.Second
 	// partingTimeout is for the answers of those that could not: they are small.
@@ -139,12 +139,20 @@ func loopbackOnly(next http.Handler) http.Handler {
 	})
 }
 
-// sameOrigin refuses what a web page of another origin sent, but for safe methods.
+// sameOrigin refuses requests that a web page of another origin sent. A link to the API still
+// works, because browsers follow links without an Origin header.
 func sameOrigin(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		newProblem(http.StatusForbidden, "foreign-origin", "request from another site",
-			"pages of other sites may change and invoke nothing here: send the request from a program, without the header Origin").write(w)
-	}))
-	return protection.Handler(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		checked := *r
+		if r.Header.Get("Origin") != "" {
+			checked.Method = http.MethodPost // Check accepts every GET, HEAD and OPTIONS
+		}
+		if protection.Check(&checked) != nil {
+			newProblem(http.StatusForbidden, "foreign-origin", "request from another site",
+				"cross-origin browser requests are not allowed; send the request without an Origin header").write(w)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }

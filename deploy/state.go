@@ -123,7 +123,7 @@ type differencesInput struct {
 
 // registerState adds what reads and changes the state of functions.
 func (a *API) registerState(api huma.API) {
-	const key, function = "/v1/jobs/{job}/state/{namespace}/{function}/{key}", "/v1/jobs/{job}/state/{namespace}/{function}"
+	const key, function = keyRoute, "/v1/jobs/{job}/state/{namespace}/{function}"
 	schema := func(t reflect.Type, name string) *huma.MediaType {
 		return &huma.MediaType{Schema: api.OpenAPI().Components.Schemas.Schema(t, true, name)}
 	}

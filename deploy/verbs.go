@@ -15,6 +15,9 @@ type verbMux struct {
 
 // HandleFunc registers like ServeMux.HandleFunc.
 func (m *verbMux) HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request)) {
+	if strings.HasSuffix(pattern, keyRoute) {
+		handler = unguardKey(handler)
+	}
 	base, verb, ok := strings.Cut(pattern, "}:")
 	if !ok {
 		m.ServeMux.HandleFunc(pattern, handler)

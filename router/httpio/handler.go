@@ -1,6 +1,7 @@
 package httpio
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -54,7 +55,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 	_ = connection.SetReadDeadline(time.Time{}) // one that passed would count as the end of the client, and of its call
 	writeTo(w, h.gate.serve(incoming.Context(), &request{
 		method:      incoming.Method,
-		path:        incoming.URL.EscapedPath(),
+		path:        cmp.Or(incoming.URL.RawPath, incoming.URL.EscapedPath()), // as sent
 		host:        incoming.Host,
 		origin:      incoming.Header.Get("Origin"),
 		site:        incoming.Header.Get("Sec-Fetch-Site"),
