@@ -50,6 +50,7 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 		return nil, err
 	}
 	p.image, p.Globals, p.In, p.Out = t.image, t.globals, t.in, t.out
+	p.Generators, p.InitEach = t.generators, t.initEach
 	p.Prepared = Prepared{Digest: Digest(b), Description: t.description, Standard: w.bakeable, Memory: int64(m.memory.min) * wasmPage}
 	if p.Standard {
 		p.Memory = int64(len(t.image))
@@ -87,8 +88,17 @@ type globalValue struct {
 	Value uint64 `json:"value"`
 }
 
-// bake takes memory and globals of an instance that has run.
+// bake takes memory and globals of an instance that has run. If instances must not share that
+// state, the image holds only the data segments.
 func (t *trial) bake(w *metered, i *Instance) {
+	unknownRuntime := i.random.reads > 0 && len(t.generators) < runtimeGenerators
+	if t.initEach = unknownRuntime || w.m.mayHoldRandomState(i); t.initEach {
+		t.image = make([]byte, i.memory.Size())
+		for _, s := range w.m.segments {
+			copy(t.image[s.at:], s.data)
+		}
+		return
+	}
 	memory, _ := i.memory.Read(0, i.memory.Size()) // all of it: cannot fail
 	t.image = append([]byte(nil), memory...)
 	for k, g := range w.m.globals {

@@ -18,6 +18,8 @@ import (
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
 	"golang.org/x/sys/unix"
+
+	"github.com/weir-run/weir/internal/cgroup"
 )
 
 // CompilerCommand is the argument that makes an executable the compiler child: its main calls RunCompiler with the
@@ -27,6 +29,18 @@ const CompilerCommand = "__compile-module"
 // compilerMark is in the environment of the child, so that an executable which does not know CompilerCommand, such as a
 // test binary, cannot start children of its own without end.
 const compilerMark = "WEIR_COMPILER"
+
+// compilerBudget names the environment variable that holds the bytes a child may allocate.
+const compilerBudget = "WEIR_COMPILER_MEMORY"
+
+// minCompilerBudget is enough for an ordinary Go module.
+const minCompilerBudget = 320 << 20
+
+// memoryBudget returns the bytes that a child may allocate. It must fail before the cgroup is full,
+// because Kubernetes then kills every process in the container, including the server.
+func (e *Engine) memoryBudget() int64 {
+	return min(e.cfg.CompileMemory, max(minCompilerBudget, cgroup.Read(e.root).Free/4*3))
+}
 
 // compileSeconds of processor time end a child whose parent was killed, and so cannot end it.
 const compileSeconds = 120
@@ -138,7 +152,11 @@ const compilerGC = 400
 
 // limitCompiler bounds what the process may use, whatever a module does to the code that reads it.
 func limitCompiler(bytes int64) error {
-	debug.SetMemoryLimit(bytes / 2)
+	budget, err := strconv.ParseInt(os.Getenv(compilerBudget), 10, 64)
+	if err != nil {
+		budget = bytes
+	}
+	debug.SetMemoryLimit(budget / 2)
 	debug.SetGCPercent(compilerGC) // a process of a second's life had better not collect; its memory is limited
 	for _, l := range []struct {
 		what     string
@@ -153,7 +171,7 @@ func limitCompiler(bytes int64) error {
 			return fmt.Errorf("limit %s: %w", l.what, err)
 		}
 	}
-	return limitAddressSpace(uint64(bytes))
+	return limitMemory(uint64(bytes), uint64(budget))
 }
 
 // compile has a child prepare a module.
@@ -211,7 +229,7 @@ func (e *Engine) child(ctx context.Context, dir string, options []string) *exec.
 	}
 	args := append(e.cfg.Compiler[1:len(e.cfg.Compiler):len(e.cfg.Compiler)], dir, strconv.FormatInt(limit, 10))
 	cmd := exec.CommandContext(ctx, e.cfg.Compiler[0], append(args, options...)...)
-	cmd.Env = []string{compilerMark + "=1"}
+	cmd.Env = []string{compilerMark + "=1", compilerBudget + "=" + strconv.FormatInt(e.memoryBudget(), 10)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a signal to the server's terminal is not for the child
 	// Its own children, if it has some, would hold its output open.
 	cmd.Cancel = func() error {

@@ -1,5 +1,5 @@
 package wasm
 
-// limitAddressSpace does nothing: darwin does not hold RLIMIT_AS. The static limits, the soft memory limit of the child
+// limitMemory does nothing: darwin does not hold RLIMIT_AS. The static limits, the soft memory limit of the child
 // and its time remain.
-func limitAddressSpace(uint64) error { return nil }
+func limitMemory(_, _ uint64) error { return nil }

@@ -6,10 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitAddressSpace makes the process die, rather than the machine swap, when compiling takes more.
-func limitAddressSpace(bytes uint64) error {
-	if err := unix.Setrlimit(unix.RLIMIT_AS, &unix.Rlimit{Cur: bytes, Max: bytes}); err != nil {
-		return fmt.Errorf("limit address space: %w", err)
+// limitMemory makes allocations fail beyond the given bytes of address space or writable memory.
+// The Go runtime reserves over 1 GiB of addresses, so only the second limit can be small.
+func limitMemory(addresses, writable uint64) error {
+	for resource, bytes := range map[int]uint64{unix.RLIMIT_AS: addresses, unix.RLIMIT_DATA: writable} {
+		if err := unix.Setrlimit(resource, &unix.Rlimit{Cur: bytes, Max: bytes}); err != nil {
+			return fmt.Errorf("limit memory: %w", err)
+		}
 	}
 	return nil
 }

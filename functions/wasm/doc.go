@@ -12,7 +12,8 @@
 //
 // The invariant: no guest runs that was not metered, so every call ends within its fuel, its call depth and its memory,
 // and reaches a host call (a safepoint of the Go runtime) at least every sliceFuel units. Two calls with the same bytes,
-// time and seed on fresh instances spend the same fuel and return the same bytes, interpreted or compiled.
+// time and seed on fresh instances spend the same fuel and return the same bytes, interpreted or compiled, provided that
+// the instances belong to one Engine and the guest stored no random value or time while it initialised (see entropy).
 //
 // An Engine owns its cache directory. A Module owns its compiled code and its image; an Instance owns its guest memory.
 // An Instance belongs to one goroutine at a time; Engine and Module may be shared.

@@ -2,6 +2,7 @@ package wasm
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -14,15 +15,14 @@ import (
 	"time"
 
 	"github.com/tetratelabs/wazero"
-	"golang.org/x/sys/unix"
 
 	"github.com/weir-run/weir/functions"
 )
 
 // Config is what an Engine needs. Zero values mean the defaults.
 type Config struct {
-	// CacheDir holds prepared and compiled modules. It is created with mode 0700, and refused when others may write to
-	// it: compiled code is guarded by a checksum only. Required.
+	// CacheDir holds prepared and compiled modules. It is created with mode 0700, emptied if it is
+	// group-writable, and refused if it is world-writable or another user's. Required.
 	CacheDir string
 	Log      *slog.Logger // nothing is logged when nil
 	// Compiler is the command line of the compiler child; the directory and the limit are appended. The default is this
@@ -49,10 +49,12 @@ const (
 
 // Engine prepares and loads modules. It is safe for concurrent use; modules are prepared one at a time.
 type Engine struct {
-	cfg   Config
-	cache wazero.CompilationCache
-	turn  chan struct{} // holds one token: who takes it may prepare
-	draft chan struct{} // the same for drafts, which do not wait for a compiler
+	cfg    Config
+	root   fs.FS    // where cgroup limits are read
+	secret [32]byte // keys the random bytes of guests
+	cache  wazero.CompilationCache
+	turn   chan struct{} // holds one token: who takes it may prepare
+	draft  chan struct{} // the same for drafts, which do not wait for a compiler
 	// loading has a lock for each module, by its hash, which others may share. wazero 1.12.0 lets a second load of a module find its
 	// code before the first one has made the entries to it (getCompiledModule), and a call without an entry ends the process.
 	loading [64]sync.Mutex
@@ -86,7 +88,8 @@ func New(cfg Config) (*Engine, error) {
 	if err := probeCompiler(); err != nil {
 		return nil, err
 	}
-	e := &Engine{cfg: cfg, turn: make(chan struct{}, 1), draft: make(chan struct{}, 1)}
+	e := &Engine{cfg: cfg, root: os.DirFS("/"), turn: make(chan struct{}, 1), draft: make(chan struct{}, 1)}
+	_, _ = rand.Read(e.secret[:]) // never fails
 	e.turn <- struct{}{}
 	e.draft <- struct{}{}
 	if err := e.openDirs(); err != nil {
@@ -114,38 +117,6 @@ func probeCompiler() (err error) {
 
 func (e *Engine) path(parts ...string) string {
 	return filepath.Join(append([]string{e.cfg.CacheDir}, parts...)...)
-}
-
-func (e *Engine) openDirs() error {
-	if err := os.RemoveAll(e.path(tempDir)); err != nil {
-		return fmt.Errorf("sweep module cache: %w", err)
-	}
-	for _, dir := range []string{"", preparedDir, codeDir, tempDir} {
-		if err := os.MkdirAll(e.path(dir), 0o700); err != nil {
-			return fmt.Errorf("open module cache: %w", err)
-		}
-	}
-	for _, dir := range []string{"", preparedDir, codeDir, tempDir} {
-		if err := ownDir(e.path(dir)); err != nil {
-			return fmt.Errorf("open module cache: %w", err)
-		}
-	}
-	return nil
-}
-
-// ownDir refuses a directory that someone else could put code into.
-func ownDir(path string) error {
-	var s unix.Stat_t
-	if err := unix.Stat(path, &s); err != nil {
-		return fmt.Errorf("look at %s: %w", path, err)
-	}
-	switch mode := s.Mode & 0o777; {
-	case int(s.Uid) != os.Geteuid():
-		return fmt.Errorf("%s belongs to user %d, who could write code into it; use a directory of user %d", path, s.Uid, os.Geteuid())
-	case mode&0o022 != 0:
-		return fmt.Errorf("%s has mode %#o: others could write code into it; want 0700", path, mode)
-	}
-	return nil
 }
 
 // Prepared is a module that may be deployed.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"reflect"
 	"slices"
 	"time"
@@ -88,3 +89,6 @@ func AsksAtOnce(b []byte) bool {
 	plans, _ := m.plan(pieceCost)
 	return len(m.imports) > 0 || slices.ContainsFunc(plans, func(p plan) bool { return p.bulk })
 }
+
+// SetRootFS replaces the file system from which the engine reads cgroup limits.
+func SetRootFS(e *Engine, root fs.FS) { e.root = root }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -106,7 +105,7 @@ type Instance struct {
 	spent    int64     // by the last call
 	deadline time.Time // of the current call, by the wall clock
 	clock    clock
-	random   rand.PCG
+	random   entropy
 	log      logBook
 	maps     Maps
 	values   values.Converter
@@ -115,6 +114,9 @@ type Instance struct {
 	dead     error
 
 	superseded *atomic.Bool // of interpreted code; nil otherwise
+	// onReadArgs is called when the guest first reads its arguments or environment. The Go runtime
+	// does so after it has seeded its generators and before it runs package initialisers.
+	onReadArgs func()
 }
 
 // buffer is one of the guest's two buffers.
@@ -138,7 +140,6 @@ func launch(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, 
 	i.fuel = guest.ExportedGlobal(exportFuel).(api.MutableGlobal)
 	i.depth = guest.ExportedGlobal(exportDepth).(api.MutableGlobal)
 	i.depth.Set(uint64(limits.Depth))
-	i.SetTime(0, 0)
 	return i, nil
 }
 
@@ -213,11 +214,8 @@ func (i *Instance) buffer(name string, b *buffer, size uint32) error {
 // SetTime sets what the guest's clock answers, in unix milliseconds, and seeds its random numbers, until the next SetTime.
 func (i *Instance) SetTime(ms int64, seed uint64) {
 	i.clock.wall = ms * int64(time.Millisecond)
-	i.random.Seed(seed, randomStream)
+	i.random.reset(ms, seed)
 }
-
-// randomStream separates guests' random numbers from other uses of the same seed.
-const randomStream = 0x7765697277617369
 
 // Call hands a batch to the guest and returns its result, a view of guest memory that holds until the next Call or
 // Close. When the guest says that its output buffer is too small, the buffer is doubled and the batch handed over again,
@@ -228,6 +226,9 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 	}
 	if len(in) > MaxInputBytes {
 		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", ErrInput, len(in), MaxInputBytes)
+	}
+	if i.random.stale != nil {
+		i.reseed()
 	}
 	i.begin()
 	defer i.finish()

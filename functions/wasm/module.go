@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,6 +97,9 @@ type Module struct {
 	code    wazero.CompiledModule
 	image   *image // nil when the module initialises itself
 	limits  Limits
+	secret  [32]byte // the engine's
+	// pinSeed is set once the module's description has turned out to depend on its first random read.
+	pinSeed atomic.Bool
 	// superseded tells instances of interpreted code, on other goroutines, that there is compiled code.
 	superseded atomic.Bool
 }
@@ -125,7 +130,7 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 }
 
 func (e *Engine) open(ctx context.Context, p *preparedFile, limits Limits) (_ *Module, err error) {
-	m := &Module{preparedMeta: p.preparedMeta, limits: limits}
+	m := &Module{preparedMeta: p.preparedMeta, limits: limits, secret: e.secret}
 	config := runtimeConfig(wazero.NewRuntimeConfigCompiler()).WithCompilationCache(e.cache)
 	if limits.draft {
 		config = runtimeConfig(wazero.NewRuntimeConfigInterpreter())
@@ -184,6 +189,17 @@ func (m *Module) NewInstance(ctx context.Context, within *Allowance, log func(le
 	if within == nil {
 		within = m.limits.Allowance()
 	}
+	i, err := m.instantiate(ctx, within, log)
+	if errors.Is(err, errDescriptionChanged) {
+		// Batches address functions and states by index. A module that registers them while ranging
+		// over a map needs the hash seed of its trial run to produce the same order.
+		m.pinSeed.Store(true)
+		return m.instantiate(ctx, within, log)
+	}
+	return i, err
+}
+
+func (m *Module) instantiate(ctx context.Context, within *Allowance, log func(int, []byte)) (*Instance, error) {
 	linear, err := reserve(m.Memory, m.limits.Memory, within, m.image)
 	if err != nil {
 		return nil, err
@@ -192,16 +208,49 @@ func (m *Module) NewInstance(ctx context.Context, within *Allowance, log func(le
 	if err != nil {
 		return nil, err
 	}
-	if m.limits.draft {
-		i.superseded = &m.superseded
+	i.random = entropy{secret: m.secret, seed: rand.Uint64(), stale: m.Generators}
+	if m.Standard && !m.InitEach {
+		err = i.resume(&m.preparedMeta)
+	} else {
+		err = m.initialise(i)
 	}
-	start := i.boot
-	if m.Standard {
-		start = func() error { return i.resume(&m.preparedMeta) }
-	}
-	if err := start(); err != nil {
+	if err != nil {
 		i.Close()
 		return nil, fmt.Errorf("initialise instance: %w", err)
 	}
+	if m.limits.draft {
+		i.superseded = &m.superseded
+	}
 	return i, nil
+}
+
+var errDescriptionChanged = errors.New("the module registered different functions or states than at deployment; " +
+	"registration must not depend on the time or on random numbers")
+
+// initialise runs the guest's initialisers with the real time and with its own random bytes.
+func (m *Module) initialise(i *Instance) error {
+	i.clock.wall, i.random.pinned = time.Now().UnixNano(), m.pinSeed.Load()
+	if m.Standard {
+		// The job's limits are sized for calls. Fuel varies with the seed, so leave a margin.
+		i.limits.Fuel, i.limits.belt = 2*trialFuel, trialBelt
+	}
+	defer func() { i.limits, i.random.pinned = m.limits, false }()
+	if err := i.boot(); err != nil || i.random.reads == 0 && !i.clock.wallRead {
+		return err
+	}
+	place, err := i.ask("weir_describe", 0)
+	if err != nil {
+		return err
+	}
+	d, err := describe(i, place)
+	if err == nil && !slices.EqualFunc(d.Functions, m.Description.Functions, sameIndices) {
+		return errDescriptionChanged
+	}
+	return err
+}
+
+// sameIndices reports whether a and b are the same function with its states in the same order.
+func sameIndices(a, b functions.FunctionSpec) bool {
+	sameName := func(a, b functions.StateSpec) bool { return a.Name == b.Name }
+	return a.Type == b.Type && slices.EqualFunc(a.States, b.States, sameName)
 }

@@ -38,6 +38,8 @@ type trial struct {
 	image       []byte // of a bakeable module
 	globals     []globalValue
 	in, out     buffer
+	generators  []uint32
+	initEach    bool
 }
 
 // trialLimits are those of a first run.
@@ -57,12 +59,19 @@ func try(ctx context.Context, rt wazero.Runtime, code wazero.CompiledModule, w *
 		return nil, &Refusal{Code: InitFailed, Where: "instantiation", Detail: err.Error(), cause: err}
 	}
 	defer i.Close()
+	t := &trial{}
+	i.random.pinned = true
+	if w.m.standard {
+		i.onReadArgs = func() {
+			memory, _ := i.memory.Read(0, i.memory.Size()) // always in range
+			t.generators = findGenerators(memory)
+		}
+	}
 	if w.bakeable {
 		if r := w.m.fill(i); r != nil {
 			return nil, r
 		}
 	}
-	t := &trial{}
 	if err := t.run(i, w.bakeable); err != nil {
 		return nil, err
 	}

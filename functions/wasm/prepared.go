@@ -39,6 +39,10 @@ type preparedMeta struct {
 	In       buffer        `json:"in"`       // of a pre-initialised guest, as its image has them
 	Out      buffer        `json:"out"`
 	Globals  []globalValue `json:"globals,omitempty"`
+	// Generators are the addresses of the Go runtime's random number generators.
+	Generators []uint32 `json:"generators,omitempty"`
+	// InitEach means that the image holds only static data, and each instance initialises itself.
+	InitEach bool `json:"initEach,omitempty"`
 }
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// rewriterVersion is part of every cache key: change it whenever the bytes that the rewriter writes change.
-const rewriterVersion = 7
+// rewriterVersion is part of every cache key: change it whenever rewritten code or images change.
+const rewriterVersion = 8
 
 // Names that the rewriter exports to the host.
 const (

@@ -177,6 +177,10 @@ func answer(stack []uint64, written bool) {
 }
 
 func (i *Instance) emptySizes(stack []uint64) {
+	if hook := i.onReadArgs; hook != nil {
+		i.onReadArgs = nil
+		hook()
+	}
 	answer(stack, i.memory.WriteUint32Le(uint32(stack[0]), 0) && i.memory.WriteUint32Le(uint32(stack[1]), 0))
 }
 
@@ -189,7 +193,7 @@ func (i *Instance) clockResolution(stack []uint64) {
 func (i *Instance) clockTime(stack []uint64) {
 	t := i.clock.monotonic()
 	if uint32(stack[0]) == wallClock {
-		t = i.clock.wall
+		t, i.clock.wallRead = i.clock.wall, true
 	}
 	answer(stack, i.memory.WriteUint64Le(uint32(stack[2]), uint64(t)))
 }
@@ -199,8 +203,9 @@ const wallClock = 0
 
 // clock is what a guest sees of time, in nanoseconds.
 type clock struct {
-	wall  int64
-	ticks int64
+	wall     int64
+	ticks    int64
+	wallRead bool // the guest has read the wall clock
 }
 
 // tick is what the monotonic clock gains with every read: Go's runtime divides by differences of it.
@@ -209,21 +214,6 @@ const tick = 1000
 func (c *clock) monotonic() int64 {
 	c.ticks += tick
 	return c.ticks
-}
-
-func (i *Instance) randomBytes(stack []uint64) {
-	n := uint32(stack[1])
-	i.charge(int64(n))
-	b, ok := i.memory.Read(uint32(stack[0]), n)
-	answer(stack, ok)
-	for len(b) > 0 {
-		word := i.random.Uint64()
-		for n := min(len(b), 8); n > 0; n-- {
-			b[0] = byte(word)
-			word >>= 8
-			b = b[1:]
-		}
-	}
 }
 
 // Layout of WASI's subscription and event.
