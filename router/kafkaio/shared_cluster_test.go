@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,7 +109,10 @@ func TestAnyTopicAcceptsExistingTopicsExceptOwnOnes(t *testing.T) {
 
 func TestAnyTopicWaitsOnceDuringAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		down := func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
+		down := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
 		e, began := startEgress(t, EgressConfig{Dial: down, AnyTopic: true}), time.Now()
 		for n := range 100 {
 			must(t, e.Check(&router.EgressRecord{Topic: fmt.Append(nil, n)}))
