@@ -241,7 +241,7 @@ func (c *Config) Resolve(env hostenv.Env) error {
 	if c.Checkpoints.IsDirectory() {
 		c.Checkpoints.Address = env.Abs(strings.TrimPrefix(c.Checkpoints.Address, fileScheme))
 	}
-	return nil
+	return c.checkTelemetry()
 }
 
 func (c *Config) check() error {
@@ -271,6 +271,9 @@ func (c *Config) check() error {
 	}
 	if err := c.Redis.Check(); err != nil {
 		return err
+	}
+	if strings.Contains(c.OTLP, "${") {
+		return nil // Resolve checks it
 	}
 	return c.checkTelemetry()
 }
