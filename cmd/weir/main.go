@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/cgroup"
 	"github.com/weir-run/weir/internal/server"
 )
 
@@ -23,6 +24,7 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == wasm.CompilerCommand {
 		os.Exit(wasm.RunCompiler(os.Args[2:], os.Stdin, os.Stdout))
 	}
+	cgroup.Read(os.DirFS("/")).LimitGoMemory()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal ends the process at once: whoever sends it does not want to wait for the drain.
 	context.AfterFunc(ctx, stop)

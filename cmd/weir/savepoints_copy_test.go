@@ -46,7 +46,7 @@ func TestAJobMovesOutOfATopicAndIntoAnother(t *testing.T) {
 		says     string
 	}{
 		{"between", "kafka://second", usererr.ExitFailed, "between has no complete savepoint moved"},
-		{"kafka://frist", "between", usererr.ExitFailed, "open topic frist: it does not exist"},
+		{"kafka://frist", "between", usererr.ExitFailed, "open topic frist: the topic does not exist"},
 		{"kafka://first", "between", usererr.ExitOK, "copied  moved: "},
 		{"between", "kafka://second", usererr.ExitOK, "in 2 files, to kafka://second"},
 		{"kafka://first", "kafka://second", usererr.ExitFailed, "kafka://second already has a savepoint moved"},

@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"runtime"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/cgroup"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -68,42 +66,13 @@ func (m *Membership) Offered(among int) functions.Resources {
 	return functions.Resources{Cores: cmp.Or(m.Offers.Cores, share.Cores), Memory: cmp.Or(m.Offers.Memory, share.Memory)}
 }
 
-// machine is what a process may use that runs on so many processors: the least of what Linux says of the machine, of the process's cgroups,
-// and of those above them. Go looks at cgroups too, but rounds up, and to two processors at least. Elsewhere no memory is found.
+// machine returns the host's resources, capped by the process's cgroups. GOMAXPROCS alone is not
+// enough, because Go rounds a CPU limit up. Memory is 0 on systems other than Linux.
 func machine(root fs.FS, processors int) functions.Resources {
-	words := func(name ...string) []string {
-		text, _ := fs.ReadFile(root, path.Join(name...)) // what is not there limits nothing
-		return strings.Fields(string(text))
+	var kibibytes int64
+	if text, err := fs.ReadFile(root, "proc/meminfo"); err == nil {
+		_, _ = fmt.Sscanf(string(text), "MemTotal: %d", &kibibytes) // stays 0 if the format is unknown
 	}
-	cores, memory := float64(processors), 0.0
-	if total := words("proc/meminfo"); len(total) > 0 && total[0] == "MemTotal:" {
-		memory = numberAt(total, 1) * 1024
-	}
-	for _, line := range words("proc/self/cgroup") {
-		_, rest, _ := strings.Cut(line, ":")
-		controllers, group, _ := strings.Cut(rest, ":") // the second version of cgroups names none
-		// In a container the groups above its own are not mounted, and its own is found at the top.
-		for group = path.Join("/", group); ; group = path.Dir(group) {
-			dir := path.Join("sys/fs/cgroup", controllers, group)
-			if quota := slices.Concat(words(dir, "cpu.max"), words(dir, "cpu.cfs_quota_us"), words(dir, "cpu.cfs_period_us")); numberAt(quota, 0) > 0 {
-				cores = min(cores, numberAt(quota, 0)/numberAt(quota, 1))
-			}
-			if limit := numberAt(slices.Concat(words(dir, "memory.max"), words(dir, "memory.limit_in_bytes")), 0); limit > 0 {
-				memory = min(memory, limit)
-			}
-			if group == "/" {
-				break
-			}
-		}
-	}
-	return functions.Resources{Cores: cores, Memory: int64(memory)}
-}
-
-// numberAt is a word as a number, and 0 where there is none, as for "max".
-func numberAt(words []string, i int) float64 {
-	if i >= len(words) {
-		return 0
-	}
-	n, _ := strconv.ParseFloat(words[i], 64) // 0 with an error
-	return n
+	limits := cgroup.Read(root)
+	return functions.Resources{Cores: min(float64(processors), limits.Cores), Memory: min(kibibytes<<10, limits.Memory)}
 }
