@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -34,24 +33,10 @@ type takeover struct {
 	published map[string]uint64        // by lane
 }
 
-// inherit waits for the tasks of the last attempt when they may run, and says whether it does.
-func (j *master) inherit() bool {
-	fresh := j.inherits
-	j.inherits = false
-	if !fresh || j.record.Desired != lifecycle.WantRunning || j.manifest.Number == 0 || j.manifest.Final || j.manifest.Version != j.record.Current {
-		return false
-	}
-	j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
-	j.state, j.phase, j.waitingFor = Reconciling, waiting, "its tasks to report"
-	j.note(string(Reconciling), "a JobManager has begun to lead: tasks may run on, and report to it")
-	j.beginAfter(j.env.config.Reconcile)
-	return true
-}
-
 // reported takes notice of tasks that run. With the last of them the attempt is this leader's; when it cannot be, it ends.
 func (j *master) reported(ctx context.Context, from string, r *wire.Running) error {
 	t := j.takeover
-	if _, works := j.workers[from]; works && (j.phase == deploying || j.phase == running) {
+	if _, works := j.workers[from]; works && j.life.HasTasks() {
 		return nil // it was told of us more than once
 	}
 	if t == nil || t.ours {
@@ -61,7 +46,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 	t.reports[from] = r
 	if !r.Steady || r.Version != j.record.Current {
 		j.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
-		return j.leave(ctx)
+		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
 	tasks := 0
 	for _, r := range t.reports {
@@ -79,7 +64,7 @@ func (j *master) adopt(ctx context.Context) error {
 	places, ok := t.places(j.version().Job.Parallelism)
 	if !ok {
 		j.note(eventlog.NotTakenOver, "two TaskManagers report the same task")
-		return j.leave(ctx)
+		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
 	if err := j.overwrite(ctx); err != nil {
 		return err
@@ -90,7 +75,8 @@ func (j *master) adopt(ctx context.Context) error {
 	for from, r := range t.reports {
 		j.workers[from], j.places[from] = r.Tasks, true
 	}
-	j.phase, j.waitingFor = deploying, ""
+	j.waitingFor = ""
+	j.notify(ctx, lifecycle.TakeoverRecorded)
 	j.env.quotas.place(j.name, j.workers)
 	j.slotsOf = j.attempt
 	j.hold()
@@ -154,7 +140,7 @@ func lastEpoch(m *checkpoint.Manifest) uint64 {
 // adopted counts answers; with the last one epochs are cut again.
 func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) error {
 	t := j.takeover
-	if j.phase != deploying || t == nil {
+	if j.life.Phase() != lifecycle.Deploying || t == nil {
 		return nil
 	}
 	j.answered[from] = true
@@ -168,39 +154,15 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 		return nil
 	}
 	j.takeover = nil
-	if j.starts.open() {
-		j.state = Running
-	}
-	j.runs()
+	j.openAttempt()
 	j.coordinator.Resume(time.Now(), j.manifest, t.published, t.trigger())
 	j.note(eventlog.TakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
-	switch {
-	case j.draining:
-		return j.drain(ctx)
-	case j.record.Desired == lifecycle.WantCanceled && j.record.Discard:
-		j.discardRunning()
-		return nil
-	case j.record.Desired != lifecycle.WantRunning:
-		return j.endRunning(ctx)
-	}
-	// What tasks wanted was told to the leader before.
-	return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.starts.open()})
+	return j.fire(ctx, lifecycle.TasksAdopted)
 }
 
 // publish notes what a lane has published while the attempt is being taken over.
 func (t *takeover) publish(lane string, number uint64) {
 	t.published[lane] = max(t.published[lane], number)
-}
-
-// leave goes on without the tasks that were found, from what is in the log by now.
-func (j *master) leave(ctx context.Context) error {
-	j.abandon()
-	j.manifest = nil
-	if j.draining {
-		j.ended = true
-		return nil
-	}
-	return j.goOn(ctx)
 }
 
 // abandon ends what was found running, because another attempt begins, or none.
@@ -213,3 +175,6 @@ func (j *master) abandon() {
 	}
 	j.takeover = nil
 }
+
+// collecting reports whether a takeover is still waiting for reports. t may be nil.
+func (t *takeover) collecting() bool { return t != nil && !t.ours }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // unread says why nobody answered a read of the job's state within readLimit.
@@ -13,11 +14,11 @@ func (h *jobHandle) unread(ctx context.Context) error {
 	problem, err := ask(ctx, h, func(j *master) (error, error) {
 		interval := j.version().Job.Checkpoints.Interval
 		switch {
-		case j.phase == running && interval > 0:
+		case j.life.Phase() == lifecycle.Active && interval > 0:
 			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
 				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v, and checkpoints.interval is %v; read again later, or deploy the job with a shorter interval",
 					j.name, readLimit, interval)), nil
-		case j.phase == running:
+		case j.life.Phase() == lifecycle.Active:
 			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
 				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v; weir jobs %s shows what it waits for", j.name, readLimit, j.name)), nil
 		}
@@ -25,7 +26,7 @@ func (h *jobHandle) unread(ctx context.Context) error {
 			return rests, nil
 		}
 		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job does not run",
-			fmt.Sprintf("job %s is %s: try again when it runs; weir jobs %s shows it", j.name, j.state, j.name)), nil
+			fmt.Sprintf("job %s is %s: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name)), nil
 	})
 	if err != nil {
 		return err
@@ -37,7 +38,7 @@ func (h *jobHandle) unread(ctx context.Context) error {
 func (j *master) atRest() *router.Problem {
 	const rests = "the job is at rest"
 	p := &router.Problem{Type: "job-at-rest", Title: rests, Status: http.StatusServiceUnavailable, Docs: "docs/errors.md#job-at-rest"}
-	switch j.state {
+	switch j.life.State() {
 	case Suspended:
 		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", j.name, j.name)
 		if j.refusedRecord != nil {
@@ -46,7 +47,7 @@ func (j *master) atRest() *router.Problem {
 	case Failed:
 		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", j.name, j.name, j.name)
 	case Finished, Canceled:
-		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", j.name, j.state, j.name)
+		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", j.name, j.life.State(), j.name)
 	default:
 		return nil
 	}

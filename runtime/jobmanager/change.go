@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -30,6 +29,7 @@ type change struct {
 	late     time.Time       // when a term first ended with its version as the current one
 	before   registry.Record // until the version became the current one
 	failed   string          // why the job was down then, of one that had given up
+	failure  error           // why the version is being reverted
 	view     func(checkpoint uint64, restarted bool) DeployedView
 	done     chan<- changed
 }
@@ -66,7 +66,7 @@ func (j *master) finishChange(view DeployedView, err error) {
 // remember makes a version the current one in the record; it survives a crash from here on.
 func (j *master) remember(ctx context.Context, next *registry.Version) error {
 	before, failed := *j.record, ""
-	if j.state == Failed {
+	if j.life.State() == Failed {
 		failed = j.lastError
 	}
 	r := before
@@ -115,11 +115,11 @@ func (j *master) putOff(cause error) {
 
 // takeBack ends a deployment whose first attempt failed: the version before it runs again, unless the job was down, and of a job that had none
 // nothing is left. When that is not written the version stays, and the next attempt runs it.
-func (j *master) takeBack(ctx context.Context, cause error) error {
-	c := j.change
+func (j *master) revertDeployment(ctx context.Context) error {
+	c, cause := j.change, j.change.failure
 	if c.previous == 0 {
 		err := j.discard(ctx)
-		if j.ended {
+		if j.life.Done() {
 			j.finishChange(DeployedView{}, cause)
 		}
 		return err
@@ -135,59 +135,37 @@ func (j *master) takeBack(ctx context.Context, cause error) error {
 	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
 		j.finishChange(DeployedView{}, fmt.Errorf("version %d is back, and the job down as before: %w", c.previous, cause))
 		if down {
-			return j.settleDown(ctx)
+			return j.fire(ctx, lifecycle.Reverted)
 		}
 		j.lastError = c.failed
-		j.giveUp("as before: " + c.failed)
+		j.giveUp(ctx, "as before: "+c.failed)
 		return nil
 	}
 	j.finishChange(DeployedView{}, fmt.Errorf("version %d runs again: %w", c.previous, cause))
-	j.state = Restarting
-	return j.begin(ctx)
-}
-
-// restart begins a new attempt with the current version: behind a final epoch when tasks run, so that nothing is replayed.
-func (j *master) restart(ctx context.Context) error {
-	switch j.phase {
-	case running:
-		j.afterFinal = func(ctx context.Context) error { j.state = Restarting; return j.begin(ctx) }
-		j.state, j.goesOn = Restarting, true
-		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
-	case requesting, deploying:
-		j.state = Restarting
-		j.halt(j.begin)
-		return nil
-	case halting:
-		j.afterHalt = j.begin
-		return nil
-	}
-	if j.takeover != nil {
-		return j.leave(ctx)
-	}
-	return j.begin(ctx)
+	return j.fire(ctx, lifecycle.Reverted)
 }
 
 // uses says whether tasks of the job are in a TaskManager, or are being brought there.
 func (j *master) uses(taskManager string) bool {
 	_, works := j.workers[taskManager]
-	return works && (j.phase == deploying || j.phase == running || j.phase == halting)
+	return works && (j.life.HasTasks() || j.life.Phase() == lifecycle.Halting)
 }
 
 // move begins another attempt, behind a final epoch, so that tasks come to other slots. Whatever else is under way goes first.
 func (j *master) move(ctx context.Context, why string) error {
-	if j.phase != running || j.change != nil || j.ends() || j.warming != nil {
+	if !j.life.Steady() || j.change != nil || j.warming != nil {
 		return nil
 	}
 	j.note(eventlog.Moving, why)
 	if j.warmForMove() {
 		return nil
 	}
-	return j.restart(ctx)
+	return j.fire(ctx, lifecycle.Restart)
 }
 
 // finished follows a final epoch once every lane has published: the job's last entry owes nothing.
 func (j *master) finished(ctx context.Context, from string, did *wire.Stats) error {
-	if j.phase != running || j.afterFinal == nil {
+	if j.life.Phase() != lifecycle.Active || !j.life.Finishing() {
 		return nil
 	}
 	if len(j.answeredFinal) == 0 {
@@ -201,17 +179,8 @@ func (j *master) finished(ctx context.Context, from string, did *wire.Stats) err
 		return nil
 	}
 	j.wentToEnd = true
-	if j.settled = true; !j.goesOn { // else the entry of the next attempt says so, a moment later
-		last := j.repeated()
-		last.Final = true
-		if err := j.append(ctx, last); err != nil {
-			return err
-		}
-	}
-	then := j.afterFinal
-	j.forgetEnds()
-	j.halt(then)
-	return nil
+	j.settled = true
+	return j.fire(ctx, lifecycle.FinalPublished)
 }
 
 // repeated is the next entry with the content of the latest. Behind a final epoch all is published: the tasks have waited for their brokers.
@@ -259,13 +228,9 @@ func (j *master) resume(ctx context.Context) error {
 	j.handle.rests.Store(nil)
 	j.note(eventlog.Resumed, "as asked")
 	j.restarts = lifecycle.RestartStrategy{Policy: j.version().Job.Restart}
-	if j.state == Failed {
-		// The log is read again: the failure may have been a write whose result was unclear.
-		err := j.open(ctx)
-		if err != nil {
-			j.lastError = err.Error() // weir jobs shows why it did not begin
-		}
-		return err
+	failed := j.life.State() == Failed
+	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
+		j.lastError = err.Error()
 	}
-	return j.begin(ctx)
+	return err
 }

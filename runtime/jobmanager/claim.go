@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -73,7 +74,8 @@ func (j *master) outrun(ctx context.Context, err error) error {
 	}
 	if newest == nil || newest.Deleted {
 		j.abandon()
-		j.ended, j.claimed = true, false // and nothing more is written of it
+		j.notify(ctx, lifecycle.Deleted)
+		j.claimed = false // and nothing more is written of it
 		j.env.jobs.forget(j.handle)
 		j.env.quotas.forget(j.name)
 		return unknownJob(j.name)

@@ -2,25 +2,24 @@ package jobmanager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/statestore/checkpoint"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // remove deletes a job that does not run.
 func (j *master) remove(ctx context.Context) error {
-	if j.phase != idle && j.phase != waiting || j.state == Running || j.takeover != nil {
-		return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.record.Name, j.state))
+	if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
+		return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.record.Name, j.life.State()))
 	}
 	if j.saving != nil {
 		return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
 			fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saving.savepoint.Name, j.name))
 	}
-	if err := j.alive(ctx); j.ended {
+	if err := j.alive(ctx); j.life.Done() {
 		return nil
 	} else if err != nil {
 		return err
@@ -47,13 +46,10 @@ func (j *master) reread(ctx context.Context) error {
 	if j.manifest != nil {
 		return nil
 	}
-	err := j.read(ctx)
-	for _, final := range []error{checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
-		if errors.Is(err, final) {
-			return nil
-		}
+	if err := j.read(ctx); !unreadable(err) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // discard forgets the job, at rest: behind a tombstone, so that a crash does not bring it back.
@@ -61,11 +57,8 @@ func (j *master) reread(ctx context.Context) error {
 // An entry of this term comes first: a coordinator that was replaced, and does not know, finds its number taken and
 // deletes nothing of its successor's.
 func (j *master) discard(ctx context.Context) error {
-	j.abandon()
 	if j.manifest != nil {
-		state, phase := j.state, j.phase
-		if err := j.append(ctx, repeat(j.manifest, time.Now())); err != nil {
-			j.state, j.phase = state, phase // the record says nothing of this wish
+		if err := j.appendOr(ctx, repeat(j.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
 			return err
 		}
 	}
@@ -83,7 +76,7 @@ func (j *master) discard(ctx context.Context) error {
 
 // bury removes what there is of a job whose tombstone is durable.
 func (j *master) bury(ctx context.Context) {
-	j.ended = true
+	j.notify(ctx, lifecycle.Deleted)
 	j.history.Close(ctx)
 	j.env.jobs.forget(j.handle)
 	j.env.quotas.forget(j.name)

@@ -91,7 +91,7 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 		if err := j.alive(ctx); err != nil {
 			return err
 		}
-		if j.phase != idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
+		if j.life.Phase() != lifecycle.Idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
 			return nil
 		}
 		view.Unchanged, view.Restarted, view.Checkpoint, j.lastError = false, true, 0, ""

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
@@ -24,7 +24,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 	m.env.jobs.refuseNewWork()
 	left := m.env.jobs.all()
 	for _, h := range left {
-		h.post(func(ctx context.Context, j *master) error { return j.drain(ctx) })
+		h.post(func(ctx context.Context, j *master) error { return j.fire(ctx, lifecycle.Drain) })
 	}
 	notice := time.NewTimer(drainNotice)
 	defer notice.Stop()
@@ -40,25 +40,6 @@ func (m *Manager) Drain(ctx context.Context) error {
 		}
 	}
 	m.env.jobs.flushHistories(ctx)
-	return nil
-}
-
-// drain stops the attempt behind a final epoch without changing what the user wants: the process is about to end. An
-// attempt that fails on the way is not followed by another.
-func (j *master) drain(ctx context.Context) error {
-	j.draining = true
-	if j.takeover != nil { // its tasks run: it drains once they are this leader's
-		return nil
-	}
-	switch j.phase {
-	case running:
-		j.afterFinal, j.goesOn = func(context.Context) error { return nil }, false
-		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
-	case requesting, deploying:
-		j.halt(nil)
-	case idle, waiting:
-		j.ended = true
-	}
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -77,7 +78,7 @@ func (j *master) act(ctx context.Context, a coordinator.Action) ([]coordinator.A
 		}
 		return j.coordinator.Step(time.Now(), coordinator.Settled{}), nil
 	case coordinator.GiveUp:
-		j.failed(&wire.Failed{Attempt: j.attempt, Error: fmt.Sprintf("checkpoints fail: %s", a.Reason)})
+		j.failed(ctx, &wire.Failed{Attempt: j.attempt, Error: fmt.Sprintf("checkpoints fail: %s", a.Reason)}, lifecycle.TaskFailed)
 	case coordinator.Wake:
 		j.schedule(a.At)
 	}
@@ -114,10 +115,7 @@ func (j *master) epochCommitted(ctx context.Context, e *coordinator.Epoch) {
 		unresolved = max(unresolved, ack.Unresolved)
 	}
 	j.starts.update(unresolved, time.Now())
-	if j.state != Running && j.starts.open() && j.afterFinal == nil && j.afterPublished == nil {
-		j.state, j.lastError = Running, ""
-		j.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.manifest.Number))
-	}
+	j.notify(ctx, lifecycle.CheckpointCommitted)
 	if c := j.change; c.begun(j.record) && j.manifest.Version == c.version { // it runs, whatever the job is to do next
 		j.finishChange(c.view(j.manifest.Number, !c.swap), nil)
 	}

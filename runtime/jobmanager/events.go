@@ -18,7 +18,7 @@ var endings = map[lifecycle.Desired]string{lifecycle.WantFinished: "stopping", l
 // turn is what of a master is looked at when it has done something: whether there is anything to tell.
 type turn struct {
 	state JobState
-	phase phase
+	phase lifecycle.Phase
 	claim uint64
 }
 
@@ -63,7 +63,7 @@ func (j *master) note(kind, detail string) {
 // tell gives what was noted to the job's history, when the master has done something. Most of what it does, such as an epoch, leaves nothing
 // to tell.
 func (j *master) tell(ctx context.Context) {
-	now := turn{state: j.state, phase: j.phase}
+	now := turn{state: j.life.State(), phase: j.life.Phase()}
 	if j.claimed {
 		now.claim = j.claimedWith
 	}
@@ -121,7 +121,7 @@ func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bo
 func (j *master) showHistory(view *JobView) {
 	view.TaskStates = slices.Clone(j.tasks)
 	e := j.history.LastTransition()
-	if e.State != j.state {
+	if e.State != j.life.State() {
 		return
 	}
 	view.Since, view.Cause = e.Time, e.Detail

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -149,7 +150,7 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 	defer cancel()
 	answers := make(chan *wire.Answer, 1)
 	asked, err := ask(ctx, h, func(j *master) (int, error) {
-		if j.phase != running { // TaskManagers that restore do not answer before they are done
+		if j.life.Phase() != lifecycle.Active { // TaskManagers that restore do not answer before they are done
 			return 0, nil
 		}
 		answers = make(chan *wire.Answer, len(j.workers))

@@ -19,18 +19,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// phase is where an attempt is, between the job states that users see.
-type phase int
-
-const (
-	idle       phase = iota // nothing is deployed
-	requesting              // slots are asked for
-	deploying               // TaskManagers restore
-	running
-	halting // tasks are being ended
-	waiting // for the delay of the restart strategy
-)
-
 // slotRetry is the pause after a refusal of slots, or of a write.
 const slotRetry = 5 * time.Second
 
@@ -48,7 +36,6 @@ type master struct {
 	dying   bool  // that may be a tombstone
 	lacking error // what the record lacked when it was loaded: the job does not begin by itself
 
-	inherits bool      // nothing was done yet with what an earlier leader may have left running
 	takeover *takeover // nil: there is none under way
 
 	manifests *checkpoint.Log
@@ -58,8 +45,8 @@ type master struct {
 	claimedBy uint64    // sequence of the record with which the term began to write; 0 before
 	committed time.Time // of the last epoch
 
-	phase       phase
-	state       JobState
+	life        *lifecycle.Machine
+	fatal       string
 	waitingFor  string
 	starts      startGate
 	outages     map[way]*outage // of this attempt
@@ -80,43 +67,37 @@ type master struct {
 	retryAt     time.Time
 	notBefore   time.Time // when the next attempt may begin
 
-	outdated       bool                        // the manifest may not be the latest: the log is read again when every task has ended
-	afterHalt      func(context.Context) error // what follows when every task has ended
-	afterFinal     func(context.Context) error // what follows a final epoch that is published, behind the halt
-	goesOn         bool                        // that is another attempt, at once
-	settled        bool                        // the last attempt ended in order, all of it is published, and no other has begun
-	afterPublished func(context.Context) error // what follows when no lane owes anything
-	answeredFinal  map[string]bool
-	draining       bool           // the process is about to end: nothing follows a halt
-	change         *change        // a deployment under way
-	warming        *warming       // nil: none is under way
-	leftSince      time.Time      // when a TaskManager of the attempt first said that it is about to end
-	refusedRecord  *wire.Refused  // what suspended the job
-	diverting      []wire.Refused // records that the next attempt sends to the dead-letter topic
-	fold, join     *compaction    // under way, or done and not in a manifest yet
-	foldAfter      time.Time      // of a fold that failed, the next
-	foldPause      time.Duration  // how long that waits
-	joinAfter      time.Time      // of a join that failed, the next
-	sweeping       bool
-	sinceSweep     int
-	epochTook      []time.Duration
-	saving         *saving                       // a savepoint under way
-	pinned         map[*checkpoint.Manifest]bool // somebody reads all that they name
-	nextQuery      uint64
-	stats          *wire.Stats
-	statsAt        time.Time
-	rates          [2]float64
-	ledger         *ledger
-	trace          epochTrace
-	ended          bool
+	outdated      bool // the manifest may not be the latest: the log is read again when every task has ended
+	settled       bool // the last attempt ended in order, all of it is published, and no other has begun
+	answeredFinal map[string]bool
+	change        *change        // a deployment under way
+	warming       *warming       // nil: none is under way
+	leftSince     time.Time      // when a TaskManager of the attempt first said that it is about to end
+	refusedRecord *wire.Refused  // what suspended the job
+	diverting     []wire.Refused // records that the next attempt sends to the dead-letter topic
+	fold, join    *compaction    // under way, or done and not in a manifest yet
+	foldAfter     time.Time      // of a fold that failed, the next
+	foldPause     time.Duration  // how long that waits
+	joinAfter     time.Time      // of a join that failed, the next
+	sweeping      bool
+	sinceSweep    int
+	epochTook     []time.Duration
+	saving        *saving                       // a savepoint under way
+	pinned        map[*checkpoint.Manifest]bool // somebody reads all that they name
+	nextQuery     uint64
+	stats         *wire.Stats
+	statsAt       time.Time
+	rates         [2]float64
+	ledger        *ledger
+	trace         epochTrace
 	chronicle
 }
 
 func newMaster(env *environment, r *registry.Record, inherits bool) *master {
 	h := newHandle(env, r)
 	j := &master{
-		env: env, handle: h, name: h.name, log: h.log, inbox: h.inbox, ledger: &h.ledger, inherits: inherits, record: r,
-		state: Created, refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), places: map[string]bool{}, answeredFinal: map[string]bool{},
+		env: env, handle: h, name: h.name, log: h.log, inbox: h.inbox, ledger: &h.ledger, life: lifecycle.New(inherits), record: r,
+		refusedRecord: r.Refused, diverting: r.Diverting, timer: time.NewTimer(time.Hour), places: map[string]bool{}, answeredFinal: map[string]bool{},
 		outages: map[way]*outage{}, pinned: map[*checkpoint.Manifest]bool{}, nextQuery: rand.Uint64(), // an answer to another leader's question must find nobody
 	}
 	j.history, j.manifests = h.history, checkpoint.OpenLog(env.config.Storage, registry.FilesPrefix(r.UID)) // both for readers, from the start
@@ -140,7 +121,7 @@ func (j *master) run(ctx context.Context) error {
 	}()
 	j.history.Persist(ctx, &j.env.background)
 	j.guard(ctx, j.open(ctx))
-	for !j.ended {
+	for !j.life.Done() {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -151,7 +132,7 @@ func (j *master) run(ctx context.Context) error {
 				return nil
 			}
 			for _, do := range j.inbox.Take(nil) {
-				if j.guard(ctx, do(ctx)); j.ended { // who asks for more is told: see reply
+				if j.guard(ctx, do(ctx)); j.life.Done() { // who asks for more is told: see reply
 					break
 				}
 			}
@@ -173,7 +154,7 @@ func (j *master) guard(ctx context.Context, err error) {
 		err = j.goOnWarming(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		j.broken(err)
+		j.broken(ctx, err)
 	}
 	j.giveBack()
 	j.tell(ctx)
@@ -191,10 +172,7 @@ func (j *master) open(ctx context.Context) error {
 	if err := j.read(ctx); err != nil {
 		return err
 	}
-	if j.inherit() {
-		return nil
-	}
-	return j.goOn(ctx)
+	return j.fire(ctx, lifecycle.LogRead)
 }
 
 // read begins a term: it reads the latest manifest, or what the job begins with. Until that is known nothing can be written.
@@ -225,7 +203,7 @@ func (j *master) read(ctx context.Context) error {
 func (j *master) version() *registry.Version { return j.record.Version(j.record.Current) }
 
 // append writes the next manifest of a job that is this JobManager's; any error but a clean refusal ends the term.
-func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
+func (j *master) appendOr(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
 	if err := j.claim(ctx); err != nil {
 		return err
 	}
@@ -243,7 +221,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 	}
 	if err != nil {
 		j.change.doubt(j.record, next)
-		j.doLater()
+		j.notify(ctx, onFailure)
 		return j.outrun(ctx, fmt.Errorf("write manifest %d, so that what is committed is unclear: %w", next.Number, err))
 	}
 	j.manifest = next
@@ -254,12 +232,9 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
 
 // begin starts an attempt: its number is in the log before anything of it runs. When the last term ended in doubt the log is
 // read first, in a term of our own.
-func (j *master) begin(ctx context.Context) error {
-	if j.manifest == nil {
-		return j.open(ctx)
-	}
+func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
-	if j.phase == idle { // else tasks that have just ended would go from running to scheduled
+	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.tellTasks("the next attempt begins")
 	}
 	j.attempt = wire.Attempt{Job: j.record.UID, Attempt: j.manifest.Attempt + 1}
@@ -271,21 +246,13 @@ func (j *master) begin(ctx context.Context) error {
 	if err := j.append(ctx, next); err != nil {
 		return err
 	}
-	j.forgetEnds()
-	j.phase, j.waitingFor, j.coordinator, j.fold, j.join = requesting, "", nil, nil, nil // refused says what slots it waits for
-	switch {
-	case j.record.Desired == lifecycle.WantCanceled:
-		j.state = Cancelling
-	case j.state != Restarting:
-		j.state = Created
-	}
-	j.request()
-	return nil
+	j.waitingFor, j.fold, j.join = "", nil, nil
+	return j.fire(ctx, lifecycle.AttemptRecorded)
 }
 
 // granted deploys the tasks to the TaskManagers that have slots for them.
-func (j *master) granted(places []wire.Place) {
-	if j.phase != requesting {
+func (j *master) granted(ctx context.Context, places []wire.Place) {
+	if j.life.Phase() != lifecycle.Requesting {
 		return
 	}
 	j.workers, j.placeOf, j.answered = map[string][]int{}, places, map[string]bool{}
@@ -297,7 +264,9 @@ func (j *master) granted(places []wire.Place) {
 	v := j.version()
 	lanes, away, warm := j.orphans(), j.away(), j.cool(j.workers)
 	j.settled, j.leftSince = false, time.Time{}
-	j.phase, j.waitingFor = deploying, ""
+	j.waitingFor = ""
+	clear(j.answeredFinal)
+	j.notify(ctx, lifecycle.SlotsGranted)
 	j.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.manifest.Number, len(places)))
 	for _, place := range slices.Sorted(maps.Keys(j.workers)) {
 		j.env.endpoint.Send(place, &wire.Deploy{
@@ -323,24 +292,21 @@ func (j *master) away() (names []string) {
 }
 
 func (j *master) refused(ctx context.Context, reason string) error {
-	if j.phase != requesting { // what was asked for is not wanted any more
+	if j.life.Phase() != lifecycle.Requesting { // what was asked for is not wanted any more
 		return nil
 	}
 	j.waitingFor = "slots: " + reason
 	j.note(eventlog.Waiting, j.waitingFor)
 	j.log.Warn("no slots", "err", reason)
 	if j.change != nil {
-		j.phase = idle
-		return j.takeBack(ctx, refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", reason))
+		j.change.failure = refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", reason)
 	}
-	j.phase = waiting
-	j.beginAfter(slotRetry)
-	return nil
+	return j.fire(ctx, lifecycle.SlotsRefused)
 }
 
 // deployed counts answers; with the last one every task may run.
 func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) error {
-	if j.phase != deploying {
+	if j.life.Phase() != lifecycle.Deploying {
 		return nil
 	}
 	restored := RestoredView{Checkpoint: j.manifest.Number}
@@ -356,31 +322,8 @@ func (j *master) deployed(ctx context.Context, from string, d *wire.Deployed) er
 	if len(j.answered) < len(j.workers) {
 		return nil
 	}
-	if j.record.Desired == lifecycle.WantCanceled { // what it owed is published
-		j.refusalOver()
-		j.halt(j.rest)
-		return nil
-	}
-	j.widest = max(j.widest, len(j.placeOf))
-	j.broadcast(&wire.Start{Attempt: j.attempt})
-	j.runs()
-	j.coordinator.Recovered(j.restored.Outboxes)
-	j.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
-		j.restored.Checkpoint, j.restored.Millis, j.restored.Keys, j.restored.Messages, j.restored.Outboxes))
 	j.refusalOver()
-	if j.record.Desired != lifecycle.WantRunning {
-		return j.endRunning(ctx)
-	}
-	// The first epoch makes the positions durable from which the ingresses start. With it the job counts as running.
-	return j.step(ctx, coordinator.Asked{})
-}
-
-// runs follows when every task of the attempt runs.
-func (j *master) runs() {
-	j.phase, j.waitingFor, j.since = running, "", time.Now()
-	j.handle.latest.Store(j.manifest)
-	j.handle.route.Store(&route{attempt: j.attempt, places: j.placeOf, groups: j.version().Job.KeyGroups, log: j.manifests})
-	j.coordinator = coordinator.New(j.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.workers)))
+	return j.fire(ctx, lifecycle.TasksRestored)
 }
 
 func (j *master) beginAfter(delay time.Duration) {
@@ -388,31 +331,8 @@ func (j *master) beginAfter(delay time.Duration) {
 	j.schedule(j.notBefore)
 }
 
-// halt ends the tasks of the attempt, then does what follows.
-func (j *master) halt(then func(context.Context) error) {
-	j.coordinator, j.afterHalt = nil, then
-	j.handle.route.Store(nil)
-	if j.takeover != nil && !j.takeover.ours {
-		j.abandon()
-	}
-	j.takeover = nil
-	if j.phase == halting {
-		return
-	}
-	if j.phase != deploying && j.phase != running {
-		j.inbox.Put(j.halted)
-		j.phase, j.workers = halting, nil
-		return
-	}
-	j.phase, j.answered, j.sent = halting, map[string]bool{}, true
-	for w := range j.workers {
-		j.env.endpoint.Send(w, &wire.Halt{Attempt: j.attempt})
-	}
-}
-
 // halted follows when every task has ended.
-func (j *master) halted(ctx context.Context) error {
-	j.phase = idle
+func (j *master) releaseAttempt(ctx context.Context) error {
 	clear(j.outages)
 	j.attemptEnded()
 	j.env.quotas.place(j.name, nil)
@@ -422,14 +342,7 @@ func (j *master) halted(ctx context.Context) error {
 	if err := j.outlived(ctx); err != nil {
 		return err
 	}
-	if j.draining {
-		j.note(eventlog.Drained, "its JobManager ends, and the next one goes on with it")
-		j.ended = true
-		return nil
-	}
-	then := j.afterHalt
-	j.afterHalt = nil
-	return then(ctx)
+	return j.fire(ctx, lifecycle.AttemptReleased)
 }
 
 // schedule wakes the master no later than at.
@@ -442,9 +355,9 @@ func (j *master) schedule(at time.Time) {
 
 func (j *master) tick(ctx context.Context) error {
 	j.retryAt = time.Time{}
-	if j.doubted && (j.phase != waiting || j.dying) { // and maybe no manifest follows
+	if j.doubted && (j.life.Phase() != lifecycle.Waiting || j.dying) { // and maybe no manifest follows
 		err := j.claim(ctx)
-		if behind(err) != nil || j.ended {
+		if behind(err) != nil || j.life.Done() {
 			return behind(err)
 		}
 		if err != nil {
@@ -452,18 +365,25 @@ func (j *master) tick(ctx context.Context) error {
 			j.schedule(time.Now().Add(slotRetry))
 		}
 	}
-	if j.phase == waiting {
+	if j.life.Phase() == lifecycle.Waiting {
 		if time.Now().Before(j.notBefore) { // a wake of the coordinator of the attempt before
 			j.schedule(j.notBefore)
 			return nil
 		}
-		if j.takeover != nil {
-			return j.leave(ctx)
-		}
-		return j.goOn(ctx)
+		return j.fire(ctx, lifecycle.DelayElapsed)
 	}
-	if j.coordinator != nil {
-		return j.step(ctx, coordinator.Ticked{})
-	}
-	return nil
+	return j.step(ctx, coordinator.Ticked{})
+}
+
+// append writes the next manifest. An error leaves the log in doubt and ends the term.
+func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
+	return j.appendOr(ctx, next, lifecycle.WriteFailed)
+}
+
+// openAttempt starts routing calls to the tasks and coordinating their checkpoints.
+func (j *master) openAttempt() {
+	j.waitingFor, j.since = "", time.Now()
+	j.handle.latest.Store(j.manifest)
+	j.handle.route.Store(&route{attempt: j.attempt, places: j.placeOf, groups: j.version().Job.KeyGroups, log: j.manifests})
+	j.coordinator = coordinator.New(j.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.workers)))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -173,9 +174,9 @@ func (l *ledger) read() standing {
 // enter brings the ledger up to date; it is called by the master's goroutine when it has done something.
 func (l *ledger) enter(j *master) {
 	s := standing{
-		tally: l.tally, state: j.state, attempt: j.attempt.Attempt, committed: j.committed, restarts: j.restartsN,
+		tally: l.tally, state: j.life.State(), attempt: j.attempt.Attempt, committed: j.committed, restarts: j.restartsN,
 	}
-	if j.phase == running {
+	if j.life.Phase() == lifecycle.Active {
 		s.running = j.since
 	}
 	if j.coordinator != nil && j.coordinator.Open() != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -32,7 +33,7 @@ func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView)
 	}
 	var before []string
 	question, err := ask(ctx, h, func(j *master) (*wire.Survey, error) {
-		if j.phase == running {
+		if j.life.Phase() == lifecycle.Active {
 			for _, place := range j.placeOf {
 				before = append(before, place.Endpoint)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 const (
@@ -32,7 +33,7 @@ func clusterKeys(job *functions.Job) []string { return slices.Sorted(maps.Keys(w
 
 // unanswered takes notice of a look of a TaskManager for a cluster: why it had no answer, or that it has one again.
 func (j *master) unanswered(ctx context.Context, w way, why string) {
-	if why == "" || !j.uses(w.taskManager) || j.phase == halting {
+	if why == "" || !j.uses(w.taskManager) || j.life.Phase() == lifecycle.Halting {
 		delete(j.outages, w)
 		return
 	}
@@ -75,7 +76,7 @@ func (j *master) looked(o *outage, answered bool) {
 // toLeave is an outage that tasks are to get away from now; nil when there is none. A takeover goes first, and so does a version that is prepared for an attempt of its
 // own, or has that. One that waits for an epoch of this attempt would do so as long as the outage lasts.
 func (j *master) toLeave() (way, *outage) {
-	if j.phase != deploying && j.phase != running || j.takeover != nil {
+	if !j.life.HasTasks() || j.takeover != nil {
 		return way{}, nil
 	}
 	if c := j.change; c != nil && !c.swap && (!c.begun(j.record) || j.manifest.Version == c.version) {
@@ -90,10 +91,10 @@ func (j *master) toLeave() (way, *outage) {
 }
 
 // evade ends the attempt for which slots are kept elsewhere, without a final epoch, whose output could not be published. When that is no longer wanted it gives them back.
-func (j *master) evade() {
+func (j *master) evade(ctx context.Context) {
 	if w, o := j.toLeave(); o != nil {
-		j.failedThen(&wire.Failed{Attempt: j.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, j.restartAtOnce)
-	} else if j.phase != halting && (j.change == nil || j.change.swap) { // else the next attempt, or that version, has its own in their place
+		j.failed(ctx, &wire.Failed{Attempt: j.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, lifecycle.Evacuated)
+	} else if j.life.Phase() != lifecycle.Halting && (j.change == nil || j.change.swap) { // else the next attempt, or that version, has its own in their place
 		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt})
 	}
 }

@@ -2,7 +2,6 @@ package jobmanager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -35,18 +34,7 @@ func (j *master) endDiscarding(ctx context.Context) error {
 	}
 	j.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
 	j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
-	if j.takeover != nil { // as in end
-		return nil
-	}
-	j.discardRunning()
-	return nil
-}
-
-// discardRunning ends what runs, and what it owes.
-func (j *master) discardRunning() {
-	j.state = Cancelling
-	j.forgetEnds()
-	j.halt(j.goOn)
+	return j.fire(ctx, lifecycle.Discard)
 }
 
 // owed names the output that the manifest holds and that is not known to be out.
@@ -91,7 +79,7 @@ func (j *master) keepsOutput(ctx context.Context) error {
 		return nil
 	}
 	owed, err := j.owed(ctx)
-	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) || errors.Is(err, checkpoint.ErrNotExist) {
+	if unreadable(err) {
 		err = nil
 	}
 	if err != nil || len(owed) == 0 {
@@ -100,7 +88,7 @@ func (j *master) keepsOutput(ctx context.Context) error {
 	return refusal(http.StatusConflict, "job-owes-output", "the job owes output", fmt.Sprintf(
 		"job %s is %s, and its last checkpoint holds output that is not known to be out: %s; nothing was deleted\n"+
 			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
-		j.name, j.state, strings.Join(owed, ", "), j.name, j.name, j.name))
+		j.name, j.life.State(), strings.Join(owed, ", "), j.name, j.name, j.name))
 }
 
 // discardOwed writes down what the manifest owes and is about to be dropped: before it is.

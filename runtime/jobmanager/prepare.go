@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -18,7 +19,7 @@ func (j *master) deploy(ctx context.Context, next *registry.Version, view func(u
 		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", "wait for it, or cancel the job")}
 		return nil
 	}
-	if j.state == Cancelling || j.afterPublished != nil {
+	if j.life.State() == Cancelling || j.life.Flushing() {
 		done <- changed{err: canceling()}
 		return nil
 	}
@@ -33,17 +34,12 @@ func (j *master) deploy(ctx context.Context, next *registry.Version, view func(u
 		return nil
 	}
 	j.change = &change{version: next.Number, next: next, previous: j.record.Current, asked: time.Now(), release: release, view: view, done: done}
-	if j.phase != running || j.ends() {
+	if !j.life.Steady() {
 		return j.replace(ctx)
 	}
 	j.cool(nil) // of a move, which is asked for again
 	j.prepare()
 	return nil
-}
-
-// ends says that the attempt, which runs, is about to end.
-func (j *master) ends() bool {
-	return j.afterFinal != nil || j.afterPublished != nil || j.draining
 }
 
 // prepare asks those who have to be ready for the version that is to take over.
@@ -78,7 +74,7 @@ func (j *master) prepared(ctx context.Context, from string, question uint64, ref
 		return nil
 	case !c.swap && !c.equipped && j.equip():
 		return nil
-	case !c.swap && j.phase == running && !j.ends() && j.warm(c.next, c.asked, j.replace):
+	case !c.swap && j.life.Steady() && j.warm(c.next, c.asked):
 		j.warmAt(c.places)
 		return nil
 	case !c.swap:
@@ -140,7 +136,7 @@ func (j *master) replace(ctx context.Context) error {
 		j.finishChange(DeployedView{}, err)
 		return behind(err)
 	}
-	return j.restart(ctx)
+	return j.fire(ctx, lifecycle.Restart)
 }
 
 // vacate moves the job's tasks from a TaskManager that does not wait for long. A version that has waited for slots meanwhile is refused.
@@ -164,7 +160,7 @@ func (j *master) outlived(ctx context.Context) error {
 	case c == nil:
 	case c.begun(j.record):
 		c.swap = false // it takes over with the next attempt
-	case c.swap || c.waiting[j.env.resources] || j.draining:
+	case c.swap || c.waiting[j.env.resources] || j.life.Draining():
 		j.finishChange(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "look at the job with weir jobs, and deploy again"))
 	default:
 		c.waiting = nil

@@ -35,7 +35,7 @@ type savingDone struct {
 // beginSaving begins a savepoint: of a job that runs with an epoch of its own, of one at rest from its last.
 func (j *master) beginSaving(ctx context.Context, name string, answer func(savingDone)) error {
 	fail := func(err error) error { answer(savingDone{err: err}); return nil }
-	if j.ended {
+	if j.life.Done() {
 		return fail(unknownJob(j.name))
 	}
 	if j.saving != nil {
@@ -73,24 +73,24 @@ func (j *master) savable(ctx context.Context) (runs bool, err error) {
 		return false, err
 	}
 	switch {
-	case j.phase == running && j.record.Desired == lifecycle.WantRunning && j.change == nil && j.afterFinal == nil && !j.draining:
+	case j.life.Steady() && j.record.Desired == lifecycle.WantRunning && j.change == nil:
 		return true, nil
-	case j.phase != idle || j.takeover != nil:
+	case j.life.Phase() != lifecycle.Idle || j.takeover != nil:
 		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job neither runs nor rests",
-			fmt.Sprintf("job %s is %s, and is being changed or restarted: try again when it runs; weir jobs %s shows it", j.name, j.state, j.name))
+			fmt.Sprintf("job %s is %s, and is being changed or restarted: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name))
 	}
 	if err := j.reread(ctx); err != nil {
 		return false, err
 	}
 	if j.manifest == nil || j.manifest.Number == 0 {
 		return false, refusal(http.StatusConflict, "no-checkpoint", "the job has no checkpoint that can be read",
-			fmt.Sprintf("job %s is %s; weir jobs %s shows why", j.name, j.state, j.name))
+			fmt.Sprintf("job %s is %s; weir jobs %s shows why", j.name, j.life.State(), j.name))
 	}
 	owed, err := j.owed(ctx)
 	if err == nil && len(owed) > 0 {
 		err = refusal(http.StatusConflict, "job-owes-output", "the job owes output", fmt.Sprintf(
 			"job %s is %s, and its last checkpoint holds output that is not known to be out: %s; a savepoint holds none\n"+
-				"weir resume %s and weir stop %s publish it", j.name, j.state, strings.Join(owed, ", "), j.name, j.name))
+				"weir resume %s and weir stop %s publish it", j.name, j.life.State(), strings.Join(owed, ", "), j.name, j.name))
 	}
 	return false, err
 }
@@ -102,7 +102,7 @@ func (j *master) goOnSaving(ctx context.Context) {
 	case s.writing:
 	case s.live && j.record.Discard:
 		j.endSaving(ctx, errors.New("the job is canceled, and its output discarded"))
-	case s.manifest == nil && (j.phase != running || !j.coordinator.CanSave()):
+	case s.manifest == nil && (j.life.Phase() != lifecycle.Active || !j.coordinator.CanSave()):
 		j.endSaving(ctx, errors.New("the attempt ended before its checkpoint was committed"))
 	case s.manifest == nil:
 	case !j.owesThrough(s.manifest.Number):
@@ -112,8 +112,8 @@ func (j *master) goOnSaving(ctx context.Context) {
 			j.inbox.Put(func(ctx context.Context) error { j.endSaving(ctx, err); return nil })
 			return nil
 		})
-	case j.phase == idle:
-		j.endSaving(ctx, fmt.Errorf("the job is %s, and output of checkpoint %d is not known to be out", j.state, s.manifest.Number))
+	case j.life.Phase() == lifecycle.Idle:
+		j.endSaving(ctx, fmt.Errorf("the job is %s, and output of checkpoint %d is not known to be out", j.life.State(), s.manifest.Number))
 	}
 }
 
@@ -122,7 +122,7 @@ func (j *master) owesThrough(number uint64) bool {
 	if planted.Is(planted.SavepointBeforeItsOutput) {
 		return false
 	}
-	if j.coordinator == nil || j.phase != running {
+	if j.coordinator == nil || j.life.Phase() != lifecycle.Active {
 		return j.manifest == nil || owes(j.manifest)
 	}
 	oldest, _, ok := j.coordinator.OldestUnpublished()

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // request asks for a slot for each task of the attempt.
@@ -28,13 +29,13 @@ func (j *master) demand(request wire.Message) {
 // forsaken says that there is no connection with the ResourceManager. When there is one again introduce asks anew, but for a version that was to take over from one that runs.
 func (j *master) forsaken() {
 	const away = "the ResourceManager cannot be reached"
-	if j.phase == requesting {
+	if j.life.Phase() == lifecycle.Requesting {
 		j.waits(&wire.Waiting{Attempt: j.attempt, For: "slots: " + away})
 	}
 	if j.warming.unplaced() {
 		j.warmAt(nil)
 	}
-	if c := j.change; c != nil && (c.waiting[j.env.resources] || j.warming != nil && j.phase == running && !c.begun(j.record)) { // what was kept for it is forgotten
+	if c := j.change; c != nil && (c.waiting[j.env.resources] || j.warming != nil && j.life.Phase() == lifecycle.Active && !c.begun(j.record)) { // what was kept for it is forgotten
 		j.finishChange(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "there is nobody to ask for slots", away+"; "+j.unchanged()))
 	}
 }
@@ -48,7 +49,7 @@ func (j *master) hold() {
 // introduce tells a ResourceManager in another process, with which there is a new connection, what the job has and what it waits for.
 func (j *master) introduce() {
 	switch {
-	case j.phase == requesting:
+	case j.life.Phase() == lifecycle.Requesting:
 		j.request()
 	case j.slotsOf != wire.Attempt{}:
 		j.hold()
@@ -58,7 +59,7 @@ func (j *master) introduce() {
 // giveBack releases the job's slots once it is at rest. One that begins again, be it after the delay of its restart strategy, keeps them
 // until it asks for those of the next attempt: what it does not need then is for others who wait, and nothing before.
 func (j *master) giveBack() {
-	if j.phase != idle && !j.ended || j.slotsOf == (wire.Attempt{}) {
+	if j.life.Phase() != lifecycle.Idle && !j.life.Done() || j.slotsOf == (wire.Attempt{}) {
 		return
 	}
 	j.env.endpoint.Send(j.env.resources, &wire.Release{Attempt: j.slotsOf})

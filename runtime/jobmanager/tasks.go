@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 const (
@@ -40,10 +42,10 @@ func (j *master) tellTasks(cause string) {
 		now = j.noted[0].Time
 	}
 	before := j.tasks
-	switch j.phase {
-	case requesting:
+	switch j.life.Phase() {
+	case lifecycle.Requesting:
 		j.tasks, j.failedIn, j.wentToEnd = make([]TaskView, j.version().Job.Parallelism), nil, false
-	case deploying, running:
+	case lifecycle.Deploying, lifecycle.Active:
 		j.tasks = make([]TaskView, len(j.placeOf))
 	default:
 		j.tasks = slices.Clone(before)
@@ -54,12 +56,12 @@ func (j *master) tellTasks(cause string) {
 		if i < len(before) {
 			t.State, t.TaskManager = before[i].State, before[i].TaskManager
 		}
-		switch j.phase {
-		case requesting:
+		switch j.life.Phase() {
+		case lifecycle.Requesting:
 			t.State, t.TaskManager = TaskScheduled, ""
-		case deploying:
+		case lifecycle.Deploying:
 			t.State, t.TaskManager = TaskDeploying, j.placeOf[i].Endpoint
-		case running:
+		case lifecycle.Active:
 			t.State, t.TaskManager = TaskRunning, j.placeOf[i].Endpoint
 		default:
 			t.State = j.endOf(t)
@@ -77,13 +79,13 @@ func (j *master) tellTasks(cause string) {
 // endOf is the state of a task whose attempt ends, or has.
 func (j *master) endOf(t TaskView) TaskState {
 	switch {
-	case t.State == TaskScheduled && j.phase == idle: // else slots may be asked for again
+	case t.State == TaskScheduled && j.life.Phase() == lifecycle.Idle: // else slots may be asked for again
 		return TaskCanceled
 	case t.State != TaskDeploying && t.State != TaskRunning:
 		return t.State
 	case slices.Contains(j.failedIn, t.TaskManager):
 		return TaskFailed
-	case j.phase == halting:
+	case j.life.Phase() == lifecycle.Halting:
 		return t.State
 	case len(j.failedIn) == 0 && j.wentToEnd:
 		return TaskFinished

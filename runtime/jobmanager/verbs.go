@@ -28,14 +28,14 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Published:
 		return j.published(ctx, c)
 	case *wire.Grant:
-		j.granted(c.Places)
+		j.granted(ctx, c.Places)
 	case *wire.Refuse:
 		return j.refused(ctx, c.Reason)
 	case *wire.Rebalance:
 		if !c.Evade {
 			return j.move(ctx, c.Why)
 		}
-		j.evade()
+		j.evade(ctx)
 	case *wire.Deployed:
 		return j.deployed(ctx, from, c)
 	case *wire.Prepared:
@@ -52,7 +52,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return j.prepared(ctx, from, c.ID, j.reserved(c))
 	case *wire.Failed:
 		c.TaskManager = from
-		j.failed(c)
+		j.failed(ctx, c, lifecycle.TaskFailed)
 	case *wire.Waiting:
 		if c.Cluster != "" {
 			j.unanswered(ctx, way{from, c.Cluster}, c.For)
@@ -64,14 +64,14 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Finished:
 		return j.finished(ctx, from, c.Stats)
 	case *wire.Halted:
-		if t := j.takeover; t != nil && !t.ours {
-			return j.leave(ctx)
+		if j.takeover.collecting() {
+			return j.fire(ctx, lifecycle.TakeoverFailed)
 		}
 		_, asked := j.workers[from]
-		if asked && (j.phase == deploying || j.phase == running) {
-			j.failed(&wire.Failed{Attempt: j.attempt, TaskManager: from, Error: "taskmanager " + from + " has ended its tasks, as another JobManager told it"})
+		if asked && j.life.HasTasks() {
+			j.failed(ctx, &wire.Failed{Attempt: j.attempt, TaskManager: from, Error: "taskmanager " + from + " has ended its tasks, as another JobManager told it"}, lifecycle.TaskFailed)
 		}
-		if !asked || j.phase != halting || j.answered[from] {
+		if !asked || j.life.Phase() != lifecycle.Halting || j.answered[from] {
 			return nil
 		}
 		j.answered[from], j.sent = true, j.sent && c.Sent
@@ -84,7 +84,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 
 // waits tells what the tasks that are to run wait for, also to who deploys them.
 func (j *master) waits(w *wire.Waiting) {
-	if j.phase != requesting && j.phase != deploying { // it was sent when the wait was about to end, or the attempt
+	if j.life.Phase() != lifecycle.Requesting && j.life.Phase() != lifecycle.Deploying { // it was sent when the wait was about to end, or the attempt
 		return
 	}
 	j.waitingFor = w.For
@@ -111,11 +111,7 @@ func (j *master) published(ctx context.Context, p *wire.Published) error {
 	}
 	err := j.step(ctx, coordinator.Published{Lane: p.Lane, Number: p.Number})
 	failpoint.Hit("acknowledged")
-	if j.afterPublished != nil && j.coordinator != nil && !j.coordinator.Publishing() {
-		then := j.afterPublished
-		j.afterPublished = nil
-		j.halt(then)
-	}
+	j.notify(ctx, lifecycle.OutputPublished)
 	return err
 }
 
@@ -126,7 +122,7 @@ func (j *master) haltedByAll(ctx context.Context) error {
 			return nil
 		}
 	}
-	return j.halted(ctx)
+	return j.fire(ctx, lifecycle.TasksHalted)
 }
 
 // lost ends the attempt after the loss of a TaskManager: nobody waits for what it would have said.
@@ -139,11 +135,11 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 		return nil
 	}
 	if j.uses(taskManager) {
-		j.failed(&wire.Failed{Attempt: j.attempt, TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"})
+		j.failed(ctx, &wire.Failed{Attempt: j.attempt, TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
 	}
 	delete(j.workers, taskManager)
 	j.sent = false
-	if j.phase == halting {
+	if j.life.Phase() == lifecycle.Halting {
 		if len(j.failedIn) > 0 { // another one may have told first that its connection broke
 			j.failedIn = append(j.failedIn, taskManager)
 		}
@@ -211,8 +207,8 @@ func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 // Resume runs a job that is at rest.
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if j.phase != idle && j.phase != waiting || j.takeover != nil {
-			return refusal(http.StatusConflict, "job-running", "the job runs already", fmt.Sprintf("job %s is %s", name, j.state))
+		if !j.life.Inactive() || j.takeover != nil {
+			return refusal(http.StatusConflict, "job-running", "the job runs already", fmt.Sprintf("job %s is %s", name, j.life.State()))
 		}
 		return j.resume(ctx)
 	})
@@ -221,17 +217,17 @@ func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 // Restart begins a new attempt: of a running job behind a final checkpoint, of one at rest from its last.
 func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if j.phase == idle {
+		if j.life.Phase() == lifecycle.Idle {
 			return j.resume(ctx)
 		}
-		if j.afterPublished != nil {
+		if j.life.Flushing() {
 			return canceling()
 		}
 		if j.record.Desired != lifecycle.WantRunning {
 			return refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "restart it when it is there; weir jobs shows it")
 		}
 		j.note(eventlog.Restart, "as asked")
-		return j.restart(ctx)
+		return j.fire(ctx, lifecycle.Restart)
 	})
 }
 
@@ -242,13 +238,13 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 
 // suspendRefused brings a job to rest whose committed output a broker refuses for good: restarting would not help, and
 // dropping the record is for a person to decide.
-func (j *master) suspendRefused(ctx context.Context) error {
+func (j *master) recordRefusal(ctx context.Context) error {
 	r := *j.record
 	r.Desired, r.Refused, r.Diverting = lifecycle.WantSuspended, j.refusedRecord, j.diverting
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.state = Suspended
+	j.notify(ctx, lifecycle.RefusalRecorded)
 	detail := fmt.Sprintf("record %d of outbox %d in lane %s is refused: weir outbox divert %s %s, or mend topic %s and weir resume %s",
 		j.refusedRecord.Record, j.refusedRecord.Number, j.refusedRecord.Lane, j.name, j.refusedRecord.Lane, j.refusedRecord.Topic, j.name)
 	if j.refusedRecord.Large {
@@ -262,9 +258,9 @@ func (j *master) suspendRefused(ctx context.Context) error {
 // job.
 func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, error) {
 	_, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if j.refusedRecord == nil || j.refusedRecord.Lane != lane || j.state != Suspended {
+		if j.refusedRecord == nil || j.refusedRecord.Lane != lane || j.life.State() != Suspended {
 			return refusal(http.StatusConflict, "nothing-refused", "no record of this lane is refused",
-				fmt.Sprintf("job %s is %s and lane %s has nothing that its broker refused; weir outbox list shows the lanes", name, j.state, lane))
+				fmt.Sprintf("job %s is %s and lane %s has nothing that its broker refused; weir outbox list shows the lanes", name, j.life.State(), lane))
 		}
 		before := j.diverting
 		j.diverting = append(j.diverting, *j.refusedRecord) // an outbox may have several: all go at once
@@ -293,7 +289,7 @@ func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, erro
 func (j *master) show(answers []*wire.Answer) JobView {
 	v := j.version()
 	view := JobView{
-		Name: j.record.Name, Namespace: v.Job.Namespace, UID: j.record.UID, State: j.state, Waiting: j.holdup(), Error: j.lastError,
+		Name: j.record.Name, Namespace: v.Job.Namespace, UID: j.record.UID, State: j.life.State(), Waiting: j.holdup(), Error: j.lastError,
 		Version: j.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: j.attempt.Attempt, Restarts: j.restartsN,
 		CommittedAt: j.committed, Restored: j.restored, CreatedAt: j.record.CreatedAt, EpochMillis: medianMillis(j.epochTook),
 	}
@@ -303,7 +299,7 @@ func (j *master) show(answers []*wire.Answer) JobView {
 	if j.record.From != nil {
 		view.From = j.record.From.Savepoint
 	}
-	if j.state == Running {
+	if j.life.State() == Running {
 		view.Error = ""
 	}
 	total := &wire.Stats{}
@@ -341,7 +337,7 @@ func medianMillis(took []time.Duration) float64 {
 // progress collects what is known about the job's progress.
 func (j *master) progress(now time.Time, stats *wire.Stats) *progress {
 	p := &progress{
-		state: j.state, lastError: j.lastError, waitingFor: j.waitingFor, outage: j.outage(),
+		state: j.life.State(), lastError: j.lastError, waitingFor: j.waitingFor, outage: j.outage(),
 		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
 	}
 	c := j.coordinator

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -35,7 +36,7 @@ type warming struct {
 	change  *change      // that it is for; nil for a move
 	version wire.Version // that is to run
 	until   time.Time
-	then    func(context.Context) error // ends the attempt; nil once it was called
+	done    bool // the attempt has been told to end
 
 	readers map[string][]functions.KeyGroup // by TaskManager; nil while it is not known where tasks will be
 	waiting map[string]bool                 // who has not answered this round
@@ -44,12 +45,12 @@ type warming struct {
 }
 
 // warm begins a warm-up, whose places follow. It says false when this JobManager makes none.
-func (j *master) warm(next *registry.Version, since time.Time, then func(context.Context) error) bool {
+func (j *master) warm(next *registry.Version, since time.Time) bool {
 	if j.env.config.Behind < 0 {
 		return false
 	}
 	j.nextQuery++
-	j.warming = &warming{id: j.nextQuery, change: j.change, version: next.Version, until: since.Add(warmLimit), then: then}
+	j.warming = &warming{id: j.nextQuery, change: j.change, version: next.Version, until: since.Add(warmLimit)}
 	return true
 }
 
@@ -57,7 +58,7 @@ func (j *master) warm(next *registry.Version, since time.Time, then func(context
 func (j *master) warmAt(places []string) {
 	w, job := j.warming, &j.warming.version.Job
 	w.readers, w.waiting = map[string][]functions.KeyGroup{}, map[string]bool{}
-	if places == nil || j.phase != running {
+	if places == nil || j.life.Phase() != lifecycle.Active {
 		return
 	}
 	for g := range job.KeyGroups {
@@ -87,7 +88,7 @@ func (w *warming) String() string {
 
 // warmForMove begins a warm-up for this version, and asks for its places.
 func (j *master) warmForMove() bool {
-	if !j.warm(j.version(), time.Now(), j.restart) {
+	if !j.warm(j.version(), time.Now()) {
 		return false
 	}
 	j.demand(&wire.Reserve{Attempt: j.attempt, ID: j.warming.id, Move: true})
@@ -102,20 +103,20 @@ func (j *master) goOnWarming(ctx context.Context) error {
 	w := j.warming
 	switch {
 	case w == nil:
-	case j.ended || j.phase == idle:
+	case j.life.Done() || j.life.Phase() == lifecycle.Idle:
 		j.cool(nil)
-	case j.phase != running || j.ends():
-	case w.then == nil: // the attempt stays after all
+	case !j.life.Steady():
+	case w.done: // the attempt stays after all
 		j.cool(nil)
 	case !time.Now().Before(j.warmUntil()):
 		j.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
-		return w.finish(ctx)
+		return j.finishWarming(ctx)
 	case w.unplaced() || len(w.waiting) > 0:
 		j.schedule(j.warmUntil())
 	case j.lagging():
 		j.round()
 	default:
-		return w.finish(ctx)
+		return j.finishWarming(ctx)
 	}
 	return nil
 }
@@ -125,12 +126,6 @@ func (j *master) warmUntil() time.Time {
 		return until
 	}
 	return j.warming.until
-}
-
-func (w *warming) finish(ctx context.Context) error {
-	then := w.then
-	w.then = nil
-	return then(ctx)
 }
 
 // lagging says that another round is worth its time.
@@ -181,7 +176,7 @@ func (j *master) warmWithout(taskManager string) {
 		return
 	}
 	w.without(taskManager)
-	if c := w.change; c != nil && c == j.change && w.then != nil && j.phase == running && !j.ends() && slices.Contains(c.places, taskManager) {
+	if c := w.change; c != nil && c == j.change && !w.done && j.life.Steady() && slices.Contains(c.places, taskManager) {
 		j.cool(nil)
 		j.prepare()
 	}
@@ -204,4 +199,11 @@ func (j *master) cool(workers map[string][]int) (id uint64) {
 		}
 	}
 	return w.id
+}
+
+func (j *master) finishWarming(ctx context.Context) error {
+	if j.warming.done = true; j.warming.change != nil {
+		return j.replace(ctx)
+	}
+	return j.fire(ctx, lifecycle.Restart)
 }

@@ -30,3 +30,15 @@ const (
 	WantFinished  Desired = "finished"
 	WantCanceled  Desired = "canceled"
 )
+
+// Phase is the progress of the current attempt. It is finer than JobState and not shown to users.
+type Phase string
+
+const (
+	Idle       Phase = "Idle"       // no tasks, and none planned
+	Requesting Phase = "Requesting" // waiting for slots
+	Deploying  Phase = "Deploying"  // tasks are restoring, or being adopted
+	Active     Phase = "Active"     // tasks are running
+	Halting    Phase = "Halting"    // waiting for tasks to exit
+	Waiting    Phase = "Waiting"    // for a retry delay, or for tasks to report to a new leader
+)
