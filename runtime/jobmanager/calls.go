@@ -168,8 +168,26 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 }
 
 // attemptEnded tells who waits for an answer of the attempt that none will come.
-func (j *master) attemptEnded() {
-	j.handle.route.Store(nil)
-	j.handle.questions.end()
-	j.env.calls.end(j.attempt)
+func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
+	h.route.Store(nil)
+	h.questions.end()
+	h.env.calls.end(attempt)
+}
+
+// Dispatch answers calls with next. What that turns away because no task runs the function is told as it is: a TaskManager does not know the
+// functions of a job that has not begun here, nor that somebody has to start one.
+func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch {
+	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
+		answer, err := next(ctx, call)
+		if p := answer.Problem; err != nil || p == nil || p.Type != "job-not-running" && p.Type != "function-not-running" {
+			return answer, err
+		}
+		if !m.env.jobs.loaded() {
+			return starting(), nil
+		}
+		if h := m.env.jobs.owner(call); h != nil {
+			return h.turnAway(call.Type), nil
+		}
+		return answer, nil
+	}
 }

@@ -49,7 +49,7 @@ type OutboxView struct {
 
 // kept reads a manifest of a job that is kept.
 func (h *jobHandle) kept(ctx context.Context, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
-	log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
+	log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) { return j.store.manifests, nil })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -65,7 +65,7 @@ func (h *jobHandle) pin(ctx context.Context, number uint64) (log *checkpoint.Log
 	if log, c, err = h.kept(ctx, number); err != nil {
 		return nil, nil, nil, err
 	}
-	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { j.pinned[c] = true; return struct{}{}, nil }); err != nil {
+	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { j.store.pinned[c] = true; return struct{}{}, nil }); err != nil {
 		h.unpin(c)
 		return nil, nil, nil, err
 	}
@@ -74,7 +74,7 @@ func (h *jobHandle) pin(ctx context.Context, number uint64) (log *checkpoint.Log
 
 // unpin releases a manifest, also one that is still to be pinned for somebody who has gone.
 func (h *jobHandle) unpin(c *checkpoint.Manifest) {
-	h.post(func(_ context.Context, j *master) error { delete(j.pinned, c); return nil })
+	h.post(func(_ context.Context, j *master) error { delete(j.store.pinned, c); return nil })
 }
 
 func unknownCheckpoint(job string, number uint64) error {

@@ -54,83 +54,109 @@ func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newD
 	return []checkpoint.FileRef{*c.file}, newDeltas
 }
 
-// compact asks for a fold when the manifest names too many bytes of changes, and for a join when it names too many files or
-// holds too many bytes of them itself. One of each runs at a time. A join may begin beside a fold, which can take many
-// seconds, with deltas that are not the fold's; a fold takes all deltas, and waits for a join to end, and for a warm-up, which needs them.
-func (j *master) compact() {
+// compactor schedules the compaction of checkpoint files, which a TaskManager performs. A fold is a
+// full compaction into a new base, and a join merges deltas.
+type compactor struct {
+	handle *jobHandle
+	store  *jobStore
+	tasks  *taskSet
+
+	fold, join           *compaction // in progress, or finished and not yet in a manifest
+	foldAfter, joinAfter time.Time   // earliest retries after a failure
+	foldPause            time.Duration
+}
+
+// reset abandons the compactions of the previous attempt.
+func (p *compactor) reset() { p.fold, p.join = nil, nil }
+
+// compact starts a fold if the deltas are too large, and a join if there are too many. One of each
+// may run at a time, on different deltas. A fold takes all deltas, so it waits for a join or a
+// warm-up.
+func (p *compactor) compact(warming bool) {
 	now := time.Now()
-	if j.fold == nil && j.join == nil && j.warming == nil && !now.Before(j.foldAfter) && (checkpoint.FoldNeeded(j.manifest) || j.borrows()) {
-		j.fold = j.ask(j.manifest.Deltas, false)
+	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(p.store.manifest) || p.borrows()) {
+		p.fold = p.request(p.store.manifest.Deltas, false)
 	}
 	folding := 0 // deltas at the front of the manifest's, which no join touches
-	if j.fold != nil {
-		folding = len(j.fold.deltas)
+	if p.fold != nil {
+		folding = len(p.fold.deltas)
 	}
-	if joined := checkpoint.MergeNeeded(j.manifest, folding); joined != nil && j.join == nil && !now.Before(j.joinAfter) {
-		j.join = j.ask(joined, true)
+	if joined := checkpoint.MergeNeeded(p.store.manifest, folding); joined != nil && p.join == nil && !now.Before(p.joinAfter) {
+		p.join = p.request(joined, true)
 	}
 }
 
-// folded is the last epoch whose changes are in a base, or on their way into one.
-func (j *master) folded() uint64 {
-	last := checkpoint.Latest(j.manifest.Bases)
-	if j.fold != nil {
-		last = max(last, checkpoint.Latest(j.fold.deltas))
+// folded returns the last epoch whose changes are in a base or are being folded into one.
+func (p *compactor) folded() uint64 {
+	last := checkpoint.Latest(p.store.manifest.Bases)
+	if p.fold != nil {
+		last = max(last, checkpoint.Latest(p.fold.deltas))
 	}
 	return last
 }
 
-// borrows says that state is in files of the savepoint that the job was started from: a fold makes it the job's own.
-func (j *master) borrows() bool {
-	own := registry.FilesPrefix(j.record.UID)
-	return slices.ContainsFunc(j.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
+// oldest returns the manifest number at which the oldest unfinished compaction may have started.
+func (p *compactor) oldest() uint64 {
+	oldest := p.store.manifest.Number
+	for _, c := range []*compaction{p.fold, p.join} {
+		if c != nil {
+			oldest = min(oldest, c.started)
+		}
+	}
+	return oldest
 }
 
-func (j *master) ask(deltas []checkpoint.FileRef, merge bool) *compaction {
+// borrows reports whether the job still uses files of its origin savepoint. A fold copies them.
+func (p *compactor) borrows() bool {
+	own := registry.FilesPrefix(p.store.record.UID)
+	return slices.ContainsFunc(p.store.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
+}
+
+func (p *compactor) request(deltas []checkpoint.FileRef, merge bool) *compaction {
 	kind := "fold"
 	if merge {
 		kind = "join"
 	}
 	c := &compaction{
-		deltas: slices.Clone(deltas), merge: merge, started: j.manifest.Number,
-		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(j.record.UID), j.term, j.attempt.Attempt, j.manifest.Number, kind),
+		deltas: slices.Clone(deltas), merge: merge, started: p.store.manifest.Number,
+		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(p.store.record.UID), p.store.term, p.store.attempt.Attempt, p.store.manifest.Number, kind),
 	}
-	for _, w := range slices.Sorted(maps.Keys(j.workers))[:1] {
-		j.env.endpoint.Send(w, &wire.Fold{
-			Attempt: j.attempt, Name: c.name,
-			Bases: j.manifest.Bases, Deltas: c.deltas, Groups: j.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: j.manifest.InlineOf(c.deltas),
+	for _, w := range slices.Sorted(maps.Keys(p.tasks.workers))[:1] {
+		p.handle.env.endpoint.Send(w, &wire.Fold{
+			Attempt: p.store.attempt, Name: c.name,
+			Bases: p.store.manifest.Bases, Deltas: c.deltas, Groups: p.store.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: p.store.manifest.InlineOf(c.deltas),
 		})
 	}
 	return c
 }
 
-// compacted keeps a result for the next manifest. What failed is tried again after a while.
-func (j *master) compacted(f *wire.Folded) {
-	c := &j.fold
+// compacted keeps a result for the next manifest, or schedules a retry.
+func (p *compactor) compacted(f *wire.Folded) {
+	c := &p.fold
 	if f.Merge {
-		c = &j.join
+		c = &p.join
 	}
 	if *c == nil || (*c).name != f.Name {
 		return
 	}
 	if f.Error == "" {
 		if (*c).file = &f.File; !f.Merge {
-			j.foldPause = 0
+			p.foldPause = 0
 		}
 		return
 	}
-	j.log.Warn("fold failed", "err", f.Error)
+	p.handle.log.Warn("fold failed", "err", f.Error)
 	if f.Merge {
-		j.join, j.joinAfter = nil, time.Now().Add(joinRetry)
+		p.join, p.joinAfter = nil, time.Now().Add(joinRetry)
 		return
 	}
-	j.foldPause = min(max(2*j.foldPause, foldRetry), foldRetryMost)
-	j.fold, j.foldAfter = nil, time.Now().Add(j.foldPause)
+	p.foldPause = min(max(2*p.foldPause, foldRetry), foldRetryMost)
+	p.fold, p.foldAfter = nil, time.Now().Add(p.foldPause)
 }
 
-// takeCompacted gives the results that are there to the manifest that comes: a fold's before a join's, whose deltas are later.
-func (j *master) takeCompacted() (done []*compaction) {
-	for _, c := range []**compaction{&j.fold, &j.join} {
+// takeCompacted removes and returns the finished compactions, the fold first.
+func (p *compactor) takeCompacted() (done []*compaction) {
+	for _, c := range []**compaction{&p.fold, &p.join} {
 		if *c != nil && (*c).file != nil {
 			done = append(done, *c)
 			*c = nil

@@ -53,19 +53,19 @@ func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
 func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 	for _, merge := range []bool{false, true} {
 		c := &compaction{name: "base/7-1-40-fold", merge: merge}
-		j := &master{}
+		p := &compactor{}
 		if merge {
-			j.join = c
+			p.join = c
 		} else {
-			j.fold = c
+			p.fold = c
 		}
-		j.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}})
-		j.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"})
-		if j.fold != nil && j.fold.file != nil || j.join != nil && j.join.file != nil || j.fold == nil && j.join == nil {
-			t.Fatalf("merge %v: %+v, %+v", merge, j.fold, j.join)
+		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}})
+		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"})
+		if p.fold != nil && p.fold.file != nil || p.join != nil && p.join.file != nil || p.fold == nil && p.join == nil {
+			t.Fatalf("merge %v: %+v, %+v", merge, p.fold, p.join)
 		}
-		j.compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}})
-		if done := j.takeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
+		p.compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}})
+		if done := p.takeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
 			t.Errorf("merge %v: %+v", merge, done)
 		}
 	}
@@ -73,25 +73,22 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := &master{
-			env: &environment{endpoint: wire.NewNetwork().Join("jobmanager")}, record: &registry.Record{}, log: slog.New(slog.DiscardHandler),
-			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}, workers: map[string][]int{"taskmanager": nil},
-		}
+		p := overdueCompactor(wire.NewNetwork())
 		var folds, joins []int
 		for second := range 100 { // an epoch is committed in each, and whoever is asked for a fold or a join answers
-			j.compact()
-			if j.fold != nil {
+			p.compact(false)
+			if p.fold != nil {
 				folds = append(folds, second)
-				j.compacted(&wire.Folded{Name: j.fold.name, Error: "no room"})
+				p.compacted(&wire.Folded{Name: p.fold.name, Error: "no room"})
 			}
-			if j.join != nil {
+			if p.join != nil {
 				joins = append(joins, second)
-				answer := &wire.Folded{Name: j.join.name, Merge: true}
+				answer := &wire.Folded{Name: p.join.name, Merge: true}
 				if len(joins) == 1 {
 					answer.Error = "no room"
 				}
-				j.compacted(answer)
-				j.takeCompacted()
+				p.compacted(answer)
+				p.takeCompacted()
 			}
 			time.Sleep(time.Second)
 		}
@@ -105,14 +102,20 @@ func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := wire.NewNetwork()
 		folds := network.Join("taskmanager")
-		j := &master{
-			env: &environment{endpoint: network.Join("jobmanager")}, record: &registry.Record{}, workers: map[string][]int{"taskmanager": nil},
-			manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))},
-		}
-		j.compact()
+		p := overdueCompactor(network)
+		p.compact(false)
 		got, err := folds.Receive()
 		if err != nil || len(got) != 1 || got[0].Message.(*wire.Fold).Now != time.Now().UnixMilli() {
 			t.Errorf("%+v %v", got, err)
 		}
 	})
+}
+
+// overdueCompactor returns a compactor whose manifest has too many deltas.
+func overdueCompactor(network *wire.Network) *compactor {
+	return &compactor{
+		handle: &jobHandle{env: &environment{endpoint: network.Join("jobmanager")}, log: slog.New(slog.DiscardHandler)},
+		store:  &jobStore{record: &registry.Record{}, manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}},
+		tasks:  &taskSet{workers: map[string][]int{"taskmanager": nil}},
+	}
 }

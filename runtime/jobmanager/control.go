@@ -64,8 +64,8 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
 	return with(ctx, m.env.jobs, name, func(j *master) ([]VersionView, error) {
 		views := []VersionView{}
-		for _, v := range j.record.Versions {
-			views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == j.record.Current, Spec: v.Job})
+		for _, v := range j.store.record.Versions {
+			views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == j.store.record.Current, Spec: v.Job})
 		}
 		return views, nil
 	})
@@ -73,7 +73,7 @@ func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, err
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	manifests, err := with(ctx, m.env.jobs, name, func(j *master) (*checkpoint.Log, error) { return j.manifests, nil })
+	manifests, err := with(ctx, m.env.jobs, name, func(j *master) (*checkpoint.Log, error) { return j.store.manifests, nil })
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	}
 	answers := h.stats(ctx)
 	return ask(ctx, h, func(j *master) ([]LaneView, error) {
-		addresses := addressesOf(&j.version().Job)
+		addresses := addressesOf(&j.store.version().Job)
 		live := map[string]wire.Lane{}
 		for _, a := range answers {
 			for _, lane := range a.Stats.Lanes {
@@ -123,20 +123,20 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 			}
 		}
 		views := []LaneView{}
-		if j.manifest == nil { // the log is damaged, or in doubt until a new term reads it
+		if j.store.manifest == nil { // the log is damaged, or in doubt until a new term reads it
 			return views, nil
 		}
-		for _, lane := range j.manifest.Lanes {
+		for _, lane := range j.store.manifest.Lanes {
 			view := LaneView{ID: lane.ID, Task: lane.Task, Cluster: addresses[lane.Cluster], Published: lane.Published}
 			if l, running := live[lane.ID]; running {
 				view.Pending, view.Bytes, view.Error = l.Pending, l.Bytes, l.Error
 				if l.Pending == 0 {
-					view.Published = j.manifest.Number
+					view.Published = j.store.manifest.Number
 				}
 			} else if len(lane.Outboxes) > 0 {
 				view.Pending = lane.Outboxes[0].Number
 			}
-			if r := j.refusedRecord; r != nil && r.Lane == lane.ID {
+			if r := j.store.refusedRecord; r != nil && r.Lane == lane.ID {
 				view.Error = fmt.Sprintf("record %d to topic %s is refused: %s", r.Record, r.Topic, r.Cause)
 			}
 			views = append(views, view)
@@ -216,9 +216,31 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 }
 
 func (m *Manager) letters(ctx context.Context, name string, which Selection) ([]Letter, error) {
-	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) { return j.version().Job, nil })
+	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) { return j.store.version().Job, nil })
 	if err != nil {
 		return nil, err
 	}
 	return m.env.config.Letters(ctx, &job, which)
+}
+
+// Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
+// it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
+func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return nil, unknownJob(name)
+	}
+	// Behind its turn, what the master has done is told.
+	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
+		return nil, err
+	}
+	if wait {
+		h.history.Await(ctx, h.over, after)
+	}
+	h.history.Flush(ctx)
+	events, ok := h.history.After(after)
+	if !ok {
+		return nil, unknownJob(name)
+	}
+	return events, nil
 }

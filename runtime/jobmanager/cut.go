@@ -36,14 +36,14 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 	c.Dictionary, err = ask(ctx, h, func(j *master) (functions.Dictionary, error) {
 		switch {
 		case at != "":
-		case j.manifest == nil:
+		case j.store.manifest == nil:
 			return functions.Dictionary{}, refusal(http.StatusServiceUnavailable, "job-not-running", "the last checkpoint is not known",
 				fmt.Sprintf("the checkpoints of job %s are damaged, or are being read: weir jobs %s shows it", j.name, j.name))
 		default:
-			*latest = *j.manifest
-			j.pinned[latest] = true
+			*latest = *j.store.manifest
+			j.store.pinned[latest] = true
 		}
-		return j.record.Versions[len(j.record.Versions)-1].Dictionary, nil
+		return *j.store.record.Dictionary(), nil
 	})
 	if at == "" {
 		c.Lookups, c.Manifest, c.release = h.lookups, latest, func() { h.unpin(latest) }
@@ -77,8 +77,8 @@ func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
 // both.
 func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
 	same, err := ask(ctx, h, func(j *master) (same bool, _ error) {
-		names, same = j.record.Versions[len(j.record.Versions)-1].Dictionary.Rename(&s.Dictionary)
-		return same && s.KeyGroups == j.version().Job.KeyGroups, nil
+		names, same = j.store.record.Dictionary().Rename(&s.Dictionary)
+		return same && s.KeyGroups == j.store.version().Job.KeyGroups, nil
 	})
 	if err != nil || same {
 		return names, err

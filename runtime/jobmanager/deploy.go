@@ -67,15 +67,15 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 		return DeployedView{}, deleted
 	}
 	h.post(func(ctx context.Context, j *master) error {
-		err := options.outdated(j.record)
-		if err == nil && (plan.next.Number <= j.record.Latest() || !plan.current(j.record)) {
+		err := options.outdated(j.store.record)
+		if err == nil && (plan.next.Number <= j.store.record.Latest() || !plan.current(j.store.record)) {
 			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "look at it with weir jobs, and deploy again")
 		}
 		if err != nil {
 			done <- changed{err: err}
 			return nil
 		}
-		return j.deploy(ctx, plan.next, view, done)
+		return j.advance(ctx, j.rollout.deploy(plan.next, view, done))
 	})
 	deployed, err := h.await(ctx, done)
 	if h.gone(err) {
@@ -91,12 +91,12 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 		if err := j.alive(ctx); err != nil {
 			return err
 		}
-		if j.life.Phase() != lifecycle.Idle || j.record.Desired != lifecycle.WantRunning || j.record.Current != view.Version {
+		if j.life.Phase() != lifecycle.Idle || j.store.record.Desired != lifecycle.WantRunning || j.store.record.Current != view.Version {
 			return nil
 		}
-		view.Unchanged, view.Restarted, view.Checkpoint, j.lastError = false, true, 0, ""
-		if j.manifest != nil {
-			view.Checkpoint = j.manifest.Number
+		view.Unchanged, view.Restarted, view.Checkpoint, j.status.lastError = false, true, 0, ""
+		if j.store.manifest != nil {
+			view.Checkpoint = j.store.manifest.Number
 		}
 		return j.resume(ctx)
 	})
@@ -112,7 +112,7 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 	if err := m.env.leading(ctx); err != nil {
 		return JobView{}, err
 	}
-	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.record, nil })
+	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.store.record, nil })
 	if err != nil {
 		return JobView{}, err
 	}
@@ -123,8 +123,8 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 	carry, _ := planOffsets(ctx, &m.env.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	done := make(chan changed, 1)
 	h.post(func(ctx context.Context, j *master) error {
-		target, err := rollbackTarget(j.record)
-		if err == nil && j.record.Current != planned.Current {
+		target, err := rollbackTarget(j.store.record)
+		if err == nil && j.store.record.Current != planned.Current {
 			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
 		}
 		if err != nil {
@@ -132,7 +132,7 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 			return nil
 		}
 		target.Offsets = carry
-		return j.deploy(ctx, target, func(uint64, bool) DeployedView { return DeployedView{} }, done)
+		return j.advance(ctx, j.rollout.deploy(target, func(uint64, bool) DeployedView { return DeployedView{} }, done))
 	})
 	if _, err := h.await(ctx, done); err != nil {
 		return JobView{}, err
@@ -184,8 +184,9 @@ func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, v
 		return DeployedView{}, err
 	}
 	j := newMaster(d.env, r, false)
-	j.made()
-	j.change = &change{version: plan.next.Number, view: func(checkpoint uint64, _ bool) DeployedView { return view(checkpoint, false) }, done: done}
+	j.store.created()
+	j.events.created()
+	j.rollout.change = &change{version: plan.next.Number, view: func(checkpoint uint64, _ bool) DeployedView { return view(checkpoint, false) }, done: done}
 	d.env.jobs.add(j.handle)
 	return j.handle.await(ctx, done)
 }

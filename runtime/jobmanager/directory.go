@@ -145,7 +145,7 @@ func (d *directory) current(ctx context.Context, name string) (*registry.Record,
 		return nil, nil
 	}
 	r, err := ask(ctx, h, func(j *master) (*registry.Record, error) {
-		r := *j.record
+		r := *j.store.record
 		return &r, nil
 	})
 	if h.gone(err) {

@@ -25,13 +25,13 @@ func (d *dispatcher) route(r wire.Received) {
 	case *wire.Gone:
 		if r.From == d.env.resources {
 			d.env.surveys.lost()
-			d.env.jobs.each((*master).forsaken)
+			d.env.jobs.each((*master).resourcesLost)
 		}
 		d.lost(r.From)
 		return
 	case *wire.Here:
 		if d.env.config.Resources != "" && r.From == d.env.resources {
-			d.env.jobs.each((*master).introduce)
+			d.env.jobs.each((*master).resourcesConnected)
 		}
 		return
 	case *wire.Leave:
@@ -61,7 +61,7 @@ func (d *dispatcher) route(r wire.Received) {
 		return
 	}
 	h.post(func(ctx context.Context, j *master) error {
-		if attempt != j.attempt {
+		if attempt != j.store.attempt {
 			j.env.dismiss(r.From, r.Message)
 			d.stale.Add(1)
 			j.log.Debug("stale message dropped", "from", r.From, "attempt", attempt.Attempt)
@@ -89,10 +89,10 @@ func (d *dispatcher) leaves(taskManager string) {
 	}
 	for _, h := range all {
 		h.post(func(ctx context.Context, j *master) error {
-			if j.uses(taskManager) { // then nobody says that it is free
-				return j.vacate(ctx, taskManager)
+			if j.tasks.uses(taskManager) { // then nobody says that it is free
+				return j.advance(ctx, j.rollout.vacate(taskManager))
 			}
-			j.warmWithout(taskManager)
+			j.rollout.warmWithout(taskManager)
 			free()
 			return nil
 		})

@@ -34,8 +34,8 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	var inUse error
 	var anybody functions.TypeName // the question goes to a function as all do, but concerns none
 	err := m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) (err error) {
-		anybody = j.version().Job.Modules[0].Description.Functions[0].Type
-		ids, inUse, err = j.forget(ctx, functions.StateKey{Function: function, State: state}, by)
+		anybody = j.store.version().Job.Modules[0].Description.Functions[0].Type
+		ids, inUse, err = freeStateName(ctx, j, functions.StateKey{Function: function, State: state}, by)
 		return err
 	})
 	if err != nil {
@@ -84,11 +84,11 @@ func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
 }
 
 // settledVersion refuses, with what to do, while another version than the current one may run, or none.
-func (j *master) settledVersion(advice string) error {
-	if rests := j.atRest(); rests != nil {
+func settledVersion(j *master, advice string) error {
+	if rests := j.status.stoppedProblem(); rests != nil {
 		return rests
 	}
-	if j.change != nil || j.manifest == nil || j.manifest.Version != j.record.Current {
+	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
 		return refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", advice)
 	}
 	return nil
@@ -96,12 +96,12 @@ func (j *master) settledVersion(advice string) error {
 
 // forget frees the name of a state that the running version does not declare, and tells the numbers that its values have. One that is declared may have been dropped before it
 // was: then inUse says so, and the numbers are of that time.
-func (j *master) forget(ctx context.Context, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
-	if err := j.settledVersion("values of the version before may still come; drop the state when it is over"); err != nil {
+func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
+	if err := settledVersion(j, "values of the version before may still come; drop the state when it is over"); err != nil {
 		return nil, nil, err
 	}
-	r := *j.record
-	latest := r.Versions[len(r.Versions)-1].Dictionary
+	r := *j.store.record
+	latest := *r.Dictionary()
 	if r.Version(r.Current).Job.Declares(state) {
 		return latest.Dropped(state), refusal(http.StatusConflict, "state-in-use", "the state is in use", fmt.Sprintf(
 			"version %d declares state %q of %s; deploy one without it first", r.Current, state.State, state.Function)), nil
@@ -114,8 +114,8 @@ func (j *master) forget(ctx context.Context, state functions.StateKey, by string
 		if err := j.save(ctx, &r); err != nil {
 			return nil, nil, err
 		}
-		j.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, as %s asked", state.State, state.Function, by))
-		latest = r.Versions[len(r.Versions)-1].Dictionary
+		j.events.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, as %s asked", state.State, state.Function, by))
+		latest = *r.Dictionary()
 	}
 	if ids = latest.Dropped(state); len(ids) == 0 {
 		return nil, nil, refusal(http.StatusNotFound, "unknown-state", "no such state",

@@ -104,13 +104,13 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 // enter puts an event into a job's history, and returns when the storage has it. The log has it too: a history is bounded.
 func (h *jobHandle) enter(ctx context.Context, e Event) error {
 	err := h.change(ctx, func(ctx context.Context, j *master) error {
-		if rests := j.atRest(); rests != nil {
+		if rests := j.status.stoppedProblem(); rests != nil {
 			return rests
 		}
 		if err := j.claim(ctx); err != nil { // the storage gets events of who has the job
 			return err
 		}
-		j.note(e.Kind, e.Detail)
+		j.events.note(e.Kind, e.Detail)
 		return nil
 	})
 	if err != nil {

@@ -72,3 +72,9 @@ func (e *environment) dismiss(from string, message wire.Message) {
 		e.endpoint.Send(from, &wire.Halt{Attempt: attemptOf(message)})
 	}
 }
+
+// askResources sends a request to the ResourceManager and reports whether that is connected.
+func (e *environment) askResources(request wire.Message) bool {
+	e.endpoint.Send(e.resources, request)
+	return e.endpoint.Reaches(e.resources)
+}

@@ -136,7 +136,7 @@ func (h *jobHandle) gone(err error) bool {
 // job returns the job's view, with statistics from its tasks.
 func (h *jobHandle) job(ctx context.Context) (JobView, error) {
 	answers := h.stats(ctx)
-	return ask(ctx, h, func(j *master) (JobView, error) { return j.show(answers), nil })
+	return ask(ctx, h, func(j *master) (JobView, error) { return j.status.view(answers), nil })
 }
 
 func (h *jobHandle) stats(ctx context.Context) []*wire.Answer {
@@ -153,13 +153,13 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 		if j.life.Phase() != lifecycle.Active { // TaskManagers that restore do not answer before they are done
 			return 0, nil
 		}
-		answers = make(chan *wire.Answer, len(j.workers))
-		for w := range j.workers {
-			q := build(j.attempt, w) // in the master's goroutine
-			q.Attempt, q.ID = j.attempt, j.handle.questions.put(answers)
+		answers = make(chan *wire.Answer, len(j.tasks.workers))
+		for w := range j.tasks.workers {
+			q := build(j.store.attempt, w) // in the master's goroutine
+			q.Attempt, q.ID = j.store.attempt, j.handle.questions.put(answers)
 			j.env.endpoint.Send(w, &q)
 		}
-		return len(j.workers), nil
+		return len(j.tasks.workers), nil
 	})
 	if err != nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -79,15 +80,6 @@ func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest
 	return next
 }
 
-// orphans are the lanes that the attempt recovers beside those of its tasks. Where the last one has ended in order they have, too.
-func (j *master) orphans() []checkpoint.Lane {
-	if j.settled {
-		return nil
-	}
-	job := &j.version().Job
-	return orphans(j.manifest, job.Parallelism, clustersOf(job))
-}
-
 // orphans are the lanes of a manifest whose tasks do not exist in an attempt of this parallelism, or whose cluster its
 // version no longer names: they are fenced and completed all the same.
 func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
@@ -110,4 +102,33 @@ func sortedWorkers(e *coordinator.Epoch) []string {
 	}
 	slices.Sort(workers)
 	return workers
+}
+
+// owes reports whether a manifest lists outboxes that are not known to be published.
+func owes(m *checkpoint.Manifest) bool {
+	for i := range m.Lanes {
+		if len(m.Lanes[i].Outboxes) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// lastEpoch returns the number of the last manifest, up to m, that committed an epoch.
+func lastEpoch(m *checkpoint.Manifest) uint64 {
+	if planted.Is(planted.RepeatTakenForEpoch) {
+		return m.Number
+	}
+	return m.LastEpoch()
+}
+
+func clustersOf(job *functions.Job) map[string]bool {
+	keys := map[string]bool{}
+	for i := range job.Egresses {
+		keys[wire.ClusterKey(job.Egresses[i].Cluster)] = true
+	}
+	for i := range job.Ingresses {
+		keys[wire.ClusterKey(job.Ingresses[i].Cluster)] = true
+	}
+	return keys
 }

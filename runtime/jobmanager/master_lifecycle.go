@@ -3,6 +3,10 @@ package jobmanager
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -28,13 +32,13 @@ func (j *master) notify(ctx context.Context, e lifecycle.Event) {
 }
 
 func (j *master) facts() lifecycle.Facts {
-	r, c := j.record, j.change
+	r, c := j.store.record, j.rollout.change
 	f := lifecycle.Facts{
 		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil,
-		Publishing: j.coordinator != nil && j.coordinator.Publishing(),
-		Unresolved: !j.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
+		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
+		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
 	}
-	if m := j.manifest; m != nil {
+	if m := j.store.manifest; m != nil {
 		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, owes(m)
 		f.OtherVersion, f.Attempted = m.Version != r.Current, c != nil && m.Version == c.version
 	}
@@ -49,7 +53,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.RecordAttempt:
 		return j.recordAttempt(ctx)
 	case lifecycle.RecordFinal:
-		last := j.repeated()
+		last := j.store.repeated()
 		last.Final = true
 		if err := j.append(ctx, last); err != nil {
 			return err
@@ -60,7 +64,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.RecordRefusal:
 		return j.recordRefusal(ctx)
 	case lifecycle.CheckUnsent:
-		unsent, err := j.unsent(ctx)
+		unsent, err := j.store.unsent(ctx)
 		if err != nil {
 			return err
 		}
@@ -75,7 +79,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.FirstCheckpoint:
 		return j.step(ctx, coordinator.Asked{})
 	case lifecycle.UrgentCheckpoint:
-		return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.starts.open()})
+		return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.epochs.starts.open()})
 	case lifecycle.FinalCheckpoint:
 		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
 	case lifecycle.StopCheckpoints:
@@ -89,24 +93,23 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	switch action {
 	case lifecycle.ForgetManifest:
-		j.manifest = nil
+		j.store.manifest = nil
 	case lifecycle.ForgetClaim:
-		j.claimed = false
+		j.store.claimed = false
 	case lifecycle.RequestSlots:
-		j.request()
+		j.requestSlots()
 	case lifecycle.StartTasks:
-		j.widest = max(j.widest, len(j.placeOf))
-		j.broadcast(&wire.Start{Attempt: j.attempt})
+		j.tasks.start()
 		j.openAttempt()
-		r := j.restored
-		j.coordinator.Recovered(r.Outboxes)
-		j.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
+		r := j.tasks.restored
+		j.epochs.coordinator.Recovered(r.Outboxes)
+		j.events.note(eventlog.Restored, fmt.Sprintf("from checkpoint %d in %.1f ms; keys: %d, messages: %d, outboxes: %d",
 			r.Checkpoint, r.Millis, r.Keys, r.Messages, r.Outboxes))
 	case lifecycle.AwaitTasks:
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
-		j.waitingFor = "its tasks to report"
-		j.note(string(Reconciling), "a JobManager has begun to lead: tasks may run on, and report to it")
-		j.beginAfter(j.env.config.Reconcile)
+		j.status.waitingFor = "its tasks to report"
+		j.events.note(string(Reconciling), "a JobManager has begun to lead: tasks may run on, and report to it")
+		j.alarm.delay(j.env.config.Reconcile)
 	case lifecycle.DismissTasks:
 		j.abandon()
 	case lifecycle.CloseAttempt:
@@ -114,25 +117,171 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		if j.takeover.collecting() {
 			j.abandon()
 		}
-		j.coordinator, j.takeover = nil, nil
+		j.epochs.coordinator, j.takeover = nil, nil
 	case lifecycle.HaltTasks:
-		j.answered, j.sent = map[string]bool{}, true
-		j.broadcast(&wire.Halt{Attempt: j.attempt})
+		j.store.sent = true
+		j.tasks.halt()
 	case lifecycle.SkipHalt:
-		j.workers = nil
+		j.tasks.workers = nil
 		j.inbox.Put(func(ctx context.Context) error { return j.fire(ctx, lifecycle.TasksHalted) })
 	case lifecycle.RetryLater:
-		j.beginAfter(slotRetry)
+		j.alarm.delay(slotRetry)
 	case lifecycle.ConsultStrategy:
 		j.restartLater(ctx)
 	case lifecycle.GiveUp:
-		j.giveUp(ctx, j.fatal)
+		j.giveUp(ctx, j.status.fatal)
 	case lifecycle.ReportRunning:
-		j.lastError = ""
-		j.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.manifest.Number))
+		j.status.lastError = ""
+		j.events.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
 	case lifecycle.ReportDrained:
-		j.note(eventlog.Drained, "its JobManager ends, and the next one goes on with it")
+		j.events.note(eventlog.Drained, "its JobManager ends, and the next one goes on with it")
 	default:
 		panic("jobmanager: unexpected lifecycle action " + action)
 	}
+}
+
+// recordAttempt writes the next attempt's number to the log before any of its tasks run.
+func (j *master) recordAttempt(ctx context.Context) error {
+	j.abandon()
+	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
+		j.events.updateTasks("the next attempt begins")
+	}
+	if err := j.append(ctx, j.store.nextAttempt()); err != nil {
+		return err
+	}
+	j.status.waitingFor = ""
+	j.epochs.compactor.reset()
+	return j.fire(ctx, lifecycle.AttemptRecorded)
+}
+
+func (j *master) requestSlots() {
+	if !j.tasks.requestSlots() {
+		j.resourcesLost()
+	}
+}
+
+// openAttempt starts routing calls to the tasks and coordinating their checkpoints.
+func (j *master) openAttempt() {
+	j.status.waitingFor, j.tasks.since = "", time.Now()
+	j.handle.latest.Store(j.store.manifest)
+	j.handle.route.Store(&route{attempt: j.store.attempt, places: j.tasks.placeOf, groups: j.store.version().Job.KeyGroups, log: j.store.manifests})
+	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
+}
+
+// releaseAttempt cleans up after all tasks have halted.
+func (j *master) releaseAttempt(ctx context.Context) error {
+	j.outages.reset()
+	j.handle.attemptEnded(j.store.attempt)
+	j.env.quotas.place(j.name, nil)
+	if j.store.outdated { // whatever follows: somebody may have wished for something else meanwhile
+		j.store.manifest, j.store.outdated = nil, false
+	}
+	if err := j.advance(ctx, j.rollout.attemptEnded()); err != nil {
+		return err
+	}
+	return j.fire(ctx, lifecycle.AttemptReleased)
+}
+
+// recordStop writes a final manifest, so that the job also stays stopped after a JobManager
+// restart.
+func (j *master) recordStop(ctx context.Context) error {
+	j.abandon()
+	if err := j.discardOwed(ctx); err != nil {
+		return err
+	}
+	if j.store.manifest.Number > 0 && (!j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
+		last := settledManifest(j.store.manifest, time.Now())
+		last.Final, last.Sent = true, last.Sent || j.store.sent || j.store.record.Discard
+		if err := j.append(ctx, last); err != nil {
+			return err
+		}
+	}
+	// One that was only read may have been written in doubt. If a loss of power took it back, the job would run on beyond a savepoint of its end.
+	if j.store.claimedBy == 0 {
+		if err := j.store.manifests.Sync(ctx); err != nil {
+			return fmt.Errorf("sync manifest %d: %w", j.store.manifest.Number, err)
+		}
+	}
+	j.notify(ctx, lifecycle.StopRecorded)
+	j.events.stopped()
+	return nil
+}
+
+// keptDiscards is the number of notes about discarded output that a job's record keeps.
+const keptDiscards = 20
+
+// discardOwed notes in the record which output is about to be discarded.
+func (j *master) discardOwed(ctx context.Context) error {
+	if !j.store.record.Discard {
+		return nil
+	}
+	dropped, err := j.store.pendingOutput(ctx)
+	if err != nil {
+		dropped = append(dropped, fmt.Sprintf("at-least-once output that checkpoint %d may hold, which cannot be read: %v", j.store.manifest.Number, err))
+	}
+	if len(dropped) == 0 {
+		return nil
+	}
+	detail := strings.Join(dropped, ", ") + ": dropped as asked, unless it was published already"
+	j.log.Warn("output discarded", "what", detail)
+	j.events.note(eventlog.OutputDiscarded, detail)
+	r := *j.store.record
+	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: j.store.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
+	if over := len(r.Discarded) - keptDiscards; over > 0 {
+		r.Discarded = r.Discarded[over:]
+	}
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	return nil
+}
+
+// recordRefusal suspends a job whose committed output a broker permanently refuses. A restart would
+// not help, and only an operator may decide to divert the record.
+func (j *master) recordRefusal(ctx context.Context) error {
+	r := *j.store.record
+	r.Desired, r.Refused, r.Diverting = lifecycle.WantSuspended, j.store.refusedRecord, j.store.diverting
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.notify(ctx, lifecycle.RefusalRecorded)
+	detail := fmt.Sprintf("record %d of outbox %d in lane %s is refused: weir outbox divert %s %s, or mend topic %s and weir resume %s",
+		j.store.refusedRecord.Record, j.store.refusedRecord.Number, j.store.refusedRecord.Lane, j.name, j.store.refusedRecord.Lane, j.store.refusedRecord.Topic, j.name)
+	if j.store.refusedRecord.Large {
+		detail += "; if that is the dead-letter topic, divert leaves the record's value out"
+	}
+	j.events.note(string(Suspended), detail)
+	return nil
+}
+
+// revertDeployment undoes a deployment whose first attempt failed. The job returns to its previous
+// version and state, and a new job is deleted. If that cannot be written, the new version stays.
+func (j *master) revertDeployment(ctx context.Context) error {
+	c, cause := j.rollout.change, j.rollout.change.failure
+	if c.previous == 0 {
+		err := j.discard(ctx)
+		if j.life.Done() {
+			j.rollout.finish(DeployedView{}, cause)
+		}
+		return err
+	}
+	r := *j.store.record
+	r.Revert(&c.before)
+	r.Refused = j.store.refusedRecord // the refused record may have been published by now
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	j.events.note(eventlog.TakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
+	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
+		j.rollout.finish(DeployedView{}, fmt.Errorf("version %d is back, and the job down as before: %w", c.previous, cause))
+		if down {
+			return j.fire(ctx, lifecycle.Reverted)
+		}
+		j.status.lastError = c.failed
+		j.giveUp(ctx, "as before: "+c.failed)
+		return nil
+	}
+	j.rollout.finish(DeployedView{}, fmt.Errorf("version %d runs again: %w", c.previous, cause))
+	return j.fire(ctx, lifecycle.Reverted)
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -104,7 +103,7 @@ func (i *instruments) observe(o metric.Observer, h *jobHandle) {
 }
 
 // phases records how long an epoch took. A nil receiver is telemetry that is off.
-func (i *instruments) phases(ctx context.Context, j *master, acks map[string]*wire.Acknowledge, manifest, total time.Duration) {
+func (i *instruments) phases(ctx context.Context, job string, acks map[string]*wire.Acknowledge, manifest, total time.Duration) {
 	if i == nil {
 		return
 	}
@@ -113,20 +112,18 @@ func (i *instruments) phases(ctx context.Context, j *master, acks map[string]*wi
 		seal, write = max(seal, ack.Seal), max(write, ack.Write)
 	}
 	for name, took := range map[string]time.Duration{"seal": seal, "write": write, "manifest": manifest, "total": total} {
-		i.phase(ctx, j, name, took)
+		i.phase(ctx, job, name, took)
 	}
 }
 
-func (i *instruments) phase(ctx context.Context, j *master, name string, took time.Duration) {
+func (i *instruments) phase(ctx context.Context, job string, name string, took time.Duration) {
 	if i != nil {
-		i.duration.Record(ctx, took.Seconds(), metric.WithAttributes(telemetry.Job.String(j.name), telemetry.Phase.String(name)))
+		i.duration.Record(ctx, took.Seconds(), metric.WithAttributes(telemetry.Job.String(job), telemetry.Phase.String(name)))
 	}
 }
 
 // ledger is what a master shows of its job to who collects metrics.
 type ledger struct {
-	tally // of the master's goroutine
-
 	mu    sync.Mutex // guards shown; a leaf
 	shown standing
 }
@@ -148,7 +145,7 @@ type standing struct {
 }
 
 // commit counts an epoch that is in the manifest.
-func (l *ledger) commit(acks map[string]*wire.Acknowledge, m *checkpoint.Manifest) {
+func (l *tally) commit(acks map[string]*wire.Acknowledge, m *checkpoint.Manifest) {
 	l.completed++
 	l.size, l.fullSize = 0, 0
 	for _, ack := range acks {
@@ -171,24 +168,8 @@ func (l *ledger) read() standing {
 	return l.shown
 }
 
-// enter brings the ledger up to date; it is called by the master's goroutine when it has done something.
-func (l *ledger) enter(j *master) {
-	s := standing{
-		tally: l.tally, state: j.life.State(), attempt: j.attempt.Attempt, committed: j.committed, restarts: j.restartsN,
-	}
-	if j.life.Phase() == lifecycle.Active {
-		s.running = j.since
-	}
-	if j.coordinator != nil && j.coordinator.Open() != nil {
-		s.open = 1
-	}
-	if j.manifest != nil {
-		s.number = j.manifest.Number
-	}
-	if n := len(j.epochTook); n > 0 {
-		s.took = j.epochTook[n-1]
-	}
+func (l *ledger) publish(s standing) {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.shown = s
-	l.mu.Unlock()
 }

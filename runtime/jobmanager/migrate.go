@@ -37,10 +37,10 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	}
 	atOnce := migrating
 	moves, err := ask(ctx, h, func(j *master) ([]string, error) {
-		if j.version().Job.Checkpoints.Interval > 0 {
+		if j.store.version().Job.Checkpoints.Interval > 0 {
 			atOnce = migratingSlowly
 		}
-		return j.moves(function)
+		return migrationsOf(j, function)
 	})
 	if err != nil {
 		return migrated, err
@@ -64,8 +64,8 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 }
 
 // moves are the states whose values a function of the running version moves to others.
-func (j *master) moves(function functions.TypeName) ([]string, error) {
-	if err := j.settledVersion("values of the version before may still come; migrate the state when it is over"); err != nil {
+func migrationsOf(j *master, function functions.TypeName) ([]string, error) {
+	if err := settledVersion(j, "values of the version before may still come; migrate the state when it is over"); err != nil {
 		return nil, err
 	}
 	spec, err := j.handle.spec(function)
@@ -74,7 +74,7 @@ func (j *master) moves(function functions.TypeName) ([]string, error) {
 	}
 	if len(spec.Moves) == 0 {
 		return nil, refusal(http.StatusConflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
-			"version %d of job %s declares no state of %s with weir.Migrate, or was built by a weir that could not migrate all keys: build it again", j.record.Current, j.name, function))
+			"version %d of job %s declares no state of %s with weir.Migrate, or was built by a weir that could not migrate all keys: build it again", j.store.record.Current, j.name, function))
 	}
 	return spec.Moves, nil
 }

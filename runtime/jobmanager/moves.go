@@ -34,11 +34,11 @@ func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView)
 	var before []string
 	question, err := ask(ctx, h, func(j *master) (*wire.Survey, error) {
 		if j.life.Phase() == lifecycle.Active {
-			for _, place := range j.placeOf {
+			for _, place := range j.tasks.placeOf {
 				before = append(before, place.Endpoint)
 			}
 		}
-		return &wire.Survey{Job: j.record.UID, Tasks: view.Tasks, Placement: j.version().Job.Placement}, nil
+		return &wire.Survey{Job: j.store.record.UID, Tasks: view.Tasks, Placement: j.store.version().Job.Placement}, nil
 	})
 	if err != nil || before == nil { // it restarts: what it has in memory is gone
 		return err

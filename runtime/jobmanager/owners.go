@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -43,18 +42,6 @@ type ownership struct {
 	job       *functions.Job // the current version, which nobody changes
 	// kept are those of the version that a change brings, and of the one that may come back: no other job gets them, and no call finds them.
 	kept []ownedFunction
-}
-
-// own shows the current version's functions to other masters, and what the job uses of its quota.
-func (j *master) own() {
-	job := j.version().Job
-	j.env.quotas.enter(j.name, useOf(&job, j.record.Desired == lifecycle.WantRunning))
-	var kept []ownedFunction
-	if owned := j.handle.owned.Load(); owned != nil {
-		kept = owned.kept
-	}
-	j.handle.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
-	j.env.jobs.owners.changes.Add(1)
 }
 
 // propose keeps a job from being deployed twice at once, and other jobs from its functions: a new one has no master to do so yet. The

@@ -30,7 +30,7 @@ type plan struct {
 
 // current says that states are called as they were when the plan was made.
 func (p *plan) current(r *registry.Record) bool {
-	return slices.Equal(p.names, r.Versions[len(r.Versions)-1].Dictionary.States)
+	return slices.Equal(p.names, r.Dictionary().States)
 }
 
 // sized is a job with its parallelism: one that does not say keeps what it has, also when that comes from a scale.
@@ -92,7 +92,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			p.view.Functions = functionNames(job)
 			return p, nil
 		}
-		dictionary = current.Versions[len(current.Versions)-1].Dictionary
+		dictionary = *current.Dictionary()
 		p.names = dictionary.States
 		if err := checkStateTypes(current, job, &dictionary); err != nil && !planted.Is(planted.StateTypesNotCompared) {
 			return nil, err

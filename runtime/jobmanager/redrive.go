@@ -36,7 +36,7 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 	if err != nil {
 		return RedriveView{}, err
 	}
-	namespace, err := with(ctx, m.env.jobs, name, func(j *master) (string, error) { return j.version().Job.Namespace, nil })
+	namespace, err := with(ctx, m.env.jobs, name, func(j *master) (string, error) { return j.store.version().Job.Namespace, nil })
 	if err != nil {
 		return RedriveView{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -70,7 +71,13 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 		if !begun.CompareAndSwap(0, 1) {
 			return nil
 		}
-		return j.beginSaving(ctx, name, func(a savingDone) { release(); done <- a })
+		answer := func(a savingDone) { release(); done <- a }
+		if live, err := j.savable(ctx); err != nil {
+			answer(savingDone{err: err})
+		} else if j.saver.begin(ctx, name, live, answer) {
+			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true}})
+		}
+		return nil
 	})
 	a, err := reply(ctx, h, done)
 	if err != nil && begun.CompareAndSwap(0, 2) {
@@ -156,15 +163,15 @@ func (d *directory) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs 
 	for _, h := range d.all() {
 		from, copied := false, false
 		log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) {
-			if from = j.record.From != nil && j.record.From.Savepoint == s.Name; !from { // no manifest of its can name the files
+			if from = j.store.record.From != nil && j.store.record.From.Savepoint == s.Name; !from { // no manifest of its can name the files
 				return nil, nil
 			}
-			if j.saving != nil && j.saving.manifest != nil { // into another savepoint
-				copied = slices.ContainsFunc(j.saving.manifest.Files(), func(ref checkpoint.FileRef) bool {
+			if j.saver.saving != nil && j.saver.saving.manifest != nil { // into another savepoint
+				copied = slices.ContainsFunc(j.saver.saving.manifest.Files(), func(ref checkpoint.FileRef) bool {
 					return strings.HasPrefix(ref.Name, s.Directory())
 				})
 			}
-			return j.manifests, nil
+			return j.store.manifests, nil
 		})
 		if h.gone(err) {
 			continue
@@ -236,18 +243,4 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 		return err
 	}
 	return s.Delete(ctx, m.env.config.Storage)
-}
-
-// firstManifest is what a job that was started from a savepoint begins with.
-func (j *master) firstManifest(ctx context.Context) (*checkpoint.Manifest, error) {
-	s, err := checkpoint.ReadSavepoint(ctx, j.env.config.Storage, j.record.From.Savepoint)
-	if err == nil && s.State != checkpoint.SavepointComplete {
-		err = fmt.Errorf("savepoint %s is %s: %w", s.Name, s.State, checkpoint.ErrNotExist)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("start job %s: %w", j.name, err)
-	}
-	m := s.Manifest()
-	m.UID, m.Job, m.Version = j.record.UID, j.name, j.record.Current
-	return m, nil
 }

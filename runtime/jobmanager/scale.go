@@ -14,9 +14,9 @@ import (
 // wanted go on from there. A dry run says what becomes of the state. A job at rest stays so, and is refused.
 func (m *Manager) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
 	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) {
-		job := j.version().Job
-		options.scales = j.record.Current
-		if rests := j.atRest(); rests != nil {
+		job := j.store.version().Job
+		options.scales = j.store.record.Current
+		if rests := j.status.stoppedProblem(); rests != nil {
 			return job, rests
 		}
 		return job, nil

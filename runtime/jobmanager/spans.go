@@ -16,13 +16,13 @@ import (
 type epochTrace struct{ root trace.Span }
 
 // begin opens the trace of an epoch, if it is one of those sampled, and returns its traceparent.
-func (t *epochTrace) begin(ctx context.Context, tracing *telemetry.Tracing, j *master) (traceparent string) {
+func (t *epochTrace) begin(ctx context.Context, tracing *telemetry.Tracing, job string, attempt uint64) (traceparent string) {
 	t.end(0, "")
 	if tracing == nil || !tracing.Begins() {
 		return ""
 	}
 	t.root = tracing.Start(ctx, nil, "checkpoint", trace.WithAttributes(
-		attribute.String("weir.job", j.name), attribute.Int64("weir.attempt", int64(j.attempt.Attempt))))
+		attribute.String("weir.job", job), attribute.Int64("weir.attempt", int64(attempt))))
 	opened := telemetry.TraceOf(t.root)
 	return string(opened.Traceparent())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -185,7 +186,7 @@ func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx con
 func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, of *route, err error) {
 	r := h.route.Load()
 	if r == nil {
-		rests, err := ask(ctx, h, func(j *master) (*router.Problem, error) { return j.atRest(), nil })
+		rests, err := ask(ctx, h, func(j *master) (*router.Problem, error) { return j.status.stoppedProblem(), nil })
 		if rests != nil {
 			return nil, nil, rests
 		}
@@ -266,4 +267,29 @@ func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, e
 	}
 	return functions.FunctionSpec{}, refusal(http.StatusNotFound, "unknown-function", "no such function",
 		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, functionNames(job)))
+}
+
+// unread says why nobody answered a read of the job's state within readLimit.
+func (h *jobHandle) unread(ctx context.Context) error {
+	problem, err := ask(ctx, h, func(j *master) (error, error) {
+		interval := j.store.version().Job.Checkpoints.Interval
+		switch {
+		case j.life.Phase() == lifecycle.Active && interval > 0:
+			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
+				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v, and checkpoints.interval is %v; read again later, or deploy the job with a shorter interval",
+					j.name, readLimit, interval)), nil
+		case j.life.Phase() == lifecycle.Active:
+			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
+				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v; weir jobs %s shows what it waits for", j.name, readLimit, j.name)), nil
+		}
+		if rests := j.status.stoppedProblem(); rests != nil {
+			return rests, nil
+		}
+		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job does not run",
+			fmt.Sprintf("job %s is %s: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name)), nil
+	})
+	if err != nil {
+		return err
+	}
+	return problem
 }

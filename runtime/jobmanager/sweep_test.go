@@ -1,16 +1,13 @@
 package jobmanager
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -19,21 +16,21 @@ import (
 func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 	const own = "jobs/ab12/"
 	storage := &checkpoint.MemoryStorage{}
-	j := &master{
-		env: &environment{config: Config{Storage: storage}}, log: slog.New(slog.DiscardHandler), inbox: wire.NewInbox[func(context.Context) error](nil),
+	store := &jobStore{
 		record: &registry.Record{UID: "ab12", Current: 1, Versions: []registry.Version{{Version: wire.Version{Number: 1}}}},
 		term:   7, attempt: wire.Attempt{Job: "ab12", Attempt: 4}, manifests: checkpoint.OpenLog(storage, own),
 		manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
 		pinned:   map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true},
-		fold:     &compaction{started: 28},
-		// The epoch of trigger 12 is under way.
-		coordinator: coordinator.New(0, 1, nil),
 	}
-	j.coordinator.Resume(time.Now(), j.manifest, nil, 12)
-	if _, err := j.manifests.Latest(t.Context()); err != nil {
+	env := &environment{config: Config{Storage: storage, Log: slog.New(slog.DiscardHandler)}}
+	c := &checkpointer{
+		compactor: compactor{store: store, fold: &compaction{started: 28}},
+		sweeper:   sweeper{handle: newHandle(env, store.record), store: store},
+	}
+	if _, err := store.manifests.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.manifests.Append(t.Context(), j.manifest); err != nil {
+	if err := store.manifests.Append(t.Context(), store.manifest); err != nil {
 		t.Fatal(err)
 	}
 	stay := strings.Fields(`
@@ -53,8 +50,8 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	j.sweep(t.Context())
-	if err := j.env.background.Wait(); err != nil {
+	c.sweeper.sweep(t.Context(), c.compactor.oldest(), 12) // trigger 12 is in progress
+	if err := env.background.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	left, err := storage.List(t.Context(), own)

@@ -1,12 +1,9 @@
 package jobmanager
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 const (
@@ -33,64 +30,6 @@ type TaskView struct {
 	Since       time.Time `json:"since"`
 	Cause       string    `json:"cause,omitempty"`
 	TaskManager string    `json:"taskManager,omitempty" doc:"where it is, or was"`
-}
-
-// tellTasks follows the attempt from phase to phase. What changes goes with the next event, and has its time when that is noted already.
-func (j *master) tellTasks(cause string) {
-	now := time.Now()
-	if len(j.noted) > 0 {
-		now = j.noted[0].Time
-	}
-	before := j.tasks
-	switch j.life.Phase() {
-	case lifecycle.Requesting:
-		j.tasks, j.failedIn, j.wentToEnd = make([]TaskView, j.version().Job.Parallelism), nil, false
-	case lifecycle.Deploying, lifecycle.Active:
-		j.tasks = make([]TaskView, len(j.placeOf))
-	default:
-		j.tasks = slices.Clone(before)
-	}
-	var changed []TaskView
-	for i := range j.tasks {
-		t := TaskView{Task: i, Since: now, Cause: cause}
-		if i < len(before) {
-			t.State, t.TaskManager = before[i].State, before[i].TaskManager
-		}
-		switch j.life.Phase() {
-		case lifecycle.Requesting:
-			t.State, t.TaskManager = TaskScheduled, ""
-		case lifecycle.Deploying:
-			t.State, t.TaskManager = TaskDeploying, j.placeOf[i].Endpoint
-		case lifecycle.Active:
-			t.State, t.TaskManager = TaskRunning, j.placeOf[i].Endpoint
-		default:
-			t.State = j.endOf(t)
-		}
-		if i < len(before) && t.State == before[i].State && t.TaskManager == before[i].TaskManager {
-			t = before[i]
-		} else {
-			changed = append(changed, t)
-		}
-		j.tasks[i] = t
-	}
-	j.untold = append(j.untold, together(changed)...)
-}
-
-// endOf is the state of a task whose attempt ends, or has.
-func (j *master) endOf(t TaskView) TaskState {
-	switch {
-	case t.State == TaskScheduled && j.life.Phase() == lifecycle.Idle: // else slots may be asked for again
-		return TaskCanceled
-	case t.State != TaskDeploying && t.State != TaskRunning:
-		return t.State
-	case slices.Contains(j.failedIn, t.TaskManager):
-		return TaskFailed
-	case j.life.Phase() == lifecycle.Halting:
-		return t.State
-	case len(j.failedIn) == 0 && j.wentToEnd:
-		return TaskFinished
-	}
-	return TaskCanceled
 }
 
 // together makes one change of tasks that have come to the same state in the same TaskManager.

@@ -2,7 +2,6 @@ package jobmanager
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -44,40 +43,6 @@ type warming struct {
 	read    *checkpoint.Manifest // of this round, and pinned
 }
 
-// warm begins a warm-up, whose places follow. It says false when this JobManager makes none.
-func (j *master) warm(next *registry.Version, since time.Time) bool {
-	if j.env.config.Behind < 0 {
-		return false
-	}
-	j.nextQuery++
-	j.warming = &warming{id: j.nextQuery, change: j.change, version: next.Version, until: since.Add(warmLimit)}
-	return true
-}
-
-// warmAt says where the tasks of the warm-up are to be; nil where nobody knows.
-func (j *master) warmAt(places []string) {
-	w, job := j.warming, &j.warming.version.Job
-	w.readers, w.waiting = map[string][]functions.KeyGroup{}, map[string]bool{}
-	if places == nil || j.life.Phase() != lifecycle.Active {
-		return
-	}
-	for g := range job.KeyGroups {
-		group := functions.KeyGroup(g)
-		from, to := j.placeOf[functions.Owner(group, job.KeyGroups, len(j.placeOf))].Endpoint, places[functions.Owner(group, job.KeyGroups, len(places))]
-		_, works := j.workers[to]
-		switch {
-		case from == to || !j.env.endpoint.Reaches(to):
-		case job.State.Kind() != functions.RedisState: // which each attempt writes anew
-			w.readers[to] = append(w.readers[to], group)
-		case !works:
-			w.readers[to] = nil // modules alone
-		}
-	}
-	if len(w.readers) > 0 {
-		j.note(eventlog.Warming, w.String())
-	}
-}
-
 func (w *warming) String() string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(w.readers)) {
@@ -86,124 +51,160 @@ func (w *warming) String() string {
 	return "key groups that are read ahead: " + strings.Join(parts, ", ")
 }
 
-// warmForMove begins a warm-up for this version, and asks for its places.
-func (j *master) warmForMove() bool {
-	if !j.warm(j.version(), time.Now()) {
-		return false
-	}
-	j.demand(&wire.Reserve{Attempt: j.attempt, ID: j.warming.id, Move: true})
-	return true
-}
-
 // unplaced says that a warm-up waits for its places. It may be called on nil.
 func (w *warming) unplaced() bool { return w != nil && w.readers == nil }
-
-// goOnWarming does what is next in the warm-up, behind whatever has happened to the job.
-func (j *master) goOnWarming(ctx context.Context) error {
-	w := j.warming
-	switch {
-	case w == nil:
-	case j.life.Done() || j.life.Phase() == lifecycle.Idle:
-		j.cool(nil)
-	case !j.life.Steady():
-	case w.done: // the attempt stays after all
-		j.cool(nil)
-	case !time.Now().Before(j.warmUntil()):
-		j.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
-		return j.finishWarming(ctx)
-	case w.unplaced() || len(w.waiting) > 0:
-		j.schedule(j.warmUntil())
-	case j.lagging():
-		j.round()
-	default:
-		return j.finishWarming(ctx)
-	}
-	return nil
-}
-
-func (j *master) warmUntil() time.Time {
-	if until := j.leftSince.Add(leaveWarmLimit); !j.leftSince.IsZero() && until.Before(j.warming.until) {
-		return until
-	}
-	return j.warming.until
-}
-
-// lagging says that another round is worth its time.
-func (j *master) lagging() bool {
-	w := j.warming
-	if len(w.readers) == 0 || w.read == nil {
-		return len(w.readers) > 0
-	}
-	bytes, ok := j.manifest.Since(w.read.Number)
-	return ok && bytes > cmp.Or(j.env.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
-}
-
-func (j *master) round() {
-	w, read := j.warming, *j.manifest
-	delete(j.pinned, w.read)
-	w.read, w.rounds = &read, w.rounds+1
-	j.pinned[w.read] = true
-	for name, groups := range w.readers {
-		w.waiting[name] = true
-		j.env.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
-	}
-	j.schedule(j.warmUntil())
-}
-
-// warmed takes the answer to a round.
-func (j *master) warmed(from string, answer *wire.Warmed) {
-	w := j.warming
-	if w == nil || w.id != answer.ID {
-		return
-	}
-	delete(w.waiting, from)
-	if answer.Error != "" {
-		j.log.Warn("state is not read ahead", "taskmanager", from, "err", answer.Error)
-		w.without(from)
-	}
-}
 
 func (w *warming) without(taskManager string) {
 	delete(w.waiting, taskManager)
 	delete(w.readers, taskManager)
 }
 
-// warmWithout goes on without a TaskManager that is lost, or about to end. A version that was to have tasks there asks for slots again: the one that
-// runs is not to end for one that has none.
-func (j *master) warmWithout(taskManager string) {
-	w := j.warming
+func (w *warming) finish() rolloutStep {
+	if w.done = true; w.change != nil {
+		return stepReplace
+	}
+	return stepRestart
+}
+
+// warm starts a warm-up whose placement is not known yet. It returns false if warm-ups are
+// disabled.
+func (r *rollout) warm(next *registry.Version, since time.Time) bool {
+	if r.env.config.Behind < 0 {
+		return false
+	}
+	r.nextQuery++
+	r.warming = &warming{id: r.nextQuery, change: r.change, version: next.Version, until: since.Add(warmLimit)}
+	return true
+}
+
+// warmAt sets the future placement of the tasks. places is nil if it cannot be determined.
+func (r *rollout) warmAt(places []string) {
+	w, job := r.warming, &r.warming.version.Job
+	w.readers, w.waiting = map[string][]functions.KeyGroup{}, map[string]bool{}
+	if places == nil || r.life.Phase() != lifecycle.Active {
+		return
+	}
+	for g := range job.KeyGroups {
+		group := functions.KeyGroup(g)
+		from, to := r.tasks.placeOf[functions.Owner(group, job.KeyGroups, len(r.tasks.placeOf))].Endpoint, places[functions.Owner(group, job.KeyGroups, len(places))]
+		_, works := r.tasks.workers[to]
+		switch {
+		case from == to || !r.env.endpoint.Reaches(to):
+		case job.State.Kind() != functions.RedisState: // which each attempt writes anew
+			w.readers[to] = append(w.readers[to], group)
+		case !works:
+			w.readers[to] = nil // modules alone
+		}
+	}
+	if len(w.readers) > 0 {
+		r.events.note(eventlog.Warming, w.String())
+	}
+}
+
+// warmForMove starts a warm-up of the current version and requests its placement.
+func (r *rollout) warmForMove() bool {
+	if !r.warm(r.store.version(), time.Now()) {
+		return false
+	}
+	r.demand(&wire.Reserve{Attempt: r.store.attempt, ID: r.warming.id, Move: true})
+	return true
+}
+
+// advanceWarmUp continues the warm-up after each turn of the master.
+func (r *rollout) advanceWarmUp() rolloutStep {
+	w := r.warming
+	switch {
+	case w == nil:
+	case r.life.Done() || r.life.Phase() == lifecycle.Idle:
+		r.endWarmUp(nil)
+	case !r.life.Steady():
+	case w.done: // the attempt stays after all
+		r.endWarmUp(nil)
+	case !time.Now().Before(r.warmUntil()):
+		r.handle.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
+		return w.finish()
+	case w.unplaced() || len(w.waiting) > 0:
+		r.alarm.wakeBy(r.warmUntil())
+	case r.lagging():
+		r.round()
+	default:
+		return w.finish()
+	}
+	return stepNone
+}
+
+func (r *rollout) warmUntil() time.Time {
+	if until := r.leftSince.Add(leaveWarmLimit); !r.leftSince.IsZero() && until.Before(r.warming.until) {
+		return until
+	}
+	return r.warming.until
+}
+
+// lagging reports whether the readers are far enough behind to justify another round.
+func (r *rollout) lagging() bool {
+	w := r.warming
+	if len(w.readers) == 0 || w.read == nil {
+		return len(w.readers) > 0
+	}
+	bytes, ok := r.store.manifest.Since(w.read.Number)
+	return ok && bytes > cmp.Or(r.env.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
+}
+
+func (r *rollout) round() {
+	w, read := r.warming, *r.store.manifest
+	delete(r.store.pinned, w.read)
+	w.read, w.rounds = &read, w.rounds+1
+	r.store.pinned[w.read] = true
+	for name, groups := range w.readers {
+		w.waiting[name] = true
+		r.env.endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
+	}
+	r.alarm.wakeBy(r.warmUntil())
+}
+
+// warmed handles a reader's response to a round.
+func (r *rollout) warmed(from string, answer *wire.Warmed) {
+	w := r.warming
+	if w == nil || w.id != answer.ID {
+		return
+	}
+	delete(w.waiting, from)
+	if answer.Error != "" {
+		r.handle.log.Warn("state is not read ahead", "taskmanager", from, "err", answer.Error)
+		w.without(from)
+	}
+}
+
+// warmWithout drops a TaskManager that is lost or shutting down. If the new version was placed
+// there, its slots are reserved again before the running version is stopped.
+func (r *rollout) warmWithout(taskManager string) {
+	w := r.warming
 	if w == nil {
 		return
 	}
 	w.without(taskManager)
-	if c := w.change; c != nil && c == j.change && !w.done && j.life.Steady() && slices.Contains(c.places, taskManager) {
-		j.cool(nil)
-		j.prepare()
+	if c := w.change; c != nil && c == r.change && !w.done && r.life.Steady() && slices.Contains(c.places, taskManager) {
+		r.endWarmUp(nil)
+		r.prepare()
 	}
 }
 
-// cool ends the warm-up, if there is one, and returns its ID. TaskManagers give up what they have read, but for those that get tasks.
-func (j *master) cool(workers map[string][]int) (id uint64) {
-	w := j.warming
+// endWarmUp ends the warm-up, if any, and returns its ID. Readers that are not in workers discard
+// their data.
+func (r *rollout) endWarmUp(workers map[string][]int) (id uint64) {
+	w := r.warming
 	if w == nil {
 		return 0
 	}
-	j.warming = nil
-	delete(j.pinned, w.read)
+	r.warming = nil
+	delete(r.store.pinned, w.read)
 	if w.change == nil && workers == nil { // a deployment gives its slots back itself
-		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.attempt})
+		r.env.endpoint.Send(r.env.resources, &wire.Reserve{Attempt: r.store.attempt})
 	}
 	for name := range w.readers {
 		if workers[name] == nil {
-			j.env.endpoint.Send(name, &wire.Warm{Attempt: j.attempt, ID: w.id})
+			r.env.endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id})
 		}
 	}
 	return w.id
-}
-
-func (j *master) finishWarming(ctx context.Context) error {
-	if j.warming.done = true; j.warming.change != nil {
-		return j.replace(ctx)
-	}
-	return j.fire(ctx, lifecycle.Restart)
 }

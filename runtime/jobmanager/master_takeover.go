@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -36,7 +33,7 @@ type takeover struct {
 // reported takes notice of tasks that run. With the last of them the attempt is this leader's; when it cannot be, it ends.
 func (j *master) reported(ctx context.Context, from string, r *wire.Running) error {
 	t := j.takeover
-	if _, works := j.workers[from]; works && j.life.HasTasks() {
+	if _, works := j.tasks.workers[from]; works && j.life.HasTasks() {
 		return nil // it was told of us more than once
 	}
 	if t == nil || t.ours {
@@ -44,15 +41,15 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil
 	}
 	t.reports[from] = r
-	if !r.Steady || r.Version != j.record.Current {
-		j.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
+	if !r.Steady || r.Version != j.store.record.Current {
+		j.events.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
 		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
 	tasks := 0
 	for _, r := range t.reports {
 		tasks += len(r.Tasks)
 	}
-	if tasks < j.version().Job.Parallelism {
+	if tasks < j.store.version().Job.Parallelism {
 		return nil
 	}
 	return j.adopt(ctx)
@@ -61,28 +58,18 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 // adopt makes the attempt ours by an entry of our term, and tells its tasks.
 func (j *master) adopt(ctx context.Context) error {
 	t := j.takeover
-	places, ok := t.places(j.version().Job.Parallelism)
+	places, ok := t.places(j.store.version().Job.Parallelism)
 	if !ok {
-		j.note(eventlog.NotTakenOver, "two TaskManagers report the same task")
+		j.events.note(eventlog.NotTakenOver, "two TaskManagers report the same task")
 		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
 	if err := j.overwrite(ctx); err != nil {
 		return err
 	}
 	t.ours = true
-	j.workers, j.answered, j.placeOf = map[string][]int{}, map[string]bool{}, places
-	told := &wire.Adopt{Attempt: j.attempt, Term: j.term, Number: lastEpoch(j.manifest), Trigger: t.trigger()}
-	for from, r := range t.reports {
-		j.workers[from], j.places[from] = r.Tasks, true
-	}
-	j.waitingFor = ""
+	j.status.waitingFor = ""
 	j.notify(ctx, lifecycle.TakeoverRecorded)
-	j.env.quotas.place(j.name, j.workers)
-	j.slotsOf = j.attempt
-	j.hold()
-	for _, w := range slices.Sorted(maps.Keys(j.workers)) {
-		j.env.endpoint.Send(w, told)
-	}
+	j.tasks.adopt(places, t.trigger())
 	return nil
 }
 
@@ -112,29 +99,21 @@ func (t *takeover) trigger() (last uint64) {
 func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
-		j.claimedBy = 0
-		j.manifests = checkpoint.OpenLog(j.env.config.Storage, registry.FilesPrefix(j.record.UID))
-		latest, unread := j.manifests.Latest(ctx)
+		j.store.claimedBy = 0
+		j.store.manifests = checkpoint.OpenLog(j.env.config.Storage, registry.FilesPrefix(j.store.record.UID))
+		latest, unread := j.store.manifests.Latest(ctx)
 		if unread != nil {
 			return unread
 		}
-		if latest == nil || latest.Attempt != j.attempt.Attempt || latest.Final || latest.Version != j.record.Current {
+		if latest == nil || latest.Attempt != j.store.attempt.Attempt || latest.Final || latest.Version != j.store.record.Current {
 			return errBehind
 		}
-		j.manifest, j.term = latest, j.manifests.Term()+1
+		j.store.manifest, j.store.term = latest, j.store.manifests.Term()+1
 		if err = j.append(ctx, repeat(latest, time.Now())); !errors.Is(err, errBehind) {
 			return err
 		}
 	}
 	return err
-}
-
-// lastEpoch is the number of the last entry that committed an epoch, as this one or an earlier one.
-func lastEpoch(m *checkpoint.Manifest) uint64 {
-	if planted.Is(planted.RepeatTakenForEpoch) {
-		return m.Number
-	}
-	return m.LastEpoch()
 }
 
 // adopted counts answers; with the last one epochs are cut again.
@@ -143,20 +122,19 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 	if j.life.Phase() != lifecycle.Deploying || t == nil {
 		return nil
 	}
-	j.answered[from] = true
 	if a.Unresolved != "" {
-		j.starts.update(a.Unresolved, time.Now())
+		j.epochs.starts.update(a.Unresolved, time.Now())
 	}
 	for lane, number := range a.Published {
 		t.publish(lane, number)
 	}
-	if len(j.answered) < len(j.workers) {
+	if !j.tasks.responded(from) {
 		return nil
 	}
 	j.takeover = nil
 	j.openAttempt()
-	j.coordinator.Resume(time.Now(), j.manifest, t.published, t.trigger())
-	j.note(eventlog.TakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.manifest.Number))
+	j.epochs.coordinator.Resume(time.Now(), j.store.manifest, t.published, t.trigger())
+	j.events.note(eventlog.TakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.store.manifest.Number))
 	return j.fire(ctx, lifecycle.TasksAdopted)
 }
 

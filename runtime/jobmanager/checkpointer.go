@@ -1,0 +1,117 @@
+package jobmanager
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+)
+
+// epochsMeasured is the number of epochs over which the median duration is taken.
+const epochsMeasured = 64
+
+// checkpointer carries out the coordinator's decisions, apart from writing manifests, and keeps the
+// checkpoint statistics.
+type checkpointer struct {
+	env    *environment
+	handle *jobHandle
+	store  *jobStore
+	tasks  *taskSet
+
+	coordinator *coordinator.Coordinator // nil unless the phase is Active
+	compactor   compactor
+	sweeper     sweeper
+	starts      startGate
+
+	committed time.Time // of the last epoch
+	epochTook []time.Duration
+	tally     tally
+	trace     epochTrace
+}
+
+func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
+	attempt := c.store.attempt
+	c.tasks.broadcast(&wire.Trigger{
+		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
+		Switch: t.Request.Version, Final: t.Request.Final, Inline: c.inline(),
+		Trace: c.trace.begin(ctx, c.env.config.Tracing, c.handle.name, attempt.Attempt),
+	})
+}
+
+// inline returns how many bytes each TaskManager may store in the next manifest itself.
+func (c *checkpointer) inline() int {
+	if c.store.manifest.Crowded() {
+		return 0
+	}
+	return max(c.env.config.Inline, 0) / max(len(c.tasks.workers), 1)
+}
+
+// commit records an epoch whose manifest write began at started and has succeeded.
+func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started time.Time) []coordinator.Action {
+	m := c.store.manifest
+	c.trace.manifest(ctx, c.env.config.Tracing, started)
+	c.trace.end(m.Number, "")
+	c.measure(e)
+	if c.env.instruments != nil {
+		c.tally.commit(e.Acks, m)
+		c.env.instruments.phases(ctx, c.handle.name, e.Acks, c.committed.Sub(started), c.committed.Sub(e.Started))
+	}
+	c.tasks.widest = 0 // the manifest lists every lane that may have written
+	unresolved := ""
+	for _, ack := range e.Acks {
+		unresolved = max(unresolved, ack.Unresolved)
+	}
+	c.starts.update(unresolved, time.Now())
+	return c.coordinator.Step(time.Now(), coordinator.Committed{Number: m.Number})
+}
+
+func (c *checkpointer) measure(e *coordinator.Epoch) {
+	c.committed = time.Now()
+	c.epochTook = append(c.epochTook, c.committed.Sub(e.Started))
+	if len(c.epochTook) > epochsMeasured {
+		c.epochTook = c.epochTook[1:]
+	}
+}
+
+// maintain starts the compactions and the sweep that are due after a commit.
+func (c *checkpointer) maintain(ctx context.Context, warming bool) {
+	c.compactor.compact(warming)
+	if c.sweeper.due() {
+		c.sweeper.sweep(ctx, c.compactor.oldest(), c.coordinator.LastTrigger())
+	}
+}
+
+func (c *checkpointer) complete(trigger uint64) {
+	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded()})
+}
+
+func (c *checkpointer) abort(a coordinator.Abort) {
+	c.tally.failed++
+	c.trace.end(0, a.Reason)
+	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
+	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
+}
+
+// measurePublish records the time from an outbox's commit to its publication.
+func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
+	if c.coordinator == nil {
+		return
+	}
+	if since, ok := c.coordinator.CommittedAt(p.Lane, p.Number); ok {
+		c.env.instruments.phase(ctx, c.handle.name, "publish", time.Since(since))
+	}
+}
+
+// unpublishedThrough reports whether output of an epoch up to number may be unpublished.
+func (c *checkpointer) unpublishedThrough(number uint64) bool {
+	if planted.Is(planted.SavepointBeforeItsOutput) {
+		return false
+	}
+	if c.coordinator == nil {
+		return c.store.manifest == nil || owes(c.store.manifest)
+	}
+	oldest, _, ok := c.coordinator.OldestUnpublished()
+	return ok && oldest <= number
+}

@@ -1,0 +1,215 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+// advance takes the step that the rollout asks for.
+func (j *master) advance(ctx context.Context, step rolloutStep) error {
+	if step == stepActivate || step == stepSwap || step == stepReplace {
+		if err := j.activate(ctx, j.rollout.change.next); err != nil {
+			j.rollout.finish(DeployedView{}, err)
+			return behind(err)
+		}
+	}
+	switch step {
+	case stepSwap:
+		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Version: j.store.record.Current}})
+	case stepReplace, stepRestart:
+		return j.fire(ctx, lifecycle.Restart)
+	}
+	return nil
+}
+
+// activate durably makes a version the current one.
+func (j *master) activate(ctx context.Context, next *registry.Version) error {
+	before, failed := *j.store.record, ""
+	if j.life.State() == Failed {
+		failed = j.status.lastError
+	}
+	r := before
+	kind, detail := deployment(&r, next)
+	r.Activate(next)
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.rollout.change.before, j.rollout.change.failed = before, failed
+	j.events.note(kind, detail)
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	return nil
+}
+
+// deployment returns the event that describes the activation of next.
+func deployment(r *registry.Record, next *registry.Version) (kind, detail string) {
+	before := r.Version(r.Current)
+	detail = fmt.Sprintf("version %d in place of %d", next.Number, before.Number)
+	if r.Version(next.Number) != nil {
+		return eventlog.RolledBack, detail
+	}
+	if next.Job.Parallelism == before.Job.Parallelism {
+		return eventlog.Deployed, detail
+	}
+	detail += fmt.Sprintf(", parallelism %d in place of %d", next.Job.Parallelism, before.Job.Parallelism)
+	job := next.Job
+	job.Parallelism = before.Job.Parallelism
+	if same(&job, &before.Job) {
+		return eventlog.Scaled, detail
+	}
+	return eventlog.Deployed, detail
+}
+
+// resume starts a stopped or failed job.
+func (j *master) resume(ctx context.Context) error {
+	release, err := j.env.quotas.admit(j.name, useOf(&j.store.version().Job, true))
+	if err != nil {
+		return err
+	}
+	defer release()
+	r := *j.store.record
+	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.store.diverting, false
+	r.Reinstate()
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.handle.rests.Store(nil)
+	j.events.note(eventlog.Resumed, "as asked")
+	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
+	failed := j.life.State() == Failed
+	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
+		j.status.lastError = err.Error()
+	}
+	return err
+}
+
+// endings maps a desired state to the kind of the event that announces it.
+var endings = map[lifecycle.Desired]string{lifecycle.WantFinished: "stopping", lifecycle.WantSuspended: "pausing", lifecycle.WantCanceled: "canceling"}
+
+// end stops, pauses or cancels the job.
+func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) error {
+	r := *j.store.record
+	r.Desired = to
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.events.note(endings[to], why)
+	if j.rollout.change != nil {
+		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
+	}
+	return j.fire(ctx, lifecycle.Stop)
+}
+
+func (j *master) endDiscarding(ctx context.Context) error {
+	r := *j.store.record
+	r.Desired, r.Discard = lifecycle.WantCanceled, true
+	if err := j.save(ctx, &r); err != nil {
+		return err
+	}
+	j.events.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
+	j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
+	return j.fire(ctx, lifecycle.Discard)
+}
+
+// finishIdle stops a job whose bounded ingresses are exhausted. It works like a user's stop, so
+// that it survives a crash and the final checkpoint includes any calls that arrived meanwhile.
+func (j *master) finishIdle(ctx context.Context) error {
+	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {
+		return nil // it ends or restarts already; a restart proves it anew
+	}
+	return j.end(ctx, lifecycle.WantFinished, "every ingress is read up to its end, and nothing waits")
+}
+
+// remove deletes a job that is not running.
+func (j *master) remove(ctx context.Context) error {
+	if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
+		return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+	}
+	if j.saver.saving != nil {
+		return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
+			fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saver.saving.savepoint.Name, j.name))
+	}
+	if err := j.alive(ctx); j.life.Done() {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := j.reread(ctx); err != nil {
+		return err
+	}
+	if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
+		return err
+	}
+	return j.discard(ctx)
+}
+
+// discard writes the job's tombstone and removes its files. It appends a manifest first: a replaced
+// leader fails at that write, and so cannot delete its successor's job.
+func (j *master) discard(ctx context.Context) error {
+	if j.store.manifest != nil {
+		if err := j.appendOr(ctx, repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
+			return err
+		}
+	}
+	r := *j.store.record
+	r.Deleted, r.DeletedAt = true, time.Now()
+	if err := j.save(ctx, &r); err != nil {
+		if j.store.deleteInDoubt = j.store.recordInDoubt; j.store.deleteInDoubt {
+			return fmt.Errorf("%w; the job may be deleted all the same: weir jobs shows it in some seconds", err)
+		}
+		return err
+	}
+	j.bury(ctx)
+	return nil
+}
+
+// bury removes a job whose tombstone is durable.
+func (j *master) bury(ctx context.Context) {
+	j.notify(ctx, lifecycle.Deleted)
+	j.handle.history.Close(ctx)
+	j.env.jobs.forget(j.handle)
+	j.env.quotas.forget(j.name)
+	for place := range j.tasks.everUsed {
+		j.env.endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
+	}
+	err := j.env.registry.Remove(ctx, j.store.record)
+	if err != nil {
+		j.log.Warn("files of a deleted job stay for now", "err", err)
+	}
+	j.env.reaper.add(removal{record: j.store.record, files: err == nil}) // what is left goes with the next sweep
+	if j.env.config.Forget != nil {                                      // in background: what it asks may be away
+		j.env.reaper.sweep(ctx)
+	}
+}
+
+// savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.
+func (j *master) savable(ctx context.Context) (live bool, err error) {
+	if j.life.Done() {
+		return false, unknownJob(j.name)
+	}
+	if s := j.saver.saving; s != nil {
+		return false, refusal(http.StatusConflict, "savepoint-in-progress", "another savepoint of this job is under way",
+			fmt.Sprintf("savepoint %s of job %s is not complete yet; weir savepoints list shows when it is", s.savepoint.Name, j.name))
+	}
+	if err := j.alive(ctx); err != nil {
+		return false, err
+	}
+	switch {
+	case j.life.Steady() && j.store.record.Desired == lifecycle.WantRunning && j.rollout.change == nil:
+		return true, nil
+	case j.life.Phase() != lifecycle.Idle:
+		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job neither runs nor rests",
+			fmt.Sprintf("job %s is %s, and is being changed or restarted: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name))
+	}
+	if err := j.reread(ctx); err != nil {
+		return false, err
+	}
+	return false, j.saver.checkStopped(ctx)
+}

@@ -1,0 +1,164 @@
+package jobmanager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// broken ends the term after a storage error. A new term normally reads the log again. If the log is
+// corrupt or has another writer, the job fails and an operator decides.
+func (j *master) broken(ctx context.Context, err error) {
+	j.events.note(kindOf(err), err.Error())
+	j.store.claimed, j.store.outdated = false, true
+	j.status.lastError = err.Error()
+	switch {
+	case errors.Is(err, errBehind):
+		j.rollout.finish(DeployedView{}, err) // the newer record may lack the version
+		j.notify(ctx, lifecycle.Overtaken)
+	case unreadable(err) || errors.Is(err, checkpoint.ErrExists):
+		j.log.Error("job cannot go on", "err", err)
+		j.rollout.finish(DeployedView{}, err)
+		j.status.fatal = err.Error()
+		j.notify(ctx, lifecycle.FatalError)
+	default:
+		j.log.Warn("term ended", "err", err)
+		j.rollout.putOff(err)
+		j.notify(ctx, lifecycle.StorageFailed)
+	}
+}
+
+// kindOf returns the event kind for an error that ends a term.
+func kindOf(err error) string {
+	if errors.Is(err, errBehind) {
+		return eventlog.Overtaken
+	}
+	return eventlog.Failed
+}
+
+// unreadable reports whether err means that reading a file again cannot succeed.
+func unreadable(err error) bool {
+	return errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) || errors.Is(err, checkpoint.ErrNotExist)
+}
+
+// failed ends the attempt after a failure in a TaskManager. event applies if a restart may help.
+func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Event) {
+	if j.takeover.collecting() {
+		j.abandon()
+		j.env.dismiss(f.TaskManager, f)
+	} else if !j.life.HasTasks() {
+		if j.life.Phase() != lifecycle.Halting { // otherwise it has been sent Halt already
+			j.env.dismiss(f.TaskManager, f)
+		}
+		return
+	}
+	j.status.lastError, j.events.failedIn = f.Error, append(j.events.failedIn, f.TaskManager)
+	j.events.note(eventlog.Failed, f.Error)
+	j.log.Warn("attempt failed", "attempt", j.store.attempt.Attempt, "err", f.Error)
+	// A version being deployed has committed nothing, so a refused record is not its fault.
+	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.record)) {
+		c.failure = refusal(http.StatusUnprocessableEntity, "version-does-not-run", "the version does not run", f.Error)
+		j.notify(ctx, event)
+		return
+	}
+	j.rollout.finish(DeployedView{}, fmt.Errorf("attempt %d failed: %s", j.store.attempt.Attempt, f.Error))
+	switch {
+	case f.Refused != nil:
+		j.store.refusedRecord, event = f.Refused, lifecycle.OutputRefused
+	case f.Denied && j.store.manifest != nil && j.store.manifest.LastEpoch() > 0:
+	// Brokers refuse valid credentials during rolling restarts and authorizer outages, so a job
+	// that has run follows its restart strategy.
+	case f.Fatal:
+		j.status.fatal, event = "a restart cannot help: "+f.Error, lifecycle.FatalError
+	}
+	j.notify(ctx, event)
+}
+
+// lost fails the attempt if it used a lost TaskManager, and stops waiting for that one's responses.
+func (j *master) lost(ctx context.Context, taskManager string) error {
+	defer j.rollout.warmWithout(taskManager) // behind the end of an attempt that has it
+	if _, uses := j.tasks.workers[taskManager]; !uses {
+		if j.takeover != nil {
+			delete(j.takeover.reports, taskManager)
+		}
+		return nil
+	}
+	if j.tasks.uses(taskManager) {
+		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: taskManager, Error: "taskmanager " + taskManager + " is lost"}, lifecycle.TaskFailed)
+	}
+	delete(j.tasks.workers, taskManager)
+	j.store.sent = false
+	if j.life.Phase() == lifecycle.Halting {
+		if len(j.events.failedIn) > 0 { // another one may have told first that its connection broke
+			j.events.failedIn = append(j.events.failedIn, taskManager)
+		}
+		if j.tasks.allResponded() {
+			return j.fire(ctx, lifecycle.TasksHalted)
+		}
+	}
+	return nil
+}
+
+// restartLater applies the restart strategy.
+func (j *master) restartLater(ctx context.Context) {
+	delay, ok := j.restarts.Next(time.Now(), j.tasks.since, rand.Float64())
+	j.tasks.since = time.Time{}
+	if !ok {
+		j.giveUp(ctx, fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.status.lastError))
+		return
+	}
+	j.status.restarts++
+	j.notify(ctx, lifecycle.RestartScheduled)
+	j.events.note(string(Restarting), fmt.Sprintf("the next attempt begins in %v", delay.Round(time.Millisecond)))
+	j.alarm.delay(delay)
+}
+
+// giveUp leaves the job failed until a user restarts it.
+func (j *master) giveUp(ctx context.Context, why string) {
+	j.notify(ctx, lifecycle.GaveUp)
+	j.events.note(eventlog.GaveUp, why)
+	j.rollout.finish(DeployedView{}, fmt.Errorf("job %s has failed: %s", j.name, why))
+}
+
+// probed handles the result of a TaskManager's Kafka probe. If only that TaskManager is cut off, the
+// job reserves slots elsewhere.
+func (j *master) probed(ctx context.Context, w way, why string) {
+	if !j.tasks.uses(w.taskManager) || !j.life.HasTasks() {
+		why = ""
+	}
+	j.outages.report(ctx, w, why, func() {
+		if _, o := j.toLeave(); o != nil {
+			j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.store.attempt, Evade: true})
+		}
+	})
+}
+
+// toLeave returns an outage that the tasks should move away from now, or nil. A takeover or a
+// deployment has priority, unless the deployment waits for a checkpoint that the outage blocks.
+func (j *master) toLeave() (way, *outage) {
+	if !j.life.HasTasks() || j.takeover != nil {
+		return way{}, nil
+	}
+	if c := j.rollout.change; c != nil && !c.swap && (!c.begun(j.store.record) || j.store.manifest.Version == c.version) {
+		return way{}, nil
+	}
+	return j.outages.isolated()
+}
+
+// evade moves the tasks to the reserved slots without a final checkpoint, whose output could not be
+// published. If the move is no longer needed, it releases the reservation.
+func (j *master) evade(ctx context.Context) {
+	if w, o := j.toLeave(); o != nil {
+		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, lifecycle.Evacuated)
+	} else if j.life.Phase() != lifecycle.Halting && (j.rollout.change == nil || j.rollout.change.swap) { // else the next attempt, or that version, has its own in their place
+		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.store.attempt})
+	}
+}

@@ -1,0 +1,219 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+)
+
+// receive handles a message about the current attempt from a TaskManager or the ResourceManager.
+func (j *master) receive(ctx context.Context, from string, message wire.Message) error {
+	switch m := message.(type) {
+	case *wire.Want:
+		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now})
+	case *wire.Acknowledge:
+		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})
+	case *wire.Published:
+		if j.takeover != nil {
+			j.takeover.publish(m.Lane, m.Number)
+		}
+		j.epochs.measurePublish(ctx, m)
+		err := j.step(ctx, coordinator.Published{Lane: m.Lane, Number: m.Number})
+		failpoint.Hit("acknowledged")
+		j.notify(ctx, lifecycle.OutputPublished)
+		return err
+	case *wire.Folded:
+		j.epochs.compactor.compacted(m)
+	case *wire.Running:
+		return j.reported(ctx, from, m)
+	case *wire.Adopted:
+		return j.adopted(ctx, from, m)
+	case *wire.Grant:
+		j.granted(ctx, m.Places)
+	case *wire.Refuse:
+		return j.refused(ctx, m.Reason)
+	case *wire.Deployed:
+		if j.life.Phase() == lifecycle.Deploying && j.tasks.deployed(from, m) {
+			j.store.clearRefusal()
+			return j.fire(ctx, lifecycle.TasksRestored)
+		}
+	case *wire.Rebalance:
+		if !m.Evade {
+			return j.advance(ctx, j.rollout.move(m.Why))
+		}
+		j.evade(ctx)
+	case *wire.Prepared:
+		return j.advance(ctx, j.rollout.prepared(from, m.ID, j.rollout.loadError(m)))
+	case *wire.Reserved:
+		return j.advance(ctx, j.rollout.reserved(from, m))
+	case *wire.Warmed:
+		j.rollout.warmed(from, m)
+	case *wire.Waiting:
+		if m.Cluster != "" {
+			j.probed(ctx, way{from, m.Cluster}, m.For)
+		} else {
+			j.waits(m)
+		}
+	case *wire.Failed:
+		m.TaskManager = from
+		j.failed(ctx, m, lifecycle.TaskFailed)
+	case *wire.Finished:
+		if j.life.Phase() == lifecycle.Active && j.life.Finishing() && j.tasks.finish(from, m.Stats) {
+			j.events.wentToEnd, j.store.settled = true, true
+			return j.fire(ctx, lifecycle.FinalPublished)
+		}
+	case *wire.Halted:
+		return j.halted(ctx, from, m)
+	default:
+		return fmt.Errorf("unexpected %T from %s", message, from)
+	}
+	return nil
+}
+
+// step passes an event to the coordinator, if tasks are running, and performs its actions.
+func (j *master) step(ctx context.Context, e coordinator.Event) error {
+	c := j.epochs
+	if c.coordinator == nil {
+		return nil
+	}
+	actions := c.coordinator.Step(time.Now(), e)
+	for i := 0; i < len(actions) && c.coordinator != nil; i++ {
+		switch a := actions[i].(type) {
+		case coordinator.Trigger:
+			c.trigger(ctx, a)
+			j.alarm.wakeBy(time.Now().Add(coordinator.EpochTimeout))
+		case coordinator.Commit:
+			more, err := j.commit(ctx, a.Epoch)
+			if err != nil {
+				return err
+			}
+			actions = append(actions, more...)
+		case coordinator.Complete:
+			c.complete(a.ID)
+		case coordinator.Abort:
+			j.events.note(eventlog.CheckpointFailed, a.Reason)
+			c.abort(a)
+		case coordinator.Settle:
+			if err := j.append(ctx, settledManifest(j.store.manifest, time.Now())); err != nil {
+				return err
+			}
+			actions = append(actions, c.coordinator.Step(time.Now(), coordinator.Settled{})...)
+		case coordinator.GiveUp:
+			j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, Error: "checkpoints fail: " + a.Reason}, lifecycle.TaskFailed)
+		case coordinator.Wake:
+			j.alarm.wakeBy(a.At)
+		}
+	}
+	return nil
+}
+
+// commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next actions.
+func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
+	started := time.Now()
+	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started)); err != nil {
+		return nil, err
+	}
+	failpoint.Hit("manifest-written")
+	actions := j.epochs.commit(ctx, e, started)
+	j.notify(ctx, lifecycle.CheckpointCommitted)
+	j.rollout.committed()
+	if e.Request.Savepoint {
+		j.saver.useLatest()
+	}
+	if e.Idle() {
+		j.inbox.Put(j.finishIdle) // after this commit's output is released
+	}
+	j.epochs.maintain(ctx, j.rollout.warming != nil)
+	return actions, nil
+}
+
+// granted deploys the tasks to their slots.
+func (j *master) granted(ctx context.Context, places []wire.Place) {
+	if j.life.Phase() != lifecycle.Requesting {
+		return
+	}
+	j.tasks.place(places)
+	away, warm := j.tasks.disconnected(), j.rollout.endWarmUp(j.tasks.workers)
+	j.status.waitingFor, j.rollout.leftSince = "", time.Time{}
+	j.notify(ctx, lifecycle.SlotsGranted)
+	j.events.note(eventlog.Starting, fmt.Sprintf("from checkpoint %d, with parallelism %d", j.store.manifest.Number, len(places)))
+	j.tasks.deploy(j.store.takeOrphans(), warm)
+	for _, name := range away {
+		j.inbox.Put(func(ctx context.Context) error { return j.lost(ctx, name) })
+	}
+}
+
+func (j *master) refused(ctx context.Context, reason string) error {
+	if j.life.Phase() != lifecycle.Requesting { // what was asked for is not wanted any more
+		return nil
+	}
+	j.status.waitingFor = "slots: " + reason
+	j.events.note(eventlog.Waiting, j.status.waitingFor)
+	j.log.Warn("no slots", "err", reason)
+	if j.rollout.change != nil {
+		j.rollout.change.failure = refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", reason)
+	}
+	return j.fire(ctx, lifecycle.SlotsRefused)
+}
+
+// waits records what keeps the tasks from starting, and returns it to the caller of a deployment.
+func (j *master) waits(w *wire.Waiting) {
+	if j.life.Phase() != lifecycle.Requesting && j.life.Phase() != lifecycle.Deploying { // it was sent when the wait was about to end, or the attempt
+		return
+	}
+	j.status.waitingFor = w.For
+	if w.For != "" {
+		j.events.note(eventlog.Waiting, w.For)
+	}
+	j.log.Warn("job waits", "for", w.For)
+	if change := j.rollout.change; change.begun(j.store.record) && !change.swap {
+		view := change.view(j.store.manifest.Number, true)
+		view.Waiting = w.For
+		j.rollout.finish(view, nil)
+	}
+}
+
+func (j *master) halted(ctx context.Context, from string, h *wire.Halted) error {
+	if j.takeover.collecting() {
+		return j.fire(ctx, lifecycle.TakeoverFailed)
+	}
+	if !j.tasks.uses(from) {
+		return nil
+	}
+	if j.life.HasTasks() {
+		cause := "taskmanager " + from + " has ended its tasks, as another JobManager told it"
+		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: from, Error: cause}, lifecycle.TaskFailed)
+	}
+	if j.tasks.answered[from] {
+		return nil
+	}
+	j.store.sent = j.store.sent && h.Sent
+	if !j.tasks.responded(from) {
+		return nil
+	}
+	return j.fire(ctx, lifecycle.TasksHalted)
+}
+
+func (j *master) resourcesLost() {
+	if j.life.Phase() == lifecycle.Requesting {
+		j.waits(&wire.Waiting{Attempt: j.store.attempt, For: "slots: " + resourcesUnreachable})
+	}
+	j.rollout.resourcesLost()
+}
+
+// resourcesConnected repeats the job's slots, or its request, to a remote ResourceManager.
+func (j *master) resourcesConnected() {
+	switch {
+	case j.life.Phase() == lifecycle.Requesting:
+		j.requestSlots()
+	case j.tasks.slotsOf != wire.Attempt{}:
+		j.tasks.holdSlots()
+	}
+}

@@ -1,0 +1,320 @@
+package jobmanager
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// rollout prepares a new version, or a move to other TaskManagers, while the job keeps running. It
+// writes nothing to the storage, so a refusal changes nothing. When all is ready it returns a step
+// for the master to take.
+type rollout struct {
+	env    *environment
+	handle *jobHandle
+	store  *jobStore
+	life   *lifecycle.Machine
+	tasks  *taskSet
+	events *recorder
+	alarm  *alarm
+	starts *startGate
+
+	change    *change   // the deployment in progress, or nil
+	warming   *warming  // the warm-up in progress, or nil
+	nextQuery uint64    // request ID; starts at random so that responses to another leader match nothing
+	leftSince time.Time // when a TaskManager of this attempt first announced its shutdown
+}
+
+// rolloutStep is what a rollout needs the master to do next.
+type rolloutStep int
+
+const (
+	stepNone     rolloutStep = iota
+	stepActivate             // make the new version current
+	stepSwap                 // activate it, then swap modules at the next barrier
+	stepReplace              // activate it, then restart
+	stepRestart              // restart the current version
+)
+
+// change is a deployment or rollback in progress. Its caller waits on done.
+type change struct {
+	version  int // that is to run
+	next     *registry.Version
+	previous int
+	swap     bool            // modules are swapped at a barrier; otherwise the job restarts
+	question uint64          // that was asked before anything of the running version ends
+	waiting  map[string]bool // who has not answered it
+	places   []string        // where its tasks are to come, once that is known
+	equipped bool            // TaskManagers were asked for what tasks need there
+	asked    time.Time
+	release  func()          // gives back what is kept of the quota for it; nil of a job's first version
+	kept     bool            // slots may be kept for the version beside those of the attempt
+	doubtful uint64          // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
+	late     time.Time       // when a term first ended with its version as the current one
+	before   registry.Record // until the version became the current one
+	failed   string          // why the job was down then, of one that had given up
+	failure  error           // why the version is being reverted
+	view     func(checkpoint uint64, restarted bool) DeployedView
+	done     chan<- changed
+}
+
+// begun reports whether the version has become the current one. c may be nil.
+func (c *change) begun(r *registry.Record) bool { return c != nil && r.Current == c.version }
+
+// doubt records that a failed write may have stored the version's first checkpoint.
+func (c *change) doubt(r *registry.Record, m *checkpoint.Manifest) {
+	if c.begun(r) && m.Epoch {
+		c.doubtful = m.Number
+	}
+}
+
+type changed struct {
+	view   DeployedView
+	err    error
+	starts startGate
+}
+
+// deploy starts a deployment. If only modules differ, they are swapped at a barrier; any other
+// change restarts the job from a final checkpoint.
+func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) DeployedView, done chan<- changed) rolloutStep {
+	if r.change != nil {
+		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", "wait for it, or cancel the job")}
+		return stepNone
+	}
+	if r.life.State() == Cancelling || r.life.Flushing() {
+		done <- changed{err: canceling()}
+		return stepNone
+	}
+	release, err := r.env.quotas.admit(r.handle.name, useOf(&next.Job, true)) // also when nobody waits for the change any more
+	if err != nil {
+		done <- changed{err: err}
+		return stepNone
+	}
+	if err := r.env.jobs.addFunctions(r.handle, &next.Job); err != nil {
+		release()
+		done <- changed{err: err}
+		return stepNone
+	}
+	r.change = &change{version: next.Number, next: next, previous: r.store.record.Current, asked: time.Now(), release: release, view: view, done: done}
+	if !r.life.Steady() {
+		return stepReplace
+	}
+	r.endWarmUp(nil) // of a move, which is asked for again
+	r.prepare()
+	return stepNone
+}
+
+// prepare asks the workers to load the version and, for a restart, reserves its slots.
+func (r *rollout) prepare() {
+	c := r.change
+	r.nextQuery++
+	c.question, c.waiting, c.equipped = r.nextQuery, map[string]bool{}, false
+	c.swap = sameButModules(&r.store.version().Job, &c.next.Job)
+	for w := range r.tasks.workers {
+		c.waiting[w] = true
+	}
+	r.tasks.broadcast(&wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: !c.swap})
+	if !c.swap {
+		c.kept, c.waiting[r.env.resources] = true, true
+		r.demand(&wire.Reserve{Attempt: r.store.attempt, ID: c.question, Tasks: c.next.Job.Parallelism, Placement: c.next.Job.Placement})
+	}
+}
+
+// demand sends a request whose response the rollout waits for.
+func (r *rollout) demand(request wire.Message) {
+	if !r.env.askResources(request) {
+		r.resourcesLost()
+	}
+}
+
+const resourcesUnreachable = "the ResourceManager cannot be reached"
+
+// resourcesLost refuses a deployment that depends on reserved slots, which are lost with the connection.
+func (r *rollout) resourcesLost() {
+	if r.warming.unplaced() {
+		r.warmAt(nil)
+	}
+	c := r.change
+	if c != nil && (c.waiting[r.env.resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
+		r.finish(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "there is nobody to ask for slots", resourcesUnreachable+"; "+r.unchanged()))
+	}
+}
+
+// reserved handles the ResourceManager's response to a reservation.
+func (r *rollout) reserved(from string, response *wire.Reserved) rolloutStep {
+	if r.warming.unplaced() && r.warming.id == response.ID {
+		r.warmAt(response.Places)
+	}
+	if r.change != nil && r.change.question == response.ID {
+		r.change.places = response.Places
+	}
+	return r.prepared(from, response.ID, r.slotError(response))
+}
+
+// prepared counts a response. One refusal ends the deployment, and the last success advances it.
+func (r *rollout) prepared(from string, question uint64, refused error) rolloutStep {
+	c := r.change
+	switch {
+	case c == nil || c.question != question || !c.waiting[from]:
+		return stepNone
+	case refused != nil:
+		r.finish(DeployedView{}, refused)
+		return stepNone
+	}
+	delete(c.waiting, from)
+	switch {
+	case len(c.waiting) > 0:
+		return stepNone
+	case !c.swap && !c.equipped && r.equip():
+		return stepNone
+	case !c.swap && r.life.Steady() && r.warm(c.next, c.asked):
+		r.warmAt(c.places)
+		return stepNone
+	case !c.swap:
+		return stepReplace
+	}
+	return stepSwap
+}
+
+// equip asks the workers to prepare for the tasks that the version adds, and reports whether any
+// was asked.
+func (r *rollout) equip() bool {
+	c := r.change
+	tasks := map[string][]int{}
+	for task := len(r.tasks.placeOf); task < len(c.places); task++ {
+		if _, works := r.tasks.workers[c.places[task]]; works {
+			tasks[c.places[task]] = append(tasks[c.places[task]], task)
+		}
+	}
+	c.equipped = true
+	r.nextQuery++
+	c.question = r.nextQuery
+	for w, theirs := range tasks {
+		c.waiting[w] = true
+		r.env.endpoint.Send(w, &wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
+	}
+	return len(tasks) > 0
+}
+
+// loadError returns the API error for a worker's response, or nil.
+func (r *rollout) loadError(p *wire.Prepared) error {
+	switch {
+	case p.Away != "":
+		return refusal(http.StatusServiceUnavailable, "broker-away", "a broker does not answer", p.Away+"; "+r.unchanged()+"; deploy again when it does")
+	case p.Error == "":
+		return nil
+	}
+	return refusal(http.StatusUnprocessableEntity, "module-refused", "the version cannot be loaded", p.Error+"; "+r.unchanged())
+}
+
+// slotError returns the API error for a failed reservation, or nil.
+func (r *rollout) slotError(response *wire.Reserved) error {
+	if response.Reason == "" {
+		return nil
+	}
+	return refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", response.Reason+"; "+r.unchanged())
+}
+
+func (r *rollout) unchanged() string {
+	return fmt.Sprintf("nothing was changed, and version %d runs on", r.store.record.Current)
+}
+
+// committed completes a deployment at its version's first checkpoint.
+func (r *rollout) committed() {
+	if c, m := r.change, r.store.manifest; c.begun(r.store.record) && m.Version == c.version {
+		r.finish(c.view(m.Number, !c.swap), nil)
+	}
+}
+
+// finish ends the deployment in progress, if any, and responds to its caller.
+func (r *rollout) finish(view DeployedView, err error) {
+	c := r.change
+	if c == nil {
+		return
+	}
+	r.change = nil
+	r.handle.keepFunctions(nil)
+	if c.release != nil {
+		c.release()
+	}
+	if c.kept {
+		r.env.endpoint.Send(r.env.resources, &wire.Reserve{Attempt: r.store.attempt})
+	}
+	if !c.begun(r.store.record) {
+		r.endWarmUp(nil)
+	}
+	c.done <- changed{view: view, err: err, starts: *r.starts}
+}
+
+// found completes a deployment whose first checkpoint was in doubt and turns out to be in the log.
+func (r *rollout) found(latest *checkpoint.Manifest) {
+	if c := r.change; c != nil && latest.Epoch && latest.Number == c.doubtful && latest.Version == c.version {
+		r.finish(c.view(latest.Number, true), nil)
+	}
+}
+
+// putOff handles a storage error during a deployment. If the errors persist, as on a full disk, the
+// caller is told what the version is waiting for.
+func (r *rollout) putOff(cause error) {
+	c := r.change
+	if !c.begun(r.store.record) {
+		return
+	}
+	if c.late.IsZero() {
+		c.late = time.Now()
+	}
+	if time.Since(c.late) < slotRetry {
+		return
+	}
+	view := c.view(0, true)
+	view.Waiting = cause.Error()
+	r.finish(view, nil)
+}
+
+// attemptEnded decides what happens to a deployment whose attempt has ended. A version that was
+// still being prepared runs next, unless it was a module swap or its slots were not confirmed.
+func (r *rollout) attemptEnded() rolloutStep {
+	c := r.change
+	switch {
+	case c == nil:
+	case c.begun(r.store.record):
+		c.swap = false // it takes over with the next attempt
+	case c.swap || c.waiting[r.env.resources] || r.life.Draining():
+		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "look at the job with weir jobs, and deploy again"))
+	default:
+		c.waiting = nil
+		return stepActivate
+	}
+	return stepNone
+}
+
+// move restarts the job so that its tasks get other slots, unless another change is in progress.
+func (r *rollout) move(why string) rolloutStep {
+	if !r.life.Steady() || r.change != nil || r.warming != nil {
+		return stepNone
+	}
+	r.events.note(eventlog.Moving, why)
+	if r.warmForMove() {
+		return stepNone
+	}
+	return stepRestart
+}
+
+// vacate moves the tasks off a TaskManager that is shutting down. That cannot wait, so a deployment
+// that is still waiting for slots is refused.
+func (r *rollout) vacate(taskManager string) rolloutStep {
+	why := "taskmanager " + taskManager + " is about to end"
+	if c := r.change; c != nil && c.waiting[r.env.resources] {
+		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the version has waited for slots, and the job has to move", why+"; "+r.unchanged()+"; deploy again"))
+	}
+	if r.leftSince.IsZero() {
+		r.leftSince = time.Now()
+	}
+	return r.move(why)
+}

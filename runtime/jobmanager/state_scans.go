@@ -1,0 +1,90 @@
+package jobmanager
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+)
+
+// Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
+func (m *Manager) Keys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (KeyPage, error) {
+	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
+	if err != nil {
+		return KeyPage{}, err
+	}
+	defer release()
+	return keys.Page(ctx)
+}
+
+// EachKey yields the keys of a function in one checkpoint until yield returns false. It ignores
+// r.Limit.
+func (m *Manager) EachKey(ctx context.Context, name string, function functions.TypeName, r KeyRange, yield func(KeyView) bool) error {
+	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return keys.All(ctx, yield)
+}
+
+func readKeys(ctx context.Context, jobs *directory, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
+	h := jobs.get(name)
+	if h == nil {
+		return nil, nil, unknownJob(name)
+	}
+	spec, err := h.spec(function)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := h.cut(ctx, r.At)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.Keys(function, spec.States, r), c.release, nil
+}
+
+// CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
+func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return StateCounts{}, unknownJob(name)
+	}
+	c, err := h.cut(ctx, at)
+	if err != nil {
+		return StateCounts{}, err
+	}
+	defer c.release()
+	return c.Count(ctx)
+}
+
+// DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
+// names, until yield returns false. Only states that functions declare are compared.
+func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return unknownJob(name)
+	}
+	_, err := h.diff(ctx, from, to, yield)
+	return err
+}
+
+func (h *jobHandle) diff(ctx context.Context, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
+	var cuts [2]*cut
+	for i, at := range []string{from, to} {
+		c, err := h.cut(ctx, at)
+		if err != nil {
+			return CheckpointDiff{}, err
+		}
+		defer c.release()
+		cuts[i] = c
+	}
+	var types map[functions.StateKey]string
+	if yield != nil {
+		var err error
+		if types, err = ask(ctx, h, func(j *master) (map[functions.StateKey]string, error) { return j.store.record.StateTypes(), nil }); err != nil {
+			return CheckpointDiff{}, err
+		}
+	}
+	return statequery.Diff(ctx, &cuts[0].Snapshot, &cuts[1].Snapshot, types, yield)
+}

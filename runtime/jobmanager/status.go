@@ -1,0 +1,177 @@
+package jobmanager
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+)
+
+// jobStatus describes a job for the API and the metrics. It only reads the other components.
+type jobStatus struct {
+	handle  *jobHandle
+	store   *jobStore
+	life    *lifecycle.Machine
+	tasks   *taskSet
+	epochs  *checkpointer
+	events  *recorder
+	outages *outageTracker
+
+	waitingFor string // what keeps the attempt from starting
+	lastError  string // why the last attempt ended
+	fatal      string // why the job will not be restarted
+	restarts   int
+
+	stats   *wire.Stats // as of the previous view, for the rates
+	statsAt time.Time
+	rates   [2]float64 // in and out, per second
+}
+
+// view returns the job's view, given its TaskManagers' responses to a statistics query.
+func (s *jobStatus) view(answers []*wire.Answer) JobView {
+	v := s.store.version()
+	view := JobView{
+		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Waiting: s.holdup(), Error: s.lastError,
+		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
+		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, EpochMillis: medianMillis(s.epochs.epochTook),
+	}
+	if s.store.manifest != nil {
+		view.Checkpoint = s.store.manifest.Number
+	}
+	if s.store.record.From != nil {
+		view.From = s.store.record.From.Savepoint
+	}
+	if s.life.State() == Running {
+		view.Error = ""
+	}
+	total := &wire.Stats{}
+	for _, a := range answers {
+		if a.Stats != nil {
+			total.Add(a.Stats)
+			view.Held = union(view.Held, a.Stats.Tenant.Held)
+		}
+	}
+	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLetters = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters
+	view.P99Millis, view.Invocations, view.Fuel = total.P99Millis, total.Invocations, total.Fuel
+	if now := time.Now(); len(answers) > 0 {
+		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > settlePoll {
+			seconds := now.Sub(s.statsAt).Seconds()
+			s.rates = [2]float64{float64(total.In-s.stats.In) / seconds, float64(total.Out-s.stats.Out) / seconds}
+		}
+		s.stats, s.statsAt = total, now
+		view.InRate, view.OutRate = s.rates[0], s.rates[1]
+	}
+	p := s.progress(time.Now(), total)
+	view.Stalled, view.Delays = p.stall(), p.delays
+	s.events.showHistory(&view)
+	return view
+}
+
+func medianMillis(took []time.Duration) float64 {
+	if len(took) == 0 {
+		return 0
+	}
+	sorted := slices.Clone(took)
+	slices.Sort(sorted)
+	return float64(sorted[len(sorted)/2].Microseconds()) / 1000
+}
+
+// progress collects what is known about the job's progress.
+func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
+	p := &progress{
+		state: s.life.State(), lastError: s.lastError, waitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), outage: s.outages.cause(),
+		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
+	}
+	c := s.epochs.coordinator
+	if c == nil {
+		return p
+	}
+	p.idleFor = min(now.Sub(s.epochs.committed), now.Sub(s.tasks.since)) - s.store.version().Job.Checkpoints.Interval
+	p.failures, p.lastFailure = c.Failures()
+	if _, since, ok := c.OldestUnpublished(); ok {
+		p.unpublishedFor, p.unpublishedTo = now.Sub(since), s.unpublishedTo()
+	}
+	if c.Open() != nil {
+		p.checkpointFor, p.unacknowledged = now.Sub(c.Open().Started), c.Unacknowledged()
+	}
+	return p
+}
+
+// holdup returns what the job is waiting for in order to reach its desired state.
+func (s *jobStatus) holdup() string {
+	switch {
+	case s.store.record.Desired == lifecycle.WantRunning && !s.life.Draining():
+		return cmp.Or(s.outages.cause(), s.waitingFor, s.epochs.starts.waiting(time.Now()))
+	case s.life.Phase() == lifecycle.Halting:
+		return "its tasks to end"
+	case s.life.Phase() != lifecycle.Active || s.epochs.coordinator == nil:
+		return s.waitingFor
+	case s.epochs.coordinator.Publishing():
+		return "its output to be taken by " + strings.Join(s.unpublishedTo(), ", ")
+	}
+	return cmp.Or(s.outages.cause(), "its final checkpoint")
+}
+
+// unpublishedTo returns the addresses of the clusters that have unpublished output.
+func (s *jobStatus) unpublishedTo() []string {
+	addresses := addressesOf(&s.store.version().Job)
+	var owed []string
+	for i := range s.store.manifest.Lanes {
+		lane := &s.store.manifest.Lanes[i]
+		to := addresses[lane.Cluster]
+		if to == functions.EmbeddedCluster {
+			to = "the server's own broker"
+		}
+		if s.epochs.coordinator.LanePublishing(lane.ID) && !slices.Contains(owed, to) {
+			owed = append(owed, to)
+		}
+	}
+	return owed
+}
+
+// stoppedProblem returns the error for requests that need a running job, if a user has to start it
+// first. Otherwise it returns nil.
+func (s *jobStatus) stoppedProblem() *router.Problem {
+	const rests = "the job is at rest"
+	p := &router.Problem{Type: "job-at-rest", Title: rests, Status: http.StatusServiceUnavailable, Docs: "docs/errors.md#job-at-rest"}
+	switch s.life.State() {
+	case Suspended:
+		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.name, s.handle.name)
+		if s.store.refusedRecord != nil {
+			p.Detail = fmt.Sprintf("job %s is suspended, as a broker refuses a record of it: weir outbox list %s shows which", s.handle.name, s.handle.name)
+		}
+	case Failed:
+		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", s.handle.name, s.handle.name, s.handle.name)
+	case Finished, Canceled:
+		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", s.handle.name, s.life.State(), s.handle.name)
+	default:
+		return nil
+	}
+	return p
+}
+
+// standing returns the values of the job's metrics.
+func (s *jobStatus) standing() standing {
+	e := s.epochs
+	now := standing{tally: e.tally, state: s.life.State(), attempt: s.store.attempt.Attempt, committed: e.committed, restarts: s.restarts}
+	if s.life.Phase() == lifecycle.Active {
+		now.running = s.tasks.since
+	}
+	if e.coordinator != nil && e.coordinator.Open() != nil {
+		now.open = 1
+	}
+	if s.store.manifest != nil {
+		now.number = s.store.manifest.Number
+	}
+	if n := len(e.epochTook); n > 0 {
+		now.took = e.epochTook[n-1]
+	}
+	return now
+}

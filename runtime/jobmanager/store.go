@@ -1,0 +1,335 @@
+package jobmanager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// jobStore is a master's copy of the job's record and manifest log, and fences their writes.
+//
+// A term is one writer's uninterrupted use of the log. It starts when the log is read and ends with
+// the first write whose outcome is unknown. Before its first manifest, a term claims the job by
+// writing the record again, which only one of two competing JobManagers can do. The log alone would
+// not fence: a replaced leader could read it again, take the next number, and run a job that its
+// successor has canceled.
+type jobStore struct {
+	env    *environment
+	handle *jobHandle
+
+	record        *registry.Record
+	loadError     error  // the record needed repair, so the job must not start by itself
+	claimed       bool   // this term wrote the newest record
+	claimedWith   uint64 // sequence of the record that made the claim
+	recordInDoubt bool   // a failed write may have created a newer record
+	deleteInDoubt bool   // that record would be a tombstone
+
+	manifests *checkpoint.Log
+	manifest  *checkpoint.Manifest // the latest; nil until the log is read in a new term
+	term      uint64
+	claimedBy uint64 // record sequence at the term's first manifest; 0 before that
+	outdated  bool   // the log must be read again after the tasks have halted
+	attempt   wire.Attempt
+	pinned    map[*checkpoint.Manifest]bool // manifests whose files are being read
+
+	sent          bool           // the halted tasks' at-least-once output was all acknowledged
+	settled       bool           // the last attempt published all its output, and no other was deployed since
+	refusedRecord *wire.Refused  // the output record that suspended the job
+	diverting     []wire.Refused // output records that the next attempt sends to the dead-letter topic
+}
+
+// errBehind means that a replaced leader wrote to the job after it was read. It ends the term, and
+// the next term reads the job again.
+var errBehind = errors.New("the JobManager that led before has changed the job since it was read: try again")
+
+// These errors of jobStore mean that the job no longer exists.
+var (
+	errDeleted          = errors.New("an earlier deletion took effect")
+	errDeletedElsewhere = errors.New("another JobManager deleted the job")
+)
+
+// behind returns err if it must end the term, and nil if it only concerns the caller of a command.
+func behind(err error) error {
+	if errors.Is(err, errBehind) {
+		return err
+	}
+	return nil
+}
+
+func newStore(h *jobHandle, r *registry.Record) *jobStore {
+	s := &jobStore{
+		env: h.env, handle: h, record: r, loadError: r.Repair(), refusedRecord: r.Refused, diverting: r.Diverting,
+		manifests: checkpoint.OpenLog(h.env.config.Storage, registry.FilesPrefix(r.UID)),
+		pinned:    map[*checkpoint.Manifest]bool{},
+	}
+	s.publish()
+	return s
+}
+
+// created counts the first record of a new job as the claim.
+func (s *jobStore) created() { s.claimed, s.claimedWith = true, s.record.Sequence }
+
+// version returns the current version.
+func (s *jobStore) version() *registry.Version { return s.record.Version(s.record.Current) }
+
+// publish makes the current version's functions and quota use visible to other goroutines.
+func (s *jobStore) publish() {
+	job := s.version().Job
+	s.env.quotas.enter(s.handle.name, useOf(&job, s.record.Desired == lifecycle.WantRunning))
+	var kept []ownedFunction
+	if owned := s.handle.owned.Load(); owned != nil {
+		kept = owned.kept
+	}
+	s.handle.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
+	s.env.jobs.owners.changes.Add(1)
+}
+
+// writeRecord makes r the job's record.
+func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
+	deletes := r.Deleted
+	if err := s.env.registry.Save(ctx, r); err != nil {
+		s.claimed, s.recordInDoubt = false, !errors.Is(err, checkpoint.ErrExists)
+		return err
+	}
+	if !s.claimed {
+		s.claimedWith = r.Sequence
+	}
+	*s.record, s.claimed, s.recordInDoubt, s.deleteInDoubt = *r, true, false, false
+	if r.Deleted && !deletes {
+		return errDeleted
+	}
+	s.publish()
+	return nil
+}
+
+// resolveConflict examines a write error. If another JobManager wrote first and this one is still the
+// leader, it adopts the other's record and returns errBehind.
+func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
+	if !s.env.leads || !errors.Is(err, checkpoint.ErrExists) {
+		return err
+	}
+	if superseded := s.env.config.Superseded; superseded != nil {
+		replaced, checkErr := superseded(ctx)
+		if checkErr != nil {
+			return checkErr
+		}
+		if replaced {
+			return fmt.Errorf("this JobManager does not lead any more: %w", err)
+		}
+	}
+	newest, readErr := s.env.registry.Newest(ctx, s.handle.name)
+	switch {
+	case readErr != nil:
+		return readErr
+	case newest == nil || newest.Deleted:
+		s.claimed = false
+		return errDeletedElsewhere
+	case newest.UID != s.record.UID:
+		return err
+	}
+	*s.record, s.claimed = *newest, false
+	s.publish()
+	return fmt.Errorf("%w (%v)", errBehind, err)
+}
+
+// load starts a term by reading the latest manifest, or by making up the initial one.
+func (s *jobStore) load(ctx context.Context) error {
+	s.manifest, s.claimedBy = nil, 0
+	s.manifests = checkpoint.OpenLog(s.env.config.Storage, registry.FilesPrefix(s.record.UID))
+	latest, err := s.manifests.Latest(ctx)
+	if err != nil {
+		return err
+	}
+	s.doubtClaim(latest)
+	if latest == nil && s.record.From != nil {
+		latest, err = s.firstManifest(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if latest == nil {
+		latest = &checkpoint.Manifest{UID: s.record.UID, Job: s.record.Name, Version: s.record.Current, KeyGroups: s.version().Job.KeyGroups, Parallelism: s.version().Job.Parallelism}
+	}
+	s.manifest, s.sent, s.settled, s.term = latest, false, false, s.manifests.Term()+1
+	s.attempt = wire.Attempt{Job: s.record.UID, Attempt: latest.Attempt}
+	return nil
+}
+
+// firstManifest returns the initial manifest of a job that starts from a savepoint.
+func (s *jobStore) firstManifest(ctx context.Context) (*checkpoint.Manifest, error) {
+	savepoint, err := checkpoint.ReadSavepoint(ctx, s.env.config.Storage, s.record.From.Savepoint)
+	if err == nil && savepoint.State != checkpoint.SavepointComplete {
+		err = fmt.Errorf("savepoint %s is %s: %w", savepoint.Name, savepoint.State, checkpoint.ErrNotExist)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start job %s: %w", s.handle.name, err)
+	}
+	m := savepoint.Manifest()
+	m.UID, m.Job, m.Version = s.record.UID, s.handle.name, s.record.Current
+	return m, nil
+}
+
+// doubtClaim voids a claim that was made before the log was read, if the latest manifest belongs to
+// a term with a later claim.
+func (s *jobStore) doubtClaim(latest *checkpoint.Manifest) {
+	if latest != nil && latest.Claim > s.record.Sequence && !planted.Is(planted.OldClaimCounts) {
+		s.claimed = false
+	}
+}
+
+// writeManifest appends to the log of a claimed job.
+func (s *jobStore) writeManifest(ctx context.Context, next *checkpoint.Manifest) error {
+	first := s.claimedBy == 0
+	if first {
+		s.claimedBy = s.record.Sequence
+	}
+	next.Term, next.Claim, next.Attempt = s.term, s.claimedBy, s.attempt.Attempt
+	if len(next.Snapshots) > 0 {
+		s.handle.offered.Store(next.Snapshots[0].Number)
+	}
+	err := s.manifests.Append(ctx, next)
+	if err == nil && (first || s.manifest.Final) {
+		err = s.confirmClaim(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("write manifest %d, so that what is committed is unclear: %w", next.Number, err)
+	}
+	s.manifest = next
+	s.handle.latest.Store(next)
+	s.pruneDiverted()
+	return nil
+}
+
+// confirmClaim checks that no successor has written a record. A free manifest number does not prove
+// that: a successor may have deleted the log, or stopped a job whose manifest was already final.
+func (s *jobStore) confirmClaim(ctx context.Context) error {
+	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
+		return nil
+	}
+	newest, err := s.env.registry.Refresh(ctx, s.handle.name)
+	if err == nil && (newest == nil || newest.UID != s.record.UID || newest.Sequence > s.record.Sequence) {
+		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, s.handle.name)
+	}
+	return err
+}
+
+// repeated returns the next manifest with the content of the latest, less the output known to be
+// published.
+func (s *jobStore) repeated() *checkpoint.Manifest {
+	if !s.settled {
+		return repeat(s.manifest, time.Now())
+	}
+	next := settledManifest(s.manifest, time.Now())
+	next.Sent = true
+	return next
+}
+
+// nextAttempt advances the attempt number and returns the manifest that records it.
+func (s *jobStore) nextAttempt() *checkpoint.Manifest {
+	s.attempt = wire.Attempt{Job: s.record.UID, Attempt: s.manifest.Attempt + 1}
+	next, job := s.repeated(), &s.version().Job
+	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
+	next.Begin()
+	if job.State.Kind() != functions.DiskState { // only disk state outlives its attempt
+		next.Origins = nil
+	}
+	return next
+}
+
+// takeOrphans returns the lanes without a task that the attempt being deployed must recover. There
+// are none directly after an attempt that ended cleanly.
+func (s *jobStore) takeOrphans() []checkpoint.Lane {
+	if s.settled {
+		s.settled = false
+		return nil
+	}
+	job := &s.version().Job
+	return orphans(s.manifest, job.Parallelism, clustersOf(job))
+}
+
+// pendingOutput describes the committed output that is not known to be published.
+func (s *jobStore) pendingOutput(ctx context.Context) (owed []string, err error) {
+	for i := range s.manifest.Lanes {
+		for _, outbox := range s.manifest.Lanes[i].Outboxes {
+			owed = append(owed, fmt.Sprintf("outbox %d of lane %s in %s", outbox.Number, s.manifest.Lanes[i].ID, outbox.File.Name))
+		}
+	}
+	unsent, err := s.unsent(ctx)
+	return append(owed, unsent...), err
+}
+
+// unsent describes the snapshots that hold unacknowledged at-least-once output. It has to open
+// them, because manifests do not list such output.
+func (s *jobStore) unsent(ctx context.Context) (unsent []string, err error) {
+	if s.manifest.Sent {
+		return nil, nil
+	}
+	for _, ref := range s.manifest.Snapshots {
+		file, err := checkpoint.OpenSnapshot(ctx, s.manifest.Over(s.env.config.Storage), ref)
+		if err != nil {
+			return unsent, fmt.Errorf("look for unacknowledged output: %w", err)
+		}
+		holds := slices.ContainsFunc(file.Sections(), func(s checkpoint.Section) bool {
+			return s.Kind == checkpoint.KindOutbox && strings.HasPrefix(s.Name, wire.SendSection)
+		})
+		if err := file.Close(); err != nil {
+			return unsent, fmt.Errorf("look for unacknowledged output: %w", err)
+		}
+		if holds {
+			unsent = append(unsent, "at-least-once output in "+ref.Name)
+		}
+	}
+	return unsent, nil
+}
+
+// checkDeletable rejects the deletion of a job with pending output, which would be lost silently.
+// Unreadable output cannot be published anyway.
+func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
+	if s.manifest == nil || s.record.Discard {
+		return nil
+	}
+	owed, err := s.pendingOutput(ctx)
+	if unreadable(err) {
+		err = nil
+	}
+	if err != nil || len(owed) == 0 {
+		return err
+	}
+	return refusal(http.StatusConflict, "job-owes-output", "the job owes output", fmt.Sprintf(
+		"job %s is %s, and its last checkpoint holds output that is not known to be out: %s; nothing was deleted\n"+
+			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
+		s.handle.name, state, strings.Join(owed, ", "), s.handle.name, s.handle.name, s.handle.name))
+}
+
+// clearRefusal forgets the refused record, after a recovery has published its outbox.
+func (s *jobStore) clearRefusal() {
+	s.refusedRecord, s.record.Refused = nil, nil // on disk with the next record: it fits no later outbox
+}
+
+// pruneDiverted forgets diverted records whose outboxes have left the manifest. Until then, every
+// attempt must divert them again.
+func (s *jobStore) pruneDiverted() {
+	if len(s.diverting) == 0 {
+		return
+	}
+	named := map[string]bool{}
+	outbox := func(lane string, number uint64) string { return fmt.Sprintf("%s %d", lane, number) }
+	for i := range s.manifest.Lanes {
+		for _, o := range s.manifest.Lanes[i].Outboxes {
+			named[outbox(s.manifest.Lanes[i].ID, o.Number)] = true
+		}
+	}
+	s.diverting = slices.DeleteFunc(slices.Clone(s.diverting), func(r wire.Refused) bool { return !named[outbox(r.Lane, r.Number)] })
+	s.record.Diverting = s.diverting
+}

@@ -1,0 +1,180 @@
+package jobmanager
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// taskSet tracks a job's slots, where its tasks run, and which TaskManagers have responded to the
+// last command.
+type taskSet struct {
+	env   *environment
+	store *jobStore
+	life  *lifecycle.Machine
+
+	slotsOf  wire.Attempt     // the attempt that holds or has requested slots; zero if none
+	placeOf  []wire.Place     // by task
+	workers  map[string][]int // tasks by TaskManager
+	everUsed map[string]bool  // TaskManagers of all attempts
+	answered map[string]bool  // TaskManagers that responded to Deploy, Adopt or Halt
+	finished map[string]bool  // TaskManagers that published the final checkpoint
+	widest   int              // highest parallelism started since the last epoch
+	since    time.Time        // when the tasks started
+	restored *RestoredView
+	result   *Result // totals of the TaskManagers that finished
+}
+
+// requestSlots asks for one slot per task, and reports whether the ResourceManager is connected.
+func (t *taskSet) requestSlots() bool {
+	job := &t.store.version().Job
+	request := &wire.Request{Attempt: t.store.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: clusterKeys(job)}
+	for _, place := range t.placeOf {
+		request.Before = append(request.Before, place.Endpoint)
+	}
+	t.slotsOf = t.store.attempt
+	return t.env.askResources(request)
+}
+
+// holdSlots reports the job's slots to a ResourceManager that started after the attempt.
+func (t *taskSet) holdSlots() {
+	job := &t.store.version().Job
+	t.env.endpoint.Send(t.env.resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
+}
+
+// releaseSlots releases the slots of a stopped job. A restarting job keeps them, even during its
+// restart delay, so that another job cannot take them.
+func (t *taskSet) releaseSlots() {
+	if t.life.Phase() != lifecycle.Idle && !t.life.Done() || t.slotsOf == (wire.Attempt{}) {
+		return
+	}
+	t.env.endpoint.Send(t.env.resources, &wire.Release{Attempt: t.slotsOf})
+	t.slotsOf = wire.Attempt{}
+}
+
+// place records where the tasks of an attempt run.
+func (t *taskSet) place(places []wire.Place) {
+	t.placeOf, t.workers, t.answered, t.finished = places, map[string][]int{}, map[string]bool{}, map[string]bool{}
+	for task, place := range places {
+		t.workers[place.Endpoint] = append(t.workers[place.Endpoint], task)
+		t.everUsed[place.Endpoint] = true
+	}
+	t.env.quotas.place(t.store.record.Name, t.workers)
+}
+
+// disconnected returns the workers that a remote ResourceManager chose but this process cannot
+// reach. No Lost message will arrive for them. Call it before deploy, in case one reconnects in
+// between.
+func (t *taskSet) disconnected() (names []string) {
+	for name := range t.workers {
+		if t.env.config.Resources != "" && !t.env.endpoint.Reaches(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// deploy tells the workers to restore their tasks. The first also recovers the orphaned lanes.
+func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
+	s := t.store
+	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
+		t.env.endpoint.Send(worker, &wire.Deploy{
+			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
+			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting,
+			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp,
+		})
+		orphans = nil
+	}
+}
+
+// adopt takes over tasks that are already running.
+func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
+	s := t.store
+	t.place(places)
+	t.slotsOf = s.attempt
+	t.holdSlots()
+	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
+		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: lastEpoch(s.manifest), Trigger: trigger})
+	}
+}
+
+// deployed records that a worker has restored its tasks, and reports whether all have.
+func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
+	restored := RestoredView{Checkpoint: t.store.manifest.Number}
+	if t.restored != nil && len(t.answered) > 0 {
+		restored = *t.restored // a copy, because views share the old one
+	}
+	restored.Millis = max(restored.Millis, d.Millis)
+	restored.Keys += d.Keys
+	restored.Messages += d.Messages
+	restored.Outboxes += d.Outboxes
+	t.restored = &restored
+	return t.responded(from)
+}
+
+func (t *taskSet) start() {
+	t.widest = max(t.widest, len(t.placeOf))
+	t.broadcast(&wire.Start{Attempt: t.store.attempt})
+}
+
+// finish records that a worker has published the final checkpoint, and reports whether all have.
+func (t *taskSet) finish(from string, stats *wire.Stats) bool {
+	if len(t.finished) == 0 {
+		t.result = nil
+	}
+	if !t.finished[from] {
+		t.result = addStats(t.result, stats)
+	}
+	t.finished[from] = true
+	return len(t.finished) >= len(t.workers)
+}
+
+// addStats returns r plus the totals of one TaskManager. Either may be nil.
+func addStats(r *Result, s *wire.Stats) *Result {
+	sum := Result{}
+	if r != nil {
+		sum = *r
+	}
+	if s != nil {
+		sum.In, sum.Out, sum.Invocations, sum.Fuel = sum.In+s.In, sum.Out+s.Out, sum.Invocations+s.Invocations, sum.Fuel+s.Fuel
+		sum.DeadLetters, sum.Keys, sum.StateBytes = sum.DeadLetters+s.DeadLetters, sum.Keys+s.Keys, sum.StateBytes+s.StateBytes
+	}
+	return &sum
+}
+
+func (t *taskSet) halt() {
+	clear(t.answered)
+	t.broadcast(&wire.Halt{Attempt: t.store.attempt})
+}
+
+// responded records a worker's response, and reports whether all have responded.
+func (t *taskSet) responded(from string) bool {
+	t.answered[from] = true
+	return t.allResponded()
+}
+
+func (t *taskSet) allResponded() bool {
+	for worker := range t.workers {
+		if !t.answered[worker] {
+			return false
+		}
+	}
+	return true
+}
+
+// uses reports whether the job has tasks in a TaskManager, including starting and halting ones.
+func (t *taskSet) uses(taskManager string) bool {
+	_, works := t.workers[taskManager]
+	return works && (t.life.HasTasks() || t.life.Phase() == lifecycle.Halting)
+}
+
+func (t *taskSet) broadcast(m wire.Message) {
+	for w := range t.workers {
+		t.env.endpoint.Send(w, m)
+	}
+}
