@@ -203,7 +203,7 @@ func levelName(level int) string { return strings.ToLower(slog.Level(level).Stri
 
 // DeadLetters reads a job's dead-letter topics, and asks the job, when it runs, what became of those that were redriven.
 func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
-	letters, err := m.letters(ctx, name, Selection{Newest: limit})
+	letters, err := readLetters(ctx, m.env, name, Selection{Newest: limit})
 	if h := m.env.jobs.get(name); h != nil {
 		h.markRedriven(ctx, letters)
 	}
@@ -213,14 +213,6 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 		views = append(views, letters[i].DeadLetterView)
 	}
 	return views, err
-}
-
-func (m *Manager) letters(ctx context.Context, name string, which Selection) ([]Letter, error) {
-	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) { return j.store.version().Job, nil })
-	if err != nil {
-		return nil, err
-	}
-	return m.env.config.Letters(ctx, &job, which)
 }
 
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What

@@ -1,8 +1,15 @@
-// Package jobmanager is the role that decides: it keeps the deployed jobs and their versions, runs one master per job,
-// and in it the coordinator of epochs.
+// Package jobmanager implements the JobManager role. It stores jobs and their versions, runs them
+// on TaskManagers, and commits their checkpoints. It talks to the other roles only in wire messages.
 //
-// It hides how an epoch is agreed upon. Its invariant: at most one epoch of a job is undecided, and a manifest is written
-// only when every task of the attempt has acknowledged. The protocol parts (coordinator, life cycle, restart strategy)
-// are Step(event) []action, without I/O, clock or goroutine; the master's loop does what they say. It talks to
-// ResourceManager and TaskManagers in wire messages only.
+// Manager is the control API. Each job has a master, a goroutine that drives two state machines and
+// performs the I/O they ask for. Other goroutines reach it through a jobHandle.
+//
+//	internal/lifecycle    when attempts start and end; no I/O or clock
+//	internal/coordinator  when checkpoints are triggered and committed; no I/O or clock
+//	internal/registry     job records: versions and the desired state
+//	internal/eventlog     the history of each job
+//	internal/statequery   reads of state from checkpoint files
+//
+// At most one checkpoint of a job is in progress, and its manifest is written only after every task
+// has acknowledged it. jobStore explains how a replaced leader is fenced.
 package jobmanager

@@ -208,13 +208,8 @@ func (j *master) alive(ctx context.Context) error {
 	return j.claim(ctx)
 }
 
-// append writes the next manifest. An error leaves the log in doubt and ends the term.
-func (j *master) append(ctx context.Context, next *checkpoint.Manifest) error {
-	return j.appendOr(ctx, next, lifecycle.WriteFailed)
-}
-
-// appendOr is append with the lifecycle event to report if the write fails.
-func (j *master) appendOr(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
+// append writes the next manifest. If that fails, the log is in doubt and onFailure is reported.
+func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
 	if err := j.claim(ctx); err != nil {
 		return err
 	}

@@ -107,17 +107,6 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) erro
 	return j.fire(ctx, lifecycle.Stop)
 }
 
-func (j *master) endDiscarding(ctx context.Context) error {
-	r := *j.store.record
-	r.Desired, r.Discard = lifecycle.WantCanceled, true
-	if err := j.save(ctx, &r); err != nil {
-		return err
-	}
-	j.events.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
-	j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
-	return j.fire(ctx, lifecycle.Discard)
-}
-
 // finishIdle stops a job whose bounded ingresses are exhausted. It works like a user's stop, so
 // that it survives a crash and the final checkpoint includes any calls that arrived meanwhile.
 func (j *master) finishIdle(ctx context.Context) error {
@@ -127,34 +116,11 @@ func (j *master) finishIdle(ctx context.Context) error {
 	return j.end(ctx, lifecycle.WantFinished, "every ingress is read up to its end, and nothing waits")
 }
 
-// remove deletes a job that is not running.
-func (j *master) remove(ctx context.Context) error {
-	if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
-		return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
-	}
-	if j.saver.saving != nil {
-		return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
-			fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saver.saving.savepoint.Name, j.name))
-	}
-	if err := j.alive(ctx); j.life.Done() {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if err := j.reread(ctx); err != nil {
-		return err
-	}
-	if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
-		return err
-	}
-	return j.discard(ctx)
-}
-
 // discard writes the job's tombstone and removes its files. It appends a manifest first: a replaced
 // leader fails at that write, and so cannot delete its successor's job.
 func (j *master) discard(ctx context.Context) error {
 	if j.store.manifest != nil {
-		if err := j.appendOr(ctx, repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
+		if err := j.append(ctx, repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -55,7 +54,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.RecordFinal:
 		last := j.store.repeated()
 		last.Final = true
-		if err := j.append(ctx, last); err != nil {
+		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {
 			return err
 		}
 		return j.fire(ctx, lifecycle.FinalRecorded)
@@ -146,7 +145,7 @@ func (j *master) recordAttempt(ctx context.Context) error {
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt begins")
 	}
-	if err := j.append(ctx, j.store.nextAttempt()); err != nil {
+	if err := j.append(ctx, j.store.nextAttempt(), lifecycle.WriteFailed); err != nil {
 		return err
 	}
 	j.status.waitingFor = ""
@@ -186,13 +185,17 @@ func (j *master) releaseAttempt(ctx context.Context) error {
 // restart.
 func (j *master) recordStop(ctx context.Context) error {
 	j.abandon()
-	if err := j.discardOwed(ctx); err != nil {
-		return err
+	if r, detail := j.store.withDiscardNote(ctx); r != nil {
+		j.log.Warn("output discarded", "what", detail)
+		j.events.note(eventlog.OutputDiscarded, detail)
+		if err := j.save(ctx, r); err != nil {
+			return err
+		}
 	}
 	if j.store.manifest.Number > 0 && (!j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
 		last := settledManifest(j.store.manifest, time.Now())
 		last.Final, last.Sent = true, last.Sent || j.store.sent || j.store.record.Discard
-		if err := j.append(ctx, last); err != nil {
+		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {
 			return err
 		}
 	}
@@ -204,35 +207,6 @@ func (j *master) recordStop(ctx context.Context) error {
 	}
 	j.notify(ctx, lifecycle.StopRecorded)
 	j.events.stopped()
-	return nil
-}
-
-// keptDiscards is the number of notes about discarded output that a job's record keeps.
-const keptDiscards = 20
-
-// discardOwed notes in the record which output is about to be discarded.
-func (j *master) discardOwed(ctx context.Context) error {
-	if !j.store.record.Discard {
-		return nil
-	}
-	dropped, err := j.store.pendingOutput(ctx)
-	if err != nil {
-		dropped = append(dropped, fmt.Sprintf("at-least-once output that checkpoint %d may hold, which cannot be read: %v", j.store.manifest.Number, err))
-	}
-	if len(dropped) == 0 {
-		return nil
-	}
-	detail := strings.Join(dropped, ", ") + ": dropped as asked, unless it was published already"
-	j.log.Warn("output discarded", "what", detail)
-	j.events.note(eventlog.OutputDiscarded, detail)
-	r := *j.store.record
-	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: j.store.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
-	if over := len(r.Discarded) - keptDiscards; over > 0 {
-		r.Discarded = r.Discarded[over:]
-	}
-	if err := j.save(ctx, &r); err != nil {
-		return err
-	}
 	return nil
 }
 

@@ -101,7 +101,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 			j.events.note(eventlog.CheckpointFailed, a.Reason)
 			c.abort(a)
 		case coordinator.Settle:
-			if err := j.append(ctx, settledManifest(j.store.manifest, time.Now())); err != nil {
+			if err := j.append(ctx, settledManifest(j.store.manifest, time.Now()), lifecycle.WriteFailed); err != nil {
 				return err
 			}
 			actions = append(actions, c.coordinator.Step(time.Now(), coordinator.Settled{})...)
@@ -117,7 +117,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
 	started := time.Now()
-	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started)); err != nil {
+	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")

@@ -109,7 +109,7 @@ func (j *master) overwrite(ctx context.Context) error {
 			return errBehind
 		}
 		j.store.manifest, j.store.term = latest, j.store.manifests.Term()+1
-		if err = j.append(ctx, repeat(latest, time.Now())); !errors.Is(err, errBehind) {
+		if err = j.append(ctx, repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errBehind) {
 			return err
 		}
 	}

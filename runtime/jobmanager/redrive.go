@@ -32,7 +32,7 @@ type Selection struct {
 // Redrive sends dead letters to their functions again, each under the Idempotency-Key of the request that failed, or one
 // made of its own coordinates: a letter that a redrive brought through is not run twice.
 func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
-	letters, err := m.letters(ctx, name, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
+	letters, err := readLetters(ctx, m.env, name, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
 	if err != nil {
 		return RedriveView{}, err
 	}
@@ -53,7 +53,7 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 			wanted[chosen[0].message()] = true
 			bytes += chosen[0].Bytes
 		}
-		if letters, err = m.letters(ctx, name, part); err == nil {
+		if letters, err = readLetters(ctx, m.env, name, part); err == nil {
 			letters = slices.DeleteFunc(letters, func(l Letter) bool { // those of another cluster may have the same ids
 				unwanted := !wanted[l.message()]
 				delete(wanted, l.message())
@@ -165,4 +165,12 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 			missing[0], name, name))
 	}
 	return chosen, unfit, nil
+}
+
+func readLetters(ctx context.Context, env *environment, name string, which Selection) ([]Letter, error) {
+	job, err := with(ctx, env.jobs, name, func(j *master) (functions.Job, error) { return j.store.version().Job, nil })
+	if err != nil {
+		return nil, err
+	}
+	return env.config.Letters(ctx, &job, which)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -332,4 +333,29 @@ func (s *jobStore) pruneDiverted() {
 	}
 	s.diverting = slices.DeleteFunc(slices.Clone(s.diverting), func(r wire.Refused) bool { return !named[outbox(r.Lane, r.Number)] })
 	s.record.Diverting = s.diverting
+}
+
+// keptDiscards is the number of notes about discarded output that a job's record keeps.
+const keptDiscards = 20
+
+// withDiscardNote returns a copy of the record that notes the output about to be discarded, and the
+// note. The record is nil if nothing is discarded.
+func (s *jobStore) withDiscardNote(ctx context.Context) (*registry.Record, string) {
+	if !s.record.Discard {
+		return nil, ""
+	}
+	dropped, err := s.pendingOutput(ctx)
+	if err != nil {
+		dropped = append(dropped, fmt.Sprintf("at-least-once output that checkpoint %d may hold, which cannot be read: %v", s.manifest.Number, err))
+	}
+	if len(dropped) == 0 {
+		return nil, ""
+	}
+	detail := strings.Join(dropped, ", ") + ": dropped as asked, unless it was published already"
+	r := *s.record
+	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: s.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
+	if over := len(r.Discarded) - keptDiscards; over > 0 {
+		r.Discarded = r.Discarded[over:]
+	}
+	return &r, detail
 }

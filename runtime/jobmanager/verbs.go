@@ -96,7 +96,27 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 
 // Delete forgets a job at rest: its versions, its state, its checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error { return j.remove(ctx) })
+	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
+		if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
+			return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+		}
+		if j.saver.saving != nil {
+			return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
+				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saver.saving.savepoint.Name, j.name))
+		}
+		if err := j.alive(ctx); j.life.Done() {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := j.reread(ctx); err != nil {
+			return err
+		}
+		if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
+			return err
+		}
+		return j.discard(ctx)
+	})
 }
 
 // Divert moves the record that suspended a job to the dead-letter topic, in the transaction of its outbox, and resumes the
@@ -133,7 +153,17 @@ func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, erro
 // CancelDiscarding ends a job without a final checkpoint, and drops what it has committed and not published: for a broker
 // that does not come back. The job's events and its record name what is dropped.
 func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.endDiscarding(ctx) }); err != nil {
+	view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
+		r := *j.store.record
+		r.Desired, r.Discard = lifecycle.WantCanceled, true
+		if err := j.save(ctx, &r); err != nil {
+			return err
+		}
+		j.events.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
+		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
+		return j.fire(ctx, lifecycle.Discard)
+	})
+	if err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
