@@ -55,6 +55,7 @@ func TestIncompleteCheckpointsAreShownAsAStall(t *testing.T) {
 		want  string
 	}{
 		"snapshot hangs": {"/data/", nil, 15 * time.Second, "a checkpoint has been waiting for taskmanager-1"},
+		"manifest hangs": {"/manifest-", nil, 15 * time.Second, "the checkpoint storage has not completed a write"},
 		"snapshot fails": {"/data/", syscall.ENOSPC, 2 * time.Second, "checkpoints failed: "},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -159,4 +160,45 @@ func TestARefusedRollbackLeavesDroppedStateNamesFree(t *testing.T) {
 			c.Deploy(c.Job("job", "v3", 2)) // reuses the name with another type
 		})
 	}
+}
+
+// throttledEgress reports a delay, as the Kafka egress does under a broker quota.
+type throttledEgress struct{ router.Egress }
+
+func (throttledEgress) Delay() string { return "broker 2 is throttling" }
+
+func TestAStallIncludesTheCauseThatTheEgressReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := wired(t, counter, func(config *taskmanager.Config) {
+			open := config.Egress
+			config.Egress = func(r *taskmanager.EgressRequest) (router.Egress, error) {
+				e, err := open(r)
+				return throttledEgress{&faultyEgress{Egress: e, lane: func(l router.Lane) router.Lane { return cutLane{l} }}}, err
+			}
+		})
+		c.Deploy(c.Job("job", "v1", 2))
+		c.Call("t/counter", "ann", "1")
+		expectStall(t, c, time.Second, "")
+		expectStall(t, c, 19*time.Second, "for 20s: broker 2 is throttling")
+	})
+}
+
+func TestADeletedTopicIsRecordedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t)
+		for range 2 {
+			s.tasks[0].Send("jobmanager/1", &wire.Acknowledge{Attempt: s.attempt, DeletedTopics: []string{"a", "b"}})
+		}
+		synctest.Wait()
+		events, err := s.jobs.Events(t.Context(), "job", 0, false)
+		var topics []string
+		for _, e := range events {
+			if e.Kind == "topic-deleted" {
+				topics = append(topics, strings.Fields(e.Detail)[1])
+			}
+		}
+		if err != nil || strings.Join(topics, " ") != "a b" {
+			t.Errorf("events for topics %q, want a and b: %v", topics, err)
+		}
+	})
 }

@@ -28,7 +28,7 @@ const (
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
 	for _, h := range m.env.jobs.all() {
-		v, err := h.job(ctx)
+		v, err := h.listed(ctx)
 		if h.gone(err) {
 			continue
 		}

@@ -33,7 +33,8 @@ type jobHandle struct {
 	route     atomic.Pointer[route]          // nil unless tasks are running
 	rests     atomic.Pointer[router.Problem] // the response to calls while the job is stopped
 	latest    atomic.Pointer[checkpoint.Manifest]
-	offered   atomic.Uint64 // the last epoch whose manifest may be visible, committed or not
+	offered   atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
+	writing   atomic.Pointer[manifestWrite] // nil unless a manifest is being written
 	questions questions
 	ledger    ledger
 }
@@ -135,8 +136,30 @@ func (h *jobHandle) gone(err error) bool {
 
 // job returns the job's view, with statistics from its tasks.
 func (h *jobHandle) job(ctx context.Context) (JobView, error) {
-	answers := h.stats(ctx)
-	return ask(ctx, h, func(j *master) (JobView, error) { return j.status.view(answers), nil })
+	return h.view(ctx, h.stats(ctx))
+}
+
+// listed is job for the list of jobs, which must not hang on a master that is blocked on storage.
+func (h *jobHandle) listed(ctx context.Context) (JobView, error) {
+	if view, blocked := h.writing.Load().stalled(); blocked {
+		return view, nil
+	}
+	answers := h.stats(ctx) // times out if the master has become blocked
+	if view, blocked := h.writing.Load().stalled(); blocked {
+		return view, nil
+	}
+	return h.view(ctx, answers)
+}
+
+func (h *jobHandle) view(ctx context.Context, answers []*wire.Answer) (JobView, error) {
+	return ask(ctx, h, func(j *master) (JobView, error) {
+		for _, a := range answers {
+			if a.Stats != nil {
+				j.events.topicsDeleted(a.Stats.DeletedTopics)
+			}
+		}
+		return j.status.view(answers), nil
+	})
 }
 
 func (h *jobHandle) stats(ctx context.Context) []*wire.Answer {

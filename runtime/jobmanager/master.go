@@ -50,7 +50,7 @@ func newMaster(env *environment, r *registry.Record, inherited bool) *master {
 	h := newHandle(env, r)
 	life, alarm, store := lifecycle.New(inherited), newAlarm(), newStore(h, r)
 	tasks := &taskSet{env: env, store: store, life: life, everUsed: map[string]bool{}}
-	events := &recorder{handle: h, store: store, life: life, tasks: tasks}
+	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
 	epochs := &checkpointer{
 		env: env, handle: h, store: store, tasks: tasks,
 		compactor: compactor{handle: h, store: store, tasks: tasks}, sweeper: sweeper{handle: h, store: store},
@@ -210,6 +210,8 @@ func (j *master) alive(ctx context.Context) error {
 
 // append writes the next manifest. If that fails, the log is in doubt and onFailure is reported.
 func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
+	j.handle.writing.Store(&manifestWrite{since: time.Now(), job: j.status.summary()})
+	defer j.handle.writing.Store(nil)
 	if err := j.claim(ctx); err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Want:
 		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now})
 	case *wire.Acknowledge:
+		j.events.topicsDeleted(m.DeletedTopics)
 		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})
 	case *wire.Published:
 		if j.takeover != nil {

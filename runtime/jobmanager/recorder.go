@@ -21,9 +21,10 @@ type recorder struct {
 	pending     []Event
 	last        turn // as of the last flush
 	taskViews   []TaskView
-	taskChanges []TaskChange // attached to the next event, because each event costs a storage write
-	failedIn    []string     // TaskManagers in which the attempt failed, or that were lost afterwards
-	wentToEnd   bool         // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
+	taskChanges []TaskChange      // attached to the next event, because each event costs a storage write
+	failedIn    []string          // TaskManagers in which the attempt failed, or that were lost afterwards
+	deleted     map[string]uint64 // by topic, the last attempt that reported its deletion
+	wentToEnd   bool              // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
 }
 
 // turn holds the values whose change needs recording.
@@ -46,6 +47,16 @@ func (r *recorder) created() {
 		detail += ", from savepoint " + from.Savepoint
 	}
 	r.note(eventlog.Deployed, detail)
+}
+
+// topicsDeleted records the deletion of pattern topics, once per topic and attempt.
+func (r *recorder) topicsDeleted(topics []string) {
+	for _, topic := range topics {
+		if attempt := r.store.attempt.Attempt; r.deleted[topic] != attempt {
+			r.deleted[topic] = attempt
+			r.note(eventlog.TopicDeleted, "topic "+topic+" was deleted and any unread records are lost; the job continues with the other topics")
+		}
+	}
 }
 
 // stopped records that the job has stopped, with the totals of its last attempt.

@@ -34,13 +34,13 @@ type jobStatus struct {
 	rates   [2]float64 // in and out, per second
 }
 
-// view returns the job's view, given its TaskManagers' responses to a statistics query.
-func (s *jobStatus) view(answers []*wire.Answer) JobView {
+// summary returns the part of the view that is cheap enough to compute for every manifest.
+func (s *jobStatus) summary() JobView {
 	v := s.store.version()
 	view := JobView{
-		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Waiting: s.holdup(), Error: s.lastError,
+		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
 		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
-		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, EpochMillis: medianMillis(s.epochs.epochTook),
+		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt,
 	}
 	if s.store.manifest != nil {
 		view.Checkpoint = s.store.manifest.Number
@@ -51,6 +51,13 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	if s.life.State() == Running {
 		view.Error = ""
 	}
+	return view
+}
+
+// view returns the job's view, given its TaskManagers' responses to a statistics query.
+func (s *jobStatus) view(answers []*wire.Answer) JobView {
+	view := s.summary()
+	view.Waiting, view.EpochMillis = s.holdup(), medianMillis(s.epochs.epochTook)
 	total := &wire.Stats{}
 	for _, a := range answers {
 		if a.Stats != nil {

@@ -50,6 +50,7 @@ const (
 	StateDropped     = "state-dropped"
 	StateMigrated    = "state-migrated"
 	OutputDiscarded  = "output-discarded"
+	TopicDeleted     = "topic-deleted"
 )
 
 // Event is one entry in a job's history.
