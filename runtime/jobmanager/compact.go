@@ -14,24 +14,25 @@ import (
 )
 
 const (
-	// foldRetry is the pause after a fold that failed: it reads all files again, and epochs come a hundred a second. It doubles up to foldRetryMost
-	// while folds go on failing, as one of many gigabytes may take minutes of a storage that refuses it in the end.
+	// foldRetry is the pause after a failed fold. It doubles up to foldRetryMost, because each try
+	// reads all files and may take minutes.
 	foldRetry     = 10 * time.Second
 	foldRetryMost = 10 * time.Minute
-	// joinRetry is the pause after a join that failed. It stays short: a join reads little, and until one succeeds every epoch adds to what manifests name.
+	// joinRetry is the pause after a failed join. It stays short, because a join is cheap and the
+	// manifest grows until one succeeds.
 	joinRetry = 10 * time.Second
 )
 
-// compaction is a fold of bases and deltas, or a join of deltas, that a TaskManager makes beside the epochs.
+// compaction is a fold or a join. It runs concurrently with checkpoints.
 type compaction struct {
-	deltas  []checkpoint.FileRef // that it takes the place of
-	merge   bool                 // it is a delta, and takes the place of these only; otherwise a base
-	name    string               // of its file, with the term: a leader before this one may have asked for another
+	deltas  []checkpoint.FileRef // the deltas that it replaces
+	merge   bool                 // true for a join
+	name    string               // output file; includes the term, to tell it from a previous leader's
 	started uint64               // number of the manifest that it began at
-	file    *checkpoint.FileRef  // what came of it, for the next manifest; nil while it runs
+	file    *checkpoint.FileRef  // the result; nil while in progress
 }
 
-// replace puts the result in place. Deltas that came since the beginning stay behind it.
+// replace substitutes the result for its inputs, keeping later deltas after it.
 func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newDeltas []checkpoint.FileRef) {
 	gone := map[string]bool{}
 	for _, d := range c.deltas {
@@ -77,7 +78,7 @@ func (p *compactor) compact(warming bool) {
 	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(p.store.manifest) || p.borrows()) {
 		p.fold = p.request(p.store.manifest.Deltas, false)
 	}
-	folding := 0 // deltas at the front of the manifest's, which no join touches
+	folding := 0 // leading deltas that the fold covers
 	if p.fold != nil {
 		folding = len(p.fold.deltas)
 	}

@@ -176,7 +176,7 @@ func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, v
 		return DeployedView{}, err
 	}
 	r := registry.NewRecord(newUID(), above, plan.next, plan.from)
-	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // who asks may go, and the record would be there without its job
+	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // finish even if the caller leaves, or the record would have no master
 	defer cancel()
 	if err := d.env.registry.Save(saving, r); err != nil {
 		d.env.config.Log.Warn("job is not made, or is there with the next JobManager", "job", job.Name, "err", err)

@@ -39,7 +39,7 @@ func (d *dispatcher) route(r wire.Received) {
 		return
 	case *wire.Call:
 		d.take(c.Call(), func(a router.Answer) {
-			d.env.endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // who waits has a deadline
+			d.env.endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // the caller has a deadline
 		})
 		return
 	case *wire.Reply:
@@ -80,7 +80,7 @@ func (d *dispatcher) lost(taskManager string) {
 // leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
 func (d *dispatcher) leaves(taskManager string) {
 	all := d.env.jobs.all()
-	var left atomic.Int64 // of those that use it, and of this one, which asks
+	var left atomic.Int64 // jobs that may use it, plus one for this function
 	left.Store(int64(len(all)) + 1)
 	free := func() {
 		if left.Add(-1) == 0 {
@@ -89,7 +89,7 @@ func (d *dispatcher) leaves(taskManager string) {
 	}
 	for _, h := range all {
 		h.post(func(ctx context.Context, j *master) error {
-			if j.tasks.uses(taskManager) { // then nobody says that it is free
+			if j.tasks.uses(taskManager) { // Free is not sent
 				return j.advance(ctx, j.rollout.vacate(taskManager))
 			}
 			j.rollout.warmWithout(taskManager)
@@ -129,7 +129,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	if !d.env.endpoint.TrySend(r.place(call.Key), c) {
 		d.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
-	if h.route.Load() != r { // its end may have come before put
+	if h.route.Load() != r { // the attempt may have ended before put
 		d.env.calls.answer(id, recovering())
 	}
 	return id

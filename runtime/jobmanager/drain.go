@@ -47,7 +47,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 func (d *directory) tellHoldups() {
 	for _, h := range d.all() {
 		h.post(func(_ context.Context, j *master) error { // a master that has ended does not take it
-			j.log.Warn("job is not at rest yet", "for", j.status.holdup(), "limit", drainLimit)
+			j.log.Warn("job is not at rest yet", "for", j.status.waitReason(), "limit", drainLimit)
 			return nil
 		})
 	}

@@ -22,7 +22,7 @@ type environment struct {
 	leads       bool               // this JobManager was elected, so tasks may still run for a predecessor
 	background  errgroup.Group     // joined by Run
 	instruments *instruments       // nil without a Meter
-	looks       singleflight.Group // Kafka probes, by cluster key
+	probes      singleflight.Group // Kafka probes, by cluster key
 
 	registry   *registry.Registry
 	jobs       *directory

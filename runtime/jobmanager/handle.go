@@ -81,7 +81,7 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 	case <-h.over:
 	}
 	select {
-	case answer = <-answered: // the last thing that it did
+	case answer = <-answered: // sent just before the master exited
 		return answer, nil
 	default:
 	}
@@ -100,7 +100,7 @@ func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master
 	h.post(func(ctx context.Context, j *master) error {
 		err := do(ctx, j)
 		done <- err
-		return behind(err)
+		return ifOvertaken(err)
 	})
 	failed, err := reply(ctx, h, done)
 	if err != nil {
@@ -109,7 +109,7 @@ func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master
 	if failed != nil {
 		return failed
 	}
-	return h.env.leading(ctx) // whoever leads by now may have read the job before this was in its record
+	return h.env.leading(ctx) // a new leader may have read the job before this change
 }
 
 // await waits for the result of a deployment, which continues if ctx ends.

@@ -18,37 +18,43 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// resourceManager is the role that slots are asked of: in this process its endpoint has the number of leadership that this one has.
+// resourceManager is the role name of an in-process ResourceManager. Its endpoint has this
+// JobManager's leadership number.
 const resourceManager = "resourcemanager"
 
-// Config is what a Manager is made of; all of it but Reach, Forget, Dispatch, Resources, Inline, Behind, Reconcile, Superseded, Meter and Tracing is required.
+// Config configures a Manager. Storage, Cores, Check, Letters and Log are required.
 type Config struct {
 	Storage checkpoint.Storage
-	Cores   int // CPUs that epochs of interval auto take their share of
-	// Check looks at what a job needs outside of Weir, such as topics, and says what it found. An error refuses the job.
+	Cores   int // number of CPUs, used to pace checkpoints with interval auto
+	// Check verifies a job's external dependencies, such as topics. An error refuses the
+	// deployment.
 	Check func(ctx context.Context, job *functions.Job) (checked []string, err error)
-	// Reach returns when some broker of a Kafka cluster answers, and when ctx ends with why none does. With it tasks leave one that alone misses it.
+	// Reach blocks until a broker of the cluster responds or ctx ends. If it is set, tasks move off
+	// a TaskManager that is the only one unable to reach Kafka.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
 	// ClusterID returns the ID of a Kafka cluster. If it is nil, clusters are compared by address.
 	ClusterID func(ctx context.Context, cluster functions.Cluster) (string, error)
-	// Forget removes what backends keep outside of Weir of a job that is deleted, by its uid. It is called again until it does, and may be once more.
+	// Forget removes a deleted job's state from external backends, by UID. It is retried, and must
+	// be idempotent.
 	Forget func(ctx context.Context, job string) error
-	// Dispatch brings redriven dead letters to their functions; nil is Manager.Call, for tasks in other processes.
+	// Dispatch delivers redriven dead letters. The default is Manager.Call.
 	Dispatch router.Dispatch
 	// Letters reads a job's dead letters, the latest last.
 	Letters func(ctx context.Context, job *functions.Job, which Selection) ([]Letter, error)
 	Log     *slog.Logger
 	// KafkaPrefix is the default prefix of the topics, groups and transactional IDs of new jobs.
 	KafkaPrefix string
-	// Resources is the endpoint of the ResourceManager where it is in a process of its own; by default it is in this one.
+	// Resources is the endpoint of a ResourceManager in another process, if any.
 	Resources string
-	// Inline is how many bytes of an epoch its manifest may hold itself: 0 is checkpoint.InlineBytes, a negative number none.
+	// Inline is how many bytes of an epoch its manifest may hold itself: 0 is
+	// checkpoint.InlineBytes, a negative number none.
 	Inline int
-	// Behind is how many bytes of changes a TaskManager that reads key groups ahead may lack at the barrier: 0 is 4 MiB. Below 0 nothing is read ahead.
+	// Behind is how many bytes of changes may remain unread when a warm-up ends. The default is 4
+	// MiB, and a negative value disables warm-ups.
 	Behind int64
-	// Reconcile is how long a JobManager that begins to lead waits for the tasks of a job to report; 0 is 3 s.
+	// Reconcile is how long a new leader waits for a job's tasks to report. The default is 3 s.
 	Reconcile time.Duration
-	// Superseded says whether another JobManager leads by now; nil is never. It is asked when somebody else has written.
+	// Superseded, if set, reports whether another JobManager has become the leader.
 	Superseded func(ctx context.Context) (bool, error)
 	Meter      metric.Meter       // takes Metrics; nil measures nothing
 	Tracing    *telemetry.Tracing // nil traces nothing
@@ -59,7 +65,7 @@ type Letter struct {
 	DeadLetterView
 	Ext         []byte // the record's own headers, as functions.AppendHeader writes them
 	Idempotency string // of the request that failed, if it had one
-	Bytes       int    // what it takes in memory, or would if it were not bare
+	Bytes       int    // size in memory, including the value and headers
 }
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.
@@ -85,7 +91,8 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	return m
 }
 
-// Run loads the jobs and serves until ctx is done. It ends at once, as a crash would: Drain comes before when there is time.
+// Run loads the jobs and serves until ctx ends. It then returns at once; call Drain first for a
+// graceful shutdown.
 func (m *Manager) Run(ctx context.Context) error {
 	group, inner := errgroup.WithContext(ctx)
 	defer func() {
@@ -96,7 +103,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer close(m.env.surveys.over)
 	m.env.jobs.runWith(func(j *master) { group.Go(func() error { return j.run(inner) }) })
 	if err := m.load(ctx); err != nil {
-		if ctx.Err() != nil { // it is told to end before it has begun
+		if ctx.Err() != nil { // canceled during startup
 			return nil
 		}
 		return err

@@ -16,11 +16,12 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// slotRetry is the pause after a refusal of slots, or of a write.
-const slotRetry = 5 * time.Second
+// retryDelay is the pause after a refusal of slots, or of a write.
+const retryDelay = 5 * time.Second
 
-// master runs one job. It turns messages and commands into lifecycle and coordinator events, performs
-// the resulting actions through its components, and makes every write to the record and the log.
+// master runs one job. It turns messages and commands into lifecycle and coordinator events,
+// performs the resulting actions through its components, and makes every write to the record and
+// the log.
 //
 // One goroutine owns the master and its components. A component refers only to those listed before
 // it, never to the master.
@@ -45,7 +46,8 @@ type master struct {
 	takeover *takeover // nil unless one is in progress
 }
 
-// newMaster assembles a job. inherited reports whether a previous leader may have left tasks running.
+// newMaster assembles a job. inherited reports whether a previous leader may have left tasks
+// running.
 func newMaster(env *environment, r *registry.Record, inherited bool) *master {
 	h := newHandle(env, r)
 	life, alarm, store := lifecycle.New(inherited), newAlarm(), newStore(h, r)
@@ -55,7 +57,7 @@ func newMaster(env *environment, r *registry.Record, inherited bool) *master {
 		env: env, handle: h, store: store, tasks: tasks,
 		compactor: compactor{handle: h, store: store, tasks: tasks}, sweeper: sweeper{handle: h, store: store},
 	}
-	outages := &outageTracker{handle: h, store: store, events: events, current: map[way]*outage{}}
+	outages := &outageTracker{handle: h, store: store, events: events, current: map[clusterPath]*outage{}}
 	h.master = &master{
 		env: env, handle: h, name: h.name, log: h.log, inbox: h.inbox,
 		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,
@@ -86,11 +88,11 @@ func (j *master) run(ctx context.Context) error {
 		case <-j.alarm.timer.C:
 			j.endTurn(ctx, j.tick(ctx))
 		case <-j.inbox.Ready():
-			if ctx.Err() != nil { // both came: what a JobManager that has ended still does is not to be left to select
+			if ctx.Err() != nil { // select picks at random, and a stopped JobManager must do nothing
 				return nil
 			}
 			for _, do := range j.inbox.Take(nil) {
-				if j.endTurn(ctx, do(ctx)); j.life.Done() { // who asks for more is told: see reply
+				if j.endTurn(ctx, do(ctx)); j.life.Done() { // reply fails the remaining requests
 					break
 				}
 			}
@@ -119,14 +121,14 @@ func (j *master) endTurn(ctx context.Context, err error) {
 
 func (j *master) tick(ctx context.Context) error {
 	j.alarm.reset()
-	if j.store.recordInDoubt && (j.life.Phase() != lifecycle.Waiting || j.store.deleteInDoubt) { // and maybe no manifest follows
+	if j.store.recordInDoubt && (j.life.Phase() != lifecycle.Waiting || j.store.deleteInDoubt) { // no manifest may follow to make the claim
 		err := j.claim(ctx)
-		if behind(err) != nil || j.life.Done() {
-			return behind(err)
+		if ifOvertaken(err) != nil || j.life.Done() {
+			return ifOvertaken(err)
 		}
 		if err != nil {
 			j.log.Warn("what is wanted of the job is not written yet", "err", err)
-			j.alarm.wakeBy(time.Now().Add(slotRetry))
+			j.alarm.wakeBy(time.Now().Add(retryDelay))
 		}
 	}
 	if j.life.Phase() == lifecycle.Waiting {
@@ -140,7 +142,7 @@ func (j *master) tick(ctx context.Context) error {
 
 // open reads the log and lets the lifecycle decide how to continue.
 func (j *master) open(ctx context.Context) error {
-	j.restarts.Policy = j.store.version().Job.Restart // ahead of what may fail: it says when that is tried again
+	j.restarts.Policy = j.store.version().Job.Restart // first, because it also governs retries of this read
 	if err := j.store.loadError; err != nil {
 		j.store.loadError = nil
 		return err
@@ -182,7 +184,7 @@ func (j *master) save(ctx context.Context, r *registry.Record) error {
 	}
 	err := j.store.writeRecord(ctx, r)
 	if j.store.recordInDoubt { // the caller sees a failure, so tick must overwrite the record
-		j.alarm.wakeBy(time.Now().Add(slotRetry))
+		j.alarm.wakeBy(time.Now().Add(retryDelay))
 	}
 	return j.checkWrite(ctx, err)
 }
@@ -227,7 +229,7 @@ func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailur
 func (j *master) checkWrite(ctx context.Context, err error) error {
 	switch err = j.store.resolveConflict(ctx, err); {
 	case errors.Is(err, errDeleted):
-		j.bury(ctx)
+		j.removeDeleted(ctx)
 		j.rollout.finish(DeployedView{}, unknownJob(j.name))
 	case errors.Is(err, errDeletedElsewhere):
 		j.abandon()

@@ -18,7 +18,7 @@ func (j *master) advance(ctx context.Context, step rolloutStep) error {
 	if step == stepActivate || step == stepSwap || step == stepReplace {
 		if err := j.activate(ctx, j.rollout.change.next); err != nil {
 			j.rollout.finish(DeployedView{}, err)
-			return behind(err)
+			return ifOvertaken(err)
 		}
 	}
 	switch step {
@@ -111,7 +111,7 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) erro
 // that it survives a crash and the final checkpoint includes any calls that arrived meanwhile.
 func (j *master) finishIdle(ctx context.Context) error {
 	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {
-		return nil // it ends or restarts already; a restart proves it anew
+		return nil // already ending; a new attempt detects the end again
 	}
 	return j.end(ctx, lifecycle.WantFinished, "every ingress is read up to its end, and nothing waits")
 }
@@ -132,12 +132,12 @@ func (j *master) discard(ctx context.Context) error {
 		}
 		return err
 	}
-	j.bury(ctx)
+	j.removeDeleted(ctx)
 	return nil
 }
 
-// bury removes a job whose tombstone is durable.
-func (j *master) bury(ctx context.Context) {
+// removeDeleted removes a job whose tombstone is durable.
+func (j *master) removeDeleted(ctx context.Context) {
 	j.notify(ctx, lifecycle.Deleted)
 	j.handle.history.Close(ctx)
 	j.env.jobs.forget(j.handle)
@@ -149,8 +149,8 @@ func (j *master) bury(ctx context.Context) {
 	if err != nil {
 		j.log.Warn("files of a deleted job stay for now", "err", err)
 	}
-	j.env.reaper.add(removal{record: j.store.record, files: err == nil}) // what is left goes with the next sweep
-	if j.env.config.Forget != nil {                                      // in background: what it asks may be away
+	j.env.reaper.add(removal{record: j.store.record, files: err == nil}) // the next sweep removes the rest
+	if j.env.config.Forget != nil {                                      // in the background, because the backend may be down
 		j.env.reaper.sweep(ctx)
 	}
 }

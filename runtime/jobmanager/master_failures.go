@@ -14,14 +14,14 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// broken ends the term after a storage error. A new term normally reads the log again. If the log is
-// corrupt or has another writer, the job fails and an operator decides.
+// broken ends the term after a storage error. A new term normally reads the log again. If the log
+// is corrupt or has another writer, the job fails and an operator decides.
 func (j *master) broken(ctx context.Context, err error) {
 	j.events.note(kindOf(err), err.Error())
 	j.store.claimed, j.store.outdated = false, true
 	j.status.lastError = err.Error()
 	switch {
-	case errors.Is(err, errBehind):
+	case errors.Is(err, errOvertaken):
 		j.rollout.finish(DeployedView{}, err) // the newer record may lack the version
 		j.notify(ctx, lifecycle.Overtaken)
 	case unreadable(err) || errors.Is(err, checkpoint.ErrExists):
@@ -31,14 +31,14 @@ func (j *master) broken(ctx context.Context, err error) {
 		j.notify(ctx, lifecycle.FatalError)
 	default:
 		j.log.Warn("term ended", "err", err)
-		j.rollout.putOff(err)
+		j.rollout.storageFailed(err)
 		j.notify(ctx, lifecycle.StorageFailed)
 	}
 }
 
 // kindOf returns the event kind for an error that ends a term.
 func kindOf(err error) string {
-	if errors.Is(err, errBehind) {
+	if errors.Is(err, errOvertaken) {
 		return eventlog.Overtaken
 	}
 	return eventlog.Failed
@@ -84,7 +84,7 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 
 // lost fails the attempt if it used a lost TaskManager, and stops waiting for that one's responses.
 func (j *master) lost(ctx context.Context, taskManager string) error {
-	defer j.rollout.warmWithout(taskManager) // behind the end of an attempt that has it
+	defer j.rollout.warmWithout(taskManager) // after the attempt has failed
 	if _, uses := j.tasks.workers[taskManager]; !uses {
 		if j.takeover != nil {
 			delete(j.takeover.reports, taskManager)
@@ -97,7 +97,7 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 	delete(j.tasks.workers, taskManager)
 	j.store.sent = false
 	if j.life.Phase() == lifecycle.Halting {
-		if len(j.events.failedIn) > 0 { // another one may have told first that its connection broke
+		if len(j.events.failedIn) > 0 { // a peer may have reported the broken connection first
 			j.events.failedIn = append(j.events.failedIn, taskManager)
 		}
 		if j.tasks.allResponded() {
@@ -128,37 +128,37 @@ func (j *master) giveUp(ctx context.Context, why string) {
 	j.rollout.finish(DeployedView{}, fmt.Errorf("job %s has failed: %s", j.name, why))
 }
 
-// probed handles the result of a TaskManager's Kafka probe. If only that TaskManager is cut off, the
-// job reserves slots elsewhere.
-func (j *master) probed(ctx context.Context, w way, why string) {
+// probed handles the result of a TaskManager's Kafka probe. If only that TaskManager is cut off,
+// the job reserves slots elsewhere.
+func (j *master) probed(ctx context.Context, w clusterPath, why string) {
 	if !j.tasks.uses(w.taskManager) || !j.life.HasTasks() {
 		why = ""
 	}
 	j.outages.report(ctx, w, why, func() {
-		if _, o := j.toLeave(); o != nil {
+		if _, o := j.outageToEscape(); o != nil {
 			j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.store.attempt, Evade: true})
 		}
 	})
 }
 
-// toLeave returns an outage that the tasks should move away from now, or nil. A takeover or a
+// outageToEscape returns an outage that the tasks should move away from now, or nil. A takeover or a
 // deployment has priority, unless the deployment waits for a checkpoint that the outage blocks.
-func (j *master) toLeave() (way, *outage) {
+func (j *master) outageToEscape() (clusterPath, *outage) {
 	if !j.life.HasTasks() || j.takeover != nil {
-		return way{}, nil
+		return clusterPath{}, nil
 	}
 	if c := j.rollout.change; c != nil && !c.swap && (!c.begun(j.store.record) || j.store.manifest.Version == c.version) {
-		return way{}, nil
+		return clusterPath{}, nil
 	}
 	return j.outages.isolated()
 }
 
-// evade moves the tasks to the reserved slots without a final checkpoint, whose output could not be
+// evacuate moves the tasks to the reserved slots without a final checkpoint, whose output could not be
 // published. If the move is no longer needed, it releases the reservation.
-func (j *master) evade(ctx context.Context) {
-	if w, o := j.toLeave(); o != nil {
+func (j *master) evacuate(ctx context.Context) {
+	if w, o := j.outageToEscape(); o != nil {
 		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, lifecycle.Evacuated)
-	} else if j.life.Phase() != lifecycle.Halting && (j.rollout.change == nil || j.rollout.change.swap) { // else the next attempt, or that version, has its own in their place
+	} else if j.life.Phase() != lifecycle.Halting && (j.rollout.change == nil || j.rollout.change.swap) { // otherwise a newer request replaces the reservation
 		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.store.attempt})
 	}
 }

@@ -124,7 +124,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.tasks.workers = nil
 		j.inbox.Put(func(ctx context.Context) error { return j.fire(ctx, lifecycle.TasksHalted) })
 	case lifecycle.RetryLater:
-		j.alarm.delay(slotRetry)
+		j.alarm.delay(retryDelay)
 	case lifecycle.ConsultStrategy:
 		j.restartLater(ctx)
 	case lifecycle.GiveUp:
@@ -172,7 +172,7 @@ func (j *master) releaseAttempt(ctx context.Context) error {
 	j.outages.reset()
 	j.handle.attemptEnded(j.store.attempt)
 	j.env.quotas.place(j.name, nil)
-	if j.store.outdated { // whatever follows: somebody may have wished for something else meanwhile
+	if j.store.outdated { // regardless of what follows the halt
 		j.store.manifest, j.store.outdated = nil, false
 	}
 	if err := j.advance(ctx, j.rollout.attemptEnded()); err != nil {
@@ -199,7 +199,8 @@ func (j *master) recordStop(ctx context.Context) error {
 			return err
 		}
 	}
-	// One that was only read may have been written in doubt. If a loss of power took it back, the job would run on beyond a savepoint of its end.
+	// A manifest that was only read may not be durable. If a power failure lost it, the job would
+	// run past a savepoint of its final state.
 	if j.store.claimedBy == 0 {
 		if err := j.store.manifests.Sync(ctx); err != nil {
 			return fmt.Errorf("sync manifest %d: %w", j.store.manifest.Number, err)

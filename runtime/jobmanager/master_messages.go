@@ -49,7 +49,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		if !m.Evade {
 			return j.advance(ctx, j.rollout.move(m.Why))
 		}
-		j.evade(ctx)
+		j.evacuate(ctx)
 	case *wire.Prepared:
 		return j.advance(ctx, j.rollout.prepared(from, m.ID, j.rollout.loadError(m)))
 	case *wire.Reserved:
@@ -58,7 +58,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.rollout.warmed(from, m)
 	case *wire.Waiting:
 		if m.Cluster != "" {
-			j.probed(ctx, way{from, m.Cluster}, m.For)
+			j.probed(ctx, clusterPath{from, m.Cluster}, m.For)
 		} else {
 			j.waits(m)
 		}
@@ -67,7 +67,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.failed(ctx, m, lifecycle.TaskFailed)
 	case *wire.Finished:
 		if j.life.Phase() == lifecycle.Active && j.life.Finishing() && j.tasks.finish(from, m.Stats) {
-			j.events.wentToEnd, j.store.settled = true, true
+			j.events.finishedCleanly, j.store.settled = true, true
 			return j.fire(ctx, lifecycle.FinalPublished)
 		}
 	case *wire.Halted:
@@ -115,7 +115,8 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 	return nil
 }
 
-// commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next actions.
+// commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next
+// actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
 	started := time.Now()
 	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started), lifecycle.WriteFailed); err != nil {
@@ -152,7 +153,7 @@ func (j *master) granted(ctx context.Context, places []wire.Place) {
 }
 
 func (j *master) refused(ctx context.Context, reason string) error {
-	if j.life.Phase() != lifecycle.Requesting { // what was asked for is not wanted any more
+	if j.life.Phase() != lifecycle.Requesting { // a late response
 		return nil
 	}
 	j.status.waitingFor = "slots: " + reason
@@ -166,7 +167,7 @@ func (j *master) refused(ctx context.Context, reason string) error {
 
 // waits records what keeps the tasks from starting, and returns it to the caller of a deployment.
 func (j *master) waits(w *wire.Waiting) {
-	if j.life.Phase() != lifecycle.Requesting && j.life.Phase() != lifecycle.Deploying { // it was sent when the wait was about to end, or the attempt
+	if j.life.Phase() != lifecycle.Requesting && j.life.Phase() != lifecycle.Deploying { // a late message
 		return
 	}
 	j.status.waitingFor = w.For

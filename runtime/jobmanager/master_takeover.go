@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	// defaultReconcile is how long a JobManager that begins to lead waits for the tasks of a job that may run: TaskManagers look
-	// for it every second, and a takeover is to be over within five.
+	// defaultReconcile is how long a new leader waits for tasks to report. TaskManagers look for a
+	// leader every second, and a takeover should finish within 5 s.
 	defaultReconcile = 3 * time.Second
-	// adoptTries bounds the entries that a leader who was replaced, and does not know yet, may write meanwhile. No task listens to
-	// it any more, so that it is one epoch at most, and what other leaders in between have done.
+	// adoptTries bounds the conflicts with replaced leaders. Tasks no longer obey those, so each
+	// can write at most one more epoch.
 	adoptTries = 8
 )
 
-// takeover is an attempt that began under another leader, on its way to this one: first its tasks report, then they are told
-// what is committed and answer.
+// takeover is the adoption of an attempt that started under another leader. First the tasks report;
+// then they are told what is committed, and confirm.
 type takeover struct {
 	reports   map[string]*wire.Running // by TaskManager
-	ours      bool                     // the attempt is in an entry of our term, and tasks have been told
+	ours      bool                     // this term has written a manifest for the attempt
 	published map[string]uint64        // by lane
 }
 
-// reported takes notice of tasks that run. With the last of them the attempt is this leader's; when it cannot be, it ends.
+// reported records running tasks. When all have reported, the attempt is adopted.
 func (j *master) reported(ctx context.Context, from string, r *wire.Running) error {
 	t := j.takeover
 	if _, works := j.tasks.workers[from]; works && j.life.HasTasks() {
-		return nil // it was told of us more than once
+		return nil // a duplicate report
 	}
 	if t == nil || t.ours {
 		j.env.dismiss(from, r)
@@ -55,7 +55,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 	return j.adopt(ctx)
 }
 
-// adopt makes the attempt ours by an entry of our term, and tells its tasks.
+// adopt fences the previous leader with a manifest and notifies the tasks.
 func (j *master) adopt(ctx context.Context) error {
 	t := j.takeover
 	places, ok := t.places(j.store.version().Job.Parallelism)
@@ -73,7 +73,7 @@ func (j *master) adopt(ctx context.Context) error {
 	return nil
 }
 
-// places is where each task is; false when that is not clear.
+// places returns the location of each task, or false if the reports conflict.
 func (t *takeover) places(tasks int) ([]wire.Place, bool) {
 	places := make([]wire.Place, tasks)
 	for from, r := range t.reports {
@@ -87,7 +87,7 @@ func (t *takeover) places(tasks int) ([]wire.Place, bool) {
 	return places, true
 }
 
-// trigger is the last one that any task may have sealed for.
+// trigger returns the highest trigger that any task has seen.
 func (t *takeover) trigger() (last uint64) {
 	for _, r := range t.reports {
 		last = max(last, r.Trigger)
@@ -95,7 +95,7 @@ func (t *takeover) trigger() (last uint64) {
 	return last
 }
 
-// overwrite writes the first entry of our term, behind whatever other leaders have written since the job was read.
+// overwrite writes this term's first manifest, after any that other leaders have added.
 func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
@@ -106,17 +106,17 @@ func (j *master) overwrite(ctx context.Context) error {
 			return unread
 		}
 		if latest == nil || latest.Attempt != j.store.attempt.Attempt || latest.Final || latest.Version != j.store.record.Current {
-			return errBehind
+			return errOvertaken
 		}
 		j.store.manifest, j.store.term = latest, j.store.manifests.Term()+1
-		if err = j.append(ctx, repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errBehind) {
+		if err = j.append(ctx, repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errOvertaken) {
 			return err
 		}
 	}
 	return err
 }
 
-// adopted counts answers; with the last one epochs are cut again.
+// adopted counts confirmations. Checkpoints resume after the last.
 func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) error {
 	t := j.takeover
 	if j.life.Phase() != lifecycle.Deploying || t == nil {
@@ -143,7 +143,7 @@ func (t *takeover) publish(lane string, number uint64) {
 	t.published[lane] = max(t.published[lane], number)
 }
 
-// abandon ends what was found running, because another attempt begins, or none.
+// abandon ends the takeover, if any, and halts the tasks that have reported.
 func (j *master) abandon() {
 	if j.takeover == nil {
 		return

@@ -12,37 +12,39 @@ import (
 )
 
 const (
-	// ownLookLimit is how long the JobManager looks for a cluster that a TaskManager misses: less than that does, so that each report has a look.
-	ownLookLimit = 4 * time.Second
-	// aloneAfter is how many reports in a row the JobManager has to have an answer behind: a cluster that comes back does so between two looks of the TaskManager.
-	aloneAfter = 2
+	// probeTimeout bounds the JobManager's probe. It is shorter than a TaskManager's, so that every
+	// report gets a probe.
+	probeTimeout = 4 * time.Second
+	// isolatedAfter is the number of consecutive successful probes that prove a TaskManager is cut
+	// off. One is not enough, because the cluster may just have recovered.
+	isolatedAfter = 2
 )
 
-// way is that from a TaskManager to a Kafka cluster, by its key.
-type way struct{ taskManager, cluster string }
+// clusterPath is the network path from a TaskManager to a Kafka cluster.
+type clusterPath struct{ taskManager, cluster string }
 
-// outage is a way on which nothing answers (decision 073).
+// outage is a path on which no broker responds.
 type outage struct {
-	why     string // as it was told last
-	looking bool   // the JobManager itself
-	alone   int    // reports in a row behind which that had an answer
+	why     string // the last reported cause
+	probing bool   // the JobManager is probing
+	alone   int    // its consecutive successful probes
 }
 
 func clusterKeys(job *functions.Job) []string { return slices.Sorted(maps.Keys(wire.Clusters(job))) }
 
-// outageTracker keeps the outages of the current attempt, and probes each cluster from the JobManager
-// to find out whether only one TaskManager is cut off.
+// outageTracker keeps the outages of the current attempt, and probes each cluster from the
+// JobManager to find out whether only one TaskManager is cut off.
 type outageTracker struct {
 	handle *jobHandle
 	store  *jobStore
 	events *recorder
 
-	current map[way]*outage
+	current map[clusterPath]*outage
 }
 
 // report records the result of a TaskManager's probe; why is empty if it succeeded. If the
 // JobManager can reach the cluster, isolated is called later in the master's goroutine.
-func (t *outageTracker) report(ctx context.Context, w way, why string, isolated func()) {
+func (t *outageTracker) report(ctx context.Context, w clusterPath, why string, isolated func()) {
 	if why == "" {
 		delete(t.current, w)
 		return
@@ -56,18 +58,18 @@ func (t *outageTracker) report(ctx context.Context, w way, why string, isolated 
 	}
 	o.why = why
 	cluster, needed := wire.Clusters(&t.store.version().Job)[w.cluster]
-	if o.looking || !needed || t.handle.env.config.Reach == nil {
+	if o.probing || !needed || t.handle.env.config.Reach == nil {
 		return
 	}
-	o.looking = true
+	o.probing = true
 	t.handle.env.background.Go(func() error {
-		_, err, _ := t.handle.env.looks.Do(w.cluster, func() (any, error) {
-			limited, cancel := context.WithTimeout(ctx, ownLookLimit)
+		_, err, _ := t.handle.env.probes.Do(w.cluster, func() (any, error) {
+			limited, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
 			return nil, t.handle.env.config.Reach(limited, cluster)
 		})
 		t.handle.inbox.Put(func(context.Context) error {
-			if o.looking = false; err != nil {
+			if o.probing = false; err != nil {
 				o.alone = 0
 				return nil
 			}
@@ -80,13 +82,13 @@ func (t *outageTracker) report(ctx context.Context, w way, why string, isolated 
 }
 
 // isolated returns an outage that affects the TaskManager but not the JobManager, or nil.
-func (t *outageTracker) isolated() (way, *outage) {
+func (t *outageTracker) isolated() (clusterPath, *outage) {
 	for w, o := range t.current {
-		if o.alone >= aloneAfter {
+		if o.alone >= isolatedAfter {
 			return w, o
 		}
 	}
-	return way{}, nil
+	return clusterPath{}, nil
 }
 
 // cause describes one outage, the same on every call, or returns "" if there is none.

@@ -14,7 +14,8 @@ import (
 // tombstoneSweep is the interval between sweeps of deleted jobs.
 const tombstoneSweep = time.Hour
 
-// reaper removes the files, external state and tombstones of deleted jobs, retrying until it succeeds.
+// reaper removes the files, external state and tombstones of deleted jobs, retrying until it
+// succeeds.
 type reaper struct {
 	config     *Config
 	registry   *registry.Registry
@@ -27,8 +28,8 @@ type reaper struct {
 // removal is a job that was deleted.
 type removal struct {
 	record *registry.Record
-	files  bool // are removed, but for its tombstone
-	state  bool // is forgotten, where backends keep it outside of Weir
+	files  bool // all files except the tombstone are removed
+	state  bool // state in external backends is removed
 }
 
 func (p *reaper) add(r removal) {

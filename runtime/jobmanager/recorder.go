@@ -18,13 +18,13 @@ type recorder struct {
 	life   *lifecycle.Machine
 	tasks  *taskSet
 
-	pending     []Event
-	last        turn // as of the last flush
-	taskViews   []TaskView
-	taskChanges []TaskChange      // attached to the next event, because each event costs a storage write
-	failedIn    []string          // TaskManagers in which the attempt failed, or that were lost afterwards
-	deleted     map[string]uint64 // by topic, the last attempt that reported its deletion
-	wentToEnd   bool              // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
+	pending         []Event
+	last            turn // as of the last flush
+	taskViews       []TaskView
+	taskChanges     []TaskChange      // attached to the next event, because each event costs a storage write
+	failedIn        []string          // TaskManagers in which the attempt failed, or that were lost afterwards
+	deleted         map[string]uint64 // by topic, the last attempt that reported its deletion
+	finishedCleanly bool              // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
 }
 
 // turn holds the values whose change needs recording.
@@ -89,7 +89,7 @@ func (r *recorder) flush(ctx context.Context, waitingFor string) {
 	if now.phase != r.last.phase {
 		r.updateTasks(cause)
 	}
-	// That a JobManager has begun is no news where the job's state stays, and would be with tasks.
+	// The first turn gets no task changes, so that a JobManager restart alone adds no event.
 	if len(r.pending) > 0 && r.last.state != "" {
 		r.pending[0].Tasks, r.taskChanges = r.taskChanges, nil
 	}
@@ -108,7 +108,7 @@ func (r *recorder) updateTasks(cause string) {
 	before := r.taskViews
 	switch r.life.Phase() {
 	case lifecycle.Requesting:
-		r.taskViews, r.failedIn, r.wentToEnd = make([]TaskView, r.store.version().Job.Parallelism), nil, false
+		r.taskViews, r.failedIn, r.finishedCleanly = make([]TaskView, r.store.version().Job.Parallelism), nil, false
 	case lifecycle.Deploying, lifecycle.Active:
 		r.taskViews = make([]TaskView, len(r.tasks.placeOf))
 	default:
@@ -151,7 +151,7 @@ func (r *recorder) endOf(t TaskView) TaskState {
 		return TaskFailed
 	case r.life.Phase() == lifecycle.Halting:
 		return t.State
-	case len(r.failedIn) == 0 && r.wentToEnd:
+	case len(r.failedIn) == 0 && r.finishedCleanly:
 		return TaskFinished
 	}
 	return TaskCanceled

@@ -44,21 +44,21 @@ const (
 
 // change is a deployment or rollback in progress. Its caller waits on done.
 type change struct {
-	version  int // that is to run
+	version  int // the version to run
 	next     *registry.Version
 	previous int
 	swap     bool            // modules are swapped at a barrier; otherwise the job restarts
-	question uint64          // that was asked before anything of the running version ends
-	waiting  map[string]bool // who has not answered it
-	places   []string        // where its tasks are to come, once that is known
-	equipped bool            // TaskManagers were asked for what tasks need there
+	question uint64          // ID of the outstanding request
+	waiting  map[string]bool // endpoints that have not responded to it
+	places   []string        // reserved placement, once known
+	equipped bool            // equip has run
 	asked    time.Time
-	release  func()          // gives back what is kept of the quota for it; nil of a job's first version
-	kept     bool            // slots may be kept for the version beside those of the attempt
-	doubtful uint64          // manifest with the version's first checkpoint, of which it is unclear whether it was written; 0: none is
-	late     time.Time       // when a term first ended with its version as the current one
-	before   registry.Record // until the version became the current one
-	failed   string          // why the job was down then, of one that had given up
+	release  func()          // releases the reserved quota; nil for a new job
+	kept     bool            // slots may be reserved
+	doubtful uint64          // manifest in doubt that holds the version's first checkpoint, or 0
+	late     time.Time       // time of the first storage error after activation
+	before   registry.Record // the record before activation
+	failed   string          // the job's error, if it was failed before activation
 	failure  error           // why the version is being reverted
 	view     func(checkpoint uint64, restarted bool) DeployedView
 	done     chan<- changed
@@ -91,7 +91,7 @@ func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) Deploye
 		done <- changed{err: canceling()}
 		return stepNone
 	}
-	release, err := r.env.quotas.admit(r.handle.name, useOf(&next.Job, true)) // also when nobody waits for the change any more
+	release, err := r.env.quotas.admit(r.handle.name, useOf(&next.Job, true)) // held even if the caller leaves
 	if err != nil {
 		done <- changed{err: err}
 		return stepNone
@@ -105,7 +105,7 @@ func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) Deploye
 	if !r.life.Steady() {
 		return stepReplace
 	}
-	r.endWarmUp(nil) // of a move, which is asked for again
+	r.endWarmUp(nil) // a move is requested again later
 	r.prepare()
 	return stepNone
 }
@@ -135,7 +135,8 @@ func (r *rollout) demand(request wire.Message) {
 
 const resourcesUnreachable = "the ResourceManager cannot be reached"
 
-// resourcesLost refuses a deployment that depends on reserved slots, which are lost with the connection.
+// resourcesLost refuses a deployment that depends on reserved slots, which are lost with the
+// connection.
 func (r *rollout) resourcesLost() {
 	if r.warming.unplaced() {
 		r.warmAt(nil)
@@ -259,9 +260,9 @@ func (r *rollout) found(latest *checkpoint.Manifest) {
 	}
 }
 
-// putOff handles a storage error during a deployment. If the errors persist, as on a full disk, the
+// storageFailed handles a storage error during a deployment. If the errors persist, as on a full disk, the
 // caller is told what the version is waiting for.
-func (r *rollout) putOff(cause error) {
+func (r *rollout) storageFailed(cause error) {
 	c := r.change
 	if !c.begun(r.store.record) {
 		return
@@ -269,7 +270,7 @@ func (r *rollout) putOff(cause error) {
 	if c.late.IsZero() {
 		c.late = time.Now()
 	}
-	if time.Since(c.late) < slotRetry {
+	if time.Since(c.late) < retryDelay {
 		return
 	}
 	view := c.view(0, true)

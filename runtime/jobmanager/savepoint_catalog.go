@@ -101,7 +101,7 @@ func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
 			if err == nil && s.State == checkpoint.SavepointBegun {
 				err = s.Fail(ctx, c.storage, "the JobManager ended while it was written")
 			}
-			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // that says that it was completed meanwhile
+			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // ErrExists means it was completed meanwhile
 				c.log.Warn("what is left of a savepoint is not removed; the next start tries again", "savepoint", name, "err", err)
 			}
 			release()

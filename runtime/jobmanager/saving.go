@@ -15,16 +15,17 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// saving is a savepoint of the job on its way: an epoch is cut for it, its output is published, its files are written.
+// saving is a savepoint in progress: its epoch commits, its output is published, and then its files
+// are copied.
 type saving struct {
 	savepoint *checkpoint.Savepoint
 	manifest  *checkpoint.Manifest // of the epoch; nil until that is committed
-	live      bool                 // an epoch is cut for it
+	live      bool                 // taken from a running job
 	writing   bool
 	answer    func(savingDone)
 }
 
-// savingDone is the answer to who wants a savepoint.
+// savingDone is the result of a savepoint.
 type savingDone struct {
 	savepoint *checkpoint.Savepoint
 	err       error
@@ -115,7 +116,7 @@ func (v *saver) advance(ctx context.Context) {
 
 // write copies the files and completes the savepoint. It runs in the background.
 func (v *saver) write(ctx context.Context, s *saving) error {
-	// At-least-once output that its broker may not have yet goes along: who starts from the savepoint sends it.
+	// Include unacknowledged at-least-once output. A job that starts from the savepoint sends it.
 	unsent := func(section *checkpoint.Section) bool {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
@@ -156,12 +157,12 @@ func (v *saver) finish(ctx context.Context, err error) {
 			there, unread := checkpoint.ReadSavepoint(ctx, storage, s.savepoint.Name)
 			switch {
 			case unread != nil || there.State != checkpoint.SavepointComplete:
-			case there.Token == s.savepoint.Token: // the answer to its completion was lost
+			case there.Token == s.savepoint.Token: // it completed, but the response was lost
 				s.answer(savingDone{savepoint: there})
 				v.handle.inbox.Put(func(context.Context) error { made(there); return nil })
 				return nil
 			default:
-				unmarked = nil // what could not be removed goes when that one is deleted
+				unmarked = nil // leftovers are deleted with the other savepoint
 				failed.err = refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name", fmt.Sprintf(
 					"another savepoint, of job %s, has got the name %s meanwhile, as a copy does, and is complete; create one with another name", there.Job, there.Name))
 			}

@@ -57,7 +57,7 @@ func (s *jobStatus) summary() JobView {
 // view returns the job's view, given its TaskManagers' responses to a statistics query.
 func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	view := s.summary()
-	view.Waiting, view.EpochMillis = s.holdup(), medianMillis(s.epochs.epochTook)
+	view.Waiting, view.EpochMillis = s.waitReason(), medianMillis(s.epochs.epochTook)
 	total := &wire.Stats{}
 	for _, a := range answers {
 		if a.Stats != nil {
@@ -111,8 +111,8 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
 	return p
 }
 
-// holdup returns what the job is waiting for in order to reach its desired state.
-func (s *jobStatus) holdup() string {
+// waitReason returns what the job is waiting for in order to reach its desired state.
+func (s *jobStatus) waitReason() string {
 	switch {
 	case s.store.record.Desired == lifecycle.WantRunning && !s.life.Draining():
 		return cmp.Or(s.outages.cause(), s.waitingFor, s.epochs.starts.waiting(time.Now()))

@@ -50,9 +50,9 @@ type jobStore struct {
 	diverting     []wire.Refused // output records that the next attempt sends to the dead-letter topic
 }
 
-// errBehind means that a replaced leader wrote to the job after it was read. It ends the term, and
+// errOvertaken means that a replaced leader wrote to the job after it was read. It ends the term, and
 // the next term reads the job again.
-var errBehind = errors.New("the JobManager that led before has changed the job since it was read: try again")
+var errOvertaken = errors.New("the JobManager that led before has changed the job since it was read: try again")
 
 // These errors of jobStore mean that the job no longer exists.
 var (
@@ -60,9 +60,9 @@ var (
 	errDeletedElsewhere = errors.New("another JobManager deleted the job")
 )
 
-// behind returns err if it must end the term, and nil if it only concerns the caller of a command.
-func behind(err error) error {
-	if errors.Is(err, errBehind) {
+// ifOvertaken returns err if it must end the term, and nil if it only concerns the caller of a command.
+func ifOvertaken(err error) error {
+	if errors.Is(err, errOvertaken) {
 		return err
 	}
 	return nil
@@ -114,8 +114,8 @@ func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
 	return nil
 }
 
-// resolveConflict examines a write error. If another JobManager wrote first and this one is still the
-// leader, it adopts the other's record and returns errBehind.
+// resolveConflict examines a write error. If another JobManager wrote first and this one is still
+// the leader, it adopts the other's record and returns errOvertaken.
 func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
 	if !s.env.leads || !errors.Is(err, checkpoint.ErrExists) {
 		return err
@@ -141,7 +141,7 @@ func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
 	}
 	*s.record, s.claimed = *newest, false
 	s.publish()
-	return fmt.Errorf("%w (%v)", errBehind, err)
+	return fmt.Errorf("%w (%v)", errOvertaken, err)
 }
 
 // load starts a term by reading the latest manifest, or by making up the initial one.
@@ -315,7 +315,7 @@ func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
 
 // clearRefusal forgets the refused record, after a recovery has published its outbox.
 func (s *jobStore) clearRefusal() {
-	s.refusedRecord, s.record.Refused = nil, nil // on disk with the next record: it fits no later outbox
+	s.refusedRecord, s.record.Refused = nil, nil // stored with the next record; it cannot match a later outbox
 }
 
 // pruneDiverted forgets diverted records whose outboxes have left the manifest. Until then, every

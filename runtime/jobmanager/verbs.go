@@ -11,7 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
-// verb runs a change of a job's state in its master and returns the job as it then is.
+// verb runs a command in a job's master and returns the resulting view.
 func (m *Manager) verb(ctx context.Context, name string, do func(context.Context, *master) error) (JobView, error) {
 	if err := m.env.jobs.change(ctx, name, do); err != nil {
 		return JobView{}, err
@@ -19,16 +19,16 @@ func (m *Manager) verb(ctx context.Context, name string, do func(context.Context
 	return m.Job(ctx, name)
 }
 
-// settlePoll is how often a verb looks whether its job has come to rest.
+// settlePoll is the interval at which a command checks whether its job has stopped.
 const settlePoll = 10 * time.Millisecond
 
-// rest waits until the job is at rest, be it where somebody else has brought it, or in one of the states. When ctx ends before, the change
-// goes on, and the view says where it is.
+// rest waits until the job has stopped or is in one of the states. If ctx ends first, it returns
+// the latest view.
 func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (JobView, error) {
 	var last JobView
 	for {
 		view, err := m.Job(ctx, name)
-		if err != nil && ctx.Err() != nil && last.Name != "" { // it ended while the job was looked at
+		if err != nil && ctx.Err() != nil && last.Name != "" { // ctx ended during the query
 			return last, nil
 		}
 		if err != nil || lifecycle.Stopped(view.State) || slices.Contains(states, view.State) {
@@ -43,7 +43,7 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 	}
 }
 
-// Stop ends a job behind a final checkpoint, once everything of it is published.
+// Stop takes a final checkpoint, publishes all output and stops the job.
 func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
 	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantFinished, "as asked") }); err != nil {
 		return view, err
@@ -59,7 +59,7 @@ func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
 	return m.rest(ctx, name)
 }
 
-// Pause ends a job's tasks behind a final checkpoint and gives its slots back; Resume goes on from there.
+// Pause takes a final checkpoint, stops the tasks and releases their slots.
 func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantSuspended, "as asked") }); err != nil {
 		return view, err
@@ -67,7 +67,7 @@ func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 	return m.rest(ctx, name)
 }
 
-// Resume runs a job that is at rest.
+// Resume starts a job that is not running from its last checkpoint.
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.takeover != nil {
@@ -77,7 +77,7 @@ func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 	})
 }
 
-// Restart begins a new attempt: of a running job behind a final checkpoint, of one at rest from its last.
+// Restart starts a new attempt. A running job takes a final checkpoint first.
 func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if j.life.Phase() == lifecycle.Idle {
@@ -94,7 +94,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 	})
 }
 
-// Delete forgets a job at rest: its versions, its state, its checkpoints.
+// Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
@@ -119,8 +119,8 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// Divert moves the record that suspended a job to the dead-letter topic, in the transaction of its outbox, and resumes the
-// job.
+// Divert moves the record that suspended a job to the dead-letter topic, in the transaction of its
+// outbox, and resumes the job.
 func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, error) {
 	_, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != Suspended {
@@ -150,8 +150,8 @@ func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, erro
 	return LaneView{ID: lane}, err
 }
 
-// CancelDiscarding ends a job without a final checkpoint, and drops what it has committed and not published: for a broker
-// that does not come back. The job's events and its record name what is dropped.
+// CancelDiscarding cancels a job and drops its unpublished output, for a broker that is permanently
+// gone. The job's events and record list what was dropped.
 func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, error) {
 	view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		r := *j.store.record

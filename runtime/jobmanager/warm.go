@@ -17,28 +17,30 @@ import (
 )
 
 const (
-	// warmBytes of changes may be left for the barrier: they are read in some 20 ms, which another round would take too.
+	// warmBytes of changes may be left to read at the barrier. That takes about 20 ms, as would
+	// another round.
 	warmBytes = 4 << 20
-	// warmRounds ends a warm-up that reads no faster than the job writes. One that does is done after two or three.
+	// warmRounds ends a warm-up that cannot catch up. Two or three rounds are normal.
 	warmRounds = 6
-	// warmLimit is how long a deployment or a move may take until the barrier: whoever deploys has an answer within the two minutes that a call may
-	// take. What is not read by then is read while the job is silent.
+	// warmLimit keeps a deployment within the API's two-minute timeout. The remaining state is read
+	// during the restart.
 	warmLimit = 100 * time.Second
-	// leaveWarmLimit takes its place for a TaskManager that is about to end, and waits for 25 s.
+	// leaveWarmLimit applies if a TaskManager is shutting down, because it waits only 25 s.
 	leaveWarmLimit = 15 * time.Second
 )
 
-// warming is a warm-up (decision 074): TaskManagers read the key groups that are to come to them while the job runs on, in rounds, each of what has
-// changed during the one before. It is of use to the next attempt of this term, however this one ends.
+// warming is a warm-up: while the job runs, TaskManagers prefetch the key groups that will move to
+// them. Each round reads the changes since the previous one. The result stays valid for the next
+// attempt of this term, however the current attempt ends.
 type warming struct {
 	id      uint64
-	change  *change      // that it is for; nil for a move
-	version wire.Version // that is to run
+	change  *change      // nil for a move
+	version wire.Version // the version to run
 	until   time.Time
 	done    bool // the attempt has been told to end
 
-	readers map[string][]functions.KeyGroup // by TaskManager; nil while it is not known where tasks will be
-	waiting map[string]bool                 // who has not answered this round
+	readers map[string][]functions.KeyGroup // by TaskManager; nil until the placement is known
+	waiting map[string]bool                 // readers that have not finished this round
 	rounds  int
 	read    *checkpoint.Manifest // of this round, and pinned
 }
@@ -51,7 +53,7 @@ func (w *warming) String() string {
 	return "key groups that are read ahead: " + strings.Join(parts, ", ")
 }
 
-// unplaced says that a warm-up waits for its places. It may be called on nil.
+// unplaced reports whether the warm-up is waiting for its placement. w may be nil.
 func (w *warming) unplaced() bool { return w != nil && w.readers == nil }
 
 func (w *warming) without(taskManager string) {
@@ -90,7 +92,7 @@ func (r *rollout) warmAt(places []string) {
 		_, works := r.tasks.workers[to]
 		switch {
 		case from == to || !r.env.endpoint.Reaches(to):
-		case job.State.Kind() != functions.RedisState: // which each attempt writes anew
+		case job.State.Kind() != functions.RedisState: // every attempt rewrites Redis state
 			w.readers[to] = append(w.readers[to], group)
 		case !works:
 			w.readers[to] = nil // modules alone
@@ -118,7 +120,7 @@ func (r *rollout) advanceWarmUp() rolloutStep {
 	case r.life.Done() || r.life.Phase() == lifecycle.Idle:
 		r.endWarmUp(nil)
 	case !r.life.Steady():
-	case w.done: // the attempt stays after all
+	case w.done: // the restart was called off
 		r.endWarmUp(nil)
 	case !time.Now().Before(r.warmUntil()):
 		r.handle.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
@@ -198,7 +200,7 @@ func (r *rollout) endWarmUp(workers map[string][]int) (id uint64) {
 	}
 	r.warming = nil
 	delete(r.store.pinned, w.read)
-	if w.change == nil && workers == nil { // a deployment gives its slots back itself
+	if w.change == nil && workers == nil { // a deployment releases its own slots
 		r.env.endpoint.Send(r.env.resources, &wire.Reserve{Attempt: r.store.attempt})
 	}
 	for name := range w.readers {

@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// quietAfter is how long changes may wait for an epoch when nothing waits for the commit point.
+	// quietAfter is how long changes may stay uncommitted if no output or reply depends on them.
 	quietAfter = time.Second
-	// settleAfter is how long a job is idle before an entry of its own records that everything is published.
+	// settleAfter is the idle time after which a manifest records that all output is published.
 	settleAfter = time.Second
-	// cpuShare is the part of the CPU that epochs of interval auto may take while work is queued, unless maxFloor makes them come sooner.
+	// cpuShare is the share of CPU that checkpoints may use under load with interval auto.
 	cpuShare = 0.05
-	// maxFloor is how far apart cpuShare may keep epochs: their pace under full load, where most of their cost is that of the records and the
-	// same with fewer of them, and what one slow epoch (a stalled disk) does to the next.
+	// maxFloor caps the spacing that cpuShare imposes. Under full load most of an epoch's cost is
+	// per record, so fewer epochs would not help. It also limits the effect of one slow epoch.
 	maxFloor = 100 * time.Millisecond
 	// maxDeclines is how many epochs in a row may fail before the attempt ends.
 	maxDeclines = 10
-	// maxUnpublished is how many outboxes a lane may owe when the next epoch is cut: one, so that the files of an epoch are
-	// written while the outbox of the one before is published. More only queue behind it.
+	// maxUnpublished is how many unpublished outboxes a lane may have at a trigger. One lets
+	// writing overlap with publishing; more would only queue.
 	maxUnpublished = 1
 	// declineBackoff is the pause after a failed epoch, times the failures in a row.
 	declineBackoff = 100 * time.Millisecond
-	// epochLimit is how long an epoch may be undecided, as with Flink's execution.checkpointing.timeout. Storages that are away are given
-	// up after a minute; a disk or a mount may hang for ever.
+	// EpochTimeout is Flink's execution.checkpointing.timeout. Remote storages give up after a
+	// minute, but a disk or a mount can hang forever.
 	EpochTimeout = 10 * time.Minute
 )
 
-// coordinator decides the epochs of one attempt: when one is triggered, and whether it is committed. At most one is
-// undecided, and none is cut while a lane owes more than maxUnpublished outboxes, or any that its worker wants drained. Pure: time is an argument.
+// Coordinator is the checkpoint state machine of one attempt. It triggers no epoch while a lane has
+// more than maxUnpublished outboxes, or any that its worker wants drained first.
 type Coordinator struct {
 	interval time.Duration // 0 is auto
 	cores    int
@@ -42,9 +42,9 @@ type Coordinator struct {
 
 	next        uint64 // the next trigger
 	open        *Epoch
-	unpublished map[string][]outbox   // by lane, the oldest first; lanes that owe nothing are not in it
+	unpublished map[string][]outbox   // by lane, oldest first; no empty entries
 	newest      map[string]uint64     // by lane, the last outbox that a manifest of this attempt names
-	drains      map[string]wire.Drain // by lane, what the last epoch has asked
+	drains      map[string]wire.Drain // by lane, as requested in the last epoch
 	unsettled   bool                  // publications not yet recorded in a manifest
 
 	wantSince   time.Time // zero: nothing changed
@@ -59,18 +59,18 @@ type Coordinator struct {
 	ended       bool // a final epoch is committed, or the attempt is over
 }
 
-// debt is a committed outbox that is not known to be published.
+// outbox is committed output that is not known to be published.
 type outbox struct {
 	number uint64
-	since  time.Time // of the commit
+	since  time.Time // commit time
 }
 
+// New returns the coordinator of an attempt. An interval of 0 is auto.
 func New(interval time.Duration, cores int, workers []string) *Coordinator {
 	return &Coordinator{interval: interval, cores: cores, workers: workers, next: 1, unpublished: map[string][]outbox{}, newest: map[string]uint64{}, drains: map[string]wire.Drain{}}
 }
 
-// resume goes on where the coordinator of another leader was: behind the last trigger that any task knows, and with what the
-// lanes of the last manifest owe.
+// Resume continues from the previous leader's last trigger and the outboxes listed in m.
 func (c *Coordinator) Resume(now time.Time, m *checkpoint.Manifest, published map[string]uint64, trigger uint64) {
 	c.next = trigger + 1
 	if planted.Is(planted.TriggerUsedTwice) {
@@ -82,14 +82,14 @@ func (c *Coordinator) Resume(now time.Time, m *checkpoint.Manifest, published ma
 			c.newest[lane.ID] = o.Number
 			if through, ours := published[lane.ID]; ours && o.Number > through {
 				c.unpublished[lane.ID] = append(c.unpublished[lane.ID], outbox{o.Number, now})
-			} else { // what no task has was published before the tasks started
+			} else { // a lane without a task was published during recovery
 				c.unsettled = true
 			}
 		}
 	}
 }
 
-// step applies an event and says what to do.
+// Step applies an event and returns the actions to perform.
 func (c *Coordinator) Step(now time.Time, e Event) []Action {
 	var actions []Action
 	switch e := e.(type) {
@@ -124,7 +124,7 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 	return append(actions, c.triggerIfDue(now)...)
 }
 
-// acknowledge takes one worker's answer to the open trigger; a stale one changes nothing.
+// acknowledge handles a worker's response to the open trigger, and ignores stale ones.
 func (c *Coordinator) acknowledge(now time.Time, e Acked) []Action {
 	if c.open == nil || e.Ack.Trigger != c.open.ID {
 		return nil
@@ -139,7 +139,7 @@ func (c *Coordinator) acknowledge(now time.Time, e Acked) []Action {
 	return []Action{Commit{Epoch: c.open}}
 }
 
-// await ends the attempt when the open epoch has waited too long for some worker, and else says when to look again.
+// checkTimeout fails the attempt if the open epoch has timed out.
 func (c *Coordinator) checkTimeout(now time.Time) []Action {
 	if c.open == nil {
 		return nil
@@ -157,7 +157,7 @@ func (c *Coordinator) Unacknowledged() []string {
 	return slices.DeleteFunc(slices.Sorted(slices.Values(c.workers)), func(w string) bool { return c.open.Acks[w] != nil })
 }
 
-// decline gives the open epoch up. It takes no number, and its changes join the next.
+// decline aborts the open epoch. Its changes become part of the next one.
 func (c *Coordinator) decline(now time.Time, reason string) []Action {
 	failed := c.open
 	c.open = nil
@@ -167,10 +167,10 @@ func (c *Coordinator) decline(now time.Time, reason string) []Action {
 		c.ended = true
 		return []Action{GiveUp{Reason: reason}}
 	}
-	if failed.Request.Version != 0 || failed.Request.Savepoint { // tasks have switched already, which only a commit makes last
+	if failed.Request.Version != 0 || failed.Request.Savepoint { // the request still needs a commit
 		c.asked = append([]Request{failed.Request}, c.asked...)
 	}
-	c.wantSince, c.urgent, c.lone, c.awaited = now, true, false, true // it may have held answers
+	c.wantSince, c.urgent, c.lone, c.awaited = now, true, false, true // replies may be waiting
 	return []Action{Abort{ID: failed.ID, Reason: reason}}
 }
 
@@ -186,7 +186,7 @@ func (c *Coordinator) publish(e Published) {
 	}
 }
 
-// owedSince is when an outbox was committed that a lane still owes.
+// CommittedAt returns the commit time of an outbox that is still unpublished.
 func (c *Coordinator) CommittedAt(lane string, number uint64) (time.Time, bool) {
 	for _, d := range c.unpublished[lane] {
 		if d.number == number {
@@ -196,7 +196,7 @@ func (c *Coordinator) CommittedAt(lane string, number uint64) (time.Time, bool) 
 	return time.Time{}, false
 }
 
-// backlog says that some lane owes too much for another epoch.
+// backlog reports whether unpublished output must delay the next epoch.
 func (c *Coordinator) backlog() bool {
 	for lane, owed := range c.unpublished {
 		if len(owed) > maxUnpublished || c.drainsFirst(lane) {
@@ -206,16 +206,16 @@ func (c *Coordinator) backlog() bool {
 	return false
 }
 
-// drainsFirst says that the next epoch waits until a lane owes nothing.
+// drainsFirst reports whether the next epoch waits until the lane has published everything.
 func (c *Coordinator) drainsFirst(lane string) bool {
 	drain := c.drains[lane]
 	return len(c.asked) == 0 && (drain == wire.DrainFirst || drain == wire.DrainUnlessAwaited && !c.awaited)
 }
 
-// saves says that an epoch may still be cut for a savepoint, or is.
+// CanSave reports whether a savepoint's epoch is in progress or can still be triggered.
 func (c *Coordinator) CanSave() bool { return !c.ended || c.open != nil && c.open.Request.Savepoint }
 
-// commit notes what the committed epoch owes, and what it cost.
+// commit records the outboxes and the cost of the committed epoch.
 func (c *Coordinator) commit(now time.Time, number uint64) {
 	var cost time.Duration
 	c.unsettled = false
@@ -223,7 +223,7 @@ func (c *Coordinator) commit(now time.Time, number uint64) {
 		cost += ack.Cost
 		for _, lane := range ack.Lanes {
 			c.drains[lane.ID] = ack.Drain
-			if lane.Published < c.newest[lane.ID] && len(c.unpublished[lane.ID]) == 0 { // out since it acknowledged
+			if lane.Published < c.newest[lane.ID] && len(c.unpublished[lane.ID]) == 0 { // published after the acknowledgement
 				c.unsettled = true
 			}
 			if lane.Output {
@@ -237,7 +237,7 @@ func (c *Coordinator) commit(now time.Time, number uint64) {
 	c.open, c.declines = nil, 0
 }
 
-// cut triggers an epoch when one is due, and otherwise says when to look again.
+// triggerIfDue triggers an epoch if one is due, or schedules the next check.
 func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	if c.open != nil || c.ended || c.backlog() {
 		return nil
@@ -266,7 +266,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	return []Action{Trigger{ID: c.open.ID, Request: c.open.Request}}
 }
 
-// due is when the next epoch is to be cut, if anything wants one.
+// due returns the time of the next epoch, or false if none is needed.
 func (c *Coordinator) due() (time.Time, bool) {
 	pause := c.last.Add(time.Duration(c.declines) * declineBackoff)
 	switch {

@@ -212,8 +212,8 @@ func TestCoordinatorScripts(t *testing.T) {
 	}
 }
 
-// TestCoordinatorNeverHasTwoEpochs drives it at random: whatever comes, at most one epoch is undecided, triggers rise, and
-// none is cut while a lane owes two.
+// TestCoordinatorNeverHasTwoEpochs drives it at random: whatever comes, at most one epoch is
+// undecided, triggers rise, and none is cut while a lane owes two.
 func TestCoordinatorNeverHasTwoEpochs(t *testing.T) {
 	for seed := range uint64(2000) {
 		rng := rand.New(rand.NewPCG(seed, 1))

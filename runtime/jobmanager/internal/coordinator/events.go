@@ -26,7 +26,8 @@ type Epoch struct {
 	Started time.Time
 }
 
-// Idle reports whether every ingress had reached its end, and no message was pending, at the barrier.
+// Idle reports whether every ingress had reached its end, and no message was pending, at the
+// barrier.
 func (e *Epoch) Idle() bool {
 	for _, ack := range e.Acks {
 		if !ack.Idle {

@@ -1,5 +1,5 @@
-// Package eventlog keeps the bounded history of a job's events in the checkpoint storage. Events are
-// written in the background, so a slow or failing storage never delays the job.
+// Package eventlog keeps the bounded history of a job's events in the checkpoint storage. Events
+// are written in the background, so a slow or failing storage never delays the job.
 package eventlog
 
 import (
@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// keptEvents is how many events a job keeps: years of a quiet one, the last sixty attempts of one that fails over and over.
+	// keptEvents is the number of events kept per job, enough for about 60 failed attempts.
 	keptEvents = 300
-	// maxHistoryBytes bounds them together, since each event costs the storage a file with all of them.
+	// maxHistoryBytes bounds their total size, because each event rewrites the whole file.
 	maxHistoryBytes = 128 << 10
-	// maxDetailBytes bounds what one event says: errors may quote what somebody has sent.
+	// maxDetailBytes bounds one event's detail, which may quote user input.
 	maxDetailBytes = 4 << 10
-	// eventBytes is what an event takes beside its detail, about.
+	// eventBytes is the approximate size of an event without its detail.
 	eventBytes = 200
-	// taskChangeBytes is what a change of tasks takes beside their numbers and their TaskManager, about.
+	// taskChangeBytes is the approximate size of a TaskChange without its strings.
 	taskChangeBytes = 90
 )
 
@@ -29,17 +29,17 @@ const (
 	Scaled           = "scaled"   // a version that differs in its parallelism only
 	RolledBack       = "rolled-back"
 	TakenBack        = "taken-back" // a version that did not run
-	Resumed          = "resumed"    // by somebody
-	Restart          = "restart"    // likewise
-	Waiting          = "waiting"    // for slots, or for a broker
-	Starting         = "starting"   // slots are there, and tasks restore
+	Resumed          = "resumed"
+	Restart          = "restart"  // requested by a user
+	Waiting          = "waiting"  // for slots, or for a broker
+	Starting         = "starting" // slots were granted, and tasks are restoring
 	Restored         = "restored"
 	Failed           = "failed" // the attempt
 	GaveUp           = "gave-up"
 	Overtaken        = "overtaken" // another JobManager has written, and the job is read again
-	Drained          = "drained"   // its JobManager ends
+	Drained          = "drained"   // the JobManager is shutting down
 	Moving           = "moving"
-	Warming          = "warming" // TaskManagers read what is to come to them
+	Warming          = "warming" // TaskManagers are prefetching state
 	TakenOver        = "taken-over"
 	NotTakenOver     = "not-taken-over"
 	CheckpointFailed = "checkpoint-failed"
@@ -116,7 +116,7 @@ func extend(events []Event, e Event) []Event {
 		if e.State == last.State && !counts && (e.Kind == string(e.State) || e.Kind == last.Kind && e.Detail == last.Detail) {
 			return events
 		}
-		e.Attempt = max(e.Attempt, last.Attempt) // one whose beginning was in doubt may never have been
+		e.Attempt = max(e.Attempt, last.Attempt) // an attempt in doubt may not be in the log
 	}
 	e.Number = lastNumber(events) + 1
 	events = append(events, e)

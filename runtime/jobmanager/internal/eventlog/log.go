@@ -18,50 +18,50 @@ import (
 )
 
 const (
-	// historyPrefix holds what has happened to jobs: history/<uid>/<claim>-<write>.
+	// historyPrefix is the root of all event files: history/<uid>/<claim>-<write>.
 	historyPrefix = "history/"
-	// historyRetry is the pause after a write that the storage did not take: events wait, and nobody waits for them.
+	// retryDelay is the pause after a failed read or write.
 	retryDelay = 5 * time.Second
-	// historyPatience is how long who reads events waits until the storage has them too.
+	// FlushTimeout bounds Flush and AwaitLoaded.
 	FlushTimeout = time.Second
 	// syncTimeout bounds Sync.
 	syncTimeout = 10 * time.Second
-	// maxHistoryFile bounds what is read back: JSON may make six bytes of one.
+	// maxHistoryFile bounds reads. JSON escaping can turn one byte into six.
 	maxHistoryFile = 8 * maxHistoryBytes
-	// historyLooks is how often a file that is gone when it is opened is looked for again: its writer has replaced it.
+	// readAttempts bounds the retries for a file that was replaced between listing and opening.
 	readAttempts = 8
 
 	historyFormat = 1
 	historyWord   = "weir-history" // of checkpoint.SealText
 )
 
-// history is what has happened to a job. Its events are in memory first; a goroutine, which is there only while the storage lacks some,
-// writes all of them as one file, which takes the place of the one before.
+// Log is the event history of one job. Events are kept in memory. While some are unsaved, a
+// goroutine writes all of them to a new file and deletes the previous one.
 //
-// The name of a file begins with the claim of its writer: the sequence of a record of the job that only this one JobManager could write
-// (see master.claim). Whoever claims the job goes on behind the newest file that is there, under a higher claim; so what a JobManager
-// that was replaced still writes lies below, and is never read.
+// A file's name starts with its writer's claim: the sequence of a job record that only that
+// JobManager could write. A new leader continues from the newest file under a higher claim, so
+// later writes of a replaced leader are never read.
 type Log struct {
 	storage checkpoint.Storage
 	prefix  string
 	log     *slog.Logger
-	first   []Event // of a job without a file: what its record tells
+	first   []Event // initial events, if there is no file
 
-	// Of the goroutine that writes:
-	under  uint64   // claim that its files have
-	writes uint64   // how many it has written, or tried to, under that claim
-	files  []string // that were there: they go when the next is written
+	// Owned by the writer goroutine.
+	under  uint64   // claim in the names of its files
+	writes uint64   // writes attempted under that claim
+	files  []string // files to delete after the next write
 
-	mu      sync.Mutex // guards what follows; a leaf
+	mu      sync.Mutex // guards the fields below
 	events  []Event    // the oldest first
-	saved   uint64     // number of the last one that the storage has
-	loaded  bool       // events has what the storage had
-	claim   uint64     // 0 while the job is not this JobManager's: nothing is written then
-	busy    bool       // the goroutine is there
-	failing bool       // its last try
+	saved   uint64     // number of the last stored event
+	loaded  bool       // events includes the stored ones
+	claim   uint64     // 0 disables writes: the job is not claimed
+	busy    bool       // the writer is running
+	failing bool       // its last attempt failed
 	closed  bool       // the job is deleted
 	stop    context.CancelFunc
-	changed chan struct{} // closed, and made anew, with every change of the above
+	changed chan struct{} // closed and replaced on every change
 }
 
 // Prefix returns the storage prefix of a job's events.
@@ -72,7 +72,7 @@ func New(storage checkpoint.Storage, uid string, first []Event, log *slog.Logger
 	return &Log{storage: storage, prefix: Prefix(uid), log: log, first: first, changed: make(chan struct{})}
 }
 
-// change runs do under the lock, and tells who waits.
+// change runs do under the lock and wakes all waiters.
 func (l *Log) change(do func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,7 +81,7 @@ func (l *Log) change(do func()) {
 	l.changed = make(chan struct{})
 }
 
-// wait returns when is, which is called under the lock, says so; or when ctx ends, or over is closed.
+// wait blocks until is, called under the lock, returns true, or ctx ends or over is closed.
 func (l *Log) wait(ctx context.Context, over <-chan struct{}, is func() bool) {
 	for {
 		l.mu.Lock()
@@ -100,25 +100,25 @@ func (l *Log) wait(ctx context.Context, over <-chan struct{}, is func() bool) {
 	}
 }
 
-// read waits for a moment until what the storage had is known.
+// AwaitLoaded waits briefly for the stored events to be read.
 func (l *Log) AwaitLoaded(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, FlushTimeout)
 	defer cancel()
 	l.wait(ctx, nil, func() bool { return l.failing || l.loaded })
 }
 
-// flush waits for a moment until the storage has everything that it is to have, or is known not to take it.
+// Flush waits briefly for the writer to finish or fail.
 func (l *Log) Flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, FlushTimeout)
 	defer cancel()
 	l.wait(ctx, nil, func() bool { return l.failing || l.loaded && !l.busy })
 }
 
-// stored waits until the storage has every event that there is by now, and says whether it does.
+// Sync waits until all events so far are stored, and reports whether they are.
 func (l *Log) Sync(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	l.wait(ctx, nil, func() bool { return l.loaded || l.failing || l.closed }) // before, events have other numbers
+	l.wait(ctx, nil, func() bool { return l.loaded || l.failing || l.closed }) // loading renumbers the events
 	l.mu.Lock()
 	last := lastNumber(l.events)
 	l.mu.Unlock()
@@ -127,7 +127,7 @@ func (l *Log) Sync(ctx context.Context) bool {
 	return has
 }
 
-// add appends events, which the storage gets as long as the job is this JobManager's.
+// Append adds events. They are stored only while claim is not 0.
 func (l *Log) Append(events []Event, claim uint64) {
 	l.change(func() {
 		for _, e := range events {
@@ -137,7 +137,7 @@ func (l *Log) Append(events []Event, claim uint64) {
 	})
 }
 
-// keep has the storage brought up to date in background, if there is anything to do.
+// Persist starts the writer in background if there is anything to read or write.
 func (l *Log) Persist(ctx context.Context, background *errgroup.Group) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,7 +153,7 @@ func (l *Log) due() bool {
 	return !l.closed && (!l.loaded || l.claim > 0 && lastNumber(l.events) > l.saved)
 }
 
-// run reads and writes until there is nothing left to do. Nobody waits for it but readers of events, for a moment.
+// run is the writer. It exits when nothing is left to do.
 func (l *Log) run(ctx context.Context) {
 	defer l.stop()
 	for more := true; more; {
@@ -175,7 +175,7 @@ func (l *Log) run(ctx context.Context) {
 	}
 }
 
-// step looks at what the storage has when the job has been claimed since the last look, and writes what it lacks.
+// step reloads the file if the claim has changed, and then writes any unsaved events.
 func (l *Log) step(ctx context.Context) error {
 	l.mu.Lock()
 	claim, reload := l.claim, !l.loaded || l.claim > l.under
@@ -200,7 +200,7 @@ func (l *Log) step(ctx context.Context) error {
 		_, err := w.Write(encodeHistory(events))
 		return err
 	})
-	if errors.Is(err, checkpoint.ErrExists) { // by a write of ours that was in doubt: the next one has a higher number
+	if errors.Is(err, checkpoint.ErrExists) { // our own write in doubt; retry with the next number
 		return nil
 	}
 	if err != nil {
@@ -208,18 +208,18 @@ func (l *Log) step(ctx context.Context) error {
 	}
 	l.change(func() { l.saved = lastNumber(events) })
 	for _, old := range l.files {
-		if old < name { // a later one is of who has the job by now
-			_ = l.storage.Delete(ctx, old) // one that stays is passed over, and goes with the job
+		if old < name { // a later file belongs to a new leader
+			_ = l.storage.Delete(ctx, old) // a leftover is ignored, and deleted with the job
 		}
 	}
 	l.files = []string{name}
 	return nil
 }
 
-// look reads the newest file, and puts behind it what this JobManager has noted and not written.
+// reload reads the newest file and appends the unsaved events to it.
 func (l *Log) reload(ctx context.Context) error {
 	found, names, err := l.newest(ctx)
-	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) { // no job ends for that
+	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) { // must not fail the job
 		l.log.Warn("the events of the job cannot be read, and begin anew", "file", names[len(names)-1], "err", err)
 		err = nil
 	}
@@ -240,7 +240,7 @@ func (l *Log) reload(ctx context.Context) error {
 			return
 		}
 		for _, e := range l.events {
-			if e.Number > l.saved && e.Attempt >= attempt { // an earlier one was noted before others went on
+			if e.Number > l.saved && e.Attempt >= attempt { // skip events that another leader has overtaken
 				found = extend(found, e)
 			}
 		}
@@ -267,7 +267,7 @@ func (l *Log) newest(ctx context.Context) (events []Event, names []string, err e
 	return events, names, err
 }
 
-// end stops writing, for good: the files are about to be deleted.
+// Close stops the writer permanently, so that the files can be deleted.
 func (l *Log) Close(ctx context.Context) {
 	l.change(func() {
 		l.closed = true
@@ -278,7 +278,7 @@ func (l *Log) Close(ctx context.Context) {
 	l.wait(ctx, nil, func() bool { return !l.busy })
 }
 
-// encodeHistory is the bytes of a file: JSON in one line, and one that says format, length and CRC32C.
+// encodeHistory returns one line of JSON and a trailer with the format, length and CRC32C.
 func encodeHistory(events []Event) []byte {
 	text, err := json.Marshal(events)
 	if err != nil {
@@ -287,7 +287,8 @@ func encodeHistory(events []Event) []byte {
 	return checkpoint.SealText(historyWord, historyFormat, append(text, '\n'))
 }
 
-// decodeHistory reads what encodeHistory writes: checkpoint.ErrDamaged for anything else, checkpoint.ErrNewer for a later format.
+// decodeHistory reads what encodeHistory writes: checkpoint.ErrDamaged for anything else,
+// checkpoint.ErrNewer for a later format.
 func decodeHistory(b []byte) (events []Event, err error) {
 	text, _, err := checkpoint.OpenText(historyWord, historyFormat, b)
 	if err != nil {

@@ -31,8 +31,8 @@ type Machine struct {
 	done       bool
 }
 
-// New returns the machine of a job whose log has not been read. inherited reports whether a previous
-// leader may have left its tasks running.
+// New returns the machine of a job whose log has not been read. inherited reports whether a
+// previous leader may have left its tasks running.
 func New(inherited bool) *Machine { return &Machine{phase: Idle, state: Created, inherited: inherited} }
 
 // Phase returns the phase of the current attempt.
@@ -64,8 +64,8 @@ func (m *Machine) Draining() bool { return m.draining }
 // Done reports whether the master should exit, because the job is drained or deleted.
 func (m *Machine) Done() bool { return m.done }
 
-// Step applies an event and returns the actions to perform. If an action fails, the caller skips the
-// rest. The caller also filters out late responses, such as slots granted while Halting.
+// Step applies an event and returns the actions to perform. If an action fails, the caller skips
+// the rest. The caller also filters out late responses, such as slots granted while Halting.
 func (m *Machine) Step(e Event, f Facts) []Action {
 	switch e {
 	case Stop:

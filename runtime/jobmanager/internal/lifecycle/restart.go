@@ -14,15 +14,15 @@ const (
 	noRestart        = "none"
 )
 
-// restarts decides whether and when a job that failed starts again (Flink's restart strategies). Pure: time and chance
-// are arguments.
+// RestartStrategy decides whether and when a failed job restarts, as in Flink.
 type RestartStrategy struct {
 	Policy   functions.Restart
 	failures []time.Time // of the failure-rate window, or the failures in a row
 	delay    time.Duration
 }
 
-// failed notes a failure. ok is false when the job is to stay down. chance in [0,1) spreads restarts by the jitter.
+// Next records a failure and returns the restart delay, or false if the job must stay failed.
+// chance is a random number in [0,1) for the jitter.
 func (r *RestartStrategy) Next(now, runningSince time.Time, chance float64) (delay time.Duration, ok bool) {
 	switch r.Policy.Strategy {
 	case noRestart:

@@ -25,21 +25,21 @@ type Record struct {
 	Versions  []Version         `json:"versions"`
 	CreatedAt time.Time         `json:"createdAt"`
 	From      *Origin           `json:"from,omitempty"`    // of a job that was started from a savepoint
-	Deleted   bool              `json:"deleted,omitempty"` // a tombstone: its files are being removed, or are
+	Deleted   bool              `json:"deleted,omitempty"` // a tombstone
 	DeletedAt time.Time         `json:"deletedAt,omitzero"`
 	Refused   *wire.Refused     `json:"refused,omitempty"`   // the record that suspended the job
 	Diverting []wire.Refused    `json:"diverting,omitempty"` // records that the next attempt sends to the dead-letter topic
-	Discard   bool              `json:"discard,omitempty"`   // what the canceled job owes is dropped
-	Discarded []eventlog.Event  `json:"discarded,omitempty"` // what was dropped so far
+	Discard   bool              `json:"discard,omitempty"`   // a cancel drops unpublished output
+	Discarded []eventlog.Event  `json:"discarded,omitempty"` // output dropped so far
 
-	fresh bool // of a job that is being made: nothing of it is written yet
+	fresh bool // the job's first record, not yet written
 }
 
 // Version is a deployed version of a job.
 type Version struct {
 	wire.Version
 	CreatedAt time.Time `json:"createdAt"`
-	TakenBack bool      `json:"takenBack,omitempty"` // it could not run, and nobody rolls back to it
+	TakenBack bool      `json:"takenBack,omitempty"` // reverted; never a rollback target
 }
 
 // Origin describes the savepoint that a job was started from.

@@ -26,22 +26,21 @@ const (
 	registryPrefix = "registry/"
 	// keptVersions bounds a record: how far a rollback can go.
 	keptVersions = 20
-	// keptRecords of a job are left behind the newest, for who looks into a damaged directory.
+	// keptRecords is the number of records kept per job, for manual recovery from corruption.
 	keptRecords = 2
-	// keptTombstone is how long the last record of a job stays after its deletion: sequences of a job of that name go on above it, so
-	// that a JobManager that was left behind in the middle of the deletion takes no record of the new job for one of the old.
-	// None is left behind for so long.
+	// TombstoneRetention is how long a tombstone is kept. A new job of the same name continues its
+	// sequence, so a JobManager that stalled during the deletion cannot delete the new records.
 	TombstoneRetention = 24 * time.Hour
 	// maxRecordBytes bounds what is read back: keptVersions descriptions of large jobs.
 	maxRecordBytes = 64 << 20
 )
 
-// registry keeps records in the checkpoint storage.
+// Registry reads and writes job records. It is safe for concurrent use.
 type Registry struct {
 	storage checkpoint.Storage
 
-	mu      sync.Mutex                            // guards unclear; a leaf
-	inDoubt map[string]map[[sha256.Size]byte]bool // what this process wrote in doubt, by file name
+	mu      sync.Mutex                            // guards inDoubt
+	inDoubt map[string]map[[sha256.Size]byte]bool // digests of writes with an unknown outcome, by file name
 }
 
 // New returns a Registry in storage.
@@ -51,9 +50,9 @@ func recordName(job string, sequence uint64) string {
 	return fmt.Sprintf("%s%s/%016d", registryPrefix, job, sequence)
 }
 
-// save writes r as the next record of its job, above records of this process that were written in doubt. Above a tombstone it
-// becomes one: whoever has read that is removing the job's files.
-// checkpoint.ErrExists says that another JobManager was faster, or has deleted the job.
+// Save writes r as the job's next record, skipping over this process's own writes in doubt. If one
+// of those is a tombstone, r becomes one too, because the files may already be gone. It returns
+// checkpoint.ErrExists if another JobManager has written or deleted the job.
 func (g *Registry) Save(ctx context.Context, r *Record) error {
 	next := *r
 	next.Format = recordFormat
@@ -78,7 +77,8 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 		if mine == nil {
 			break
 		}
-		// Whoever has read the unclear record runs its job. This one has to be the same, or it would take its state away.
+		// Another leader may be running the job from the record in doubt. A different UID would
+		// lose its state.
 		if r.fresh && !mine.Deleted {
 			next.UID = mine.UID
 		} else if !r.fresh && mine.Deleted {
@@ -91,13 +91,13 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 	next.fresh = false
 	*r = next
 	if next.Sequence > keptRecords {
-		// A record that stays is only ever skipped over.
+		// A leftover record is harmless.
 		_ = g.storage.Delete(ctx, recordName(r.Name, next.Sequence-keptRecords))
 	}
 	return nil
 }
 
-// write creates the file of the record after r, and remembers it when it is unclear whether it is there.
+// write creates the file of the record after r, and remembers it if the outcome is unknown.
 func (g *Registry) write(ctx context.Context, r *Record, name string, body []byte) error {
 	err := g.storage.Create(ctx, name, func(w io.Writer) error {
 		_, err := w.Write(body)
@@ -126,8 +126,8 @@ func (g *Registry) write(ctx context.Context, r *Record, name string, body []byt
 	return err
 }
 
-// follows says whether a record that was just written behind r is the newest of its job. The name was free for a JobManager
-// that was left behind also when its successors have used it and gone on, or have deleted the job.
+// checkNewest returns an error unless the record just written is the job's newest. A stale
+// JobManager also finds a name free if its successors have used and deleted it.
 func (g *Registry) checkNewest(ctx context.Context, r *Record, name string) error {
 	names, err := g.storage.List(ctx, registryPrefix+r.Name+"/")
 	if err != nil {
@@ -146,14 +146,14 @@ func (g *Registry) checkNewest(ctx context.Context, r *Record, name string) erro
 			return err
 		}
 	}
-	// Of a job that was deleted nothing may stay, or the next start would run it again.
+	// Remove the record, or the next start would revive the deleted job.
 	if err := g.storage.Delete(ctx, name); err != nil {
 		return fmt.Errorf("delete %s: %w", name, err)
 	}
 	return fmt.Errorf("%w: the job was deleted", checkpoint.ErrExists)
 }
 
-// own is the record in a file that this process wrote in doubt, nil in any other.
+// own returns the record in a file if this process wrote it in doubt, and otherwise nil.
 func (g *Registry) own(ctx context.Context, name string) (*Record, error) {
 	g.mu.Lock()
 	written := len(g.inDoubt[name])
@@ -177,8 +177,8 @@ func (g *Registry) own(ctx context.Context, name string) (*Record, error) {
 	return decodeRecord(body)
 }
 
-// vacate makes way for a job of a name that this JobManager has none of: it ends the removal of one that was deleted, and returns the
-// sequence above which the new one's records go. checkpoint.ErrExists says that somebody else has made one.
+// Vacate prepares a name for a new job. It finishes removing a deleted job, and returns the
+// sequence after which the new records start. It returns checkpoint.ErrExists if the job exists.
 func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err error) {
 	r, err := g.Newest(ctx, job)
 	switch {
@@ -194,10 +194,10 @@ func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err er
 	if err == nil && mine == nil {
 		err = fmt.Errorf("record %d of job %s: %w", r.Sequence, job, checkpoint.ErrExists)
 	}
-	return r.Sequence - 1, err // save finds that it is ours, and goes above
+	return r.Sequence - 1, err // Save recognizes our record and skips it
 }
 
-// load returns the newest record of every job.
+// Load returns the newest record of every job.
 func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
 	names, err := g.storage.List(ctx, registryPrefix)
 	if err != nil {
@@ -229,7 +229,7 @@ func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
 	return records, nil
 }
 
-// fresh is newest, also of what other processes have just written.
+// Refresh is Newest, bypassing any cache in the storage.
 func (g *Registry) Refresh(ctx context.Context, job string) (*Record, error) {
 	if err := g.storage.Refresh(ctx, registryPrefix+job); err != nil {
 		return nil, fmt.Errorf("look for records of job %s: %w", job, err)
@@ -237,7 +237,7 @@ func (g *Registry) Refresh(ctx context.Context, job string) (*Record, error) {
 	return g.Newest(ctx, job)
 }
 
-// newest reads the newest record of a job, nil when there is none.
+// Newest returns the newest record of a job, or nil.
 func (g *Registry) Newest(ctx context.Context, job string) (*Record, error) {
 	names, err := g.storage.List(ctx, registryPrefix+job+"/")
 	if err != nil {
@@ -266,8 +266,8 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	return r, nil
 }
 
-// remove deletes everything of a job behind its tombstone, and that when it is old. What lies above the tombstone is of another
-// job of that name.
+// Remove deletes the files of the job with tombstone r, and the tombstone once it has expired.
+// Later records belong to a new job of the same name.
 func (g *Registry) Remove(ctx context.Context, r *Record) error {
 	tombstone := recordName(r.Name, r.Sequence)
 	for _, prefix := range []string{FilesPrefix(r.UID), eventlog.Prefix(r.UID), registryPrefix + r.Name + "/"} {
@@ -293,5 +293,5 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 	return nil
 }
 
-// filesPrefix is where a job's manifests and snapshot files are.
+// FilesPrefix returns the storage prefix of a job's manifests and snapshot files.
 func FilesPrefix(uid string) string { return "jobs/" + uid + "/" }

@@ -89,7 +89,8 @@ func TestARecordIsNotWrittenBehindTheEndOfItsJob(t *testing.T) {
 	}
 }
 
-// A JobManager that was stopped while it deleted a job goes on deleting when another one has made the next.
+// A JobManager that was stopped while it deleted a job goes on deleting when another one has made
+// the next.
 func TestADeletionThatGoesOnLateLeavesTheNextJobOfTheName(t *testing.T) {
 	for changes := range 3 * keptRecords {
 		g, current, _ := saved(t)

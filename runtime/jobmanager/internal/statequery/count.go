@@ -11,8 +11,8 @@ import (
 func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 	counts := StateCounts{Checkpoint: c.Manifest.Number, Age: AgeMillis(c.Manifest.Time), Functions: []FunctionCount{}}
 	places := map[functions.TypeName]int{}
-	of := make([]int, len(c.Dictionary.States)) // place of the function of a state
-	states := []int{}                           // of each function
+	of := make([]int, len(c.Dictionary.States)) // function index by state ID
+	states := []int{}                           // number of states by function index
 	for id, s := range c.Dictionary.States {
 		if _, known := places[s.Function]; !known {
 			places[s.Function] = len(counts.Functions)
@@ -26,7 +26,7 @@ func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 		key      string
 	}
 	err := c.Blocks(ctx, func(block []byte) (bool, error) {
-		seen, maps := map[address]bool{}, mapRows{} // of functions with several states, and of maps whose entries expire
+		seen, maps := map[address]bool{}, mapRows{} // to count each key and each map once
 		for e, err := range statestore.Entries(block) {
 			if err != nil {
 				return false, err

@@ -13,7 +13,7 @@ import (
 // Diff compares two snapshots of a job. Unless yield is nil, it is called with each differing value
 // of a declared state, decoded according to types, until it returns false.
 func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
-	states := from.Dictionary.States // both begin in the same way
+	states := from.Dictionary.States // one list is a prefix of the other
 	if more := to.Dictionary.States; len(more) > len(states) {
 		states = more
 	}
@@ -69,7 +69,7 @@ func valueDiff(d *checkpoint.Difference, state functions.StateKey, kind string, 
 			return v, false
 		}
 		if state.Broadcast() && functions.GroupOf(functions.Hash(address), groups) != 0 {
-			return v, false // all copies say the same
+			return v, false // all copies are equal
 		}
 		name, state.State, kind = string(address), state.State+"["+mapKeyText(kind, key)+"]", value
 	}

@@ -19,7 +19,7 @@ type KeyReader struct {
 	snapshot *Snapshot
 	function functions.TypeName
 	specs    []functions.StateSpec
-	columns  map[uint16]int // of specs, by their numbers in the cut
+	columns  map[uint16]int // index in specs by state ID
 	first    functions.KeyGroup
 }
 
@@ -86,7 +86,7 @@ func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
 		}
 		if int(e.State) >= len(k.snapshot.Dictionary.States) {
 			if column, wanted := k.columns[e.State&^functions.MapEntries]; wanted && (k.Values || k.specs[column].Expires != nil) {
-				if !k.Values { // that there is one is enough
+				if !k.Values { // only its existence matters
 					e.Value = nil
 				}
 				maps.add(&e)

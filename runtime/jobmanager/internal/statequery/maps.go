@@ -9,7 +9,7 @@ import (
 	"github.com/weir-run/weir/statestore"
 )
 
-// readableMap shows the entries of a map or a list, which stand in b by turns as key and value.
+// readableMap decodes a map or a list. b holds alternating keys and values.
 func readableMap(kind, value string, b []byte) any {
 	type entry struct {
 		key   []byte
@@ -40,13 +40,14 @@ func readableMap(kind, value string, b []byte) any {
 	return byKey
 }
 
-// mapped tells that a state of that type is a map or a list. It has a value where it has entries: the list of its keys may outlast those that expire.
+// IsCollection reports whether a state type is a map or a list. Such a state is present only if it
+// has entries, because its key list can outlive expired ones.
 func IsCollection(kind string) bool {
 	_, _, ok := functions.MapType(kind)
 	return ok
 }
 
-// mapKeyText shows a key of a map of that type. One of a list is the number that the entry got, and not its place.
+// mapKeyText formats a map key. The key of a list entry is its sequence number, not its index.
 func mapKeyText(kind string, key []byte) string {
 	if of, _, _ := functions.MapType(kind); of == "int64" || of == functions.List {
 		if n, ok := functions.ParseMapNumber(key); ok {
@@ -56,7 +57,7 @@ func mapKeyText(kind string, key []byte) string {
 	return string(key)
 }
 
-// mapRows gathers the entries of maps out of a block, by their states and addresses, in the form that readable takes.
+// mapRows collects map entries by state and address, in the form that readable decodes.
 type mapRows map[mapRow][]byte
 
 type mapRow struct {
@@ -64,7 +65,7 @@ type mapRow struct {
 	address string
 }
 
-// add takes an entry of a block, and tells whether it is one of a map.
+// add collects e and returns true if it is a map entry.
 func (m mapRows) add(e *statestore.Entry) bool {
 	if e.State&functions.MapEntries == 0 || e.State >= functions.DelayedState {
 		return false
@@ -76,8 +77,8 @@ func (m mapRows) add(e *statestore.Entry) bool {
 	return true
 }
 
-// whole tells whether an entry of a block counts as a value, and of which key. A map is one value: the list of its keys counts, or where entries expire the first of
-// them that comes.
+// whole reports whether an entry counts as a value, and for which key. A map counts once: by its
+// key list, or by its first entry if entries expire.
 func (m mapRows) whole(e *statestore.Entry, types []string) (key []byte, counts bool) {
 	if e.State&functions.MapEntries == 0 {
 		return e.Key, e.Expires == 0 || int(e.State) >= len(types) || !IsCollection(types[e.State])

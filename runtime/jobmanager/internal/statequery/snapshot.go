@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// stateScans bounds who reads all state of a checkpoint at once: each holds a key group in memory, and takes a fourth of a core.
+	// stateScans limits concurrent full scans. Each holds a key group in memory and uses 25% of a
+	// core.
 	stateScans = 4
-	// stateLookups bounds likewise who reads the state of one key, which is a matter of milliseconds: they do not wait behind scans.
+	// stateLookups limits single-key reads separately, so that they do not queue behind scans.
 	stateLookups = 4
 )
 

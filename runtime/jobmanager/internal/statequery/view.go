@@ -17,11 +17,11 @@ type FunctionCount struct {
 
 // KeyRange selects keys of a function.
 type KeyRange struct {
-	At     string // as in StateRead
+	At     string // checkpoint number or savepoint name; empty for the latest checkpoint
 	Prefix string
-	After  string // the key before the first; empty begins at the first
-	Limit  int    // of keys; 0 is none
-	Values bool   // and not only the keys
+	After  string // exclusive start key; empty for the first page
+	Limit  int    // maximum number of keys
+	Values bool   // include the values
 }
 
 // KeyPage is one page of a function's keys, ordered by key group.
@@ -32,7 +32,7 @@ type KeyPage struct {
 	Keys       []KeyView `json:"keys"`
 	More       bool      `json:"more" doc:"others may follow: next asks for them"`
 	Next       string    `json:"next,omitempty" doc:"path of the request for the next page"`
-	Last       string    `json:"-"` // the key to go on after
+	Last       string    `json:"-"` // After of the next page
 }
 
 // KeyView is a key with its state.
@@ -48,7 +48,7 @@ type StateValue struct {
 	Type    string `json:"type"`
 	Present bool   `json:"present"`
 	Value   any    `json:"value,omitempty"`
-	Stored  []byte `json:"-"` // the bytes that a function finds
+	Stored  []byte `json:"-"` // the bytes that a function reads
 }
 
 // ValueDiff is a value that differs between two checkpoints.
@@ -82,7 +82,7 @@ type StateDiff struct {
 type ValueForm string
 
 const (
-	FormStored ValueForm = "application/octet-stream" // the bytes that a function finds
+	FormStored ValueForm = "application/octet-stream" // the bytes that a function reads
 	FormText   ValueForm = "text/plain"               // as weir state get prints it
-	FormJSON   ValueForm = "application/json"         // as State answers with it
+	FormJSON   ValueForm = "application/json"         // as the API returns it
 )
