@@ -114,7 +114,7 @@ func (c *calls) lapse(now time.Time) bool {
 	}
 	c.mu.Unlock()
 	if due {
-		c.giveUp(func(w *waitingCall) bool { return now.Sub(w.since) >= lapseAfter }, turnedAway(http.StatusGatewayTimeout, "timed-out", "no commit in time",
+		c.giveUp(func(w *waitingCall) bool { return now.Sub(w.since) >= lapseAfter }, turnedAway(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
 			"the request may still take effect: try again with the same Idempotency-Key"))
 	}
 	return due
@@ -142,7 +142,7 @@ func (c *calls) giveUp(which func(*waitingCall) bool, answer router.Answer) {
 
 func recovering() router.Answer {
 	return turnedAway(http.StatusServiceUnavailable, "attempt-ended", "the job is recovering",
-		"the attempt that had this request ended before it was answered; its effects may still be committed: try again with the same Idempotency-Key")
+		"the job restarted before it responded, and the request may still have been committed: try again with the same Idempotency-Key")
 }
 
 func starting() router.Answer {
@@ -163,8 +163,8 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 	if rests := h.rests.Load(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
-	return turnedAway(http.StatusServiceUnavailable, "job-not-running", "the job does not run right now",
-		"the job that has "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
+	return turnedAway(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
 }
 
 // attemptEnded tells who waits for an answer of the attempt that none will come.

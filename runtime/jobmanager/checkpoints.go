@@ -19,9 +19,9 @@ type CheckpointDetail struct {
 	CheckpointView
 	KeyGroups   int            `json:"keyGroups"`
 	Parallelism int            `json:"parallelism"`
-	Positions   []PositionView `json:"positions" doc:"the next record of each partition"`
+	Positions   []PositionView `json:"positions" doc:"Next offset to read in each partition."`
 	Contents    []FileView     `json:"contents"`
-	Outboxes    []OutboxView   `json:"outboxes" doc:"not known to be published when it was written"`
+	Outboxes    []OutboxView   `json:"outboxes" doc:"Outboxes not known to be published when the checkpoint was written."`
 }
 
 // PositionView is where an ingress resumes in a partition.
@@ -29,7 +29,7 @@ type PositionView struct {
 	Ingress   string `json:"ingress"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset" doc:"of the next record"`
+	Offset    int64  `json:"offset" doc:"Offset of the next record to read."`
 }
 
 // FileView is a file that a manifest names or holds.
@@ -37,8 +37,8 @@ type FileView struct {
 	Name   string `json:"name"`
 	Kind   string `json:"kind" enum:"base,delta,tasks,messages"`
 	Bytes  int64  `json:"bytes"`
-	Inline bool   `json:"inline" doc:"it is in the manifest itself"`
-	Epoch  uint64 `json:"epoch" doc:"that wrote it"`
+	Inline bool   `json:"inline" doc:"True if the file is stored inside the manifest."`
+	Epoch  uint64 `json:"epoch" doc:"Epoch that wrote the file."`
 }
 
 // OutboxView is output of an epoch that is committed.
@@ -79,7 +79,7 @@ func (h *jobHandle) unpin(c *checkpoint.Manifest) {
 
 func unknownCheckpoint(job string, number uint64) error {
 	return refusal(http.StatusNotFound, "unknown-checkpoint", "no such checkpoint",
-		fmt.Sprintf("job %s keeps no checkpoint %d; weir checkpoints list %s lists those that it does", job, number, job))
+		fmt.Sprintf("job %s has no checkpoint %d; see weir checkpoints list %s", job, number, job))
 }
 
 // swept tells a file that is missing because its manifest was swept meanwhile from one that is damaged.

@@ -146,7 +146,7 @@ func (p *compactor) compacted(f *wire.Folded) {
 		}
 		return
 	}
-	p.handle.log.Warn("fold failed", "err", f.Error)
+	p.handle.log.Warn("checkpoint compaction failed; retrying", "err", f.Error)
 	if f.Merge {
 		p.join, p.joinAfter = nil, time.Now().Add(joinRetry)
 		return

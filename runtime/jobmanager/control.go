@@ -137,7 +137,7 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 				view.Pending = lane.Outboxes[0].Number
 			}
 			if r := j.store.refusedRecord; r != nil && r.Lane == lane.ID {
-				view.Error = fmt.Sprintf("record %d to topic %s is refused: %s", r.Record, r.Topic, r.Cause)
+				view.Error = fmt.Sprintf("record %d for topic %s was rejected: %s", r.Record, r.Topic, r.Cause)
 			}
 			views = append(views, view)
 		}

@@ -38,7 +38,7 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 		case at != "":
 		case j.store.manifest == nil:
 			return functions.Dictionary{}, refusal(http.StatusServiceUnavailable, "job-not-running", "the last checkpoint is not known",
-				fmt.Sprintf("the checkpoints of job %s are damaged, or are being read: weir jobs %s shows it", j.name, j.name))
+				fmt.Sprintf("the checkpoints of job %s are corrupt or still loading; see weir jobs %s", j.name, j.name))
 		default:
 			*latest = *j.store.manifest
 			j.store.pinned[latest] = true
@@ -83,8 +83,8 @@ func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names
 	if err != nil || same {
 		return names, err
 	}
-	return names, refusal(http.StatusConflict, "savepoint-of-another-job", "the savepoint is of another job", fmt.Sprintf(
-		"savepoint %s is of job %s: those of job %s can be read here, and the one that it was started from", s.Name, s.Job, h.name))
+	return names, refusal(http.StatusConflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
+		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.name))
 }
 
 // committedState reads the state of a key out of the storage, unless its task knows the same.

@@ -61,7 +61,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	if current == nil {
 		return m.deployer.create(ctx, job, plan, view, done)
 	}
-	deleted := refusal(http.StatusConflict, "deploy-in-progress", "the job was deleted meanwhile", "deploy again, which makes it anew")
+	deleted := refusal(http.StatusConflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
 	h := m.env.jobs.get(job.Name)
 	if h == nil {
 		return DeployedView{}, deleted
@@ -69,7 +69,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	h.post(func(ctx context.Context, j *master) error {
 		err := options.outdated(j.store.record)
 		if err == nil && (plan.next.Number <= j.store.record.Latest() || !plan.current(j.store.record)) {
-			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "look at it with weir jobs, and deploy again")
+			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
 		}
 		if err != nil {
 			done <- changed{err: err}
@@ -179,7 +179,7 @@ func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, v
 	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // finish even if the caller leaves, or the record would have no master
 	defer cancel()
 	if err := d.env.registry.Save(saving, r); err != nil {
-		d.env.config.Log.Warn("job is not made, or is there with the next JobManager", "job", job.Name, "err", err)
+		d.env.config.Log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", job.Name, "err", err)
 		d.env.jobs.keepUnmade(r)
 		return DeployedView{}, err
 	}
@@ -201,7 +201,7 @@ func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
 		return cause
 	}
 	d.env.jobs.add(newMaster(d.env, r, true).handle)
-	return refusal(http.StatusConflict, "deploy-in-progress", "another JobManager has made this job meanwhile", "look at it with weir jobs, and deploy again")
+	return refusal(http.StatusConflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 
 // newUID returns a new job UID, so that a job shares no lanes or files with a deleted one of its

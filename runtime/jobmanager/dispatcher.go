@@ -110,7 +110,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	h := d.env.jobs.owner(call)
 	if h == nil {
 		tell(turnedAway(http.StatusNotFound, "function-not-running", "no running job has this function",
-			fmt.Sprintf("function %s of tenant %s is not deployed: see weir jobs", call.Type, call.Namespace)))
+			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
 	r := h.route.Load()
@@ -120,8 +120,8 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	}
 	id, ok := d.env.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
 	if !ok {
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "the JobManager has more calls to pass on than it gets through",
-			"the request was not sent: try again, best at a TaskManager's data plane"))
+		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "the JobManager has too many calls to forward",
+			"the request was not sent: try again, preferably on a TaskManager's data plane"))
 		return 0
 	}
 	c := wire.NewCall(call, id, d.env.endpoint.Name())

@@ -35,7 +35,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 		case <-notice.C:
 			m.env.jobs.tellHoldups()
 		case <-ctx.Done():
-			m.env.config.Log.Warn("not every job took a final checkpoint in time; they go on from their last one, and nothing is lost", "limit", drainLimit)
+			m.env.config.Log.Warn("timed out waiting for final checkpoints; those jobs will resume from their last checkpoint without data loss", "limit", drainLimit)
 			return nil
 		}
 	}
@@ -47,7 +47,7 @@ func (m *Manager) Drain(ctx context.Context) error {
 func (d *directory) tellHoldups() {
 	for _, h := range d.all() {
 		h.post(func(_ context.Context, j *master) error { // a master that has ended does not take it
-			j.log.Warn("job is not at rest yet", "for", j.status.waitReason(), "limit", drainLimit)
+			j.log.Warn("job has not stopped yet", "for", j.status.waitReason(), "limit", drainLimit)
 			return nil
 		})
 	}

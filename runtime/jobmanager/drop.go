@@ -23,7 +23,7 @@ const (
 type DroppedState struct {
 	Function string `json:"function"`
 	State    string `json:"state"`
-	Values   int    `json:"values" doc:"that were there; a map or a list has one for each entry, and one more"`
+	Values   int    `json:"values" doc:"Number of values deleted. A map or a list counts as its entries plus one."`
 }
 
 // DropState takes the values away that a state has left behind which the running version does not declare, for every key, and frees its name. It
@@ -89,7 +89,7 @@ func settledVersion(j *master, advice string) error {
 		return rests
 	}
 	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
-		return refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", advice)
+		return refusal(http.StatusConflict, "deploy-in-progress", "another change to this job is in progress", advice)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func settledVersion(j *master, advice string) error {
 // forget frees the name of a state that the running version does not declare, and tells the numbers that its values have. One that is declared may have been dropped before it
 // was: then inUse says so, and the numbers are of that time.
 func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
-	if err := settledVersion(j, "values of the version before may still come; drop the state when it is over"); err != nil {
+	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
 		return nil, nil, err
 	}
 	r := *j.store.record
@@ -114,12 +114,12 @@ func freeStateName(ctx context.Context, j *master, state functions.StateKey, by 
 		if err := j.save(ctx, &r); err != nil {
 			return nil, nil, err
 		}
-		j.events.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, as %s asked", state.State, state.Function, by))
+		j.events.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, requested by %s", state.State, state.Function, by))
 		latest = *r.Dictionary()
 	}
 	if ids = latest.Dropped(state); len(ids) == 0 {
 		return nil, nil, refusal(http.StatusNotFound, "unknown-state", "no such state",
-			fmt.Sprintf("no version of job %s has had a state %q of %s", j.name, state.State, state.Function))
+			fmt.Sprintf("job %s has never declared state %q of %s", j.name, state.State, state.Function))
 	}
 	return ids, nil, nil
 }

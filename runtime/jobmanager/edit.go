@@ -65,8 +65,8 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 		return nil, unknownState(function, e.State, specs)
 	}
 	if specs[at].Shared() {
-		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "a state that keys share is changed by functions only", fmt.Sprintf(
-			"state %q of %s is not that of one key alone: have a function change it; nothing was changed", e.State, function))
+		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "only functions can change shared state", fmt.Sprintf(
+			"state %q of %s is shared between keys, so change it from a function; nothing was changed", e.State, function))
 	}
 	if e.Delete {
 		edits = []wire.Value{{Name: e.State, Type: specs[at].Type}}
@@ -82,7 +82,7 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 	}
 	stored, err := statequery.Encode(specs[at].Type, e.Form, e.Value)
 	if err != nil {
-		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "the value does not fit the state",
+		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "invalid value for this state",
 			fmt.Sprintf("state %q of %s is %s: %v; nothing was changed", e.State, function, specs[at].Type, err))
 	}
 	return []wire.Value{{Name: e.State, Type: specs[at].Type, Present: true, Bytes: stored}}, nil
@@ -98,7 +98,7 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 	if e.Delete {
 		kind = eventlog.StateDeleted
 	}
-	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, as %s asked", strings.Join(names, ", "), function, key, e.By)}
+	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, requested by %s", strings.Join(names, ", "), function, key, e.By)}
 }
 
 // enter puts an event into a job's history, and returns when the storage has it. The log has it too: a history is bounded.
@@ -121,10 +121,10 @@ func (h *jobHandle) enter(ctx context.Context, e Event) error {
 		return err
 	}
 	if !h.history.Sync(ctx) {
-		return refusal(http.StatusServiceUnavailable, "edit-not-recorded", "the edit cannot be entered into the job's events",
-			fmt.Sprintf("the storage of checkpoints does not take the events of job %s, and nothing was changed: try again when it does", h.name))
+		return refusal(http.StatusServiceUnavailable, "edit-not-recorded", "cannot record the edit in the job's events",
+			fmt.Sprintf("cannot write the events of job %s to the checkpoint storage; nothing was changed; try again when the storage is available", h.name))
 	}
-	h.log.Info("state is edited in place of its function", "kind", e.Kind, "detail", e.Detail)
+	h.log.Info("state edited through the API", "kind", e.Kind, "detail", e.Detail)
 	return nil
 }
 
@@ -134,8 +134,8 @@ func editInDoubt(a *wire.Answer) error {
 	if a != nil {
 		why = a.Problem
 	}
-	return refusal(http.StatusGatewayTimeout, "edit-in-doubt", "it is not known whether the state was changed",
-		why+"; look at the state before you try again")
+	return refusal(http.StatusGatewayTimeout, "edit-in-doubt", "the outcome of the edit is unknown",
+		why+"; read the state before you try again")
 }
 
 // unsettable refuses to set a map or a list.

@@ -59,7 +59,7 @@ func (e *environment) leading(ctx context.Context) error {
 	}
 	over, err := e.config.Superseded(ctx)
 	if err == nil && over {
-		err = refusal(http.StatusServiceUnavailable, "not-leader", "this JobManager does not lead any more", "another one does; ask that")
+		err = refusal(http.StatusServiceUnavailable, "not-leader", "this JobManager is no longer the leader", "send the request to the current leader")
 	}
 	return err
 }

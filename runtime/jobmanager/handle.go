@@ -88,7 +88,7 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 	if h.env.jobs.get(h.name) != h {
 		return answer, unknownJob(h.name)
 	}
-	return answer, stopping("ask again when it is back; of a change, weir jobs " + h.name + " shows then whether it was made")
+	return answer, stopping("try again after it restarts; weir jobs " + h.name + " will show whether a change took effect")
 }
 
 // change runs a user's command in the master, provided that this JobManager is the leader.
@@ -117,7 +117,7 @@ func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedVie
 	c, err := reply(ctx, h, done)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return DeployedView{}, fmt.Errorf("the change goes on, see weir jobs: %w", err)
+		return DeployedView{}, fmt.Errorf("the change is still in progress, see weir jobs: %w", err)
 	case err != nil:
 		return DeployedView{}, err
 	case c.err == nil: // as in change

@@ -56,7 +56,7 @@ func Lead(ctx context.Context, storage checkpoint.Storage, l Leadership) (Leader
 			continue
 		}
 		if err != nil { // a number in doubt is not used again, and costs nothing
-			return l, fmt.Errorf("begin to lead: %w", err)
+			return l, fmt.Errorf("record leadership: %w", err)
 		}
 		// The name was free for who was slow also when others have used it, gone on, and deleted it.
 		names, last, err := leaders(ctx, storage)
@@ -108,7 +108,7 @@ func leaders(ctx context.Context, storage checkpoint.Storage) (names []string, l
 	for _, name := range names {
 		number, err := strconv.ParseUint(strings.TrimPrefix(name, leadersPrefix), 10, 64)
 		if err != nil {
-			return nil, 0, fmt.Errorf("file %s is not a leader's: %w", name, checkpoint.ErrDamaged)
+			return nil, 0, fmt.Errorf("file %s is not a leadership record: %w", name, checkpoint.ErrDamaged)
 		}
 		last = max(last, number)
 	}

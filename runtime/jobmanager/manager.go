@@ -109,7 +109,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		return err
 	}
 	if err := m.env.savepoints.abandonSavepoints(ctx); err != nil && ctx.Err() == nil {
-		m.env.config.Log.Warn("what is left of savepoints is not removed", "err", err)
+		m.env.config.Log.Warn("cannot clean up unfinished savepoints", "err", err)
 	}
 	close(m.env.jobs.ready)
 	m.env.endpoint.Watch()

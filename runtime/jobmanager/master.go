@@ -127,7 +127,7 @@ func (j *master) tick(ctx context.Context) error {
 			return ifOvertaken(err)
 		}
 		if err != nil {
-			j.log.Warn("what is wanted of the job is not written yet", "err", err)
+			j.log.Warn("cannot persist desired job state; retrying", "err", err)
 			j.alarm.wakeBy(time.Now().Add(retryDelay))
 		}
 	}
@@ -197,7 +197,7 @@ func (j *master) claim(ctx context.Context) error {
 	r := *j.store.record
 	err := j.save(ctx, &r)
 	if errors.Is(err, checkpoint.ErrExists) {
-		return fmt.Errorf("another JobManager has job %s; stop it, and start this one again, if the job is to run here: %w", j.name, err)
+		return fmt.Errorf("another JobManager owns job %s; to run it here, stop that JobManager and restart this one: %w", j.name, err)
 	}
 	return err
 }

@@ -51,14 +51,14 @@ func (j *master) activate(ctx context.Context, next *registry.Version) error {
 // deployment returns the event that describes the activation of next.
 func deployment(r *registry.Record, next *registry.Version) (kind, detail string) {
 	before := r.Version(r.Current)
-	detail = fmt.Sprintf("version %d in place of %d", next.Number, before.Number)
+	detail = fmt.Sprintf("version %d replaces %d", next.Number, before.Number)
 	if r.Version(next.Number) != nil {
 		return eventlog.RolledBack, detail
 	}
 	if next.Job.Parallelism == before.Job.Parallelism {
 		return eventlog.Deployed, detail
 	}
-	detail += fmt.Sprintf(", parallelism %d in place of %d", next.Job.Parallelism, before.Job.Parallelism)
+	detail += fmt.Sprintf(", parallelism %d instead of %d", next.Job.Parallelism, before.Job.Parallelism)
 	job := next.Job
 	job.Parallelism = before.Job.Parallelism
 	if same(&job, &before.Job) {
@@ -81,7 +81,7 @@ func (j *master) resume(ctx context.Context) error {
 		return err
 	}
 	j.handle.rests.Store(nil)
-	j.events.note(eventlog.Resumed, "as asked")
+	j.events.note(eventlog.Resumed, "requested by a user")
 	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
 	failed := j.life.State() == Failed
 	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
@@ -102,7 +102,7 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) erro
 	}
 	j.events.note(endings[to], why)
 	if j.rollout.change != nil {
-		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
+		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 	}
 	return j.fire(ctx, lifecycle.Stop)
 }
@@ -113,7 +113,7 @@ func (j *master) finishIdle(ctx context.Context) error {
 	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {
 		return nil // already ending; a new attempt detects the end again
 	}
-	return j.end(ctx, lifecycle.WantFinished, "every ingress is read up to its end, and nothing waits")
+	return j.end(ctx, lifecycle.WantFinished, "all ingresses have reached their end, and no messages are pending")
 }
 
 // discard writes the job's tombstone and removes its files. It appends a manifest first: a replaced
@@ -128,7 +128,7 @@ func (j *master) discard(ctx context.Context) error {
 	r.Deleted, r.DeletedAt = true, time.Now()
 	if err := j.save(ctx, &r); err != nil {
 		if j.store.deleteInDoubt = j.store.recordInDoubt; j.store.deleteInDoubt {
-			return fmt.Errorf("%w; the job may be deleted all the same: weir jobs shows it in some seconds", err)
+			return fmt.Errorf("%w; the job may have been deleted anyway: check weir jobs in a few seconds", err)
 		}
 		return err
 	}
@@ -147,7 +147,7 @@ func (j *master) removeDeleted(ctx context.Context) {
 	}
 	err := j.env.registry.Remove(ctx, j.store.record)
 	if err != nil {
-		j.log.Warn("files of a deleted job stay for now", "err", err)
+		j.log.Warn("cannot remove the files of a deleted job; retrying later", "err", err)
 	}
 	j.env.reaper.add(removal{record: j.store.record, files: err == nil}) // the next sweep removes the rest
 	if j.env.config.Forget != nil {                                      // in the background, because the backend may be down
@@ -161,8 +161,8 @@ func (j *master) savable(ctx context.Context) (live bool, err error) {
 		return false, unknownJob(j.name)
 	}
 	if s := j.saver.saving; s != nil {
-		return false, refusal(http.StatusConflict, "savepoint-in-progress", "another savepoint of this job is under way",
-			fmt.Sprintf("savepoint %s of job %s is not complete yet; weir savepoints list shows when it is", s.savepoint.Name, j.name))
+		return false, refusal(http.StatusConflict, "savepoint-in-progress", "another savepoint of this job is in progress",
+			fmt.Sprintf("savepoint %s of job %s is not complete yet; see weir savepoints list", s.savepoint.Name, j.name))
 	}
 	if err := j.alive(ctx); err != nil {
 		return false, err
@@ -171,8 +171,8 @@ func (j *master) savable(ctx context.Context) (live bool, err error) {
 	case j.life.Steady() && j.store.record.Desired == lifecycle.WantRunning && j.rollout.change == nil:
 		return true, nil
 	case j.life.Phase() != lifecycle.Idle:
-		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job neither runs nor rests",
-			fmt.Sprintf("job %s is %s, and is being changed or restarted: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name))
+		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job is changing state",
+			fmt.Sprintf("job %s is %s and is being changed or restarted; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name))
 	}
 	if err := j.reread(ctx); err != nil {
 		return false, err

@@ -25,12 +25,12 @@ func (j *master) broken(ctx context.Context, err error) {
 		j.rollout.finish(DeployedView{}, err) // the newer record may lack the version
 		j.notify(ctx, lifecycle.Overtaken)
 	case unreadable(err) || errors.Is(err, checkpoint.ErrExists):
-		j.log.Error("job cannot go on", "err", err)
+		j.log.Error("job cannot continue", "err", err)
 		j.rollout.finish(DeployedView{}, err)
 		j.status.fatal = err.Error()
 		j.notify(ctx, lifecycle.FatalError)
 	default:
-		j.log.Warn("term ended", "err", err)
+		j.log.Warn("checkpoint storage error; ending the attempt", "err", err)
 		j.rollout.storageFailed(err)
 		j.notify(ctx, lifecycle.StorageFailed)
 	}
@@ -65,7 +65,7 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 	j.log.Warn("attempt failed", "attempt", j.store.attempt.Attempt, "err", f.Error)
 	// A version being deployed has committed nothing, so a refused record is not its fault.
 	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.record)) {
-		c.failure = refusal(http.StatusUnprocessableEntity, "version-does-not-run", "the version does not run", f.Error)
+		c.failure = refusal(http.StatusUnprocessableEntity, "version-does-not-run", "the version failed to start", f.Error)
 		j.notify(ctx, event)
 		return
 	}
@@ -117,7 +117,7 @@ func (j *master) restartLater(ctx context.Context) {
 	}
 	j.status.restarts++
 	j.notify(ctx, lifecycle.RestartScheduled)
-	j.events.note(string(Restarting), fmt.Sprintf("the next attempt begins in %v", delay.Round(time.Millisecond)))
+	j.events.note(string(Restarting), fmt.Sprintf("the next attempt starts in %v", delay.Round(time.Millisecond)))
 	j.alarm.delay(delay)
 }
 
@@ -157,7 +157,7 @@ func (j *master) outageToEscape() (clusterPath, *outage) {
 // published. If the move is no longer needed, it releases the reservation.
 func (j *master) evacuate(ctx context.Context) {
 	if w, o := j.outageToEscape(); o != nil {
-		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: w.taskManager, Error: o.why + "; it answers the JobManager"}, lifecycle.Evacuated)
+		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: w.taskManager, Error: o.why + "; the JobManager can reach it"}, lifecycle.Evacuated)
 	} else if j.life.Phase() != lifecycle.Halting && (j.rollout.change == nil || j.rollout.change.swap) { // otherwise a newer request replaces the reservation
 		j.env.endpoint.Send(j.env.resources, &wire.Reserve{Attempt: j.store.attempt})
 	}

@@ -107,7 +107,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	case lifecycle.AwaitTasks:
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
 		j.status.waitingFor = "its tasks to report"
-		j.events.note(string(Reconciling), "a JobManager has begun to lead: tasks may run on, and report to it")
+		j.events.note(string(Reconciling), "a new leader is waiting for running tasks to report")
 		j.alarm.delay(j.env.config.Reconcile)
 	case lifecycle.DismissTasks:
 		j.abandon()
@@ -133,7 +133,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.status.lastError = ""
 		j.events.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
 	case lifecycle.ReportDrained:
-		j.events.note(eventlog.Drained, "its JobManager ends, and the next one goes on with it")
+		j.events.note(eventlog.Drained, "the JobManager is shutting down; the next one will resume the job")
 	default:
 		panic("jobmanager: unexpected lifecycle action " + action)
 	}
@@ -143,7 +143,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
-		j.events.updateTasks("the next attempt begins")
+		j.events.updateTasks("the next attempt is starting")
 	}
 	if err := j.append(ctx, j.store.nextAttempt(), lifecycle.WriteFailed); err != nil {
 		return err
@@ -220,10 +220,10 @@ func (j *master) recordRefusal(ctx context.Context) error {
 		return err
 	}
 	j.notify(ctx, lifecycle.RefusalRecorded)
-	detail := fmt.Sprintf("record %d of outbox %d in lane %s is refused: weir outbox divert %s %s, or mend topic %s and weir resume %s",
+	detail := fmt.Sprintf("record %d of outbox %d in lane %s was rejected: run weir outbox divert %s %s, or fix topic %s and run weir resume %s",
 		j.store.refusedRecord.Record, j.store.refusedRecord.Number, j.store.refusedRecord.Lane, j.name, j.store.refusedRecord.Lane, j.store.refusedRecord.Topic, j.name)
 	if j.store.refusedRecord.Large {
-		detail += "; if that is the dead-letter topic, divert leaves the record's value out"
+		detail += "; if that is the dead-letter topic, divert omits the record's value"
 	}
 	j.events.note(string(Suspended), detail)
 	return nil
@@ -249,14 +249,14 @@ func (j *master) revertDeployment(ctx context.Context) error {
 	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
 	j.events.note(eventlog.TakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
 	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
-		j.rollout.finish(DeployedView{}, fmt.Errorf("version %d is back, and the job down as before: %w", c.previous, cause))
+		j.rollout.finish(DeployedView{}, fmt.Errorf("reverted to version %d, and the job remains stopped: %w", c.previous, cause))
 		if down {
 			return j.fire(ctx, lifecycle.Reverted)
 		}
 		j.status.lastError = c.failed
-		j.giveUp(ctx, "as before: "+c.failed)
+		j.giveUp(ctx, "still failed: "+c.failed)
 		return nil
 	}
-	j.rollout.finish(DeployedView{}, fmt.Errorf("version %d runs again: %w", c.previous, cause))
+	j.rollout.finish(DeployedView{}, fmt.Errorf("reverted to version %d: %w", c.previous, cause))
 	return j.fire(ctx, lifecycle.Reverted)
 }

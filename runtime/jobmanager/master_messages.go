@@ -107,7 +107,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 			}
 			actions = append(actions, c.coordinator.Step(time.Now(), coordinator.Settled{})...)
 		case coordinator.GiveUp:
-			j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, Error: "checkpoints fail: " + a.Reason}, lifecycle.TaskFailed)
+			j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, Error: "checkpointing failed: " + a.Reason}, lifecycle.TaskFailed)
 		case coordinator.Wake:
 			j.alarm.wakeBy(a.At)
 		}
@@ -174,7 +174,7 @@ func (j *master) waits(w *wire.Waiting) {
 	if w.For != "" {
 		j.events.note(eventlog.Waiting, w.For)
 	}
-	j.log.Warn("job waits", "for", w.For)
+	j.log.Warn("job is waiting", "for", w.For)
 	if change := j.rollout.change; change.begun(j.store.record) && !change.swap {
 		view := change.view(j.store.manifest.Number, true)
 		view.Waiting = w.For
@@ -190,7 +190,7 @@ func (j *master) halted(ctx context.Context, from string, h *wire.Halted) error 
 		return nil
 	}
 	if j.life.HasTasks() {
-		cause := "taskmanager " + from + " has ended its tasks, as another JobManager told it"
+		cause := "taskmanager " + from + " stopped its tasks at the request of another JobManager"
 		j.failed(ctx, &wire.Failed{Attempt: j.store.attempt, TaskManager: from, Error: cause}, lifecycle.TaskFailed)
 	}
 	if j.tasks.answered[from] {

@@ -42,7 +42,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 	}
 	t.reports[from] = r
 	if !r.Steady || r.Version != j.store.record.Current {
-		j.events.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d ends, or changes its version, in taskmanager %s", r.Attempt.Attempt, from))
+		j.events.note(eventlog.NotTakenOver, fmt.Sprintf("attempt %d is ending or changing its version in taskmanager %s", r.Attempt.Attempt, from))
 		return j.fire(ctx, lifecycle.TakeoverFailed)
 	}
 	tasks := 0
@@ -134,7 +134,7 @@ func (j *master) adopted(ctx context.Context, from string, a *wire.Adopted) erro
 	j.takeover = nil
 	j.openAttempt()
 	j.epochs.coordinator.Resume(time.Now(), j.store.manifest, t.published, t.trigger())
-	j.events.note(eventlog.TakenOver, fmt.Sprintf("its tasks go on behind checkpoint %d", j.store.manifest.Number))
+	j.events.note(eventlog.TakenOver, fmt.Sprintf("tasks continue from checkpoint %d", j.store.manifest.Number))
 	return j.fire(ctx, lifecycle.TasksAdopted)
 }
 

@@ -22,23 +22,23 @@ var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .02
 func Metrics() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
-		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the state that the job is in: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished or suspended.",
+		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished or suspended.",
 			Attributes: append(job[:1:1], string(telemetry.State)), Known: "Flink's runningState and others"},
-		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the attempt.", Known: "Flink's task_attempt_num"},
+		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},
-		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the attempt began to run; 0 when it does not.", Known: "Flink's uptime, in seconds"},
-		{Name: "weir.checkpoint.numberOfCompletedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Epochs committed.", Known: "Flink's numberOfCompletedCheckpoints"},
-		{Name: "weir.checkpoint.numberOfFailedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Epochs given up; their changes join the next.", Known: "Flink's numberOfFailedCheckpoints"},
-		{Name: "weir.checkpoint.numberOfInProgressCheckpoints", Kind: telemetry.Gauge, Attributes: job, Help: "Epochs that are triggered and not decided: 0 or 1.", Known: "Flink's numberOfInProgressCheckpoints"},
+		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
+		{Name: "weir.checkpoint.numberOfCompletedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints committed.", Known: "Flink's numberOfCompletedCheckpoints"},
+		{Name: "weir.checkpoint.numberOfFailedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints aborted. Their changes are included in the next checkpoint.", Known: "Flink's numberOfFailedCheckpoints"},
+		{Name: "weir.checkpoint.numberOfInProgressCheckpoints", Kind: telemetry.Gauge, Attributes: job, Help: "Checkpoints in progress: 0 or 1.", Known: "Flink's numberOfInProgressCheckpoints"},
 		{Name: "weir.checkpoint.lastCompletedCheckpointId", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the latest manifest.", Known: "Flink's lastCompletedCheckpointId"},
-		{Name: "weir.checkpoint.lastCheckpointSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Bytes that the last epoch wrote.", Known: "Flink's lastCheckpointSize"},
-		{Name: "weir.checkpoint.lastCheckpointFullSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Bytes of all files that the latest manifest names.", Known: "Flink's lastCheckpointFullSize"},
-		{Name: "weir.checkpoint.lastCheckpointDuration", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time from the trigger of the last epoch to its commit.", Known: "Flink's lastCheckpointDuration, in seconds"},
-		{Name: "weir.checkpoint.age", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the last commit of this process; nothing is committed while nothing changes."},
+		{Name: "weir.checkpoint.lastCheckpointSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Bytes written by the last checkpoint.", Known: "Flink's lastCheckpointSize"},
+		{Name: "weir.checkpoint.lastCheckpointFullSize", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Total size of the files that the latest manifest references.", Known: "Flink's lastCheckpointFullSize"},
+		{Name: "weir.checkpoint.lastCheckpointDuration", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time from the trigger of the last checkpoint to its commit.", Known: "Flink's lastCheckpointDuration, in seconds"},
+		{Name: "weir.checkpoint.age", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since this process last committed a checkpoint. An idle job commits none."},
 		{Name: "weir.checkpoint.duration", Kind: telemetry.Histogram, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Phase)),
-			Help:   "Time of an epoch by phase: seal (the longest pause of a task), write (a worker's files), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
+			Help:   "Checkpoint duration by phase: seal (longest task pause), write (snapshot files), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
 			Bounds: phaseBounds},
-		{Name: "weir.jobmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages of another attempt that were dropped."},
+		{Name: "weir.jobmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages dropped because they belong to another attempt."},
 	}
 }
 

@@ -23,8 +23,8 @@ const (
 // MigratedState tells what became of the values that a function moves.
 type MigratedState struct {
 	Function string `json:"function"`
-	Keys     int    `json:"keys" doc:"whose state was moved"`
-	Left     int    `json:"left" doc:"keys whose state is as it was: the log says why, or they wait behind a message that failed"`
+	Keys     int    `json:"keys" doc:"Number of keys migrated."`
+	Left     int    `json:"left" doc:"Number of keys not migrated, because the migration failed (see the log) or the key is blocked by a failed message."`
 }
 
 // MigrateState has a function move the state of all keys to what it is in the running version, as a call of each would. Calls go on meanwhile. It may be
@@ -45,7 +45,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	if err := h.enter(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all of %s, as %s asked", function, by)}); err != nil {
+	if err := h.enter(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all keys of %s, requested by %s", function, by)}); err != nil {
 		return migrated, err
 	}
 	before := 0
@@ -65,7 +65,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 
 // moves are the states whose values a function of the running version moves to others.
 func migrationsOf(j *master, function functions.TypeName) ([]string, error) {
-	if err := settledVersion(j, "values of the version before may still come; migrate the state when it is over"); err != nil {
+	if err := settledVersion(j, "the previous version may still write values; migrate the state after the change completes"); err != nil {
 		return nil, err
 	}
 	spec, err := j.handle.spec(function)
@@ -74,7 +74,7 @@ func migrationsOf(j *master, function functions.TypeName) ([]string, error) {
 	}
 	if len(spec.Moves) == 0 {
 		return nil, refusal(http.StatusConflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
-			"version %d of job %s declares no state of %s with weir.Migrate, or was built by a weir that could not migrate all keys: build it again", j.store.record.Current, j.name, function))
+			"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.record.Current, j.name, function))
 	}
 	return spec.Moves, nil
 }

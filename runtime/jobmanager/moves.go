@@ -12,17 +12,17 @@ import (
 
 // PlanView tells where the state of a job would go if its tasks began anew now.
 type PlanView struct {
-	Stays int64      `json:"stays" doc:"bytes of state that their TaskManagers hand on in memory, as checkpoints hold them"`
-	Moves []MoveView `json:"moves" doc:"key groups that come to other TaskManagers, which read them from the checkpoint"`
+	Stays int64      `json:"stays" doc:"Bytes of state that stay on their TaskManager, as measured in the checkpoint."`
+	Moves []MoveView `json:"moves" doc:"Key groups that move to another TaskManager, which reads them from the checkpoint."`
 }
 
 // MoveView is a range of key groups that one TaskManager has and another one gets.
 type MoveView struct {
-	First int    `json:"first" doc:"key group"`
+	First int    `json:"first" doc:"First key group of the range."`
 	Last  int    `json:"last"`
-	From  string `json:"from" doc:"TaskManager"`
+	From  string `json:"from" doc:"TaskManager that currently holds the key groups."`
 	To    string `json:"to"`
-	Bytes int64  `json:"bytes" doc:"of state, as the checkpoint holds it"`
+	Bytes int64  `json:"bytes" doc:"Bytes of state in the range, as measured in the checkpoint."`
 }
 
 // foresee completes the view of a dry run: what would become of the state of a job that runs, with so many tasks.

@@ -54,7 +54,7 @@ func (t *outageTracker) report(ctx context.Context, w clusterPath, why string, i
 		o = &outage{}
 		t.current[w] = o
 		t.events.note(eventlog.Waiting, why)
-		t.handle.log.Warn("job waits", "for", why)
+		t.handle.log.Warn("job is waiting", "for", why)
 	}
 	o.why = why
 	cluster, needed := wire.Clusters(&t.store.version().Job)[w.cluster]

@@ -51,9 +51,9 @@ func (d *directory) propose(job *functions.Job) (func(), error) {
 	defer d.mu.Unlock()
 	switch _, proposed := d.proposal[job.Name]; {
 	case d.stopping:
-		return nil, stopping("deploy again when it is back")
+		return nil, stopping("deploy again after it restarts")
 	case proposed:
-		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is under way", "wait for it to end")
+		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is in progress", "wait for it to finish")
 	}
 	if err := d.contested(job); err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (d *directory) contested(job *functions.Job) error {
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {
 		if r := d.unmade[f]; r != nil && r.Name != job.Name {
-			return taken("job %s of namespace %s may have been made with function %s, though its deployment failed; deploy that job again, and delete it if it is not wanted",
+			return taken("job %s of namespace %s may have been created with function %s, although its deployment failed; deploy that job again, then delete it if you do not need it",
 				r.Name, f.namespace, f.function)
 		}
 		mine[f] = true

@@ -70,8 +70,8 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	var dictionary functions.Dictionary
 	switch {
 	case current != nil && options.Savepoint != "":
-		return nil, refusal(http.StatusConflict, "job-exists", "the job exists already", fmt.Sprintf(
-			"job %s has state of its own, and savepoint %s would take its place; weir stop %s and weir delete %s remove the job, not its savepoints",
+		return nil, refusal(http.StatusConflict, "job-exists", "the job already exists", fmt.Sprintf(
+			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
 		s, err := d.env.savepoints.startFrom(ctx, job, options)
@@ -100,13 +100,13 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		p.view.Dropped = functions.Dropped(&running.Job, job)
 		switch retyped := functions.Retyped(&running.Job, job); {
 		case len(retyped) > 0:
-			p.view.Checked = append(p.view.Checked, fmt.Sprintf("no rollback to before: other types of %s", strings.Join(retyped, ", ")))
+			p.view.Checked = append(p.view.Checked, fmt.Sprintf("rollback will not be possible: changed type of %s", strings.Join(retyped, ", ")))
 		case len(p.view.Dropped) == 0:
 			p.view.Checked = append(p.view.Checked, "states unchanged")
 		}
 	}
 	if err := dictionary.Room(job); err != nil {
-		return nil, refusal(http.StatusConflict, "job-too-old", "the job has no numbers left", err.Error())
+		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
 	if err := d.env.jobs.vacant(ctx, job); err != nil {
@@ -161,14 +161,14 @@ func rollbackTarget(r *registry.Record) (*registry.Version, error) {
 	}
 	if at < 0 {
 		return nil, refusal(http.StatusConflict, "no-older-version", "there is nothing to roll back to",
-			fmt.Sprintf("version %d is the oldest that is kept of job %s", r.Current, r.Name))
+			fmt.Sprintf("version %d is the oldest retained version of job %s", r.Current, r.Name))
 	}
 	target, last := r.Versions[at], &r.Versions[len(r.Versions)-1]
 	if err := last.Dictionary.Fits(&target.Job); err != nil {
 		return nil, incompatible(err, r.Current, target.Number, r.Current)
 	}
 	if err := last.Dictionary.Room(&target.Job); err != nil {
-		return nil, refusal(http.StatusConflict, "job-too-old", "the job has no numbers left", err.Error())
+		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
 	return &target, nil

@@ -85,7 +85,7 @@ func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, [
 		}
 		table, err := decodeQuotas(body)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w: restore it, or rename it to go on with the quotas before it", newest, err)
+			return nil, nil, fmt.Errorf("%s: %w: restore it, or rename it to use the previous quotas", newest, err)
 		}
 		return table, names, nil
 	}
@@ -110,14 +110,14 @@ func writeQuota(ctx context.Context, storage checkpoint.Storage, namespace strin
 			return nil, err
 		}
 		if len(body) > maxQuotaBytes {
-			return nil, fmt.Errorf("quotas of %d namespaces have %d bytes, and more than %d are not read", len(next.Limits), len(body), maxQuotaBytes)
+			return nil, fmt.Errorf("the quotas of %d namespaces take %d bytes; the limit is %d", len(next.Limits), len(body), maxQuotaBytes)
 		}
 		err = storage.Create(ctx, quotasName(next.Sequence), func(w io.Writer) error {
 			_, err := w.Write(body)
 			return err
 		})
 		if err != nil && !errors.Is(err, checkpoint.ErrExists) {
-			return nil, fmt.Errorf("write quotas %d, so that it is unclear whether that of %s is set: %w", next.Sequence, namespace, err)
+			return nil, fmt.Errorf("write quotas %d (the quota of %s may or may not be set): %w", next.Sequence, namespace, err)
 		}
 		for _, name := range names[:max(0, len(names)-keptQuotas)] {
 			_ = storage.Delete(ctx, name) // one that stays is only ever skipped over

@@ -12,9 +12,9 @@ import (
 // QuotaView is what a namespace may use, and what it uses.
 type QuotaView struct {
 	Namespace string          `json:"namespace"`
-	Limits    functions.Quota `json:"limits" doc:"what all its jobs may use together; what is absent has no limit"`
-	Used      functions.Quota `json:"used" doc:"what they use: of rates, what they did in the last second"`
-	Held      []string        `json:"held,omitempty" doc:"limits that have held its tasks back in the last seconds"`
+	Limits    functions.Quota `json:"limits" doc:"Limits for all jobs of the namespace together. An absent field is unlimited."`
+	Used      functions.Quota `json:"used" doc:"Current usage. Rates are measured over the last second."`
+	Held      []string        `json:"held,omitempty" doc:"Limits that throttled the namespace's tasks in the last few seconds."`
 }
 
 // SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.

@@ -159,8 +159,8 @@ func refuseUse(job string, next *use, before, others, limit *functions.Quota) er
 		if of.limit == 0 || of.next <= of.before || of.others+of.next <= of.limit {
 			continue
 		}
-		return refusal(http.StatusTooManyRequests, "quota-exceeded", "the namespace's quota does not allow it", fmt.Sprintf(
-			"namespace %s may use %d %s: its other jobs use %d, and job %s would use %d; nothing was changed\n%s, or have the quota raised: weir quota %s shows it",
+		return refusal(http.StatusTooManyRequests, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
+			"namespace %s may use %d %s: its other jobs use %d, and job %s would use %d; nothing was changed\n%s, or raise the quota: see weir quota %s",
 			next.namespace, of.limit, of.what, of.others, job, of.next, of.instead, next.namespace))
 	}
 	return nil

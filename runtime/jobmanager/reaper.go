@@ -60,7 +60,7 @@ func (p *reaper) sweep(ctx context.Context) {
 				r.files = errFiles == nil
 			}
 			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {
-				p.config.Log.Warn("what is left of a deleted job is not removed yet", "job", r.record.Name, "err", err)
+				p.config.Log.Warn("cannot clean up a deleted job; retrying later", "job", r.record.Name, "err", err)
 			}
 			if !r.files || !old {
 				p.add(r)

@@ -77,7 +77,7 @@ func (r *recorder) flush(ctx context.Context, waitingFor string) {
 	if now.state != r.last.state && len(r.pending) == 0 {
 		why := waitingFor
 		if r.last.state == "" {
-			why = "a JobManager has begun, and goes on with the job"
+			why = "the JobManager started and loaded the job"
 		}
 		r.note(string(now.state), why)
 	}

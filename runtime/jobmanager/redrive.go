@@ -60,7 +60,7 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 				return unwanted
 			})
 			if len(wanted) > 0 {
-				return view, fmt.Errorf("%d dead letters were there, and could not be read again: redrive once more", len(wanted))
+				return view, fmt.Errorf("%d listed dead letters could not be read; run the redrive again", len(wanted))
 			}
 			err = redrive(ctx, m.env.config.Dispatch, namespace, letters, &view)
 		}
@@ -154,14 +154,14 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 		case named:
 			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven", fmt.Sprintf(
 				"%s has no function: its record never became a message, or was too large to keep; nothing was redriven\n"+
-					"look at the record with weir consume, and produce what is right", l.ID))
+					"inspect the record with weir consume, then produce a corrected one", l.ID))
 		default:
 			unfit++
 		}
 	}
 	if len(missing) > 0 {
 		return nil, 0, refusal(http.StatusNotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
-			"%q is no dead letter of job %s; nothing was redriven\nweir dlq list %s shows their ids",
+			"%q is not a dead letter of job %s; nothing was redriven\nweir dlq list %s shows their ids",
 			missing[0], name, name))
 	}
 	return chosen, unfit, nil

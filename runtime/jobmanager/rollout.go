@@ -84,7 +84,7 @@ type changed struct {
 // change restarts the job from a final checkpoint.
 func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) DeployedView, done chan<- changed) rolloutStep {
 	if r.change != nil {
-		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change of this job is under way", "wait for it, or cancel the job")}
+		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
 		return stepNone
 	}
 	if r.life.State() == Cancelling || r.life.Flushing() {
@@ -143,7 +143,7 @@ func (r *rollout) resourcesLost() {
 	}
 	c := r.change
 	if c != nil && (c.waiting[r.env.resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
-		r.finish(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "there is nobody to ask for slots", resourcesUnreachable+"; "+r.unchanged()))
+		r.finish(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
 	}
 }
 
@@ -207,7 +207,7 @@ func (r *rollout) equip() bool {
 func (r *rollout) loadError(p *wire.Prepared) error {
 	switch {
 	case p.Away != "":
-		return refusal(http.StatusServiceUnavailable, "broker-away", "a broker does not answer", p.Away+"; "+r.unchanged()+"; deploy again when it does")
+		return refusal(http.StatusServiceUnavailable, "broker-away", "a broker is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when the broker is reachable")
 	case p.Error == "":
 		return nil
 	}
@@ -223,7 +223,7 @@ func (r *rollout) slotError(response *wire.Reserved) error {
 }
 
 func (r *rollout) unchanged() string {
-	return fmt.Sprintf("nothing was changed, and version %d runs on", r.store.record.Current)
+	return fmt.Sprintf("nothing was changed, and version %d is still running", r.store.record.Current)
 }
 
 // committed completes a deployment at its version's first checkpoint.
@@ -287,7 +287,7 @@ func (r *rollout) attemptEnded() rolloutStep {
 	case c.begun(r.store.record):
 		c.swap = false // it takes over with the next attempt
 	case c.swap || c.waiting[r.env.resources] || r.life.Draining():
-		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "look at the job with weir jobs, and deploy again"))
+		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))
 	default:
 		c.waiting = nil
 		return stepActivate
@@ -310,9 +310,9 @@ func (r *rollout) move(why string) rolloutStep {
 // vacate moves the tasks off a TaskManager that is shutting down. That cannot wait, so a deployment
 // that is still waiting for slots is refused.
 func (r *rollout) vacate(taskManager string) rolloutStep {
-	why := "taskmanager " + taskManager + " is about to end"
+	why := "taskmanager " + taskManager + " is shutting down"
 	if c := r.change; c != nil && c.waiting[r.env.resources] {
-		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the version has waited for slots, and the job has to move", why+"; "+r.unchanged()+"; deploy again"))
+		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
 	}
 	if r.leftSince.IsZero() {
 		r.leftSince = time.Now()

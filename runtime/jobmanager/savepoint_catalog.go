@@ -35,8 +35,8 @@ func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) 
 	defer c.mu.Unlock()
 	readers := c.readers[name]
 	if readers == exclusively || exclusive && readers > 0 {
-		return nil, refusal(http.StatusConflict, "savepoint-in-progress", "something else is done with this savepoint",
-			fmt.Sprintf("savepoint %s is being created, deleted, verified, or started from; try again when that is over", name))
+		return nil, refusal(http.StatusConflict, "savepoint-in-progress", "the savepoint is busy",
+			fmt.Sprintf("savepoint %s is being created, deleted, verified or restored; try again later", name))
 	}
 	c.readers[name] = readers + 1
 	if exclusive {
@@ -60,7 +60,7 @@ func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*che
 	}
 	if errors.Is(err, checkpoint.ErrNotExist) {
 		return nil, refusal(http.StatusNotFound, "unknown-savepoint", "no such savepoint",
-			fmt.Sprintf("savepoint %q does not exist; weir savepoints list lists those that do", name))
+			fmt.Sprintf("savepoint %q does not exist; see weir savepoints list", name))
 	}
 	return s, unusable(name, err)
 }
@@ -79,7 +79,7 @@ func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (
 func unusable(name string, err error) error {
 	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) {
 		return refusal(http.StatusConflict, "savepoint-damaged", "the savepoint cannot be read",
-			fmt.Sprintf("%v; nothing is guessed\nbring its files back, or delete it with weir savepoints delete %s", err, name))
+			fmt.Sprintf("%v\nrestore its files, or delete it with weir savepoints delete %s", err, name))
 	}
 	return err
 }
@@ -99,10 +99,10 @@ func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
 		for name, release := range held {
 			s, err := checkpoint.ReadSavepoint(ctx, c.storage, name)
 			if err == nil && s.State == checkpoint.SavepointBegun {
-				err = s.Fail(ctx, c.storage, "the JobManager ended while it was written")
+				err = s.Fail(ctx, c.storage, "the JobManager stopped while writing it")
 			}
 			if err != nil && !errors.Is(err, checkpoint.ErrExists) && ctx.Err() == nil { // ErrExists means it was completed meanwhile
-				c.log.Warn("what is left of a savepoint is not removed; the next start tries again", "savepoint", name, "err", err)
+				c.log.Warn("cannot clean up an unfinished savepoint; retrying at the next start", "savepoint", name, "err", err)
 			}
 			release()
 		}
@@ -124,20 +124,20 @@ func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, op
 		}
 	}
 	if err != nil {
-		return nil, refusal(http.StatusConflict, "state-incompatible", "the savepoint's state is of another type",
+		return nil, refusal(http.StatusConflict, "state-incompatible", "the savepoint has incompatible state types",
 			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
 	}
 	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !options.AllowNonRestoredState {
-		return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
-			"savepoint %s is of job %s, and job %s has no %s; nothing was changed\nadd it, or deploy with --allow-non-restored-state, which leaves it behind",
+		return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
+			"savepoint %s is from job %s, and job %s has no %s; nothing was changed\nadd it, or skip it with --allow-non-restored-state",
 			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
 	}
 	keys, err := c.unsentOf(ctx, s)
 	for _, key := range keys {
 		if !clustersOf(job)[key] {
-			return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job does not have all that the savepoint has", fmt.Sprintf(
-				"savepoint %s holds at-least-once output that its broker had not acknowledged, for a Kafka cluster that job %s does not name; nothing was changed\n"+
-					"name %v, or start from a savepoint of weir stop --savepoint, which holds none", s.Name, job.Name, addressesOf(s.Spec())[key]))
+			return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
+				"savepoint %s holds unacknowledged at-least-once output for a Kafka cluster that job %s does not use; nothing was changed\n"+
+					"add %v to the job, or use a savepoint from weir stop --savepoint, which holds no output", s.Name, job.Name, addressesOf(s.Spec())[key]))
 		}
 	}
 	return s, err

@@ -23,19 +23,19 @@ var savepointName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,249}$`)
 type SavepointView struct {
 	Name        string    `json:"name"`
 	State       string    `json:"state" enum:"in-progress,complete,failed,damaged"`
-	Error       string    `json:"error,omitempty" doc:"why it is failed or damaged"`
+	Error       string    `json:"error,omitempty" doc:"Why the savepoint is failed or damaged."`
 	Job         string    `json:"job"`
-	UID         string    `json:"uid" doc:"the job's"`
-	Version     int       `json:"version" doc:"of the job"`
-	Time        time.Time `json:"time,omitzero" doc:"when it was asked for"`
-	Checkpoint  uint64    `json:"checkpoint" doc:"that it is a copy of"`
+	UID         string    `json:"uid" doc:"UID of the job."`
+	Version     int       `json:"version" doc:"Version of the job."`
+	Time        time.Time `json:"time,omitzero" doc:"When the savepoint was requested."`
+	Checkpoint  uint64    `json:"checkpoint" doc:"Checkpoint that the savepoint was copied from."`
 	KeyGroups   int       `json:"keyGroups"`
 	Parallelism int       `json:"parallelism"`
 	Files       int       `json:"files"`
 	Bytes       int64     `json:"bytes"`
-	Directory   string    `json:"directory" doc:"of its files in the storage of checkpoints; a copy of it is the same savepoint"`
+	Directory   string    `json:"directory" doc:"Directory of the savepoint in the checkpoint storage. A copy of the directory is a complete savepoint."`
 	Functions   []string  `json:"functions"`
-	UsedBy      []string  `json:"usedBy,omitempty" doc:"in the description of one alone: jobs that were started from it and still read its files; it cannot be deleted meanwhile"`
+	UsedBy      []string  `json:"usedBy,omitempty" doc:"Jobs that were started from the savepoint and still read its files, which prevents its deletion. Omitted in lists."`
 }
 
 func defaultName(job string) string { return job + "-" + time.Now().UTC().Format("20060102T150405Z") }
@@ -44,8 +44,8 @@ func checkName(name string) error {
 	if _, err := strconv.ParseUint(name, 10, 64); err != nil && savepointName.MatchString(name) {
 		return nil
 	}
-	return refusal(http.StatusUnprocessableEntity, "savepoint-name", "not a name of a savepoint",
-		fmt.Sprintf("%q: use up to 250 letters, digits, '.', '_' and '-', a letter or a digit first; a number alone is a checkpoint's", name))
+	return refusal(http.StatusUnprocessableEntity, "savepoint-name", "invalid savepoint name",
+		fmt.Sprintf("%q: use up to 250 letters, digits, '.', '_' and '-', starting with a letter or a digit; plain numbers are reserved for checkpoints", name))
 }
 
 // CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
@@ -88,7 +88,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 		select {
 		case a = <-done:
 		case <-ctx.Done():
-			return SavepointView{}, fmt.Errorf("savepoint %s goes on, see weir savepoints list: %w", name, ctx.Err())
+			return SavepointView{}, fmt.Errorf("savepoint %s is still in progress, see weir savepoints list: %w", name, ctx.Err())
 		}
 	}
 	if a.err != nil {
@@ -108,8 +108,8 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	if _, err := checkpoint.ReadSavepoint(ctx, m.env.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
 		return JobView{}, unusable(name, err)
 	} else if err == nil {
-		return JobView{}, refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name",
-			fmt.Sprintf("savepoint %s exists, and job %s was not stopped; give another name", name, job))
+		return JobView{}, refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists",
+			fmt.Sprintf("savepoint %s exists, and job %s was not stopped; choose another name", name, job))
 	}
 	view, err := m.Stop(ctx, job)
 	if err != nil {
@@ -117,7 +117,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	}
 	if view.State != Finished {
 		return view, refusal(http.StatusGatewayTimeout, "savepoint-not-made", "the job has not stopped, and no savepoint was made", fmt.Sprintf(
-			"job %s is %s: weir jobs %s shows why, and whether it may stop later; weir savepoints create %s makes one when it has",
+			"job %s is %s; see weir jobs %s, and run weir savepoints create %s after it has stopped",
 			job, view.State, job, job))
 	}
 	s, err := m.CreateSavepoint(ctx, job, name)
@@ -236,7 +236,7 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 	}
 	if len(users) > 0 {
 		return refusal(http.StatusConflict, "savepoint-in-use", "a job still reads the savepoint", fmt.Sprintf(
-			"job %s was started from savepoint %s, and has no copy of it yet; it makes one beside its first checkpoints, and forgets it with the manifests that name it",
+			"job %s was started from savepoint %s and still uses its files; try again after the job has copied them and its older checkpoints have expired",
 			strings.Join(users, ", "), name))
 	}
 	if err := m.env.leading(ctx); err != nil { // who leads by now may have started a job from it

@@ -47,15 +47,15 @@ type saver struct {
 func (v *saver) checkStopped(ctx context.Context) error {
 	name, state := v.handle.name, v.life.State()
 	if v.store.manifest == nil || v.store.manifest.Number == 0 {
-		return refusal(http.StatusConflict, "no-checkpoint", "the job has no checkpoint that can be read",
+		return refusal(http.StatusConflict, "no-checkpoint", "the job has no readable checkpoint",
 			fmt.Sprintf("job %s is %s; weir jobs %s shows why", name, state, name))
 	}
 	pending, err := v.store.pendingOutput(ctx)
 	if err != nil || len(pending) == 0 {
 		return err
 	}
-	return refusal(http.StatusConflict, "job-owes-output", "the job owes output", fmt.Sprintf(
-		"job %s is %s, and its last checkpoint holds output that is not known to be out: %s; a savepoint holds none\n"+
+	return refusal(http.StatusConflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
+		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; a savepoint cannot include it\n"+
 			"weir resume %s and weir stop %s publish it", name, state, strings.Join(pending, ", "), name, name))
 }
 
@@ -68,8 +68,8 @@ func (v *saver) begin(ctx context.Context, name string, live bool, answer func(s
 	}
 	err := savepoint.Begin(ctx, v.env.config.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
-		answer(savingDone{err: refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name",
-			fmt.Sprintf("savepoint %s exists; give another name, or delete it with weir savepoints delete %s", name, name))})
+		answer(savingDone{err: refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists",
+			fmt.Sprintf("savepoint %s exists; choose another name, or delete it with weir savepoints delete %s", name, name))})
 		return false
 	}
 	v.saving = &saving{savepoint: savepoint, live: live, answer: answer}
@@ -98,7 +98,7 @@ func (v *saver) advance(ctx context.Context) {
 	switch {
 	case s == nil || s.writing:
 	case s.live && v.store.record.Discard:
-		v.finish(ctx, errors.New("the job is canceled, and its output discarded"))
+		v.finish(ctx, errors.New("the job was canceled and its output discarded"))
 	case s.manifest == nil && (v.life.Phase() != lifecycle.Active || !v.epochs.coordinator.CanSave()):
 		v.finish(ctx, errors.New("the attempt ended before its checkpoint was committed"))
 	case s.manifest == nil:
@@ -110,7 +110,7 @@ func (v *saver) advance(ctx context.Context) {
 			return nil
 		})
 	case v.life.Phase() == lifecycle.Idle:
-		v.finish(ctx, fmt.Errorf("the job is %s, and output of checkpoint %d is not known to be out", v.life.State(), s.manifest.Number))
+		v.finish(ctx, fmt.Errorf("the job is %s, and output of checkpoint %d may be unpublished", v.life.State(), s.manifest.Number))
 	}
 }
 
@@ -145,7 +145,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 		return
 	}
 	failed := savingDone{err: refusal(http.StatusServiceUnavailable, "savepoint-failed", "the savepoint was not completed",
-		fmt.Sprintf("savepoint %s of job %s: %v; the job is not touched by it\ndelete it, and create another", s.savepoint.Name, v.handle.name, err))}
+		fmt.Sprintf("savepoint %s of job %s: %v; the job is not affected\ndelete the savepoint and create another", s.savepoint.Name, v.handle.name, err))}
 	if ctx.Err() != nil {
 		s.answer(failed)
 		return
@@ -163,12 +163,12 @@ func (v *saver) finish(ctx context.Context, err error) {
 				return nil
 			default:
 				unmarked = nil // leftovers are deleted with the other savepoint
-				failed.err = refusal(http.StatusConflict, "savepoint-exists", "there is a savepoint of this name", fmt.Sprintf(
-					"another savepoint, of job %s, has got the name %s meanwhile, as a copy does, and is complete; create one with another name", there.Job, there.Name))
+				failed.err = refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists", fmt.Sprintf(
+					"a complete savepoint of job %s named %s appeared in the meantime, possibly a copy; choose another name", there.Job, there.Name))
 			}
 		}
 		if unmarked != nil && ctx.Err() == nil {
-			v.handle.log.Warn("what is left of a savepoint is not removed", "err", unmarked)
+			v.handle.log.Warn("cannot clean up a failed savepoint", "err", unmarked)
 		}
 		v.handle.log.Warn("savepoint failed", "savepoint", s.savepoint.Name, "err", err)
 		s.answer(failed)
@@ -183,6 +183,6 @@ func (v *saver) finish(ctx context.Context, err error) {
 // close responds to the caller when the master exits.
 func (v *saver) close() {
 	if v.saving != nil {
-		v.saving.answer(savingDone{err: stopping("weir savepoints list shows, when it is back, what came of the savepoint")})
+		v.saving.answer(savingDone{err: stopping("after it restarts, check the savepoint with weir savepoints list")})
 	}
 }

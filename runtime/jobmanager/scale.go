@@ -25,8 +25,8 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 		return DeployedView{}, err
 	}
 	if parallelism < 1 || parallelism > job.KeyGroups {
-		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "no such parallelism", fmt.Sprintf(
-			"job %s has %d key groups, each of which is one task's: want a parallelism from 1 to %d; nothing was changed", name, job.KeyGroups, job.KeyGroups))
+		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "invalid parallelism", fmt.Sprintf(
+			"job %s has %d key groups, so its parallelism must be from 1 to %d; nothing was changed", name, job.KeyGroups, job.KeyGroups))
 	}
 	job.Parallelism = parallelism
 	view, err := m.Deploy(ctx, &job, options)
@@ -41,5 +41,5 @@ func (o *DeployOptions) outdated(r *registry.Record) error {
 	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == lifecycle.WantRunning {
 		return nil
 	}
-	return refusal(http.StatusConflict, "deploy-in-progress", "the job was changed meanwhile", "look at it with weir jobs, and scale it again")
+	return refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the request", "check the job with weir jobs, then scale it again")
 }

@@ -86,7 +86,7 @@ func checkKey(key string) error {
 	if len(key) >= 1 && len(key) <= statestore.MaxKeyBytes {
 		return nil
 	}
-	return refusal(http.StatusBadRequest, "bad-key", "the key does not fit", fmt.Sprintf("key of %d bytes; it must have 1 to %d", len(key), statestore.MaxKeyBytes))
+	return refusal(http.StatusBadRequest, "bad-key", "invalid key length", fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(key), statestore.MaxKeyBytes))
 }
 
 // currentState asks the task that has a key.
@@ -275,18 +275,18 @@ func (h *jobHandle) unread(ctx context.Context) error {
 		interval := j.store.version().Job.Checkpoints.Interval
 		switch {
 		case j.life.Phase() == lifecycle.Active && interval > 0:
-			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
-				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v, and checkpoints.interval is %v; read again later, or deploy the job with a shorter interval",
+			return refusal(http.StatusGatewayTimeout, "no-commit", "timed out waiting for a commit",
+				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v (checkpoints.interval is %v); try again later, or deploy the job with a shorter interval",
 					j.name, readLimit, interval)), nil
 		case j.life.Phase() == lifecycle.Active:
-			return refusal(http.StatusGatewayTimeout, "no-commit", "no commit in time",
-				fmt.Sprintf("job %s runs, and a read waits for its next checkpoint: none came within %v; weir jobs %s shows what it waits for", j.name, readLimit, j.name)), nil
+			return refusal(http.StatusGatewayTimeout, "no-commit", "timed out waiting for a commit",
+				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v; weir jobs %s shows why", j.name, readLimit, j.name)), nil
 		}
 		if rests := j.status.stoppedProblem(); rests != nil {
 			return rests, nil
 		}
-		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job does not run",
-			fmt.Sprintf("job %s is %s: try again when it runs; weir jobs %s shows it", j.name, j.life.State(), j.name)), nil
+		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+			fmt.Sprintf("job %s is %s; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name)), nil
 	})
 	if err != nil {
 		return err

@@ -117,11 +117,11 @@ func (s *jobStatus) waitReason() string {
 	case s.store.record.Desired == lifecycle.WantRunning && !s.life.Draining():
 		return cmp.Or(s.outages.cause(), s.waitingFor, s.epochs.starts.waiting(time.Now()))
 	case s.life.Phase() == lifecycle.Halting:
-		return "its tasks to end"
+		return "its tasks to stop"
 	case s.life.Phase() != lifecycle.Active || s.epochs.coordinator == nil:
 		return s.waitingFor
 	case s.epochs.coordinator.Publishing():
-		return "its output to be taken by " + strings.Join(s.unpublishedTo(), ", ")
+		return "its output to be published to " + strings.Join(s.unpublishedTo(), ", ")
 	}
 	return cmp.Or(s.outages.cause(), "its final checkpoint")
 }
@@ -134,7 +134,7 @@ func (s *jobStatus) unpublishedTo() []string {
 		lane := &s.store.manifest.Lanes[i]
 		to := addresses[lane.Cluster]
 		if to == functions.EmbeddedCluster {
-			to = "the server's own broker"
+			to = "the server's default broker"
 		}
 		if s.epochs.coordinator.LanePublishing(lane.ID) && !slices.Contains(owed, to) {
 			owed = append(owed, to)
@@ -146,13 +146,13 @@ func (s *jobStatus) unpublishedTo() []string {
 // stoppedProblem returns the error for requests that need a running job, if a user has to start it
 // first. Otherwise it returns nil.
 func (s *jobStatus) stoppedProblem() *router.Problem {
-	const rests = "the job is at rest"
+	const rests = "the job is stopped"
 	p := &router.Problem{Type: "job-at-rest", Title: rests, Status: http.StatusServiceUnavailable, Docs: "docs/errors.md#job-at-rest"}
 	switch s.life.State() {
 	case Suspended:
 		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.name, s.handle.name)
 		if s.store.refusedRecord != nil {
-			p.Detail = fmt.Sprintf("job %s is suspended, as a broker refuses a record of it: weir outbox list %s shows which", s.handle.name, s.handle.name)
+			p.Detail = fmt.Sprintf("job %s is suspended because a broker rejected one of its records; see weir outbox list %s", s.handle.name, s.handle.name)
 		}
 	case Failed:
 		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", s.handle.name, s.handle.name, s.handle.name)

@@ -52,7 +52,7 @@ type jobStore struct {
 
 // errOvertaken means that a replaced leader wrote to the job after it was read. It ends the term, and
 // the next term reads the job again.
-var errOvertaken = errors.New("the JobManager that led before has changed the job since it was read: try again")
+var errOvertaken = errors.New("the previous leader changed the job after it was loaded: try again")
 
 // These errors of jobStore mean that the job no longer exists.
 var (
@@ -126,7 +126,7 @@ func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
 			return checkErr
 		}
 		if replaced {
-			return fmt.Errorf("this JobManager does not lead any more: %w", err)
+			return fmt.Errorf("this JobManager is no longer the leader: %w", err)
 		}
 	}
 	newest, readErr := s.env.registry.Newest(ctx, s.handle.name)
@@ -204,7 +204,7 @@ func (s *jobStore) writeManifest(ctx context.Context, next *checkpoint.Manifest)
 		err = s.confirmClaim(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("write manifest %d, so that what is committed is unclear: %w", next.Number, err)
+		return fmt.Errorf("write manifest %d (outcome unknown): %w", next.Number, err)
 	}
 	s.manifest = next
 	s.handle.latest.Store(next)
@@ -220,7 +220,7 @@ func (s *jobStore) confirmClaim(ctx context.Context) error {
 	}
 	newest, err := s.env.registry.Refresh(ctx, s.handle.name)
 	if err == nil && (newest == nil || newest.UID != s.record.UID || newest.Sequence > s.record.Sequence) {
-		err = fmt.Errorf("%w: another JobManager has written a record of job %s since", checkpoint.ErrExists, s.handle.name)
+		err = fmt.Errorf("%w: another JobManager has written a newer record of job %s", checkpoint.ErrExists, s.handle.name)
 	}
 	return err
 }
@@ -279,13 +279,13 @@ func (s *jobStore) unsent(ctx context.Context) (unsent []string, err error) {
 	for _, ref := range s.manifest.Snapshots {
 		file, err := checkpoint.OpenSnapshot(ctx, s.manifest.Over(s.env.config.Storage), ref)
 		if err != nil {
-			return unsent, fmt.Errorf("look for unacknowledged output: %w", err)
+			return unsent, fmt.Errorf("check for unacknowledged output: %w", err)
 		}
 		holds := slices.ContainsFunc(file.Sections(), func(s checkpoint.Section) bool {
 			return s.Kind == checkpoint.KindOutbox && strings.HasPrefix(s.Name, wire.SendSection)
 		})
 		if err := file.Close(); err != nil {
-			return unsent, fmt.Errorf("look for unacknowledged output: %w", err)
+			return unsent, fmt.Errorf("check for unacknowledged output: %w", err)
 		}
 		if holds {
 			unsent = append(unsent, "at-least-once output in "+ref.Name)
@@ -307,8 +307,8 @@ func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
 	if err != nil || len(owed) == 0 {
 		return err
 	}
-	return refusal(http.StatusConflict, "job-owes-output", "the job owes output", fmt.Sprintf(
-		"job %s is %s, and its last checkpoint holds output that is not known to be out: %s; nothing was deleted\n"+
+	return refusal(http.StatusConflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
+		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; nothing was deleted\n"+
 			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
 		s.handle.name, state, strings.Join(owed, ", "), s.handle.name, s.handle.name, s.handle.name))
 }
@@ -346,12 +346,12 @@ func (s *jobStore) withDiscardNote(ctx context.Context) (*registry.Record, strin
 	}
 	dropped, err := s.pendingOutput(ctx)
 	if err != nil {
-		dropped = append(dropped, fmt.Sprintf("at-least-once output that checkpoint %d may hold, which cannot be read: %v", s.manifest.Number, err))
+		dropped = append(dropped, fmt.Sprintf("any at-least-once output in unreadable checkpoint %d (%v)", s.manifest.Number, err))
 	}
 	if len(dropped) == 0 {
 		return nil, ""
 	}
-	detail := strings.Join(dropped, ", ") + ": dropped as asked, unless it was published already"
+	detail := strings.Join(dropped, ", ") + ": discarded on request, unless already published"
 	r := *s.record
 	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: s.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
 	if over := len(r.Discarded) - keptDiscards; over > 0 {

@@ -51,7 +51,7 @@ func (s *sweeper) sweep(ctx context.Context, oldestCompaction, undecided uint64)
 		s.handle.inbox.Put(func(context.Context) error {
 			s.sweeping = false
 			if err != nil && ctx.Err() == nil {
-				s.handle.log.Warn("sweep failed", "err", err)
+				s.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
 			}
 			return nil
 		})

@@ -29,7 +29,7 @@ type TaskView struct {
 	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
 	Since       time.Time `json:"since"`
 	Cause       string    `json:"cause,omitempty"`
-	TaskManager string    `json:"taskManager,omitempty" doc:"where it is, or was"`
+	TaskManager string    `json:"taskManager,omitempty" doc:"TaskManager that runs the task, or last ran it."`
 }
 
 // together makes one change of tasks that have come to the same state in the same TaskManager.

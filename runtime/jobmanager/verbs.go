@@ -45,7 +45,9 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 
 // Stop takes a final checkpoint, publishes all output and stops the job.
 func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantFinished, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
+		return j.end(ctx, lifecycle.WantFinished, "requested by a user")
+	}); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -53,7 +55,9 @@ func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
 
 // Cancel ends a job without a final checkpoint; what is committed is still published.
 func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantCanceled, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
+		return j.end(ctx, lifecycle.WantCanceled, "requested by a user")
+	}); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -61,7 +65,9 @@ func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
 
 // Pause takes a final checkpoint, stops the tasks and releases their slots.
 func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error { return j.end(ctx, lifecycle.WantSuspended, "as asked") }); err != nil {
+	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
+		return j.end(ctx, lifecycle.WantSuspended, "requested by a user")
+	}); err != nil {
 		return view, err
 	}
 	return m.rest(ctx, name)
@@ -71,7 +77,7 @@ func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.takeover != nil {
-			return refusal(http.StatusConflict, "job-running", "the job runs already", fmt.Sprintf("job %s is %s", name, j.life.State()))
+			return refusal(http.StatusConflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", name, j.life.State()))
 		}
 		return j.resume(ctx)
 	})
@@ -87,9 +93,9 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 			return canceling()
 		}
 		if j.store.record.Desired != lifecycle.WantRunning {
-			return refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "restart it when it is there; weir jobs shows it")
+			return refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
 		}
-		j.events.note(eventlog.Restart, "as asked")
+		j.events.note(eventlog.Restart, "requested by a user")
 		return j.fire(ctx, lifecycle.Restart)
 	})
 }
@@ -98,11 +104,11 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
-			return refusal(http.StatusConflict, "job-running", "the job runs", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+			return refusal(http.StatusConflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
 		}
 		if j.saver.saving != nil {
-			return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is under way",
-				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job when it is", j.saver.saving.savepoint.Name, j.name))
+			return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is in progress",
+				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job after it completes", j.saver.saving.savepoint.Name, j.name))
 		}
 		if err := j.alive(ctx); j.life.Done() {
 			return nil
@@ -124,8 +130,8 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, error) {
 	_, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != Suspended {
-			return refusal(http.StatusConflict, "nothing-refused", "no record of this lane is refused",
-				fmt.Sprintf("job %s is %s and lane %s has nothing that its broker refused; weir outbox list shows the lanes", name, j.life.State(), lane))
+			return refusal(http.StatusConflict, "nothing-refused", "the lane has no rejected record",
+				fmt.Sprintf("job %s is %s and lane %s has no rejected record; see weir outbox list", name, j.life.State(), lane))
 		}
 		before := j.store.diverting
 		j.store.diverting = append(j.store.diverting, *j.store.refusedRecord) // an outbox may have several: all go at once
@@ -159,8 +165,8 @@ func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, e
 		if err := j.save(ctx, &r); err != nil {
 			return err
 		}
-		j.events.note(endings[lifecycle.WantCanceled], "as asked, and what it owes is dropped")
-		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is brought to rest", "deploy again when it is"))
+		j.events.note(endings[lifecycle.WantCanceled], "requested by a user; unpublished output is discarded")
+		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 		return j.fire(ctx, lifecycle.Discard)
 	})
 	if err != nil {

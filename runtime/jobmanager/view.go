@@ -32,39 +32,39 @@ type JobView struct {
 	Namespace   string         `json:"namespace"`
 	UID         string         `json:"uid"`
 	State       JobState       `json:"state"`
-	Since       time.Time      `json:"since,omitzero" doc:"when the job came to its state"`
-	Cause       string         `json:"cause,omitempty" doc:"of that"`
-	Waiting     string         `json:"waiting,omitempty" doc:"what the job waits for, such as a broker that does not answer"`
+	Since       time.Time      `json:"since,omitzero" doc:"When the job entered its current state."`
+	Cause       string         `json:"cause,omitempty" doc:"Why the job entered its current state."`
+	Waiting     string         `json:"waiting,omitempty" doc:"What the job is waiting for, such as an unreachable broker."`
 	Stalled     string         `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
 	Delays      []string       `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
-	Held        []string       `json:"held,omitempty" doc:"limits of its namespace's quota that have held its tasks back in the last seconds"`
-	Error       string         `json:"error,omitempty" doc:"why the last attempt ended"`
+	Held        []string       `json:"held,omitempty" doc:"Quota limits that throttled the job's tasks in the last few seconds."`
+	Error       string         `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int            `json:"version"`
 	Parallelism int            `json:"parallelism"`
 	KeyGroups   int            `json:"keyGroups"`
-	Tasks       int            `json:"tasks" doc:"tasks that run"`
+	Tasks       int            `json:"tasks" doc:"Number of running tasks."`
 	Attempt     uint64         `json:"attempt"`
 	Restarts    int            `json:"restarts"`
-	Checkpoint  uint64         `json:"checkpoint" doc:"number of the last committed checkpoint"`
+	Checkpoint  uint64         `json:"checkpoint" doc:"Number of the last committed checkpoint."`
 	CommittedAt time.Time      `json:"committedAt,omitzero"`
 	Restored    *RestoredView  `json:"restored,omitempty"`
-	In          uint64         `json:"in" doc:"messages taken from ingresses in this attempt; this and what follows also of one that has ended behind a final checkpoint"`
-	Out         uint64         `json:"out" doc:"egress records published in this attempt"`
-	Invocations uint64         `json:"invocations" doc:"messages given to functions in this attempt"`
-	Fuel        uint64         `json:"fuel" doc:"units of fuel that they spent: docs/sandbox.md has what a unit is"`
-	InRate      float64        `json:"inRate" doc:"per second, over the last interval"`
+	In          uint64         `json:"in" doc:"Messages read from ingresses in this attempt. The counters remain after the job stops with a final checkpoint."`
+	Out         uint64         `json:"out" doc:"Egress records published in this attempt."`
+	Invocations uint64         `json:"invocations" doc:"Messages delivered to functions in this attempt."`
+	Fuel        uint64         `json:"fuel" doc:"Fuel used by functions in this attempt. See docs/sandbox.md for the unit."`
+	InRate      float64        `json:"inRate" doc:"Messages read per second since the previous request."`
 	OutRate     float64        `json:"outRate"`
-	Lag         int64          `json:"lag" doc:"records between position and high watermark"`
-	EpochMillis float64        `json:"epochMillis" doc:"time from trigger to commit, median of the last epochs"`
-	P99Millis   float64        `json:"p99Millis" doc:"time from arrival to commit, of the last epochs"`
-	Keys        int64          `json:"keys" doc:"values of state: one per key and state of a function, one per answer that is kept for an Idempotency-Key, and one per delayed message"`
+	Lag         int64          `json:"lag" doc:"Records between the job's offsets and the high watermarks."`
+	EpochMillis float64        `json:"epochMillis" doc:"Median time from trigger to commit of recent checkpoints, in milliseconds."`
+	P99Millis   float64        `json:"p99Millis" doc:"99th percentile of the time from arrival to commit in recent checkpoints, in milliseconds."`
+	Keys        int64          `json:"keys" doc:"Number of state values: one per key and state, per response stored for an Idempotency-Key, and per delayed message."`
 	StateBytes  int64          `json:"stateBytes"`
-	DeadLetters uint64         `json:"deadLetters" doc:"messages and records given up in this attempt"`
+	DeadLetters uint64         `json:"deadLetters" doc:"Dead letters written in this attempt."`
 	CreatedAt   time.Time      `json:"createdAt"`
-	From        string         `json:"from,omitempty" doc:"savepoint that it was started from"`
-	Savepoint   string         `json:"savepoint,omitempty" doc:"that it was stopped with; in the answer to that alone"`
-	TaskStates  []TaskView     `json:"taskStates,omitempty" doc:"of each task; not in the list of jobs"`
-	Schedules   []ScheduleView `json:"schedules,omitempty" doc:"of a job that runs; not in the list of jobs"`
+	From        string         `json:"from,omitempty" doc:"Savepoint that the job was started from."`
+	Savepoint   string         `json:"savepoint,omitempty" doc:"Savepoint that was created. Present only in the response to a stop with a savepoint."`
+	TaskStates  []TaskView     `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
+	Schedules   []ScheduleView `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
 }
 
 // ScheduleView is a schedule of a job, and when it is due.
@@ -72,16 +72,16 @@ type ScheduleView struct {
 	ID       string    `json:"id"`
 	Function string    `json:"function"`
 	Key      string    `json:"key"`
-	Next     time.Time `json:"next,omitzero" doc:"the next run, without its jitter"`
+	Next     time.Time `json:"next,omitzero" doc:"Time of the next run, without jitter."`
 }
 
 // RestoredView tells what an attempt started from.
 type RestoredView struct {
 	Checkpoint uint64  `json:"checkpoint"`
 	Millis     float64 `json:"millis"`
-	Keys       int64   `json:"keys" doc:"values of state, as in the job"`
-	Messages   int64   `json:"messages" doc:"messages taken from mailboxes and channels of the checkpoint; those that wait on disk are not counted"`
-	Outboxes   int     `json:"outboxes" doc:"outboxes that recovery had to publish"`
+	Keys       int64   `json:"keys" doc:"Number of state values restored."`
+	Messages   int64   `json:"messages" doc:"In-flight messages restored from the checkpoint, excluding those spilled to disk."`
+	Outboxes   int     `json:"outboxes" doc:"Number of outboxes that recovery had to publish."`
 }
 
 // VersionView is one deployed version of a job.
@@ -89,39 +89,39 @@ type VersionView struct {
 	Version   int           `json:"version"`
 	CreatedAt time.Time     `json:"createdAt"`
 	Current   bool          `json:"current"`
-	Spec      functions.Job `json:"spec" doc:"the job with every default filled in; durations are in nanoseconds"`
+	Spec      functions.Job `json:"spec" doc:"The job with all defaults applied. Durations are in nanoseconds."`
 }
 
 // DeployedView is the answer to a deployment.
 type DeployedView struct {
 	Job         string               `json:"job"`
 	Version     int                  `json:"version"`
-	Previous    int                  `json:"previous" doc:"0 for a new job"`
-	Checkpoint  uint64               `json:"checkpoint" doc:"the epoch from which this version runs"`
-	Restarted   bool                 `json:"restarted" doc:"false when the modules were swapped at a barrier"`
-	Unchanged   bool                 `json:"unchanged" doc:"the version that runs is the same; nothing was done"`
+	Previous    int                  `json:"previous" doc:"Previous version, or 0 for a new job."`
+	Checkpoint  uint64               `json:"checkpoint" doc:"Checkpoint from which this version runs."`
+	Restarted   bool                 `json:"restarted" doc:"True if the job restarted, and false if its modules were swapped at a barrier."`
+	Unchanged   bool                 `json:"unchanged" doc:"True if the job equals its current version, so nothing was deployed."`
 	DryRun      bool                 `json:"dryRun"`
-	Tasks       int                  `json:"tasks,omitempty" doc:"of this version"`
-	TasksBefore int                  `json:"tasksBefore,omitempty" doc:"of the version before, when it has others"`
-	Waiting     string               `json:"waiting,omitempty" doc:"what the job waits for before it runs, such as a broker that does not answer; in a dry run of a scale, the slots that are missing"`
-	Plan        *PlanView            `json:"plan,omitempty" doc:"what becomes of the state; in a dry run of a scale alone"`
+	Tasks       int                  `json:"tasks,omitempty" doc:"Parallelism of this version."`
+	TasksBefore int                  `json:"tasksBefore,omitempty" doc:"Parallelism of the previous version, if different."`
+	Waiting     string               `json:"waiting,omitempty" doc:"What the job is waiting for before it can run, such as an unreachable broker. In a dry run of a scale, the missing slots."`
+	Plan        *PlanView            `json:"plan,omitempty" doc:"How state would move. Present only in a dry run of a scale."`
 	Checked     []string             `json:"checked"`
 	Functions   []string             `json:"functions"`
 	Reread      []RereadView         `json:"reread,omitempty" doc:"Topics that the job has read before and now reads again from the start position."`
-	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"states of the version before that this one does not declare: their values stay, out of reach"`
+	Dropped     []functions.StateKey `json:"dropped,omitempty" doc:"States that the previous version declares and this one does not. Their values are kept but are inaccessible."`
 }
 
 // CheckpointView is one manifest that is kept.
 type CheckpointView struct {
 	Number  uint64    `json:"number"`
-	Attempt uint64    `json:"attempt" doc:"life of the job between two recoveries, counted from 1"`
-	Term    uint64    `json:"term" doc:"counts who has written the job's manifests: one more with every start of the server, and after a write whose result was unclear"`
+	Attempt uint64    `json:"attempt" doc:"Attempt number. It starts at 1 and increases with each restart of the job."`
+	Term    uint64    `json:"term" doc:"Writer generation. It increases with each JobManager start, and after a write with an unknown outcome."`
 	Version int       `json:"version"`
 	Time    time.Time `json:"time"`
-	Epoch   bool      `json:"epoch" doc:"false for an entry without changes: of a new term or attempt, or one that records that all output is published"`
-	Files   int       `json:"files" doc:"files that hold its state, positions and output; small ones are in the manifest itself and not counted"`
-	Bytes   int64     `json:"bytes" doc:"of those files, and of what is in the manifest itself"`
-	Pending int       `json:"pending" doc:"outboxes not known to be published when it was written"`
+	Epoch   bool      `json:"epoch" doc:"False for a manifest without state changes, which records a new term, a new attempt or published output."`
+	Files   int       `json:"files" doc:"Number of files with state, offsets and output, excluding small ones stored inside the manifest."`
+	Bytes   int64     `json:"bytes" doc:"Total size of the files in bytes, including those inside the manifest."`
+	Pending int       `json:"pending" doc:"Number of outboxes not known to be published when the checkpoint was written."`
 }
 
 // StateView is the state of one key.
@@ -130,7 +130,7 @@ type StateView struct {
 	Key        string       `json:"key"`
 	KeyBytes   []byte       `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 	Checkpoint uint64       `json:"checkpoint"`
-	Age        float64      `json:"ageMillis" doc:"milliseconds since that checkpoint was committed"`
+	Age        float64      `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed."`
 	States     []StateValue `json:"states"`
 }
 
@@ -138,9 +138,9 @@ type StateView struct {
 type LaneView struct {
 	ID        string `json:"id"`
 	Task      int    `json:"task"`
-	Cluster   string `json:"cluster" doc:"address of the Kafka cluster"`
+	Cluster   string `json:"cluster" doc:"Address of the Kafka cluster."`
 	Published uint64 `json:"published"`
-	Pending   uint64 `json:"pending" doc:"epoch waiting to be published; 0 is none"`
+	Pending   uint64 `json:"pending" doc:"Oldest epoch waiting to be published, or 0 if there is none."`
 	Bytes     int64  `json:"bytes"`
 	Error     string `json:"error,omitempty"`
 }
@@ -169,32 +169,32 @@ type DeployOptions struct {
 
 // DeadLetterView is one message that failed for good, as its dead-letter topic holds it.
 type DeadLetterView struct {
-	ID       string    `json:"id" doc:"topic[partition]@offset of the dead letter itself; names it when it is redriven"`
+	ID       string    `json:"id" doc:"Position of the dead letter as topic[partition]@offset. Use it to redrive the letter."`
 	Time     time.Time `json:"time"`
-	Function string    `json:"function,omitempty" doc:"absent when the record never became a message"`
+	Function string    `json:"function,omitempty" doc:"Target function. Absent if the record was rejected before it was routed."`
 	Key      string    `json:"key"`
 	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
-	Source   string    `json:"source,omitempty" doc:"topic[partition]@offset of the record it came from"`
+	Source   string    `json:"source,omitempty" doc:"Position of the original record as topic[partition]@offset."`
 	Attempts int       `json:"attempts"`
 	Cause    string    `json:"cause"`
-	Where    string    `json:"where,omitempty" doc:"place in the guest's source, when known"`
-	Value    []byte    `json:"value,omitempty" doc:"the original bytes"`
-	Redriven *Redriven `json:"redriven,omitempty" doc:"what became of it when it was sent again; absent while the job does not answer, and of a letter without a function"`
+	Where    string    `json:"where,omitempty" doc:"Location of the failure in the function's source code, if known."`
+	Value    []byte    `json:"value,omitempty" doc:"Original value, in base64."`
+	Redriven *Redriven `json:"redriven,omitempty" doc:"Result of redriving the letter. Absent if the job does not respond or the letter has no function."`
 }
 
 // Redriven tells how often a message was sent again from a dead-letter topic. Letters of one message, of which a redrive
 // failed again, share it.
 type Redriven struct {
 	Times   int  `json:"times"`
-	Through bool `json:"through" doc:"the last time it did not fail"`
+	Through bool `json:"through" doc:"True if the last redrive succeeded."`
 }
 
 // RedriveView tells what a redrive did.
 type RedriveView struct {
-	Redriven int `json:"redriven" doc:"messages that were sent again"`
-	Failed   int `json:"failed" doc:"of those, messages that failed again: each has another letter"`
-	Skipped  int `json:"skipped" doc:"messages that had been redriven before"`
-	Unfit    int `json:"unfit" doc:"letters without a function, left where they are: their records never became messages, or were too large to keep"`
+	Redriven int `json:"redriven" doc:"Number of messages redriven."`
+	Failed   int `json:"failed" doc:"Number of redriven messages that failed again. Each produced a new dead letter."`
+	Skipped  int `json:"skipped" doc:"Number of messages skipped because they were already redriven."`
+	Unfit    int `json:"unfit" doc:"Number of dead letters that cannot be redriven, because the record was never routed to a function or was too large to keep."`
 }
 
 // upcoming tells when schedules are due after a moment.

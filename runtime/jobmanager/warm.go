@@ -50,7 +50,7 @@ func (w *warming) String() string {
 	for _, name := range slices.Sorted(maps.Keys(w.readers)) {
 		parts = append(parts, fmt.Sprintf("%d for %s", len(w.readers[name]), name))
 	}
-	return "key groups that are read ahead: " + strings.Join(parts, ", ")
+	return "prefetching key groups: " + strings.Join(parts, ", ")
 }
 
 // unplaced reports whether the warm-up is waiting for its placement. w may be nil.
@@ -123,7 +123,7 @@ func (r *rollout) advanceWarmUp() rolloutStep {
 	case w.done: // the restart was called off
 		r.endWarmUp(nil)
 	case !time.Now().Before(r.warmUntil()):
-		r.handle.log.Warn("tasks move before all their state is read ahead", "waiting", slices.Sorted(maps.Keys(w.waiting)))
+		r.handle.log.Warn("state prefetch timed out; moving tasks anyway", "waiting", slices.Sorted(maps.Keys(w.waiting)))
 		return w.finish()
 	case w.unplaced() || len(w.waiting) > 0:
 		r.alarm.wakeBy(r.warmUntil())
@@ -172,7 +172,7 @@ func (r *rollout) warmed(from string, answer *wire.Warmed) {
 	}
 	delete(w.waiting, from)
 	if answer.Error != "" {
-		r.handle.log.Warn("state is not read ahead", "taskmanager", from, "err", answer.Error)
+		r.handle.log.Warn("state prefetch failed", "taskmanager", from, "err", answer.Error)
 		w.without(from)
 	}
 }

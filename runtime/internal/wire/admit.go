@@ -43,7 +43,7 @@ func (h *Host) greeted(s *session) {
 }
 
 func connected(p *Peer) error {
-	return &refusal{reason: reasonConnected, text: fmt.Sprintf("process %s is connected already", p.Name)}
+	return &refusal{reason: reasonConnected, text: fmt.Sprintf("process %s is already connected", p.Name)}
 }
 
 // admit makes a link the one with its process. An older one is ended first, to its last message, so that nothing of it can
@@ -58,7 +58,7 @@ func (h *Host) admit(ctx context.Context, l *link) error {
 		switch {
 		case old.peer.Incarnation != l.peer.Incarnation:
 			if !h.placed(l, old) && old.alive(ctx) {
-				return &refusal{reason: reasonDuplicate, text: fmt.Sprintf("a process named %s is alive at %s: give this one another name, or stop that one",
+				return &refusal{reason: reasonDuplicate, text: fmt.Sprintf("a process named %s is already running at %s: rename this one, or stop that one",
 					l.peer.Name, old.conn.RemoteAddr())}
 			}
 			if ctx.Err() != nil { // nobody has found out whether that one is alive
@@ -81,17 +81,17 @@ func (h *Host) register(l *link) (*link, error) {
 	defer h.mu.Unlock()
 	p := &l.peer
 	if p.Name == h.config.Name {
-		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("both processes are named %s: give each a name of its own", p.Name)}
+		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("both processes are named %s: give each a unique name", p.Name)}
 	}
 	lives := h.lives[p.Name]
 	if at := slices.IndexFunc(lives, func(life Peer) bool { return life.Incarnation == p.Incarnation }); at >= 0 && at < len(lives)-1 {
-		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("process %s was replaced by another of that name: stop this one, or start it anew", p.Name)}
+		return nil, &refusal{reason: reasonDuplicate, text: fmt.Sprintf("process %s was replaced by another with the same name: stop or restart this one", p.Name)}
 	}
 	if old := h.links[p.Name]; old != nil {
 		return old, nil
 	}
 	if len(h.links) >= maxLinks {
-		return nil, &refusal{reason: reasonTooMany, text: fmt.Sprintf("%d processes are connected with %s: that is the limit", len(h.links), h.config.Name)}
+		return nil, &refusal{reason: reasonTooMany, text: fmt.Sprintf("the limit of %d processes connected to %s is reached", len(h.links), h.config.Name)}
 	}
 	for _, name := range p.Endpoints {
 		if h.endpoints[name] != nil {
@@ -121,7 +121,7 @@ func (h *Host) register(l *link) (*link, error) {
 }
 
 func nameTaken(endpoint, process string) error {
-	return &refusal{reason: reasonName, text: fmt.Sprintf("endpoint %s is in process %s: an endpoint is in one process at a time", endpoint, process)}
+	return &refusal{reason: reasonName, text: fmt.Sprintf("endpoint %s already belongs to process %s", endpoint, process)}
 }
 
 // remember keeps the lives of a process. The caller holds mu.

@@ -187,7 +187,7 @@ func (l *link) open(p *packet) error {
 	in := inlet{attempt: attempt.Attempt, from: from, to: to}
 	if x := l.host.exchanges[attempt]; x != nil && !x.over {
 		if int(from) >= len(x.places) || l.host.way(x.places[from]) != l {
-			return fmt.Errorf("%w: channel from task %d, which is not of that process", errPacket, from)
+			return fmt.Errorf("%w: channel from task %d, which does not run in that process", errPacket, from)
 		}
 		in.inbox, in.credit = x.inboxes[to], x.credit(from, to)
 		x.used[l] = true
@@ -214,7 +214,7 @@ func (l *link) deliver(p *packet) error {
 	}
 	if f.Kind == FrameData {
 		if in.credit.Load() <= 0 {
-			return fmt.Errorf("%w: task %d sends more to task %d than it has credit for", errPacket, in.from, in.to)
+			return fmt.Errorf("%w: task %d exceeded its credit for task %d", errPacket, in.from, in.to)
 		}
 		in.credit.Add(-int64(len(p.payload)))
 	}

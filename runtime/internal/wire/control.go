@@ -447,7 +447,7 @@ func Decode(b []byte) (Message, error) {
 	}
 	h, ok := m.(holder)
 	if !ok || h.files() == nil {
-		return nil, fmt.Errorf("%w: %s has no place for files", ErrFrame, kind.Name())
+		return nil, fmt.Errorf("%w: %s cannot carry files", ErrFrame, kind.Name())
 	}
 	files, err := checkpoint.ReadFiles(held)
 	if err != nil {

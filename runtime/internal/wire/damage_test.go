@@ -79,16 +79,16 @@ func TestDamageEndsTheConnectionAndNothingWrongArrives(t *testing.T) {
 		cause  string
 		sound  []int // what still arrives
 	}{
-		"a flipped bit in a header":  {func(p, q []byte) [][]byte { return [][]byte{changed(p, 5, p[5]^4), q} }, "damaged packet: checksum of the header", nil},
-		"a flipped bit in a length":  {func(p, q []byte) [][]byte { return [][]byte{changed(p, 18, p[18]^1), q} }, "damaged packet: checksum of the header", nil},
-		"a flipped bit in a payload": {func(p, q []byte) [][]byte { return [][]byte{p, changed(q, len(q)-1, 'x')} }, "damaged packet: checksum of", []int{1}},
-		"an unknown kind":            {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, 0, 99)), q} }, "damaged packet: unknown kind 99", nil},
-		"a length beyond the limit":  {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, 19, 0xff)), q} }, "a packet of kind 1 has up to", nil},
+		"a flipped bit in a header":  {func(p, q []byte) [][]byte { return [][]byte{changed(p, 5, p[5]^4), q} }, "corrupt packet: header checksum mismatch", nil},
+		"a flipped bit in a length":  {func(p, q []byte) [][]byte { return [][]byte{changed(p, 18, p[18]^1), q} }, "corrupt packet: header checksum mismatch", nil},
+		"a flipped bit in a payload": {func(p, q []byte) [][]byte { return [][]byte{p, changed(q, len(q)-1, 'x')} }, "corrupt packet: checksum mismatch", []int{1}},
+		"an unknown kind":            {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, 0, 99)), q} }, "corrupt packet: unknown kind 99", nil},
+		"a length beyond the limit":  {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, 19, 0xff)), q} }, "the limit for packet kind 1", nil},
 		"a packet replayed":          {func(p, q []byte) [][]byte { return [][]byte{p, p, q} }, "replayed, reordered or lost", []int{1}},
 		"packets reordered":          {func(p, q []byte) [][]byte { return [][]byte{q, p} }, "replayed, reordered or lost", nil},
 		"a packet lost":              {func(_, q []byte) [][]byte { return [][]byte{q} }, "replayed, reordered or lost", nil},
-		"a name that lies":           {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, packetHeader+1, 'x')), q} }, "which is not of that process", nil},
-		"names beyond the payload":   {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, packetHeader, 0xff)), q} }, "damaged packet: names", nil},
+		"a name that lies":           {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, packetHeader+1, 'x')), q} }, "which is not an endpoint of that process", nil},
+		"names beyond the payload":   {func(p, q []byte) [][]byte { return [][]byte{sealed(changed(p, packetHeader, 0xff)), q} }, "corrupt packet: invalid endpoint names", nil},
 		"a message that is unknown":  {func(p, q []byte) [][]byte { return [][]byte{p, sealed(changed(q, packetHeader+4, 'X'))} }, `unknown message "Xrigger"`, []int{1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -168,7 +168,7 @@ func TestAConnectionThatEndsWithinAPacketSaysSo(t *testing.T) {
 		c.arm()
 		b.endpoint.Send("a", numbered(1))
 		b.endpoint.Send("a", numbered(2))
-		if cause := to.gone("b"); !strings.Contains(cause, "the connection ended within a packet") {
+		if cause := to.gone("b"); !strings.Contains(cause, "connection closed while reading a packet") {
 			t.Error(cause)
 		}
 		b.stop()

@@ -98,7 +98,7 @@ func (d *dialer) connect(ctx context.Context) (bool, error) {
 		}
 		if ctx.Err() == nil && err.Error() != d.said {
 			d.said = err.Error()
-			d.host.log.Warn("process cannot be connected, trying on", "address", d.address, "err", err)
+			d.host.log.Warn("cannot connect to process; retrying", "address", d.address, "err", err)
 		}
 		return false, err
 	}

@@ -42,7 +42,7 @@ const (
 )
 
 // errHandshake reports bytes that are not a part of the handshake.
-var errHandshake = errors.New("damaged handshake")
+var errHandshake = errors.New("invalid handshake")
 
 // envelope is one part of the handshake.
 type envelope struct {
@@ -68,13 +68,13 @@ func readEnvelope(from io.Reader) (*envelope, error) {
 	b := make([]byte, envelopeHeader, envelopeHeader+256)
 	n, err := io.ReadFull(from, b)
 	if n > 0 && (b[0] == 0x15 || b[0] == 0x16) { // an alert or a handshake of TLS
-		return nil, fmt.Errorf("%w: the other side speaks TLS, this one does not: give both certificates, or neither", errHandshake)
+		return nil, fmt.Errorf("%w: the peer uses TLS and this process does not: configure certificates on both or neither", errHandshake)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the connection ended within the handshake, as one does that should speak TLS and does not: %w", err)
+		return nil, fmt.Errorf("connection closed during the handshake; check whether the peer requires TLS: %w", err)
 	}
 	if string(b[:len(magic)]) != magic {
-		return nil, fmt.Errorf("%w: the other side is no Weir process", errHandshake)
+		return nil, fmt.Errorf("%w: the peer is not a Weir process", errHandshake)
 	}
 	h := b[len(magic):]
 	e := &envelope{major: le.Uint16(h), minor: le.Uint16(h[2:]), step: step(h[4])}
@@ -84,7 +84,7 @@ func readEnvelope(from io.Reader) (*envelope, error) {
 	}
 	b = append(b, make([]byte, length+4)...)
 	if _, err := io.ReadFull(from, b[envelopeHeader:]); err != nil {
-		return nil, fmt.Errorf("the connection ended within the handshake: %w", err)
+		return nil, fmt.Errorf("connection closed during the handshake: %w", err)
 	}
 	if end := len(b) - 4; le.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return nil, fmt.Errorf("%w: checksum", errHandshake)
@@ -130,7 +130,7 @@ func (h *hello) check() error {
 	case len(h.Nonce) != nonceBytes:
 		return fmt.Errorf("%w: nonce of %d bytes", errHandshake, len(h.Nonce))
 	case len(h.Endpoints) > maxEndpoints:
-		return fmt.Errorf("%w: %d endpoints, a process has up to %d", errHandshake, len(h.Endpoints), maxEndpoints)
+		return fmt.Errorf("%w: %d endpoints; the limit is %d", errHandshake, len(h.Endpoints), maxEndpoints)
 	case h.Address != "" && !plain(h.Address):
 		return fmt.Errorf("%w: address %q", errHandshake, h.Address)
 	}
@@ -177,7 +177,7 @@ type refusal struct {
 
 func (r *refusal) Error() string {
 	if r.byPeer {
-		return "refused by the other side: " + r.text
+		return "refused by the peer: " + r.text
 	}
 	return "refused: " + r.text
 }

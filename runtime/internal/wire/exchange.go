@@ -67,7 +67,7 @@ type Exchange struct {
 // Every TaskManager of the attempt must have made its own, and linked its tasks, before a task of any of them sends.
 func (h *Host) Exchange(attempt Attempt, self string, places []Place) (*Exchange, error) {
 	if len(attempt.Job) > maxOpenBytes-12 || len(places) > 1<<16 {
-		return nil, fmt.Errorf("job uid of %d bytes and %d tasks: there is no room for it in a channel's name", len(attempt.Job), len(places))
+		return nil, fmt.Errorf("a job uid of %d bytes or a task count of %d is too large for a channel name", len(attempt.Job), len(places))
 	}
 	if err := checkPairs(self, places); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (h *Host) Exchange(attempt Attempt, self string, places []Place) (*Exchange
 	h.mu.Lock()
 	if h.exchanges[attempt] != nil {
 		h.mu.Unlock()
-		return nil, fmt.Errorf("attempt %d of job %s has its channels in this process already", attempt.Attempt, attempt.Job)
+		return nil, fmt.Errorf("attempt %d of job %s already has channels in this process", attempt.Attempt, attempt.Job)
 	}
 	h.exchanges[attempt] = x
 	h.reinstate(places)
@@ -98,7 +98,7 @@ func checkPairs(self string, places []Place) error {
 	}
 	for name, there := range tasks {
 		if name != self && tasks[self]*there > maxChannels {
-			return fmt.Errorf("the job has %d tasks in %s and %d in %s: a connection has room for %d pairs of them, so spread them over more TaskManagers or take fewer",
+			return fmt.Errorf("the job has %d tasks in %s and %d in %s, but a connection supports %d task pairs: use more TaskManagers or lower the parallelism",
 				tasks[self], self, there, name, maxChannels)
 		}
 	}

@@ -221,7 +221,7 @@ func TestAPeerThatOverdrawsItsCreditIsCutOff(t *testing.T) {
 		for n := range 40 {
 			as[0].out[1].Put(as[0].frame(1, n, 32<<10))
 		}
-		if err := <-bx.Broken(); !strings.Contains(err.Error(), "task 0 sends more to task 1 than it has credit for") {
+		if err := <-bx.Broken(); !strings.Contains(err.Error(), "task 0 exceeded its credit for task 1") {
 			t.Error(err)
 		}
 		a.stop()

@@ -20,7 +20,7 @@ const FrameHeader = 16
 const frameVersion = 1
 
 // ErrFrame reports bytes that are not a frame of this version.
-var ErrFrame = errors.New("damaged frame")
+var ErrFrame = errors.New("corrupt frame")
 
 // Frame is one frame as a view into its bytes.
 type Frame struct {

@@ -186,9 +186,9 @@ func (s *session) read(want step) ([]byte, error) {
 
 // otherVersion words the refusal for both logs: neither says "this process".
 func (s *session) otherVersion(e *envelope) error {
-	which := "the one that was dialed"
+	which := "the accepting process"
 	if !s.dialed {
-		which = "the one that dialed"
+		which = "the connecting process"
 	}
 	return &refusal{reason: reasonVersion, byPeer: e.step == stepVerdict, text: fmt.Sprintf(
 		"%s speaks protocol %d.%d, the other %d.%d: run one release of Weir in the whole cluster", which, e.major, e.minor, protocolMajor, protocolMinor)}
@@ -203,7 +203,7 @@ func (s *session) readHello() error {
 		return err
 	}
 	if own := s.host.config.Cluster; s.hello.Cluster != own {
-		return &refusal{reason: reasonCluster, text: fmt.Sprintf("process %s is of cluster %s, %s of cluster %s: check addresses and cluster ids",
+		return &refusal{reason: reasonCluster, text: fmt.Sprintf("process %s belongs to cluster %s, and %s to cluster %s: check addresses and cluster ids",
 			s.hello.Name, s.hello.Cluster, s.host.config.Name, own)}
 	}
 	return nil

@@ -77,9 +77,9 @@ func NewHost(config HostConfig) (*Host, error) {
 	}
 	switch t := config.TLS; {
 	case t == nil && len(config.Token) < minTokenBytes:
-		return nil, fmt.Errorf("join token of %d bytes: without certificates it has to have %d or more, and to be random", len(config.Token), minTokenBytes)
+		return nil, fmt.Errorf("the join token has %d bytes: without certificates it needs at least %d random bytes", len(config.Token), minTokenBytes)
 	case t != nil && (t.CA == "" || t.Cert == "" || t.Key == ""):
-		return nil, errors.New("certificates between processes: ca, cert and key are all needed, because both sides show one")
+		return nil, errors.New("mutual TLS between processes needs all of ca, cert and key")
 	case t != nil:
 		var err error
 		if h.certs, err = certs.Open(t, h.log); err != nil {
@@ -171,7 +171,7 @@ func (h *Host) accept(ctx context.Context, group *errgroup.Group) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		case err != nil:
-			h.log.Warn("connection not taken", "err", err)
+			h.log.Warn("cannot accept connection", "err", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(acceptPause):
@@ -228,7 +228,7 @@ func (h *Host) secure(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, fmt.Errorf("TLS handshake: %w: both sides need certificates of one authority, for the name in the address", err)
+		return nil, fmt.Errorf("TLS handshake: %w: both sides need certificates from the same CA, valid for the host name in the address", err)
 	}
 	return conn, nil
 }
@@ -282,7 +282,7 @@ func appendControl(b []byte, from, to string, message Message) []byte {
 func parseControl(b []byte) (from, to string, message Message, err error) {
 	for _, name := range []*string{&from, &to} {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
-			return "", "", nil, fmt.Errorf("%w: names of a control message", errPacket)
+			return "", "", nil, fmt.Errorf("%w: invalid endpoint names in a control message", errPacket)
 		}
 		*name, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}

@@ -79,7 +79,7 @@ func sentBeforeTheEnd(t *testing.T) {
 			t.Fatalf("%d arrived instead of %d", got, n)
 		}
 	}
-	if cause := to.gone("b"); !strings.Contains(cause, "process b ends") {
+	if cause := to.gone("b"); !strings.Contains(cause, "process b is shutting down") {
 		t.Error(cause)
 	}
 }

@@ -31,11 +31,11 @@ const (
 )
 
 var (
-	errSilent  = errors.New("the peer is silent: it is stopped, cut off, or gone")
-	errDeaf    = errors.New("the peer does not read")
-	errBacklog = errors.New("the peer takes messages too slowly: the limit of what may wait is reached")
-	errEnded   = errors.New("the peer has ended the connection")
-	errClosed  = errors.New("this process ends")
+	errSilent  = errors.New("heartbeat timeout: the peer is stopped or unreachable")
+	errDeaf    = errors.New("write timeout: the peer is not reading")
+	errBacklog = errors.New("send queue is full: the peer reads too slowly")
+	errEnded   = errors.New("the peer closed the connection")
+	errClosed  = errors.New("this process is shutting down")
 )
 
 // link is one connection with another process, from the end of its handshake on.
@@ -224,7 +224,7 @@ func (l *link) take(p *packet) error {
 		l.put(packet{kind: packetPong, payload: p.payload})
 	case packetPong:
 		if len(p.payload) != pingBytes {
-			return fmt.Errorf("%w: answer of %d bytes to a ping", errPacket, len(p.payload))
+			return fmt.Errorf("%w: ping response of %d bytes", errPacket, len(p.payload))
 		}
 		select {
 		case l.pulse <- struct{}{}:
@@ -242,7 +242,7 @@ func (l *link) takeControl(b []byte) error {
 		return err
 	}
 	if !slices.Contains(l.peer.Endpoints, from) {
-		return fmt.Errorf("%w: a message from %q, which is not of that process", errPacket, from)
+		return fmt.Errorf("%w: message from %q, which is not an endpoint of that process", errPacket, from)
 	}
 	l.host.mu.Lock()
 	target := l.host.endpoints[to]
@@ -292,7 +292,7 @@ func (l *link) farewell(turns *turns) error {
 			return errClosed // the same
 		}
 	}
-	if l.out.add(&packet{kind: packetBye, payload: []byte("process " + l.host.config.Name + " ends")}) == nil {
+	if l.out.add(&packet{kind: packetBye, payload: []byte("process " + l.host.config.Name + " is shutting down")}) == nil {
 		_ = l.out.flush() // the same
 	}
 	return errClosed

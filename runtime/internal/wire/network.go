@@ -34,7 +34,7 @@ func (n *Network) Leave(e *Endpoint) {
 	defer n.mu.Unlock()
 	if n.endpoints[e.name] == e {
 		delete(n.endpoints, e.name)
-		n.tell(e.name, &Gone{Cause: "it has left"})
+		n.tell(e.name, &Gone{Cause: "the endpoint left the network"})
 	}
 }
 

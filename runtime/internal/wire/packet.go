@@ -48,7 +48,7 @@ const (
 )
 
 // errPacket reports bytes that are not the next packet of a connection.
-var errPacket = errors.New("damaged packet")
+var errPacket = errors.New("corrupt packet")
 
 // castagnoli is CRC32C, which processors compute.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -112,7 +112,7 @@ func (r *packetReader) next() (packet, error) {
 	}
 	le, h := binary.LittleEndian, r.header[:]
 	if le.Uint32(h[24:]) != crc32.Checksum(h[:24], castagnoli) {
-		return packet{}, fmt.Errorf("%w: checksum of the header", errPacket)
+		return packet{}, fmt.Errorf("%w: header checksum mismatch", errPacket)
 	}
 	p := packet{kind: packetKind(h[0]), channel: le.Uint32(h[4:])}
 	length, limit := int(le.Uint32(h[16:])), p.kind.limit()
@@ -120,7 +120,7 @@ func (r *packetReader) next() (packet, error) {
 	case limit < 0 || h[1] != 0 || h[2] != 0 || h[3] != 0:
 		return packet{}, fmt.Errorf("%w: unknown kind %d", errPacket, h[0])
 	case length > limit:
-		return packet{}, fmt.Errorf("%w: %d bytes, a packet of kind %d has up to %d", errPacket, length, p.kind, limit)
+		return packet{}, fmt.Errorf("%w: %d bytes; the limit for packet kind %d is %d", errPacket, length, p.kind, limit)
 	case le.Uint64(h[8:]) != r.sequence:
 		return packet{}, fmt.Errorf("%w: sequence number %d instead of %d: replayed, reordered or lost", errPacket, le.Uint64(h[8:]), r.sequence)
 	}
@@ -130,7 +130,7 @@ func (r *packetReader) next() (packet, error) {
 		return p, within("a packet", err)
 	}
 	if le.Uint32(h[20:]) != crc32.Checksum(p.payload, castagnoli) {
-		return packet{}, fmt.Errorf("%w: checksum of %d bytes", errPacket, length)
+		return packet{}, fmt.Errorf("%w: checksum mismatch in %d bytes", errPacket, length)
 	}
 	return p, nil
 }
@@ -160,7 +160,7 @@ func readPayload(from io.Reader, kind packetKind, length int) ([]byte, error) {
 // within says where a connection ended.
 func within(what string, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("the connection ended within %s: %w", what, err)
+		return fmt.Errorf("connection closed while reading %s: %w", what, err)
 	}
 	return err
 }

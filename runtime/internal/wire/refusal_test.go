@@ -20,7 +20,7 @@ func TestWhoDoesNotBelongIsRefusedAndBothLogWhy(t *testing.T) {
 		change func(*wire.HostConfig)
 		says   string
 	}{
-		"another cluster":           {func(c *wire.HostConfig) { c.Cluster = "c2" }, "is of cluster c"},
+		"another cluster":           {func(c *wire.HostConfig) { c.Cluster = "c2" }, "belongs to cluster c"},
 		"another token":             {func(c *wire.HostConfig) { c.Token = "fedcba9876543210-secret" }, "wrong join token"},
 		"the name of who is dialed": {func(c *wire.HostConfig) { c.Name = "a" }, "both processes are named a"},
 	} {
@@ -107,17 +107,17 @@ func TestStrangersAreRefused(t *testing.T) {
 		logs    string
 	}{
 		"a newer major version":    {envelope(2, 1, "whatever it says"), "speaks protocol 2.0, the other 1.0", "speaks protocol 2.0, the other 1.0: run one release"},
-		"no Weir process":          {[]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), "", "the other side is no Weir process"},
-		"TLS where there is none":  {append([]byte{0x16, 3, 1}, make([]byte, 40)...), "", "the other side speaks TLS, this one does not"},
-		"a damaged hello":          {damaged, "damaged handshake: checksum", "damaged handshake: checksum"},
+		"no Weir process":          {[]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), "", "the peer is not a Weir process"},
+		"TLS where there is none":  {append([]byte{0x16, 3, 1}, make([]byte, 40)...), "", "the peer uses TLS and this process does not"},
+		"a damaged hello":          {damaged, "invalid handshake: checksum", "invalid handshake: checksum"},
 		"an oversize hello":        {envelope(1, 1, strings.Repeat(" ", 5000)), "5000 bytes, up to 4096", "5000 bytes, up to 4096"},
-		"a hello that is none":     {envelope(1, 1, "[]"), "damaged handshake: hello", "damaged handshake: hello"},
-		"a nonce that is short":    {envelope(1, 1, hello(`"AAAA=>"`)), "damaged handshake", "damaged handshake"},
-		"a name that is no name":   {envelope(1, 1, hello(`"name":"x"=>"name":"a\nb"`)), "damaged handshake: name", "damaged handshake: name"},
+		"a hello that is none":     {envelope(1, 1, "[]"), "invalid handshake: hello", "invalid handshake: hello"},
+		"a nonce that is short":    {envelope(1, 1, hello(`"AAAA=>"`)), "invalid handshake", "invalid handshake"},
+		"a name that is no name":   {envelope(1, 1, hello(`"name":"x"=>"name":"a\nb"`)), "invalid handshake: name", "invalid handshake: name"},
 		"too many endpoints":       {envelope(1, 1, hello(`["x"]=>["1","2","3","4","5","6","7","8","9"]`)), "9 endpoints", "9 endpoints"},
 		"a proof without a hello":  {envelope(1, 2, ""), "part 2 instead of 1", "part 2 instead of 1"},
 		"a proof that is a guess":  {append(envelope(1, 1, hello("~=>")), envelope(1, 2, strings.Repeat("x", 32))...), "wrong join token", "wrong join token"},
-		"who leaves":               {append(envelope(1, 1, hello("~=>")), envelope(1, 3, "\x03it is\x07 wrong")...), "", "refused by the other side: it is? wrong"},
+		"who leaves":               {append(envelope(1, 1, hello("~=>")), envelope(1, 3, "\x03it is\x07 wrong")...), "", "refused by the peer: it is? wrong"},
 		"who says welcome himself": {append(envelope(1, 1, hello("~=>")), envelope(1, 3, "\x00")...), "part 3 instead of 2", "part 3 instead of 2"},
 		"half a hello":             {envelope(1, 1, hello("~=>"))[:40], "", "i/o timeout"},
 	} {
@@ -193,8 +193,8 @@ func TestADuplicateIsRefusedAndARestartedProcessIsNot(t *testing.T) {
 		to.here("b")
 
 		second := start(t, s, "b", seeds("a:1"))
-		second.log.await(t, "a process named b is alive")
-		a.log.await(t, "a process named b is alive")
+		second.log.await(t, "a process named b is already running")
+		a.log.await(t, "a process named b is already running")
 		second.stop()
 
 		frozen := conns[0] // the first is stopped with its connection open, and another takes its place before it is missed
@@ -213,7 +213,7 @@ func TestADuplicateIsRefusedAndARestartedProcessIsNot(t *testing.T) {
 		third.stop()
 		to.gone("b")
 		_ = frozen.Close() // the first goes on: it is not let in, although nobody has its name
-		first.log.await(t, "process b was replaced by another of that name")
+		first.log.await(t, "process b was replaced by another with the same name")
 		first.stop()
 		a.stop()
 	})
@@ -233,7 +233,7 @@ func TestAnEndpointIsInOneProcess(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- b.Run(ctx) }()
-		a.log.await(t, "endpoint a is in process a")
+		a.log.await(t, "endpoint a already belongs to process a")
 		stop()
 		if err := <-ended; err != nil {
 			t.Error(err)

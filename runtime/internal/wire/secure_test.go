@@ -71,8 +71,8 @@ func TestTLSOnOneSideOnlyIsRefusedWithTheReason(t *testing.T) {
 		accepts, dials bool
 		logA, logB     string
 	}{
-		"who is dialed has it": {true, false, "TLS handshake", "should speak TLS and does not"},
-		"who dials has it":     {false, true, "the other side speaks TLS, this one does not", "TLS handshake"},
+		"who is dialed has it": {true, false, "TLS handshake", "whether the peer requires TLS"},
+		"who dials has it":     {false, true, "the peer uses TLS and this process does not", "TLS handshake"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &streets{}
@@ -98,7 +98,7 @@ func TestAProcessWithoutACertificateIsNotMadeOrNotLetIn(t *testing.T) {
 	s := &streets{}
 	files := issue(t, authority(t), t.TempDir())
 	_, err := wire.NewHost(wire.HostConfig{Cluster: "c", Role: "r", Name: "n", TLS: &functions.TLS{CA: files.CA}, Log: discard()})
-	if err == nil || !strings.Contains(err.Error(), "ca, cert and key are all needed") {
+	if err == nil || !strings.Contains(err.Error(), "needs all of ca, cert and key") {
 		t.Error(err)
 	}
 	_, err = wire.NewHost(wire.HostConfig{Cluster: "c", Role: "r", Name: "n", Log: discard(),

@@ -51,8 +51,8 @@ func TestAPeerThatStopsIsLostInTime(t *testing.T) {
 		deaf, mute bool
 		cause      string
 	}{
-		"it is stopped":    {true, true, "the peer is silent"},
-		"it says no more":  {false, true, "the peer is silent"},
+		"it is stopped":    {true, true, "heartbeat timeout"},
+		"it says no more":  {false, true, "heartbeat timeout"},
 		"it reads no more": {true, false, "process b"},
 		"it is idle":       {false, false, ""},
 	} {
@@ -131,7 +131,7 @@ func TestAPeerThatHardlyReadsIsLostInTime(t *testing.T) {
 		synctest.Wait()
 		way.is.Store(true)
 		began := time.Now()
-		if cause := from.gone("a"); !strings.Contains(cause, "the peer does not read") {
+		if cause := from.gone("a"); !strings.Contains(cause, "write timeout: the peer is not reading") {
 			t.Error(cause)
 		}
 		if took := time.Since(began); took < 4*time.Second || took > 8*time.Second {

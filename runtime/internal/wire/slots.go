@@ -100,12 +100,12 @@ type (
 // TaskManager is one of the cluster.
 type TaskManager struct {
 	Name      string              `json:"name"`
-	Address   string              `json:"address,omitempty" doc:"where other processes reach it"`
+	Address   string              `json:"address,omitempty" doc:"Address at which other processes reach the TaskManager."`
 	Labels    functions.Labels    `json:"labels,omitempty"`
-	Slots     int                 `json:"slots" doc:"that it offers; 0 while it is about to end"`
-	Used      int                 `json:"used" doc:"slots that jobs hold"`
-	Resources functions.Resources `json:"resources,omitzero" doc:"cores and memory that it offers"`
-	Reserved  functions.Resources `json:"reserved,omitzero" doc:"of those, what jobs say that their tasks there need; not what they use"`
-	SlotGroup string              `json:"slotGroup,omitempty" doc:"of those jobs; absent when there are none"`
-	Jobs      []string            `json:"jobs,omitempty" doc:"that have tasks there"` // uids until the JobManager has named them
+	Slots     int                 `json:"slots" doc:"Number of slots offered, or 0 while the TaskManager is shutting down."`
+	Used      int                 `json:"used" doc:"Number of slots held by jobs."`
+	Resources functions.Resources `json:"resources,omitzero" doc:"Cores and memory offered."`
+	Reserved  functions.Resources `json:"reserved,omitzero" doc:"Cores and memory that jobs have requested for their tasks. This is not measured usage."`
+	SlotGroup string              `json:"slotGroup,omitempty" doc:"Slot group of the jobs on this TaskManager. Absent if it has no jobs."`
+	Jobs      []string            `json:"jobs,omitempty" doc:"Jobs with tasks on this TaskManager."` // uids until the JobManager has named them
 }

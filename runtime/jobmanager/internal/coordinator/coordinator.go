@@ -149,7 +149,7 @@ func (c *Coordinator) checkTimeout(now time.Time) []Action {
 	}
 	missing := c.Unacknowledged()
 	c.open, c.ended = nil, true
-	return []Action{GiveUp{Reason: fmt.Sprintf("%s did not write one within %v", strings.Join(missing, " and "), EpochTimeout)}}
+	return []Action{GiveUp{Reason: fmt.Sprintf("%s did not acknowledge within %v", strings.Join(missing, " and "), EpochTimeout)}}
 }
 
 // missing returns the workers that have not acknowledged the open epoch.

@@ -55,16 +55,16 @@ const (
 
 // Event is one entry in a job's history.
 type Event struct {
-	Number  uint64             `json:"number" doc:"one higher with each event of the job"`
+	Number  uint64             `json:"number" doc:"Sequence number of the event within the job."`
 	Time    time.Time          `json:"time"`
-	State   lifecycle.JobState `json:"state" doc:"of the job from here on"`
-	Kind    string             `json:"kind" doc:"what has happened: docs/events.md lists them"`
-	Attempt uint64             `json:"attempt" doc:"0 before the first one"`
+	State   lifecycle.JobState `json:"state" doc:"State of the job after the event."`
+	Kind    string             `json:"kind" doc:"Kind of event, such as deployed or failed."`
+	Attempt uint64             `json:"attempt" doc:"Attempt number, or 0 before the first attempt."`
 	Version int                `json:"version"`
-	Detail  string             `json:"detail" doc:"the cause, or what else there is to know, in one line"`
+	Detail  string             `json:"detail" doc:"Cause or other details, in one line."`
 	Result  *Result            `json:"result,omitempty"`
 
-	Tasks []TaskChange `json:"tasks,omitempty" doc:"how states of tasks have changed with it, or since the event before; the oldest first"`
+	Tasks []TaskChange `json:"tasks,omitempty" doc:"Task state changes since the previous event, oldest first."`
 }
 
 // bytes estimates the encoded size of the event.
@@ -78,8 +78,8 @@ func (e *Event) bytes() int {
 
 // Result holds the totals of an attempt that ended with a final checkpoint.
 type Result struct {
-	In          uint64 `json:"in" doc:"messages taken from ingresses"`
-	Out         uint64 `json:"out" doc:"egress records published"`
+	In          uint64 `json:"in" doc:"Messages read from ingresses."`
+	Out         uint64 `json:"out" doc:"Egress records published."`
 	Invocations uint64 `json:"invocations"`
 	Fuel        uint64 `json:"fuel"`
 	DeadLetters uint64 `json:"deadLetters"`
@@ -92,10 +92,10 @@ type TaskState string
 
 // TaskChange describes tasks that entered a state together.
 type TaskChange struct {
-	Tasks       string    `json:"tasks" doc:"their numbers, such as 0-3,7"`
+	Tasks       string    `json:"tasks" doc:"Task numbers, such as 0-3,7."`
 	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
 	Time        time.Time `json:"time"`
-	TaskManager string    `json:"taskManager,omitempty" doc:"where they are, or were; of more than 8 only those that have failed are named"`
+	TaskManager string    `json:"taskManager,omitempty" doc:"TaskManager of the tasks. If a change spans more than 8 TaskManagers, only failed ones are named."`
 }
 
 // Detail makes text fit for Event.Detail: one line of bounded length.

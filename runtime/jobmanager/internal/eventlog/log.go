@@ -159,7 +159,7 @@ func (l *Log) run(ctx context.Context) {
 	for more := true; more; {
 		err := l.step(ctx)
 		if err != nil && ctx.Err() == nil && !l.failing { // only this goroutine sets it
-			l.log.Warn("events are not in the storage yet", "err", err, "retry", retryDelay)
+			l.log.Warn("cannot persist job events; retrying", "err", err, "retry", retryDelay)
 		}
 		l.change(func() { l.failing = err != nil })
 		if err != nil {
@@ -220,7 +220,7 @@ func (l *Log) step(ctx context.Context) error {
 func (l *Log) reload(ctx context.Context) error {
 	found, names, err := l.newest(ctx)
 	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) { // must not fail the job
-		l.log.Warn("the events of the job cannot be read, and begin anew", "file", names[len(names)-1], "err", err)
+		l.log.Warn("cannot read the job's events; starting a new history", "file", names[len(names)-1], "err", err)
 		err = nil
 	}
 	if err != nil {

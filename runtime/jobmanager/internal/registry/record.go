@@ -157,7 +157,7 @@ func (r *Record) Repair() error {
 		return nil
 	}
 	r.Current = r.Latest()
-	return fmt.Errorf("record %d of job %s is %w: it lacks version %d, the current one; deploy that again, or run version %d with weir restart %s",
+	return fmt.Errorf("record %d of job %s is %w: its current version %d is missing; deploy it again, or run version %d with weir restart %s",
 		r.Sequence, r.Name, checkpoint.ErrDamaged, lacks, r.Current, r.Name)
 }
 

@@ -64,7 +64,7 @@ func (g *Registry) Save(ctx context.Context, r *Record) error {
 			return err
 		}
 		if len(body) > maxRecordBytes {
-			return fmt.Errorf("record of job %s: %d bytes, and more than %d are not read", r.Name, len(body), maxRecordBytes)
+			return fmt.Errorf("record of job %s has %d bytes; the limit is %d", r.Name, len(body), maxRecordBytes)
 		}
 		err = g.write(ctx, r, recordName(r.Name, next.Sequence), body)
 		if !errors.Is(err, checkpoint.ErrExists) {
@@ -120,7 +120,7 @@ func (g *Registry) write(ctx context.Context, r *Record, name string, body []byt
 		}
 		g.inDoubt[name][sha256.Sum256(body)] = true
 		if r.fresh {
-			err = fmt.Errorf("%w; the job may be there all the same, and begin with the next start of the JobManager: deploy it again", err)
+			err = fmt.Errorf("%w; the job may have been created anyway, and would then start with the next JobManager: deploy it again", err)
 		}
 	}
 	return err
@@ -232,7 +232,7 @@ func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
 // Refresh is Newest, bypassing any cache in the storage.
 func (g *Registry) Refresh(ctx context.Context, job string) (*Record, error) {
 	if err := g.storage.Refresh(ctx, registryPrefix+job); err != nil {
-		return nil, fmt.Errorf("look for records of job %s: %w", job, err)
+		return nil, fmt.Errorf("refresh records of job %s: %w", job, err)
 	}
 	return g.Newest(ctx, job)
 }
@@ -261,7 +261,7 @@ func (g *Registry) read(ctx context.Context, name string) (*Record, error) {
 	}
 	r, err := decodeRecord(body)
 	if err != nil {
-		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to go on with the one before it (docs/operations.md#a-damaged-checkpoint)", name, err)
+		return nil, fmt.Errorf("job record %s: %w: restore it, or move it away to use the previous record (docs/operations.md#a-damaged-checkpoint)", name, err)
 	}
 	return r, nil
 }

@@ -50,10 +50,10 @@ func Encode(kind string, form ValueForm, value []byte) ([]byte, error) {
 	}
 	if form == FormStored {
 		if kind == "int64" && len(value) != 8 {
-			return nil, fmt.Errorf("%d bytes, and an int64 has 8, the lowest first", len(value))
+			return nil, fmt.Errorf("got %d bytes, want 8 (a little-endian int64)", len(value))
 		}
 		if kind == "json" && !json.Valid(value) {
-			return nil, fmt.Errorf("it is not JSON")
+			return nil, fmt.Errorf("invalid JSON")
 		}
 		return value, nil
 	}
@@ -68,14 +68,14 @@ func Encode(kind string, form ValueForm, value []byte) ([]byte, error) {
 	case "int64":
 		n, err := strconv.ParseInt(string(bytes.TrimSpace(value)), 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("want a whole number of 64 bits: %w", err)
+			return nil, fmt.Errorf("want a 64-bit integer: %w", err)
 		}
 		return binary.LittleEndian.AppendUint64(nil, uint64(n)), nil
 	case "string":
 		return value, nil
 	case "json":
 		if !json.Valid(value) {
-			return nil, fmt.Errorf("it is not JSON")
+			return nil, fmt.Errorf("invalid JSON")
 		}
 		return value, nil
 	}

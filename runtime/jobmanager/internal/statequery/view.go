@@ -3,16 +3,16 @@ package statequery
 // StateCounts reports how much state a job has in a checkpoint.
 type StateCounts struct {
 	Checkpoint uint64          `json:"checkpoint"`
-	Age        float64         `json:"ageMillis" doc:"milliseconds since that checkpoint was committed"`
-	Functions  []FunctionCount `json:"functions" doc:"those that declare states, also of versions before"`
+	Age        float64         `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed."`
+	Functions  []FunctionCount `json:"functions" doc:"Functions that declare state in the current or an earlier version."`
 }
 
 // FunctionCount reports how much state a function has.
 type FunctionCount struct {
 	Function string `json:"function"`
 	Keys     int64  `json:"keys"`
-	Values   int64  `json:"values" doc:"one per key and state"`
-	Bytes    int64  `json:"bytes" doc:"of keys and values"`
+	Values   int64  `json:"values" doc:"Number of values, one per key and state."`
+	Bytes    int64  `json:"bytes" doc:"Total size of keys and values in bytes."`
 }
 
 // KeyRange selects keys of a function.
@@ -27,19 +27,19 @@ type KeyRange struct {
 // KeyPage is one page of a function's keys, ordered by key group.
 type KeyPage struct {
 	Function   string    `json:"function"`
-	Checkpoint uint64    `json:"checkpoint" doc:"that the page shows"`
-	Age        float64   `json:"ageMillis" doc:"milliseconds since that checkpoint was committed"`
+	Checkpoint uint64    `json:"checkpoint" doc:"Checkpoint that the page was read from."`
+	Age        float64   `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed."`
 	Keys       []KeyView `json:"keys"`
-	More       bool      `json:"more" doc:"others may follow: next asks for them"`
-	Next       string    `json:"next,omitempty" doc:"path of the request for the next page"`
+	More       bool      `json:"more" doc:"True if more keys may follow. Use next to request them."`
+	Next       string    `json:"next,omitempty" doc:"Request path of the next page."`
 	Last       string    `json:"-"` // After of the next page
 }
 
 // KeyView is a key with its state.
 type KeyView struct {
 	Key    string         `json:"key"`
-	Bytes  []byte         `json:"keyBytes,omitempty" doc:"the key in base64, where it is no text (UTF-8)"`
-	States map[string]any `json:"states,omitempty" doc:"by name; as of a single key"`
+	Bytes  []byte         `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
+	States map[string]any `json:"states,omitempty" doc:"State values by name, encoded as in a read of one key."`
 }
 
 // StateValue is one named state. Value is JSON for int64, string and json, and base64 otherwise.
@@ -56,8 +56,8 @@ type ValueDiff struct {
 	Function string `json:"function"`
 	KeyView
 	State  string `json:"state"`
-	Before any    `json:"before,omitempty" doc:"absent: it was added"`
-	After  any    `json:"after,omitempty" doc:"absent: it was removed"`
+	Before any    `json:"before,omitempty" doc:"Old value. Absent if the value was added."`
+	After  any    `json:"after,omitempty" doc:"New value. Absent if the value was removed."`
 }
 
 // CheckpointDiff summarizes the differences between two checkpoints.
@@ -69,13 +69,13 @@ type CheckpointDiff struct {
 
 // StateDiff summarizes the differences in one state.
 type StateDiff struct {
-	Function string `json:"function" doc:"empty: state of the platform's own, which are answers that are kept for an Idempotency-Key, and delayed messages"`
+	Function string `json:"function" doc:"Function type. Empty for Weir's own state: responses stored for an Idempotency-Key, and delayed messages."`
 	State    string `json:"state"`
-	Added    int64  `json:"added" doc:"values that only the second has"`
+	Added    int64  `json:"added" doc:"Number of values that are only in the second checkpoint."`
 	Changed  int64  `json:"changed"`
-	Removed  int64  `json:"removed" doc:"values that only the first has"`
+	Removed  int64  `json:"removed" doc:"Number of values that are only in the first checkpoint."`
 	Same     int64  `json:"same"`
-	Bytes    int64  `json:"bytes" doc:"by which the values grew"`
+	Bytes    int64  `json:"bytes" doc:"Change in the total size of the values, in bytes."`
 }
 
 // ValueForm is the media type in which a state value is given.

@@ -19,7 +19,7 @@ func isProblem(err error, kind string) bool {
 }
 
 func unknownJob(name string) error {
-	return refusal(http.StatusNotFound, "unknown-job", "no such job", fmt.Sprintf("job %q does not exist; weir jobs lists those that do", name))
+	return refusal(http.StatusNotFound, "unknown-job", "no such job", fmt.Sprintf("job %q does not exist; see weir jobs", name))
 }
 
 func stopping(what string) error {
@@ -28,7 +28,7 @@ func stopping(what string) error {
 
 // canceling rejects a request that needs another checkpoint of a job that is being canceled.
 func canceling() error {
-	return refusal(http.StatusConflict, "deploy-in-progress", "the job is being canceled", "try again when it is at rest; weir jobs shows it")
+	return refusal(http.StatusConflict, "deploy-in-progress", "the job is being canceled", "try again after it has stopped; see weir jobs")
 }
 
 // incompatible turns an incompatibility between two versions into an API error.
@@ -38,5 +38,5 @@ func incompatible(err error, old, next, running int) error {
 		return refusal(http.StatusConflict, "state-incompatible", "state type changed",
 			fmt.Sprintf("%s; nothing was changed; version %d is still running", states.Between(old, next), running))
 	}
-	return refusal(http.StatusConflict, "job-incompatible", "the job cannot change this way", err.Error()+"; nothing was changed")
+	return refusal(http.StatusConflict, "job-incompatible", "incompatible job change", err.Error()+"; nothing was changed")
 }
