@@ -58,6 +58,8 @@ const (
 	editNarrowed                 // likewise, where it is taken from
 	editProbe                    // ahead of an access; arg: place in plan.probes
 	editBulk                     // the count on top of the stack is charged
+	editCopy                     // a short memory.copy; arg: its size
+	editClear                    // a short memory.fill with 0; arg: its size
 )
 
 // edit is one place where the rewriter departs from the code: drop bytes of it are replaced.
@@ -125,6 +127,8 @@ type planner struct {
 	head     int      // the place of a loop in blocks behind which nothing but blocks were opened, and perhaps a local read; 0: none
 	dispatch dispatch // the latest
 	run      run
+
+	shortCopies int
 }
 
 // planFunction walks one function's code. It checks nesting and which instructions are allowed, not types. Pieces are cut
@@ -194,7 +198,7 @@ func (w *planner) instruction(m *module) {
 		w.spend(costGrow, at)
 	case opMisc:
 		w.spend(1, at)
-		if bulk(misc) {
+		if bulk(misc) && !w.shortCopy(at) {
 			w.bulk = true
 			w.edits = append(w.edits, edit{at: int32(at), kind: editBulk})
 		}

@@ -236,7 +236,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{8: "sha256:aa2bd8bfbba0d8ff83f4c3217b4271d9642641716527b4e82f946b8a3dc8e15d"}
+	want := map[int]string{9: "sha256:2e46c183c12c16da2e7f0289d808d7eb076a2bd4661b4ce54ca2ffe2f34e5782"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code or images change.
-const rewriterVersion = 8
+const rewriterVersion = 9
 
 // Names that the rewriter exports to the host.
 const (
@@ -73,18 +73,18 @@ func (w *metered) typeOf(params, results []byte) uint32 {
 	return uint32(len(w.types) - 1)
 }
 
-// scratchLocals are the locals that are added to a function: for metering one i64 and one i32, and the first of those that are narrowed.
-type scratchLocals struct{ long, short, narrowed uint64 }
+// scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, and the first of those that are narrowed.
+type scratchLocals struct{ long, short, target, narrowed uint64 }
 
 // function appends the rewritten body of function i: locals, entry charge, depth, the code in a block of its own when
 // depth is counted, so that every way out of the code ends behind that block, where the depth is given back.
 func (w *metered) function(out []byte, i int, p *plan) []byte {
 	b, t := &w.m.bodies[i], w.m.types[w.m.funcs[i]]
 	first := uint64(len(t.params)) + b.localCount
-	locals := scratchLocals{long: first, short: first + 1, narrowed: first + 2}
+	locals := scratchLocals{long: first, short: first + 1, target: first + 2, narrowed: first + 3}
 	out = appendUint(out, uint64(b.localGroups)+2)
 	out = append(out, b.locals...)
-	out = append(out, 1, typeI64, byte(1+len(p.narrowed)), typeI32)
+	out = append(out, 1, typeI64, byte(2+len(p.narrowed)), typeI32)
 	out = w.charge(out, p.pieces[0], locals)
 	code := b.code
 	if p.calls {
@@ -141,6 +141,8 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 			out = appendIndexed(append(out, opDrop), opLocalGet, locals.narrowed+uint64(e.arg))
 		case editProbe:
 			out = p.probe(out, e.arg, locals)
+		case editCopy, editClear:
+			out = appendShortCopy(out, e, locals)
 		case editBulk:
 			out = w.chargeCount(out, locals)
 		}
