@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
 
 // sdkName tells the platform who wrote the module.
@@ -21,8 +22,7 @@ type registry struct {
 	ingresses []ingress
 	egresses  []string
 
-	hostValues bool     // the module needs abi.FeatureValues
-	notes      []string // for weir build
+	notes []string // for weir build
 
 	migrations []migration
 	flush      func(*Call) // Call.flush, once a state may need it: other modules do not import what it calls
@@ -247,7 +247,7 @@ func (r *registry) describe() []byte {
 	for i, id := range r.egresses {
 		b = appendQuoted(comma(b, i), id)
 	}
-	if r.hostValues {
+	if hostjson.Available() {
 		b = append(b, `],"features":["`+abi.FeatureValues+`"],"notes":[`...)
 		for i, note := range r.notes {
 			b = appendQuoted(comma(b, i), note)

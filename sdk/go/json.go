@@ -2,6 +2,7 @@ package weir
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
@@ -9,7 +10,6 @@ import (
 // hostCodec prepares the conversion of T, and records in the module's description what it needs.
 func hostCodec[T any]() *hostjson.Codec {
 	codec, fallbacks := hostjson.For[T]()
-	registered.hostValues = hostjson.Available()
 	for _, fallback := range fallbacks {
 		if note := "slow JSON: " + fallback + ", so encoding/json converts it inside the sandbox"; !slices.Contains(registered.notes, note) {
 			registered.notes = append(registered.notes, note)
@@ -29,12 +29,18 @@ func (jsonCodec[T]) prepare() any { return &jsonCodec[T]{hostCodec[T]()} }
 func (jsonCodec[T]) Name() string { return "json" }
 
 func (j jsonCodec[T]) Append(b []byte, v T) ([]byte, error) {
-	return hostjson.AppendTyped(j.host, b, &v)
+	if n := j.host.Direct().Encode(b[len(b):], unsafe.Pointer(&v)); n >= 0 {
+		return b[:len(b)+int(n)], nil
+	}
+	return hostjson.Append(b, v)
 }
 
 func (j jsonCodec[T]) Parse(b []byte) (v T, err error) {
-	err = hostjson.Unmarshal(j.host, b, &v)
-	return v, err
+	if j.host.Direct().Decode(b, unsafe.Pointer(&v)) {
+		return v, nil
+	}
+	p, err := hostjson.Unmarshal[T](j.host, b)
+	return *p, err
 }
 
 // jsonHandler is a handler whose argument is decoded from JSON.
@@ -42,17 +48,26 @@ type jsonHandler[T any] func(*Call, T) error
 
 func (fn jsonHandler[T]) adapt() func(*Call, []byte) error {
 	host := hostCodec[T]()
+	direct := host.Direct()
 	return func(c *Call, value []byte) error {
 		var v T
-		if err := hostjson.Unmarshal(host, value, &v); err != nil && !c.Tombstone() {
+		if direct.Decode(value, unsafe.Pointer(&v)) {
+			return fn(c, v)
+		}
+		p, err := hostjson.Unmarshal[T](host, value)
+		if err != nil && !c.Tombstone() {
 			return &valueError{err.Error()}
 		}
-		return fn(c, v)
+		return fn(c, *p)
 	}
 }
 
 // json encodes v, or fails the invocation. The text is valid until the next call.
 func (c *Call) json(v any) ([]byte, bool) {
+	direct, p := hostjson.Recent(v)
+	if n := direct.Encode(c.text, p); n >= 0 {
+		return c.text[:n], true
+	}
 	text, err := hostjson.Append(c.text, v)
 	if err != nil {
 		c.fail(err)

@@ -1,14 +1,20 @@
 package weir
 
-import "strings"
+import (
+	"strings"
+	"unsafe"
+
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
+)
 
 // Value is one named state of a key, declared once as a package variable. Its methods are called within a handler, with the
 // handler's Call. Values of other keys are out of reach: send their address a message.
 type Value[T any] struct {
-	slot  int // index in Call.slots, from 1: that of a Value which was never declared is 0
-	name  string
-	codec Codec[T]
-	views bool // the codec parses values in place
+	slot   int // index in Call.slots, from 1: that of a Value which was never declared is 0
+	name   string
+	codec  Codec[T]
+	direct hostjson.Direct // tried before codec
+	views  bool            // the codec parses values in place
 }
 
 // Number is the state of a number, with the methods that a *Value[int64] has: Get and Set are small enough for the compiler
@@ -38,14 +44,19 @@ func String(name string) *Value[string] { return State[string](name, stringCodec
 func Bytes(name string) *Value[[]byte] { return State[[]byte](name, bytesCodec{}) }
 
 // JSON declares a state that holds a T as JSON text.
-func JSON[T any](name string) *Value[T] { return State[T](name, &jsonCodec[T]{hostCodec[T]()}) }
+func JSON[T any](name string) *Value[T] {
+	host := hostCodec[T]()
+	v := State[T](name, &jsonCodec[T]{host})
+	v.direct = host.Direct()
+	return v
+}
 
 // State declares a state with a codec of its own, whose name has no [: such types are maps, lists and the like.
 func State[T any](name string, codec Codec[T]) *Value[T] {
 	if strings.Contains(codec.Name(), "[") {
 		panic("weir: state " + quoted(name) + " has a codec with [ in its name")
 	}
-	return &Value[T]{declare(name, codec.Name(), false), name, codec, !copies(codec)}
+	return &Value[T]{slot: declare(name, codec.Name(), false), name: name, codec: codec, views: !copies(codec)}
 }
 
 // declare returns the index of the state's slot.
@@ -101,12 +112,15 @@ func (v Number) Append(b []byte, n int64) ([]byte, error) { return intCodec{}.Ap
 func (v Number) position() int { return v.slot - 1 }
 
 // Get is the value as this invocation sees it, with what it has set; T's zero value when absent.
-func (v *Value[T]) Get(c *Call) T {
+func (v *Value[T]) Get(c *Call) (x T) {
 	s := c.slot(v.slot)
-	if !s.Present {
-		var zero T
-		return zero
+	if !s.Present || v.direct.Decode(s.value, unsafe.Pointer(&x)) {
+		return x
 	}
+	return v.decode(c, s)
+}
+
+func (v *Value[T]) decode(c *Call, s *slot) T {
 	x, err := v.codec.Parse(c.bytes(s, v.views))
 	if err != nil {
 		panic("state " + quoted(v.name) + ": " + err.Error())
@@ -120,7 +134,12 @@ func (v *Value[T]) Set(c *Call, x T) {
 	if s.Turn == c.pass.Turn() { // neither way over the value that is there: the codec may fail, and the handler go on
 		s.swap(v.encode(s.spare, x))
 	} else {
-		b := v.encode(s.buffers[1-s.current], x)
+		b := s.buffers[1-s.current]
+		if n := v.direct.Encode(b, unsafe.Pointer(&x)); n >= 0 {
+			b = b[:n]
+		} else {
+			b = v.encode(b, x)
+		}
 		c.touch(s)
 		s.buffers[s.current] = b
 	}

@@ -26,7 +26,7 @@ type Codec struct {
 	nodes   []node
 	utc     *time.Location // keeps the address in the header valid
 	patches bool           // the type can cause patches
-	direct  bool           // an interface holds the value itself, not its address
+	pointer bool           // an interface holds the value itself, not its address
 }
 
 // pool is the part of a chunk that is still free, and how much the last call needed.
@@ -42,8 +42,9 @@ type chunk struct {
 var (
 	codecs map[reflect.Type]described
 	recent [16]struct { // spares Append a map lookup (BenchmarkOrders)
-		typ   unsafe.Pointer
-		codec *Codec
+		typ    unsafe.Pointer
+		codec  *Codec
+		direct Direct
 	}
 )
 
@@ -74,7 +75,7 @@ func newCodec(t reflect.Type, d *describer) *Codec {
 		return nil
 	}
 	zero := reflect.Zero(t).Interface()
-	c := &Codec{nodes: d.nodes, direct: unpack(&zero).data == nil}
+	c := &Codec{nodes: d.nodes, pointer: unpack(&zero).data == nil}
 	for _, n := range d.nodes {
 		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap || n.kind == abi.ValueTime
 		if n.kind == abi.ValueTime {
@@ -108,41 +109,63 @@ func (c *Codec) refill() {
 	}
 }
 
-// Unmarshal is json.Unmarshal into *v, which must be zero. c is For[T]().
-func Unmarshal[T any](c *Codec, text []byte, v *T) error {
-	result := int32(abi.ValueShort)
-	if c != nil && !c.patches { // v can stay on the stack
-		if result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(v)); result == 0 {
-			return nil
-		}
+// Direct converts values whose type causes no patches, so they can stay on the stack. Its methods
+// are inlined, because calls are most of what a guest pays for a conversion (BenchmarkOrders). If
+// one fails, as those of the zero Direct always do, the caller uses Unmarshal or Append.
+type Direct struct{ layout unsafe.Pointer }
+
+// Direct returns the fast path of c.
+func (c *Codec) Direct() Direct {
+	if c == nil || c.patches {
+		return Direct{}
 	}
-	var err error
-	var zero T
-	p := new(T)
-	for try := 0; c != nil && result == abi.ValueShort && try < 2; try++ {
-		if try > 0 || !c.patches {
-			c.refill()
-			*p = zero
-		}
-		result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
-	}
-	if result < 0 || result > 0 && !c.completeValue() {
-		*p = zero
-		err = json.Unmarshal(slices.Clone(text), p) // an unmarshaler may change or keep its input
-	}
-	*v = *p
-	return err
+	return Direct{c.layout}
 }
 
-// AppendTyped appends json.Marshal(*v) to b. c is For[T]().
-func AppendTyped[T any](c *Codec, b []byte, v *T) ([]byte, error) {
-	if c != nil && !c.patches { // v can stay on the stack
-		free := b[len(b):cap(b)]
-		if n := hostEncode(c.layout, 0, unsafe.Pointer(v), unsafe.SliceData(free), int32(len(free))); n >= 0 {
-			return b[:len(b)+int(n)], nil
+// Decode parses text into the zero value at p, and reports whether it succeeded.
+func (d Direct) Decode(text []byte, p unsafe.Pointer) bool {
+	if !inModule {
+		return false
+	}
+	return d.layout != nil && hostDecode(d.layout, unsafe.SliceData(text), int32(len(text)), p) == 0
+}
+
+// Encode writes the value at p into the capacity of b. It returns the length, or a negative number.
+func (d Direct) Encode(b []byte, p unsafe.Pointer) int32 {
+	if !inModule || d.layout == nil {
+		return abi.ValueDeclined
+	}
+	return hostEncode(d.layout, 0, p, unsafe.SliceData(b), int32(cap(b)))
+}
+
+// Unmarshal is json.Unmarshal into a new T. c is the Codec of T. It is never inlined, so that the
+// value is on the heap, where patches may point.
+//
+//go:noinline
+func Unmarshal[T any](c *Codec, text []byte) (*T, error) {
+	if c != nil {
+		p := new(T)
+		result := hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
+		if result == abi.ValueShort {
+			c.refill()
+			p = new(T)
+			result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
+		}
+		if result == 0 || result > 0 && c.completeValue() {
+			return p, nil
 		}
 	}
-	return Append(b, *v)
+	p := new(T)
+	return p, json.Unmarshal(slices.Clone(text), p) // an unmarshaler may change or keep its input
+}
+
+// Recent returns the fast path for v, if Append has recently seen its type, and v's address.
+func Recent(v any) (d Direct, p unsafe.Pointer) {
+	i := unpack(&v)
+	if cached := &recent[uintptr(i.typ)>>5%uintptr(len(recent))]; cached.typ == i.typ {
+		d = cached.direct
+	}
+	return d, i.data
 }
 
 // Append appends json.Marshal(v) to b.
@@ -151,10 +174,13 @@ func Append(b []byte, v any) ([]byte, error) {
 		typ, data := unpack(&v).typ, unpack(&v).data
 		cached := &recent[uintptr(typ)>>5%uintptr(len(recent))]
 		if cached.typ != typ {
-			cached.typ, cached.codec = typ, codecOf(reflect.TypeOf(v)).codec
+			cached.typ, cached.codec, cached.direct = typ, codecOf(reflect.TypeOf(v)).codec, Direct{}
+			if c := cached.codec; c != nil && !c.pointer {
+				cached.direct = c.Direct()
+			}
 		}
 		if c := cached.codec; c != nil {
-			if c.direct {
+			if c.pointer {
 				word := data
 				data = unsafe.Pointer(&word)
 			}

@@ -4,6 +4,8 @@ package hostjson
 
 import "unsafe"
 
+const inModule = true
+
 // Available reports whether there is a host to convert values.
 func Available() bool { return true }
 

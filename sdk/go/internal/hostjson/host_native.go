@@ -4,6 +4,9 @@ package hostjson
 
 import "unsafe"
 
+// inModule disables Direct here, where the calls below would move its values to the heap.
+const inModule = false
+
 // Only the tests of this package connect a host outside a module.
 var (
 	hostDecode func(layout unsafe.Pointer, src *byte, size int32, dst unsafe.Pointer) int32

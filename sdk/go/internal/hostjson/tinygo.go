@@ -5,6 +5,7 @@ package hostjson
 import (
 	"encoding/json"
 	"slices"
+	"unsafe"
 )
 
 // Codec is empty, because TinyGo lays values out differently from what the host expects.
@@ -16,13 +17,19 @@ func Available() bool { return false }
 // For returns the Codec of T.
 func For[T any]() (codec *Codec, fallbacks []string) { return nil, nil }
 
-// Unmarshal is json.Unmarshal.
-func Unmarshal[T any](_ *Codec, text []byte, v *T) error {
-	return json.Unmarshal(slices.Clone(text), v)
-}
+// Direct is the fast path, whose methods always fail here.
+type Direct struct{}
 
-// AppendTyped appends json.Marshal(*v) to b.
-func AppendTyped[T any](_ *Codec, b []byte, v *T) ([]byte, error) { return Append(b, *v) }
+func (*Codec) Direct() Direct                      { return Direct{} }
+func (Direct) Decode([]byte, unsafe.Pointer) bool  { return false }
+func (Direct) Encode([]byte, unsafe.Pointer) int32 { return -1 }
+func Recent(any) (Direct, unsafe.Pointer)          { return Direct{}, nil }
+
+// Unmarshal is json.Unmarshal into a new T.
+func Unmarshal[T any](_ *Codec, text []byte) (*T, error) {
+	p := new(T)
+	return p, json.Unmarshal(slices.Clone(text), p)
+}
 
 // Append appends json.Marshal(v) to b.
 func Append(b []byte, v any) ([]byte, error) {
