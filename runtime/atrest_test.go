@@ -44,7 +44,7 @@ func TestAReadThatWaitsForACommitSaysHowLongTheIntervalIs(t *testing.T) {
 		if _, err := c.Jobs.State(t.Context(), "job", name, "ann", jobmanager.StateRead{}); !errors.As(err, &p) {
 			t.Fatal(err)
 		}
-		explained(t, p, "no-commit", "runs", "10s", "1h0m0s")
+		explained(t, p, "no-commit", "next checkpoint", "10s", "1h0m0s")
 	})
 }
 

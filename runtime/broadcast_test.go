@@ -155,7 +155,7 @@ func broadcastShown(t *testing.T) {
 	}
 	for _, edit := range []jobmanager.StateEdit{{State: "rules", Delete: true}, {State: "rules", Form: jobmanager.FormText, Value: []byte("{}")}} {
 		_, err = c.Jobs.EditState(t.Context(), "job", reader, "ann", edit)
-		refused(t, err, "state-value", "of one key alone")
+		refused(t, err, "state-value", "shared between keys")
 	}
 	before := checkpointOf(t, c)
 	c.Call("t/rule", "admin", "b=4")

@@ -173,7 +173,7 @@ func deleteInDoubt(t *testing.T, c *runtimetest.Cluster, step string) {
 		}
 		return nil
 	})
-	if err := c.Jobs.Delete(t.Context(), "job"); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "may be deleted") {
+	if err := c.Jobs.Delete(t.Context(), "job"); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "may have been deleted") {
 		t.Fatal(err)
 	}
 	c.Fault(nil)

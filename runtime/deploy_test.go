@@ -169,7 +169,7 @@ func TestADeploymentThatFindsNoSlotsLeavesTheRunningVersionAlone(t *testing.T) {
 		_, err := c.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{})
 		return err
 	}
-	refused(t, deploy("job", taskmanager.DefaultSlots+2), "no-slots", "66 slots needed", "2 missing", "version 1 runs on")
+	refused(t, deploy("job", taskmanager.DefaultSlots+2), "no-slots", "66 slots needed", "2 missing", "version 1 is still running")
 	if _, err := c.Jobs.SetQuota(t.Context(), "job", functions.Quota{Slots: 2}); err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func TestAVersionWhoseBrokerDoesNotAnswerLeavesTheRunningOneAlone(t *testing.T) 
 		late := began.Add(time.Hour)
 		answers.Store(&late)
 		_, err := c.Jobs.Deploy(t.Context(), next, jobmanager.DeployOptions{})
-		refused(t, err, "broker-away", "kafka at elsewhere does not answer taskmanager-1: connection refused", "version 1 runs on")
+		refused(t, err, "broker-away", "kafka at elsewhere does not answer taskmanager-1: connection refused", "version 1 is still running")
 		if waited := time.Since(began); waited > time.Minute {
 			t.Errorf("it took %v", waited)
 		}
@@ -425,9 +425,9 @@ func TestADeploymentIsRefusedWhileACancelWaitsForTheBroker(t *testing.T) {
 		state = view.State
 	}
 	_, err := c.Jobs.Restart(t.Context(), "job")
-	refused(t, err, "deploy-in-progress", "when it is at rest")
+	refused(t, err, "deploy-in-progress", "after it has stopped")
 	_, err = c.Jobs.Deploy(limited(t), c.Job("job", "v1", 1), jobmanager.DeployOptions{})
-	refused(t, err, "deploy-in-progress", "when it is at rest")
+	refused(t, err, "deploy-in-progress", "after it has stopped")
 	release()
 	if state := <-canceled; state != jobmanager.Canceled {
 		t.Errorf("the job is %s", state)

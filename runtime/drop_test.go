@@ -30,7 +30,7 @@ func dropsByName(t *testing.T, b *backed) {
 	_, err := c.Jobs.DropState(t.Context(), "job", account, "raw", "ann")
 	refused(t, err, "state-in-use", `version 1 declares state "raw" of t/account`)
 	_, err = c.Jobs.DropState(t.Context(), "job", account, "none", "ann")
-	refused(t, err, "unknown-state", `no version of job job has had a state "none" of t/account`)
+	refused(t, err, "unknown-state", `job job has never declared state "none" of t/account`)
 
 	c.Deploy(c.Job("job", "v2", 2))
 	for _, want := range []int{50, 0} { // asked for again, it finds nothing more

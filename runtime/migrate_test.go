@@ -131,7 +131,7 @@ func migratedAtOnce(t *testing.T, c *backed) {
 		}
 	}
 	if events, err := c.Jobs.Events(t.Context(), "job", 0, false); err != nil || !slices.ContainsFunc(events, func(e jobmanager.Event) bool {
-		return e.Kind == "state-migrated" && e.Detail == "all of t/account, as ann asked"
+		return e.Kind == "state-migrated" && e.Detail == "all keys of t/account, requested by ann"
 	}) {
 		t.Errorf("events %+v %v", events, err)
 	}

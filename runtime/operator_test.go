@@ -128,6 +128,6 @@ func operatorShown(t *testing.T) {
 		t.Errorf("keys %v, error %v", page.Keys, err)
 	}
 	_, err := c.Jobs.EditState(t.Context(), "job", loader, groups[4], jobmanager.StateEdit{State: "parcels", Delete: true})
-	refused(t, err, "state-value", "of one key alone")
+	refused(t, err, "state-value", "shared between keys")
 	c.Stop()
 }

@@ -97,7 +97,7 @@ func TestARecordWithoutItsCurrentVersionFailsItsJobAlone(t *testing.T) {
 	}
 	c.Start()
 	running(t, c, "other")
-	if view := inState(t, c, "job", jobmanager.Failed); !strings.Contains(view.Error, "lacks version 9") {
+	if view := inState(t, c, "job", jobmanager.Failed); !strings.Contains(view.Error, "version 9 is missing") {
 		t.Errorf("%+v", view)
 	}
 	if kept, err := c.Jobs.Checkpoints(t.Context(), "job"); err != nil || len(kept) == 0 {

@@ -367,7 +367,7 @@ func TestWhatKeepsAJobFromRestIsShownAndToldWhenTheProcessEnds(t *testing.T) {
 		away := make(chan struct{})
 		c.Broker.Publish = func(string, uint64) error { <-away; return nil }
 		c.Call("t/counter", "ann", "1") // committed, answered; its record is owed
-		want := "its output to be taken by " + job.Egresses[0].Cluster.Address
+		want := "its output to be published to " + job.Egresses[0].Cluster.Address
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _ = c.Jobs.Pause(ctx, "job") // it is pending
@@ -376,7 +376,7 @@ func TestWhatKeepsAJobFromRestIsShownAndToldWhenTheProcessEnds(t *testing.T) {
 		}
 		time.AfterFunc(10*time.Second, func() { close(away) })
 		c.Stop()
-		if told := `msg="job is not at rest yet" job=job for="` + want + `"`; strings.Count(log.String(), told) != 1 {
+		if told := `msg="job has not stopped yet" job=job for="` + want + `"`; strings.Count(log.String(), told) != 1 {
 			t.Errorf("%s is not there once:\n%s", told, &log)
 		}
 	})

@@ -196,7 +196,7 @@ func TestASavepointWhoseNameACopyTakesMeanwhileLeavesOnlyTheCopy(t *testing.T) {
 		return nil
 	})
 	_, err := c.Jobs.CreateSavepoint(t.Context(), "job", "s")
-	refused(t, err, "savepoint-exists", "has got the name s meanwhile")
+	refused(t, err, "savepoint-exists", "named s appeared in the meantime")
 	want, _ := source.List(t.Context(), "") // memory does not fail unless it is told to
 	if got, _ := c.Storage.List(t.Context(), "savepoints/"); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)

@@ -366,7 +366,7 @@ func TestAtLeastOnceOutputOfASavepointNeedsItsCluster(t *testing.T) {
 	elsewhere := fork(c, "second", 1)
 	elsewhere.Egresses[0].Cluster.Address = "elsewhere"
 	_, err := c.Jobs.Deploy(t.Context(), elsewhere, jobmanager.DeployOptions{Savepoint: "s"})
-	refused(t, err, "savepoint-of-another-job", "at-least-once output", "name memory")
+	refused(t, err, "savepoint-of-another-job", "at-least-once output", "add memory")
 	before := broker.batches()
 	same := fork(c, "second", 1)
 	same.Egresses[0].Delivery = functions.AtLeastOnce

@@ -271,7 +271,7 @@ func TestDifferencesOfCheckpointsAndSavepointsAreListedByKey(t *testing.T) {
 	other := c.Job("other", "v2", 1)
 	c.Deploy(other)
 	err = c.Jobs.DiffState(t.Context(), "other", "before", "before", func(jobmanager.ValueDiff) bool { return true })
-	refused(t, err, "savepoint-of-another-job", "savepoint before is of job job")
+	refused(t, err, "savepoint-of-another-job", "savepoint before belongs to job job")
 }
 
 func edit(t *testing.T, c *runtimetest.Cluster, function functions.TypeName, key string, e jobmanager.StateEdit) jobmanager.StateView {
@@ -320,8 +320,8 @@ func editedInPlace(t *testing.T, backed *backed) {
 		}
 	}
 	want := []string{
-		`state-set: sum of t/account "ann", as joe asked`, `state-set: sum of t/account "ann", as joe asked`,
-		`state-deleted: profile of t/account "ann", as joe asked`, `state-deleted: sum, name, profile, raw of t/account "ann", as joe asked`,
+		`state-set: sum of t/account "ann", requested by joe`, `state-set: sum of t/account "ann", requested by joe`,
+		`state-deleted: profile of t/account "ann", requested by joe`, `state-deleted: sum, name, profile, raw of t/account "ann", requested by joe`,
 	}
 	if err != nil || !slices.Equal(said, want) {
 		t.Errorf("%q %v", said, err)

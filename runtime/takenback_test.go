@@ -102,7 +102,7 @@ func TestAJobThatWasDownStaysSoWhenItsNextVersionIsTakenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		failing.Store(3)
-		if view, err := c.Jobs.Deploy(t.Context(), c.Job("job", "v1", 3, "t/counter"), jobmanager.DeployOptions{}); err == nil || !strings.Contains(err.Error(), "down as before") {
+		if view, err := c.Jobs.Deploy(t.Context(), c.Job("job", "v1", 3, "t/counter"), jobmanager.DeployOptions{}); err == nil || !strings.Contains(err.Error(), "remains stopped") {
 			t.Fatalf("deployed %+v: %v", view, err)
 		}
 		for range 100 { // a moment after the answer nothing has begun

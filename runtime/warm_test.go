@@ -325,6 +325,6 @@ func TestAJobRunsOnWhenItsScaleLosesItsSlotsWhileStateIsReadAhead(t *testing.T) 
 	w := startWarmedWith(t, functions.MemoryState, 1, false)
 	done := w.scale()
 	w.End(1 - w.keepOwner())
-	refused(t, <-done, "no-slots", "version 1 runs on")
+	refused(t, <-done, "no-slots", "version 1 is still running")
 	w.isAt(1)
 }
