@@ -38,9 +38,9 @@ type Release struct {
 	Version   string `json:"version"`
 	Commit    string `json:"commit,omitempty"`
 	Go        string `json:"go"`
-	Kafka     string `json:"kafka,omitempty" doc:"address of the broker that topics are on when a job names none"`
-	DataPlane string `json:"dataPlane,omitempty" doc:"address that takes invocations with less overhead than this one"`
-	Dev       bool   `json:"dev" doc:"one process with an embedded broker, not for production"`
+	Kafka     string `json:"kafka,omitempty" doc:"Kafka broker address used by jobs that do not set one."`
+	DataPlane string `json:"dataPlane,omitempty" doc:"Address of the data port, which serves invocations with less overhead than the control port."`
+	Dev       bool   `json:"dev" doc:"True for weir dev, which has an embedded broker and is not for production."`
 }
 
 const (
@@ -75,7 +75,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 		a.cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	config := huma.DefaultConfig("Weir control API", cfg.Release.Version)
-	config.Info.Description = "Deploy, watch and change jobs of stateful functions."
+	config.Info.Description = "Deploy, inspect and manage stateful function jobs."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
 	config.CreateHooks = nil // they add $schema to every answer
 	api := humago.New(a.mux, config)
@@ -92,7 +92,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 	describeOthers(api, cfg.Metrics != nil)
 	// Every error of the API is a router.Problem, which has one field more than huma's own.
 	if model := api.OpenAPI().Components.Schemas.Map()["ErrorModel"]; model != nil {
-		model.Properties["docs"] = &huma.Schema{Type: huma.TypeString, Description: "Where to read on."}
+		model.Properties["docs"] = &huma.Schema{Type: huma.TypeString, Description: "Documentation page for this error."}
 	}
 	document, err := json.Marshal(api.OpenAPI())
 	if err != nil {
@@ -161,5 +161,5 @@ type body[V any] struct{ Body V }
 
 // JobPath names a job by its path. It is exported because huma looks past embedded types that are not.
 type JobPath struct {
-	Job string `path:"job" maxLength:"255" example:"ad-billing" doc:"name of the job"`
+	Job string `path:"job" maxLength:"255" example:"ad-billing" doc:"Job name."`
 }

@@ -12,12 +12,12 @@ import (
 // CheckpointPath names a checkpoint of a job by its path. It is exported because huma looks past embedded types that are not.
 type CheckpointPath struct {
 	JobPath
-	Number uint64 `path:"number" minimum:"1" doc:"of the checkpoint"`
+	Number uint64 `path:"number" minimum:"1" doc:"Checkpoint number."`
 }
 
 type diffInput struct {
 	CheckpointPath
-	From uint64 `query:"from" required:"true" minimum:"1" doc:"the checkpoint to compare with"`
+	From uint64 `query:"from" required:"true" minimum:"1" doc:"Number of the checkpoint to compare with."`
 }
 
 // registerCheckpoints adds what looks into checkpoints.
@@ -35,13 +35,13 @@ func (a *API) registerCheckpoints(api huma.API) {
 				return c.Checkpoint(ctx, in.Job, in.Number)
 			})
 		})
-	huma.Register(api, operation("verify-checkpoint", http.MethodPost, ":verify", "Read all of a checkpoint, and compare it with its checksums"),
+	huma.Register(api, operation("verify-checkpoint", http.MethodPost, ":verify", "Verify the checksums of a checkpoint"),
 		func(ctx context.Context, in *CheckpointPath) (*body[jobmanager.CheckpointView], error) {
 			return unbounded(ctx, func(ctx context.Context) (jobmanager.CheckpointView, error) {
 				return c.VerifyCheckpoint(ctx, in.Job, in.Number)
 			})
 		})
-	huma.Register(api, operation("diff-checkpoint", http.MethodGet, "/diff", "Compare the state of a checkpoint with another's"),
+	huma.Register(api, operation("diff-checkpoint", http.MethodGet, "/diff", "Compare the state of two checkpoints"),
 		func(ctx context.Context, in *diffInput) (*body[jobmanager.CheckpointDiff], error) {
 			return unbounded(ctx, func(ctx context.Context) (jobmanager.CheckpointDiff, error) {
 				return c.DiffCheckpoints(ctx, in.Job, in.From, in.Number)

@@ -13,8 +13,8 @@ import (
 
 type eventsInput struct {
 	JobPath
-	After  uint64 `query:"after" doc:"only events behind the one with this number"`
-	Follow bool   `query:"follow" doc:"one JSON object a line, and go on with events as they happen"`
+	After  uint64 `query:"after" doc:"Return only events after this event number."`
+	Follow bool   `query:"follow" doc:"Stream events as they occur, one JSON object per line."`
 }
 
 func (a *API) registerEvents(api huma.API) {
@@ -23,10 +23,10 @@ func (a *API) registerEvents(api huma.API) {
 		OperationID: "list-events",
 		Method:      http.MethodGet,
 		Path:        "/v1/jobs/{job}/events",
-		Summary:     "List what has happened to a job, the latest last",
+		Summary:     "List a job's events, oldest first",
 		Tags:        []string{"jobs"},
 		Responses: map[string]*huma.Response{"200": {
-			Description: "The events that are kept. When it follows, one JSON object a line.",
+			Description: "The retained events. With follow=true, one JSON object per line.",
 			Content: map[string]*huma.MediaType{
 				"application/json":     {Schema: list},
 				"application/x-ndjson": {Schema: &huma.Schema{Type: huma.TypeString}},

@@ -17,7 +17,7 @@ func (a *API) registerHealth(api huma.API) {
 		OperationID: "health",
 		Method:      http.MethodGet,
 		Path:        "/healthz",
-		Summary:     "Say that the process answers",
+		Summary:     "Check that the process is alive",
 		Tags:        []string{"server"},
 	}, func(context.Context, *struct{}) (*body[Health], error) {
 		return &body[Health]{Body: Health{Status: "ok"}}, nil
@@ -26,7 +26,7 @@ func (a *API) registerHealth(api huma.API) {
 		OperationID: "ready",
 		Method:      http.MethodGet,
 		Path:        "/readyz",
-		Summary:     "Say whether jobs can be deployed and called",
+		Summary:     "Check that the server is ready for deployments and invocations",
 		Tags:        []string{"server"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[Health], error) {
@@ -39,7 +39,7 @@ func (a *API) registerHealth(api huma.API) {
 		OperationID: "version",
 		Method:      http.MethodGet,
 		Path:        "/v1/version",
-		Summary:     "Say what runs",
+		Summary:     "Get the server's version and addresses",
 		Tags:        []string{"server"},
 	}, func(context.Context, *struct{}) (*body[Release], error) {
 		return &body[Release]{Body: a.cfg.Release}, nil

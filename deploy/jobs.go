@@ -22,9 +22,9 @@ import (
 type deployInput struct {
 	JobPath
 	ContentType string `header:"Content-Type"`
-	DryRun      bool   `query:"dryRun" doc:"check everything and change nothing"`
-	Savepoint   string `query:"savepoint" maxLength:"250" doc:"savepoint that a new job starts from"`
-	AllowLost   bool   `query:"allowNonRestoredState" doc:"start although the job lacks functions or ingresses that the savepoint has"`
+	DryRun      bool   `query:"dryRun" doc:"Validate the request without changing anything."`
+	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job."`
+	AllowLost   bool   `query:"allowNonRestoredState" doc:"Start even if the savepoint contains functions or ingresses that the job lacks."`
 	RawBody     []byte
 }
 
@@ -34,14 +34,14 @@ func (a *API) registerJobs(api huma.API) {
 		Method:           http.MethodPut,
 		Path:             "/v1/jobs/{job}",
 		Summary:          "Deploy a version",
-		Description:      "Makes the document the job's next version. Its modules have been uploaded and are named by digest. A deployment that cannot run is refused and changes nothing.",
+		Description:      "Creates the job's next version. Upload its modules first and refer to them by digest. If the version cannot run, the deployment is rejected and nothing changes.",
 		Tags:             []string{"jobs"},
 		MaxBodyBytes:     maxJobBytes,
 		SkipValidateBody: true, // decodeJob is stricter, and says more
 		BodyReadTimeout:  bodyTimeout,
 		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
 			"application/json": {Schema: api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[functions.Job](), true, "Job")},
-			"application/yaml": {Schema: &huma.Schema{Type: huma.TypeString, Description: "A module.yaml whose modules have their digest as file."}},
+			"application/yaml": {Schema: &huma.Schema{Type: huma.TypeString, Description: "A module.yaml in which each module's file field is its digest."}},
 		}},
 		Errors: []int{
 			http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
@@ -62,8 +62,8 @@ func (a *API) registerJobs(api huma.API) {
 		OperationID:   "delete-job",
 		Method:        http.MethodDelete,
 		Path:          "/v1/jobs/{job}",
-		Summary:       "Delete a job at rest",
-		Description:   "Forgets its versions and checkpoints. A job that runs is stopped or cancelled first.",
+		Summary:       "Delete a job that is not running",
+		Description:   "Deletes the job's versions and checkpoints. Stop or cancel a running job first.",
 		Tags:          []string{"jobs"},
 		DefaultStatus: http.StatusNoContent,
 		Errors:        []int{http.StatusNotFound, http.StatusConflict},
@@ -103,7 +103,7 @@ func (a *API) sweep(ctx context.Context) {
 		err = a.cfg.Modules.Sweep(keep, time.Now().Add(-unusedAge))
 	}
 	if err != nil {
-		a.cfg.Log.Warn("unused modules are not removed", "err", err)
+		a.cfg.Log.Warn("cannot remove unused modules", "err", err)
 	}
 }
 
@@ -132,7 +132,7 @@ func (a *API) used(ctx context.Context) (map[string]bool, error) {
 func decodeJob(contentType string, source []byte) (*functions.Job, error) {
 	kind, _, err := mime.ParseMediaType(contentType)
 	if err != nil && contentType != "" {
-		return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "content type not understood", err.Error())
+		return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "unsupported content type", err.Error())
 	}
 	switch kind {
 	case "application/yaml", "application/x-yaml", "text/yaml":
@@ -147,7 +147,7 @@ func decodeJob(contentType string, source []byte) (*functions.Job, error) {
 		}
 		return job, nil
 	}
-	return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "content type not understood",
+	return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "unsupported content type",
 		kind+" is not application/json or application/yaml")
 }
 
@@ -157,8 +157,8 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 		job.Name = name
 	}
 	if job.Name != name {
-		return newProblem(http.StatusUnprocessableEntity, "job-name", "two names for one job",
-			fmt.Sprintf("the path says %q and the document %q", name, job.Name))
+		return newProblem(http.StatusUnprocessableEntity, "job-name", "job name mismatch",
+			fmt.Sprintf("the name is %q in the path but %q in the document", name, job.Name))
 	}
 	if len(job.Modules) == 0 {
 		return newProblem(http.StatusUnprocessableEntity, "job-empty", "the job has no module",
@@ -176,7 +176,7 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 		description, err := a.cfg.Modules.Describe(ctx, m.Digest)
 		if errors.Is(err, ErrNoModule) || errors.Is(err, checkpoint.ErrDamaged) {
 			return newProblem(http.StatusUnprocessableEntity, "no-such-module", "a module is not uploaded",
-				fmt.Sprintf("%s (%s) is not stored, or damaged; upload it with POST /v1/modules", m.Digest, m.File))
+				fmt.Sprintf("%s (%s) is missing or corrupt; upload it with POST /v1/modules", m.Digest, m.File))
 		}
 		if err != nil {
 			return err

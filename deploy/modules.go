@@ -38,7 +38,7 @@ var wasmMagic = []byte("\x00asm")
 var ErrNoModule = fmt.Errorf("module is not stored: %w", checkpoint.ErrNotExist)
 
 // deployAgain is how a module comes back that is damaged or gone.
-const deployAgain = "deploy the same module again, or its next version"
+const deployAgain = "deploy the same module again, or a new version"
 
 // Prepare validates a module and returns what it says of itself. A *router.Problem is told to the client as it is.
 type Prepare func(ctx context.Context, module []byte) (*functions.Description, error)
@@ -62,9 +62,9 @@ type Modules struct {
 
 // Uploaded is the answer to an upload.
 type Uploaded struct {
-	Digest      string                 `json:"digest" doc:"sha256:hex of the module's bytes"`
+	Digest      string                 `json:"digest" doc:"SHA-256 digest of the module, as sha256:HEX."`
 	Bytes       int64                  `json:"bytes"`
-	Existed     bool                   `json:"existed" doc:"the module was stored already"`
+	Existed     bool                   `json:"existed" doc:"True if the module was already stored."`
 	Description *functions.Description `json:"description"`
 }
 
@@ -185,7 +185,7 @@ func moduleRefused(err error) error {
 	if errors.As(err, &p) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return newProblem(http.StatusUnprocessableEntity, "module-refused", "the module is refused", err.Error())
+	return newProblem(http.StatusUnprocessableEntity, "module-refused", "the module was rejected", err.Error())
 }
 
 // Has says whether the module is stored.
@@ -287,7 +287,7 @@ func (m *Modules) sweepMade(before time.Time) error {
 	}
 	stored, err := m.stored()
 	if err != nil {
-		return fmt.Errorf("sweep what was made of modules: %w", err)
+		return fmt.Errorf("clean up compiled modules: %w", err)
 	}
 	m.also(stored, before)
 	return nil

@@ -14,13 +14,13 @@ func describeOthers(api huma.API, metrics bool) {
 		document.AddOperation(invocation(prefix))
 	}
 	document.AddOperation(&huma.Operation{
-		OperationID: "openapi", Method: http.MethodGet, Path: "/v1/openapi.json", Summary: "Read this document", Tags: []string{"server"},
+		OperationID: "openapi", Method: http.MethodGet, Path: "/v1/openapi.json", Summary: "Get this OpenAPI document", Tags: []string{"server"},
 		Responses: map[string]*huma.Response{"200": answerOf("The document.", "application/openapi+json", huma.TypeObject)},
 	})
 	if metrics {
 		document.AddOperation(&huma.Operation{
-			OperationID: "metrics", Method: http.MethodGet, Path: "/metrics", Summary: "Read the metrics", Tags: []string{"server"},
-			Responses: map[string]*huma.Response{"200": answerOf("Prometheus's text format.", "text/plain", huma.TypeString)},
+			OperationID: "metrics", Method: http.MethodGet, Path: "/metrics", Summary: "Get metrics", Tags: []string{"server"},
+			Responses: map[string]*huma.Response{"200": answerOf("Metrics in the Prometheus text format.", "text/plain", huma.TypeString)},
 		})
 	}
 }
@@ -34,26 +34,26 @@ func invocation(prefix string) *huma.Operation {
 		Method:      http.MethodPost,
 		Path:        prefix + "/{namespace}/{function}/{key}",
 		Summary:     "Invoke a function",
-		Description: "The body is the value of the message. The answer leaves after the commit of all that the call did.",
+		Description: "The request body is the message value. The response is sent after the invocation's effects are committed.",
 		Tags:        []string{"invocations"},
 		RequestBody: &huma.RequestBody{Content: map[string]*huma.MediaType{"application/octet-stream": {Schema: bytes}}},
 		Parameters: []*huma.Param{
-			{Name: "namespace", In: "path", Required: true, Schema: text, Description: "of the function type"},
-			{Name: "function", In: "path", Required: true, Schema: text, Description: "name of the function type"},
-			{Name: "key", In: "path", Required: true, Schema: text, Description: "percent-encoded"},
-			{Name: "Idempotency-Key", In: "header", Schema: text, Description: "a second call with the same key gets the answer of the first"},
-			{Name: "Prefer", In: "header", Schema: text, Description: "respond-async: the reply is not sent"},
+			{Name: "namespace", In: "path", Required: true, Schema: text, Description: "Namespace part of the function type."},
+			{Name: "function", In: "path", Required: true, Schema: text, Description: "Name part of the function type."},
+			{Name: "key", In: "path", Required: true, Schema: text, Description: "The key, percent-encoded. Any bytes are allowed."},
+			{Name: "Idempotency-Key", In: "header", Schema: text, Description: "Deduplicates retries: a request that repeats this key within 24 hours gets the first response."},
+			{Name: "Prefer", In: "header", Schema: text, Description: "respond-async omits the function's reply. exact-fuel runs the message alone to measure its fuel."},
 		},
 		Responses: map[string]*huma.Response{
 			"200": answerOf("The function's reply.", "application/octet-stream", huma.TypeString),
-			"202": {Description: "Committed, with Prefer: respond-async."},
-			"204": {Description: "Committed, without a reply."},
+			"202": {Description: "The invocation was committed. The reply is omitted because of Prefer: respond-async."},
+			"204": {Description: "The invocation was committed. The function did not reply."},
 		},
 	}
 	if prefix != "/in" {
 		o.OperationID = "invoke-of-tenant"
-		o.Summary = "Invoke a function of a tenant's job"
-		o.Parameters = append(o.Parameters, &huma.Param{Name: "tenant", In: "path", Required: true, Schema: text, Description: "namespace of the job"})
+		o.Summary = "Invoke a function in a job namespace"
+		o.Parameters = append(o.Parameters, &huma.Param{Name: "tenant", In: "path", Required: true, Schema: text, Description: "Job namespace."})
 	}
 	for _, status := range []int{
 		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge,

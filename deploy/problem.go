@@ -34,21 +34,21 @@ func answer(err error) error {
 	case errors.Is(err, checkpoint.ErrDamaged):
 		return damaged(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return newProblem(http.StatusGatewayTimeout, "timeout", "the call took too long",
-			"it may still take effect: look at the job before trying again")
+		return newProblem(http.StatusGatewayTimeout, "timeout", "the request timed out",
+			"the request may still take effect; check the job before retrying")
 	case errors.Is(err, context.Canceled): // or the client is gone, and gets no answer
 		return newProblem(http.StatusServiceUnavailable, "stopping", "weir is stopping",
-			"the call may still take effect: look at the job when the server is back")
+			"the request may still take effect; check the job after the server restarts")
 	}
 	return newProblem(http.StatusInternalServerError, "internal", "internal error", err.Error())
 }
 
 // damaged is a file of a job that cannot be read back. Its page is the one that says what a person can do.
 func damaged(err error) problem {
-	p := newProblem(http.StatusInternalServerError, "damaged", "a file of the job is damaged",
-		err.Error()+"\nit is in the data directory, below checkpoints/; the job stays down, and nothing is guessed\n"+
-			"bring the file back, or decide what to do without it; then weir restart")
-	p.Docs = "docs/operations.md#a-damaged-checkpoint"
+	p := newProblem(http.StatusInternalServerError, "damaged", "a checkpoint file is corrupt",
+		err.Error()+"\nthe file is in the checkpoint storage (by default, checkpoints/ in the data directory); the job cannot run without it\n"+
+			"restore the file or follow the recovery steps, then run weir restart")
+	p.Docs = "docs/troubleshooting.md#corrupt-checkpoint"
 	return p
 }
 

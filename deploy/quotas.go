@@ -12,7 +12,7 @@ import (
 
 // NamespacePath names a tenant by its path. It is exported because huma looks past embedded types that are not.
 type NamespacePath struct {
-	Namespace string `path:"namespace" pattern:"^[A-Za-z0-9._-]+$" maxLength:"255" example:"ads" doc:"namespace of jobs"`
+	Namespace string `path:"namespace" pattern:"^[A-Za-z0-9._-]+$" maxLength:"255" example:"ads" doc:"Job namespace."`
 }
 
 type quotaInput struct {
@@ -36,7 +36,7 @@ func (a *API) registerQuotas(api huma.API) {
 		OperationID: "get-quota",
 		Method:      http.MethodGet,
 		Path:        "/v1/quotas/{namespace}",
-		Summary:     "Read what the jobs of a namespace may use, and what they use",
+		Summary:     "Get a namespace's quota and usage",
 		Tags:        []string{"quotas"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *NamespacePath) (*body[jobmanager.QuotaView], error) {
@@ -46,8 +46,8 @@ func (a *API) registerQuotas(api huma.API) {
 		OperationID:     "set-quota",
 		Method:          http.MethodPut,
 		Path:            "/v1/quotas/{namespace}",
-		Summary:         "Say what the jobs of a namespace may use",
-		Description:     "Takes the place of all limits that the namespace had; what is absent or 0 has none. Jobs that run go on, also when they use more.",
+		Summary:         "Set a namespace's quota",
+		Description:     "Replaces all limits of the namespace. An absent or zero limit means unlimited. Running jobs are not stopped if they exceed the new limits.",
 		Tags:            []string{"quotas"},
 		BodyReadTimeout: bodyTimeout,
 		Errors:          []int{http.StatusUnprocessableEntity, http.StatusServiceUnavailable},

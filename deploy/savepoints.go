@@ -12,25 +12,25 @@ import (
 type savepointInput struct {
 	JobPath
 	Body struct {
-		Name string `json:"name,omitempty" maxLength:"250" doc:"up to 250 letters, digits, '.', '_' and '-', a letter or a digit first; by default the job's name and the time"`
+		Name string `json:"name,omitempty" maxLength:"250" doc:"Savepoint name: up to 250 letters, digits, '.', '_' and '-', starting with a letter or digit. Defaults to the job name and a timestamp."`
 	}
 }
 
 type stopInput struct {
 	JobPath
-	Savepoint     bool   `query:"savepoint" doc:"make a savepoint of the final checkpoint"`
-	SavepointName string `query:"savepointName" maxLength:"250" doc:"its name; by default the job's name and the time"`
+	Savepoint     bool   `query:"savepoint" doc:"Create a savepoint from the final checkpoint."`
+	SavepointName string `query:"savepointName" maxLength:"250" doc:"Savepoint name. Defaults to the job name and a timestamp."`
 }
 
 // SavepointPath names a savepoint by its path. It is exported because huma looks past embedded types that are not.
 type SavepointPath struct {
-	Savepoint string `path:"savepoint" maxLength:"250" example:"ad-billing-20261122T091500Z" doc:"name of the savepoint"`
+	Savepoint string `path:"savepoint" maxLength:"250" example:"ad-billing-20261122T091500Z" doc:"Savepoint name."`
 }
 
 // registerSavepoints adds what makes savepoints and looks at them.
 func (a *API) registerSavepoints(api huma.API) {
 	c := a.controller
-	huma.Register(api, verbOperation("stop", "End a job after a final checkpoint whose output is published"),
+	huma.Register(api, verbOperation("stop", "Take a final checkpoint, publish its output and stop the job"),
 		func(ctx context.Context, in *stopInput) (*body[jobmanager.JobView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
 				if in.Savepoint || in.SavepointName != "" {
@@ -39,8 +39,8 @@ func (a *API) registerSavepoints(api huma.API) {
 				return c.Stop(ctx, in.Job)
 			})
 		})
-	create := verbOperation("savepoint", "Make a savepoint of a job that runs or is at rest")
-	create.Description = "Returns when it is complete: all its files are written, and the output of its checkpoint is published. The job goes on meanwhile."
+	create := verbOperation("savepoint", "Create a savepoint of a running or stopped job")
+	create.Description = "Returns after all files are written and the checkpoint's output is published. A running job keeps running."
 	create.Errors = append(create.Errors, http.StatusUnprocessableEntity)
 	huma.Register(api, create, func(ctx context.Context, in *savepointInput) (*body[jobmanager.SavepointView], error) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.SavepointView, error) {
@@ -66,7 +66,7 @@ func (a *API) registerSavepoints(api huma.API) {
 		})
 	}
 	one("get-savepoint", http.MethodGet, "", "Describe a savepoint", bounded, c.Savepoint)
-	one("verify-savepoint", http.MethodPost, ":verify", "Read all of a savepoint, and compare it with its checksums", unbounded, c.VerifySavepoint)
+	one("verify-savepoint", http.MethodPost, ":verify", "Verify the checksums of a savepoint", unbounded, c.VerifySavepoint)
 	huma.Register(api, huma.Operation{
 		OperationID:   "delete-savepoint",
 		Method:        http.MethodDelete,

@@ -132,7 +132,7 @@ func loopbackOnly(next http.Handler) http.Handler {
 		}
 		if !loopbackHost(host) {
 			newProblem(http.StatusForbidden, "foreign-host", "request for another host",
-				fmt.Sprintf("this listener is for this machine only, and was asked for %.256q: use localhost or 127.0.0.1 as host", r.Host)).write(w)
+				fmt.Sprintf("this listener is local and does not serve host %.256q; use localhost or 127.0.0.1", r.Host)).write(w)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -34,14 +34,14 @@ const (
 // FunctionPath names a function type of a job by its path. It is exported because huma looks past embedded types that are not.
 type FunctionPath struct {
 	JobPath
-	Namespace string `path:"namespace" doc:"of the function type"`
-	Function  string `path:"function" doc:"name of the function type"`
+	Namespace string `path:"namespace" doc:"Namespace part of the function type."`
+	Function  string `path:"function" doc:"Name part of the function type."`
 }
 
 func (p *FunctionPath) function() (functions.TypeName, error) {
 	t, err := functions.ParseTypeName(p.Namespace + "/" + p.Function)
 	if err != nil {
-		return t, newProblem(http.StatusUnprocessableEntity, "function-type", "not a function type", err.Error())
+		return t, newProblem(http.StatusUnprocessableEntity, "function-type", "invalid function type", err.Error())
 	}
 	return t, nil
 }
@@ -49,42 +49,42 @@ func (p *FunctionPath) function() (functions.TypeName, error) {
 // KeyPath names a key of a function.
 type KeyPath struct {
 	FunctionPath
-	Key string `path:"key" doc:"percent-encoded"`
+	Key string `path:"key" doc:"The key, percent-encoded. Any bytes are allowed."`
 }
 
 // Cut says which checkpoint is read.
 type Cut struct {
-	At string `query:"at" maxLength:"250" doc:"a checkpoint that is kept, by its number, or a savepoint, by its name; the last checkpoint without it"`
+	At string `query:"at" maxLength:"250" doc:"Checkpoint number or savepoint name to read from. Defaults to the latest checkpoint."`
 }
 
 type stateInput struct {
 	KeyPath
 	Cut
-	State       string `query:"state" doc:"only this state"`
-	Consistency string `query:"consistency" enum:"linearizable,committed" default:"linearizable" doc:"linearizable: the task that has the key answers, with nothing that is not committed; committed: as the last checkpoint has it, also of a job at rest"`
-	Accept      string `header:"Accept" doc:"application/octet-stream: the bytes of the one state that is asked for, as its function finds them"`
+	State       string `query:"state" doc:"Return only the state with this name."`
+	Consistency string `query:"consistency" enum:"linearizable,committed" default:"linearizable" doc:"linearizable reads from the task that owns the key and waits for the value to be committed. committed reads the latest checkpoint, and also works if the job is not running."`
+	Accept      string `header:"Accept" doc:"Use application/octet-stream to get the stored bytes of a single state."`
 }
 
 type keysInput struct {
 	FunctionPath
 	Cut
-	Prefix string `query:"prefix" doc:"only keys that begin with it"`
-	After  string `query:"after" doc:"only keys behind this one"`
-	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"10000" doc:"keys of a page"`
-	Values bool   `query:"values" doc:"with the state of each key"`
-	Accept string `header:"Accept" doc:"application/x-ndjson: all keys of one checkpoint, one JSON object a line, without a limit"`
+	Prefix string `query:"prefix" doc:"Return only keys with this prefix."`
+	After  string `query:"after" doc:"Return only keys that come after this key."`
+	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"10000" doc:"Maximum number of keys per page."`
+	Values bool   `query:"values" doc:"Include each key's state."`
+	Accept string `header:"Accept" doc:"Use application/x-ndjson to stream all keys from one checkpoint, one JSON object per line."`
 }
 
 // Edit names what is changed, and who asks for it. It is exported because huma looks past embedded types that are not.
 type Edit struct {
 	KeyPath
 	Asker
-	State string `query:"state" doc:"to change; without it a deletion is of all"`
+	State string `query:"state" doc:"Name of the state to change. If absent, DELETE removes all states of the key."`
 }
 
 // Asker is who asks for a change. It is exported because huma looks past embedded types that are not.
 type Asker struct {
-	From   string `header:"From" maxLength:"320" doc:"who asks, for the events of the job: nothing checks it"`
+	From   string `header:"From" maxLength:"320" doc:"Caller's name, recorded in the job's events. It is not verified."`
 	remote string
 }
 
@@ -92,7 +92,7 @@ type Asker struct {
 func (in *Asker) Resolve(ctx huma.Context) []error {
 	in.remote = ctx.RemoteAddr()
 	if at := ctx.URL(); ctx.Query("state") == "" && at.Query().Has("state") {
-		return []error{&huma.ErrorDetail{Location: "query.state", Message: "it is empty: name a state, or leave the parameter out"}}
+		return []error{&huma.ErrorDetail{Location: "query.state", Message: "must not be empty; give a state name or omit the parameter"}}
 	}
 	return nil
 }
@@ -117,8 +117,8 @@ type setInput struct {
 
 type differencesInput struct {
 	JobPath
-	From string `query:"from" required:"true" maxLength:"250" doc:"a checkpoint that is kept, by its number, or a savepoint, by its name"`
-	To   string `query:"to" maxLength:"250" doc:"likewise; the last checkpoint without it"`
+	From string `query:"from" required:"true" maxLength:"250" doc:"Checkpoint number or savepoint name to compare from."`
+	To   string `query:"to" maxLength:"250" doc:"Checkpoint number or savepoint name to compare to. Defaults to the latest checkpoint."`
 }
 
 // registerState adds what reads and changes the state of functions.
@@ -138,26 +138,26 @@ func (a *API) registerState(api huma.API) {
 		storedType:         {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
 	}}}
 	huma.Register(api, get, a.state)
-	set := operation("set-state", http.MethodPut, key, "Set a state of a key, in place of its function",
+	set := operation("set-state", http.MethodPut, key, "Set one state of a key",
 		http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusGatewayTimeout)
 	set.MaxBodyBytes, set.BodyReadTimeout, set.SkipValidateBody = maxValueBytes, bodyTimeout, true
 	set.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
-		string(jobmanager.FormJSON): {Schema: &huma.Schema{Description: "The value as it is read."}},
-		string(jobmanager.FormText): {Schema: &huma.Schema{Type: huma.TypeString, Description: "Likewise, without the quotes of a string."}},
-		storedType:                  {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary", Description: "The bytes that the function finds."}},
+		string(jobmanager.FormJSON): {Schema: &huma.Schema{Description: "The value as JSON, in the form that GET returns."}},
+		string(jobmanager.FormText): {Schema: &huma.Schema{Type: huma.TypeString, Description: "The value as text. Strings are not quoted."}},
+		storedType:                  {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary", Description: "The raw bytes to store."}},
 	}}
 	huma.Register(api, set, a.setState)
 	set.RequestBody.Required = false // which Register has set: an empty text is a value
-	huma.Register(api, operation("delete-state", http.MethodDelete, key, "Delete a state of a key, or all of them, in place of its function", http.StatusGatewayTimeout),
+	huma.Register(api, operation("delete-state", http.MethodDelete, key, "Delete one or all states of a key", http.StatusGatewayTimeout),
 		func(ctx context.Context, in *Edit) (*body[jobmanager.StateView], error) {
 			return a.edit(ctx, in, jobmanager.StateEdit{Delete: true})
 		})
-	huma.Register(api, operation("migrate-state", http.MethodPost, function, "Move the state of all keys to what it is in the running version", http.StatusConflict),
+	huma.Register(api, operation("migrate-state", http.MethodPost, function, "Run a function's state migrations for all keys", http.StatusConflict),
 		a.migrateState)
-	huma.Register(api, operation("drop-state", http.MethodDelete, function, "Delete what a state has left that the running version does not declare, of all keys", http.StatusConflict),
+	huma.Register(api, operation("drop-state", http.MethodDelete, function, "Drop a state that the running version no longer declares, for all keys", http.StatusConflict),
 		a.dropState)
-	list := operation("list-keys", http.MethodGet, function, "List keys of a function, with their state if wanted")
-	list.Responses = map[string]*huma.Response{"200": {Description: "A page, or all keys.", Content: map[string]*huma.MediaType{
+	list := operation("list-keys", http.MethodGet, function, "List a function's keys, optionally with their state")
+	list.Responses = map[string]*huma.Response{"200": {Description: "One page of keys, or all keys with application/x-ndjson.", Content: map[string]*huma.MediaType{
 		"application/json": schema(reflect.TypeFor[jobmanager.KeyPage](), "KeyPage"), linesType: lines,
 	}}}
 	huma.Register(api, list, a.keys)
@@ -171,7 +171,7 @@ func (a *API) registerState(api huma.API) {
 			})
 		})
 	diff := operation("diff-state", http.MethodGet, "/v1/jobs/{job}/state/diff", "List the values that differ between two checkpoints or savepoints", http.StatusConflict)
-	diff.Responses = map[string]*huma.Response{"200": {Description: "One JSON object a line.", Content: map[string]*huma.MediaType{linesType: lines}}}
+	diff.Responses = map[string]*huma.Response{"200": {Description: "One JSON object per line.", Content: map[string]*huma.MediaType{linesType: lines}}}
 	huma.Register(api, diff, func(_ context.Context, in *differencesInput) (*huma.StreamResponse, error) {
 		return a.export(func(ctx context.Context, yield func(any) bool) error {
 			return a.controller.DiffState(ctx, in.Job, in.From, in.To, func(d jobmanager.ValueDiff) bool { return yield(d) })
@@ -192,8 +192,8 @@ func (a *API) state(ctx context.Context, in *stateInput) (*huma.StreamResponse, 
 	}
 	stored := strings.Contains(in.Accept, storedType)
 	if stored && len(view.Body.States) != 1 {
-		return nil, newProblem(http.StatusNotAcceptable, "several-states", "bytes are those of one state",
-			fmt.Sprintf("%s has %d states: name one, with ?state=", view.Body.Function, len(view.Body.States)))
+		return nil, newProblem(http.StatusNotAcceptable, "several-states", "raw bytes require a single state",
+			fmt.Sprintf("%s has %d states; select one with ?state=", view.Body.Function, len(view.Body.States)))
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		hc.SetHeader("Weir-Epoch", strconv.FormatUint(view.Body.Checkpoint, 10))
@@ -214,8 +214,8 @@ func (a *API) setState(ctx context.Context, in *setInput) (*body[jobmanager.Stat
 	switch form {
 	case jobmanager.FormStored, jobmanager.FormText, jobmanager.FormJSON:
 	default:
-		return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "content type not understood",
-			fmt.Sprintf("a value is %s, %s or %s, and not %q", jobmanager.FormJSON, jobmanager.FormText, jobmanager.FormStored, in.ContentType))
+		return nil, newProblem(http.StatusUnsupportedMediaType, "content-type", "unsupported content type",
+			fmt.Sprintf("Content-Type must be %s, %s or %s, not %q", jobmanager.FormJSON, jobmanager.FormText, jobmanager.FormStored, in.ContentType))
 	}
 	// huma reads the next request into the same buffer, and an edit may outlive this one.
 	return a.edit(ctx, &in.Edit, jobmanager.StateEdit{Form: form, Value: bytes.Clone(in.RawBody)})
@@ -248,7 +248,7 @@ func (a *API) migrateState(ctx context.Context, in *struct {
 func (a *API) dropState(ctx context.Context, in *struct {
 	FunctionPath
 	Asker
-	State string `query:"state" required:"true" minLength:"1" doc:"its name; weir/broadcast is the function of a broadcast state"`
+	State string `query:"state" required:"true" minLength:"1" doc:"Name of the state to drop. For broadcast state, use the function type weir/broadcast."`
 }) (*body[jobmanager.DroppedState], error) {
 	return unbounded(ctx, func(ctx context.Context) (jobmanager.DroppedState, error) {
 		function, err := in.function()

@@ -22,16 +22,16 @@ func Standby(cfg Config, leader func(context.Context) (*jobmanager.Leadership, e
 		l, err := leader(ctx)
 		switch {
 		case err != nil:
-			return "and cannot tell who leads: " + err.Error()
+			return "and cannot determine the leader: " + err.Error()
 		case l == nil:
-			return "and nobody has led yet: try again in a moment"
+			return "and no leader has been elected yet; retry shortly"
 		}
-		return fmt.Sprintf("and leadership %d began %s: its control API is at %s, and it is the JobManager that TaskManagers reach at %s",
+		return fmt.Sprintf("and leadership %d began %s: the leader's control API is at %s, and its RPC address is %s",
 			l.Number, l.Since.Format(time.RFC3339), l.Control, l.RPC)
 	}
-	ready := func(ctx context.Context) error { return errors.New("this JobManager stands by, " + who(ctx)) }
+	ready := func(ctx context.Context) error { return errors.New("this JobManager is a standby, " + who(ctx)) }
 	return status(cfg, ready, func(w http.ResponseWriter, r *http.Request) {
-		newProblem(http.StatusServiceUnavailable, "not-leader", "this JobManager does not lead", "it stands by, "+who(r.Context())).write(w)
+		newProblem(http.StatusServiceUnavailable, "not-leader", "this JobManager is not the leader", "it is a standby, "+who(r.Context())).write(w)
 	})
 }
 

@@ -32,7 +32,7 @@ func (a *API) registerModules(api huma.API) {
 		Method:      http.MethodPost,
 		Path:        "/v1/modules",
 		Summary:     "Upload a module",
-		Description: "Stores the WASM module in the body under its digest, once, after it has been validated.",
+		Description: "Validates the WASM module in the request body and stores it under its digest. Repeating an upload is safe.",
 		Tags:        []string{"modules"},
 		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
 			"application/wasm": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
@@ -46,11 +46,11 @@ func (a *API) registerModules(api huma.API) {
 		Method:      http.MethodGet,
 		Path:        "/v1/modules/{digest}",
 		Summary:     "Describe a module",
-		Description: "Says what a stored module holds; clients ask it to upload a module only when it is missing.",
+		Description: "Returns the functions and states of a stored module. A 404 response means that it must be uploaded.",
 		Tags:        []string{"modules"},
 		Errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *struct {
-		Digest string `path:"digest" maxLength:"71" doc:"sha256:hex"`
+		Digest string `path:"digest" maxLength:"71" doc:"Module digest, as sha256:HEX."`
 	}) (*body[Uploaded], error) {
 		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.describe(ctx, in.Digest) })
 	})
@@ -63,8 +63,8 @@ func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
 		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "no such module",
 			digest+" is not stored; upload it with POST /v1/modules")
 	case errors.Is(err, checkpoint.ErrDamaged): // 404 has clients upload it, which replaces the file
-		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "the stored module is damaged",
-			digest+" is damaged on the server's disk; upload it with POST /v1/modules")
+		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "the stored module is corrupt",
+			digest+" is corrupt on the server's disk; upload it with POST /v1/modules")
 	}
 	if err != nil {
 		return Uploaded{}, err

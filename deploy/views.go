@@ -15,24 +15,24 @@ import (
 // deadLettersInput bounds one answer by its maximum: each dead letter may hold a record of a megabyte.
 type deadLettersInput struct {
 	JobPath
-	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"the latest so many"`
+	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"Maximum number of dead letters to return. The most recent are selected."`
 }
 
 type logsInput struct {
 	JobPath
-	Follow bool `query:"follow" doc:"go on with lines as they are written"`
+	Follow bool `query:"follow" doc:"Stream new log lines as they are written."`
 }
 
 func (a *API) registerViews(api huma.API) {
 	register(a, api, "list-versions", "/v1/jobs/{job}/versions", "List versions", array(a.controller.Versions))
 	register(a, api, "list-checkpoints", "/v1/jobs/{job}/checkpoints", "List checkpoints", array(a.controller.Checkpoints))
 	a.registerEvents(api)
-	register(a, api, "list-lanes", "/v1/jobs/{job}/outbox", "List publishers of exactly-once output", array(a.controller.Lanes))
+	register(a, api, "list-lanes", "/v1/jobs/{job}/outbox", "List the lanes that publish exactly-once output", array(a.controller.Lanes))
 	huma.Register(api, huma.Operation{
 		OperationID: "list-dead-letters",
 		Method:      http.MethodGet,
 		Path:        "/v1/jobs/{job}/dead-letters",
-		Summary:     "List messages that failed for good",
+		Summary:     "List dead letters",
 		Tags:        []string{"jobs"},
 		Errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *deadLettersInput) (*body[[]jobmanager.DeadLetterView], error) {
@@ -50,7 +50,7 @@ func (a *API) registerViews(api huma.API) {
 		OperationID: "read-logs",
 		Method:      http.MethodGet,
 		Path:        "/v1/jobs/{job}/logs",
-		Summary:     "Read what guests wrote",
+		Summary:     "Read function logs",
 		Tags:        []string{"jobs"},
 		Responses:   map[string]*huma.Response{"200": lines},
 		Errors:      []int{http.StatusNotFound},

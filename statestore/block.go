@@ -234,13 +234,13 @@ func (w *blockWalk) next() (bool, error) {
 			continue
 		}
 		if w.left == 0 {
-			return false, fmt.Errorf("entry at byte %d: %w: more entries than the header says", w.at, ErrBlock)
+			return false, fmt.Errorf("entry at byte %d: %w: more entries than the header declares", w.at, ErrBlock)
 		}
 		w.left--
 		return true, nil
 	}
 	if w.left != 0 {
-		return false, fmt.Errorf("%w: %d entries fewer than the header says", ErrBlock, w.left)
+		return false, fmt.Errorf("%w: %d entries fewer than the header declares", ErrBlock, w.left)
 	}
 	return false, nil
 }

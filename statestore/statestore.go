@@ -43,7 +43,7 @@ const (
 )
 
 // ErrBlock reports a block that is damaged or of an unknown version.
-var ErrBlock = errors.New("damaged state block")
+var ErrBlock = errors.New("corrupt state block")
 
 // ErrFull reports that a backend has reached its limit of bytes.
 var ErrFull = errors.New("state is full")

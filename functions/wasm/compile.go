@@ -114,7 +114,7 @@ func (v *verdict) err() error {
 func runCompiler(args []string, stdin io.Reader) (err error) {
 	draft := len(args) == 3 && args[2] == draftMark
 	if len(args) != 2 && !draft {
-		return fmt.Errorf("%s takes a directory, a limit and %q or nothing, not %q", CompilerCommand, draftMark, args)
+		return fmt.Errorf("%s takes a directory, a limit and optionally %q; got %q", CompilerCommand, draftMark, args)
 	}
 	limit, err := strconv.ParseInt(args[1], 10, 64)
 	if err != nil {
@@ -216,7 +216,7 @@ func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir stri
 	case err != nil:
 		return &Refusal{Code: CompileFailed, Detail: fmt.Sprintf("%v: %s", err, firstLine(stdout.b, stderr.b)), cause: err}
 	case !heard:
-		return fmt.Errorf("compile module: %s answered %q: it does not dispatch %s", e.cfg.Compiler[0], firstLine(stdout.b, stderr.b), CompilerCommand)
+		return fmt.Errorf("compile module: %s printed %q: it does not dispatch %s", e.cfg.Compiler[0], firstLine(stdout.b, stderr.b), CompilerCommand)
 	}
 	return adopt(dir)
 }

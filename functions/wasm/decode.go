@@ -143,7 +143,7 @@ func (c *cursor) done() bool { return c.at >= len(c.b) }
 
 func (c *cursor) u8() byte {
 	if c.at >= len(c.b) {
-		c.fail(Malformed, "the module ends within a value")
+		c.fail(Malformed, "unexpected end of module")
 		return 0
 	}
 	v := c.b[c.at]
@@ -227,7 +227,7 @@ func decode(b []byte) (*module, *Refusal) {
 		return nil, &Refusal{Code: NotWASM, Detail: "the file does not begin with the WASM magic number"}
 	}
 	if !bytes.Equal(b[:len(header)], header) {
-		return nil, &Refusal{Code: NotWASM, Where: byteOffset(4), Detail: "only version 1 core modules are run (not components)"}
+		return nil, &Refusal{Code: NotWASM, Where: byteOffset(4), Detail: "only version 1 core modules are supported (not components)"}
 	}
 	if len(b) > MaxModuleBytes {
 		return nil, &Refusal{Code: Limit, Detail: "bytes: " + ofLimit(int64(len(b)), MaxModuleBytes)}
@@ -244,7 +244,7 @@ func decode(b []byte) (*module, *Refusal) {
 			break
 		}
 		if id == secTag {
-			return nil, &Refusal{Code: ForbiddenInstruction, Where: byteOffset(at), Detail: "exception handling is not run"}
+			return nil, &Refusal{Code: ForbiddenInstruction, Where: byteOffset(at), Detail: "exception handling is not supported"}
 		}
 		if id != secCustom {
 			if int(id) >= sectionIDs || sectionOrder[id] <= last {

@@ -18,7 +18,7 @@ type Draft struct {
 }
 
 // errNoDrafts is the answer of a server: figures and limits hold for compiled code.
-var errNoDrafts = errors.New("wasm: this engine runs no interpreted code")
+var errNoDrafts = errors.New("wasm: interpreted code is disabled in this engine")
 
 // Draft takes a module through the pipeline without compiling it. Refusals are those of Prepare, but for one: when the error
 // is ErrInterpreter the interpreter cannot tell, and Prepare can. An engine without Config.Drafts makes none.

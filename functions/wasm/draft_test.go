@@ -135,7 +135,7 @@ func TestALongCallEndsWhenThereIsCompiledCode(t *testing.T) {
 	m := interpret(t, drafting(t), guest(t, "hostile"), wasm.Limits{Fuel: hostileFuel})
 	long, short := instance(t, m, nil), instance(t, m, nil)
 	m.Supersede()
-	if _, err := long.Call([]byte("l")); !errors.Is(err, wasm.ErrInterpreter) || !strings.Contains(err.Error(), "compiled code is there") {
+	if _, err := long.Call([]byte("l")); !errors.Is(err, wasm.ErrInterpreter) || !strings.Contains(err.Error(), "compiled code is ready") {
 		t.Errorf("got %v", err)
 	}
 	if got := call(t, short, "ehello"); got != "ehello" {

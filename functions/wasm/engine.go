@@ -164,7 +164,7 @@ func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]by
 		return p, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		e.cfg.Log.Warn("cached module is damaged, preparing it again", "module", digest, "err", err)
+		e.cfg.Log.Warn("cached module is corrupt; compiling it again", "module", digest, "err", err)
 	}
 	b, err := module()
 	if err != nil {

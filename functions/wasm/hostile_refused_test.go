@@ -34,14 +34,14 @@ func desyncs() []refusal {
 	}
 	vector := strings.Repeat("00 ", 16)
 	return []refusal{
-		function("a loop behind a SIMD instruction of two bytes", "02 40 41 01 0d 00 fd 0c "+vector+"fd 80 00 0b 03 7f 0c 00 0b 1a 0b", "longer than it need be"),
-		function("a SIMD instruction of three bytes", "fd 0c "+vector+"fd e0 81 00 1a 0b", "longer than it need be"),
+		function("a loop behind a SIMD instruction of two bytes", "02 40 41 01 0d 00 fd 0c "+vector+"fd 80 00 0b 03 7f 0c 00 0b 1a 0b", "overlong encoding"),
+		function("a SIMD instruction of three bytes", "fd 0c "+vector+"fd e0 81 00 1a 0b", "overlong encoding"),
 		function("a loop behind a block with a type of two bytes", "02 63 02 03 7f 0c 00 0b 00 0b 1a 0b", "a block's type is unknown"),
 		function("a block with a long negative type", "02 e3 7f 02 03 7f 0c 00 0b 00 0b 1a 0b", "a block's type is unknown"),
 		function("a block with the longest negative type", "02 e3 ff ff ff 1f 02 0b 0b", "a block's type is unknown"),
 		function("a loop that returns an exception", "03 69 0c 00 0b 1a 0b", "a block's type is unknown"),
-		function("a select with a type of two bytes", "41 00 41 00 41 01 1c 01 63 02 40 0b 1a 0b", "a select with a type has not exactly one"),
-		function("a select with a long count", "41 00 41 00 41 01 1c 81 00 7f 1a 0b", "a select with a type has not exactly one"),
+		function("a select with a type of two bytes", "41 00 41 00 41 01 1c 01 63 02 40 0b 1a 0b", "a typed select must have exactly one type"),
+		function("a select with a long count", "41 00 41 00 41 01 1c 81 00 7f 1a 0b", "a typed select must have exactly one type"),
 		function("a null exception", "d0 69 1a 0b", "the type of a null reference is unknown"),
 		section("a local with a type of two bytes", plain().body(void, unhex("01 01 63 02 40 0b 0b")), "a value type is unknown"),
 		section("a local that is an exception", plain().body(void, unhex("01 01 69 0b")), "a value type is unknown"),
@@ -97,10 +97,10 @@ func bombs() []refusal {
 		bomb("very many imports", many(imports, 1001, append(append(text("weir"), text("yield")...), 0, void)), "byte", "imports: 1001, the limit is 1000"),
 		bomb("very many elements", plain().add(tables, unhex("70 00 01")).add(elements, append(append(unhex("00 41 00 0b"), size(65_537)...), make([]byte, 65_537)...)), "byte", "elements: 65537, the limit is 65536"),
 		bomb("deep nesting", plain().fn(void, "", times(5000, "block void")+times(5000, "end")), "function 5, byte", "nesting: 4001, the limit is 4000"),
-		bomb("nesting in many functions", plain().nested(10, 3900), "function", "squares of the nesting of all functions"),
+		bomb("nesting in many functions", plain().nested(10, 3900), "function", "sum of squared nesting depths"),
 		bomb("huge data", plain().add(datas, append([]byte{1}, text(strings.Repeat("x", wasm.MaxModuleBytes))...)), "", "bytes: 10485982, the limit is 10485760"),
 		bomb("two memories", plain().add(memories, []byte{0, 1}), "byte", "memories: 2, the limit is 1"),
-		bomb("a memory that would be a large file", posing(), "memory", "begins with 268435456 bytes, the limit of an instance is 67108864"),
+		bomb("a memory that would be a large file", posing(), "memory", "needs 268435456 bytes to start, but the limit per instance is 67108864"),
 		bomb("two tables", plain().add(tables, unhex("70 00 01")).add(tables, unhex("70 00 01")), "byte", "tables: 2, the limit is 1"),
 	}
 }
@@ -127,26 +127,26 @@ func proposals() []refusal {
 	large := plain()
 	large.entries[memories] = [][]byte{unhex("04 01")}
 	return []refusal{
-		function("atomic instructions", "fe 03 00 0b", "threads and atomics are not run"),
-		function("a tail call", "12 00 0b", "tail calls are not run"),
-		function("an indirect tail call", "41 00 13 00 00 0b", "tail calls are not run"),
+		function("atomic instructions", "fe 03 00 0b", "threads and atomics are not supported"),
+		function("a tail call", "12 00 0b", "tail calls are not supported"),
+		function("an indirect tail call", "41 00 13 00 00 0b", "tail calls are not supported"),
 		function("a call by reference", "14 00 0b", "opcode 0x14 is unknown"),
-		function("a try block", "06 40 0b 0b", "exception handling is not run"),
-		function("a try table", "1f 40 00 0b 0b", "exception handling is not run"),
+		function("a try block", "06 40 0b 0b", "exception handling is not supported"),
+		function("a try table", "1f 40 00 0b 0b", "exception handling is not supported"),
 		function("garbage collection", "fb 00 00 0b", "opcode 0xfb is unknown"),
-		function("relaxed SIMD", "fd 80 02 0b", "relaxed SIMD is not run"),
-		function("growth of a table", "d0 70 41 01 fc 0f 00 1a 0b", "table.grow is not run"),
-		function("an unknown instruction", "fc 20 0b", "an instruction behind 0xfc is unknown"),
-		section("exception tags", tagged, "exception handling is not run"),
-		section("shared memory", shared, "shared and 64-bit memories and tables are not run"),
-		section("64-bit memory", large, "shared and 64-bit memories and tables are not run"),
+		function("relaxed SIMD", "fd 80 02 0b", "relaxed SIMD is not supported"),
+		function("growth of a table", "d0 70 41 01 fc 0f 00 1a 0b", "table.grow is not supported"),
+		function("an unknown instruction", "fc 20 0b", "unknown instruction with prefix 0xfc"),
+		section("exception tags", tagged, "exception handling is not supported"),
+		section("shared memory", shared, "shared and 64-bit memories and tables are not supported"),
+		section("64-bit memory", large, "shared and 64-bit memories and tables are not supported"),
 	}
 }
 
 func interfaces() []refusal {
 	imported := func(name, module, field string, rest ...byte) refusal {
 		m := plain().add(imports, append(append(text(module), text(field)...), rest...))
-		return refusal{name, m.bytes(), wasm.ForbiddenImport, "", "", "import nothing but weir.* and WASI preview 1"}
+		return refusal{name, m.bytes(), wasm.ForbiddenImport, "", "", "import only weir.* and WASI preview 1"}
 	}
 	without := func(export string) *assembly {
 		m := plain()
@@ -177,13 +177,13 @@ func interfaces() []refusal {
 		imported("an imported global", "env", "global", 3, 0x7F, 0),
 		imported("an imported tag", "env", "tag", 4, 0, void),
 		imported("an import with a long name", "env", strings.Repeat("x", 100_000), 0, void),
-		shadow("a global named weir_batch", without("weir_batch").add(globals, unhex("7f 00 41 00 0b")).export("weir_batch", 3, 0), "weir_batch", "the export is no function"),
-		shadow("a memory named weir_in", without("weir_in").export("weir_in", 2, 0), "weir_in", "the export is no function"),
+		shadow("a global named weir_batch", without("weir_batch").add(globals, unhex("7f 00 41 00 0b")).export("weir_batch", 3, 0), "weir_batch", "the export is not a function"),
+		shadow("a memory named weir_in", without("weir_in").export("weir_in", 2, 0), "weir_in", "the export is not a function"),
 		shadow("a function named memory", without("memory").export("memory", 0, 0), "memory", "does not export its memory"),
-		shadow("weir_batch of another type", without("weir_batch").export("weir_batch", 0, 0), "weir_batch", "another type"),
+		shadow("weir_batch of another type", without("weir_batch").export("weir_batch", 0, 0), "weir_batch", "wrong signature"),
 		shadow("weir_batch of the host", host, "weir_batch", "the export is an import"),
 		shadow("no weir_abi", without("weir_abi"), "weir_abi", "does not export this function"),
-		shadow("_initialize with a parameter", plain().export("_initialize", 0, 2), "_initialize", "another type"),
+		shadow("_initialize with a parameter", plain().export("_initialize", 0, 2), "_initialize", "wrong signature"),
 		{"an export of the rewriter's", plain().export("__weir_fuel", 0, 0).bytes(), wasm.ForbiddenExport, "export __weir_fuel", "reserved", "rename the export"},
 		{"two exports of one name", plain().export("memory", 2, 0).bytes(), wasm.Invalid, "", "duplicate", "build it again"},
 		{"a start function that is none", noStart.bytes(), wasm.Malformed, "start", "out of range", "build it again"},
@@ -193,7 +193,7 @@ func interfaces() []refusal {
 
 func startups() []refusal {
 	begin := func(name string, m *assembly, where, why string) refusal {
-		return refusal{name, m.bytes(), wasm.InitFailed, where, why, "keep what runs before the first message small"}
+		return refusal{name, m.bytes(), wasm.InitFailed, where, why, "do less work in init functions and package variables"}
 	}
 	start := func(code string) *assembly {
 		m := plain().fn(void, "", code)
@@ -212,7 +212,7 @@ func startups() []refusal {
 		begin("a start function that fills", start("loop void i32.const 0 i32.const 0 i32.const 262144 memory.fill 0 br 0 end"), "initialisation", "fuel spent"),
 		begin("a start function that takes all memory", start("loop void i32.const 100 memory.grow 0 i32.const -1 i32.ne br_if 0 end unreachable"), "initialisation", "memory limit reached"),
 		begin("a start function that recurses", start("call 5"), "initialisation", "call depth exceeded"),
-		{"a start function that traps", start("unreachable").bytes(), wasm.InitFailed, "initialisation", "unreachable", "mend what runs before the first message"},
+		{"a start function that traps", start("unreachable").bytes(), wasm.InitFailed, "initialisation", "unreachable", "fix the module's init functions"},
 		begin("_initialize that hangs", plain().fn(void, "", "loop void br 0 end").export("_initialize", 0, first), "initialisation", "fuel spent"),
 		begin("weir_abi that hangs", saying(0, "loop void br 0 end i32.const 1"), "weir_abi", "fuel spent"),
 		begin("weir_describe that hangs", saying(1, "loop void br 0 end i64.const 1"), "weir_describe", "fuel spent"),
@@ -265,9 +265,9 @@ func damaged() []refusal {
 		broken("a constant expression of two constants", plain().add(globals, unhex("7f 00 41 00 41 00 0b")).bytes(), "more than one constant"),
 		broken("elements outside of the table", plain().add(tables, unhex("70 00 01")).add(elements, unhex("00 41 01 0b 01 00")).bytes(), "outside of their table"),
 		broken("elements of no table", plain().add(elements, unhex("00 41 00 0b 01 00")).bytes(), "outside of their table"),
-		broken("a branch to no block", plain().fn(void, "", "br 9").bytes(), "a branch leads to no block"),
+		broken("a branch to no block", plain().fn(void, "", "br 9").bytes(), "a branch target is out of range"),
 		broken("a call of no function", plain().fn(void, "", "call 99").bytes(), "a function index is out of range"),
-		broken("an end too many", plain().fn(void, "", "end").bytes(), "blocks do not end with its code"),
+		broken("an end too many", plain().fn(void, "", "end").bytes(), "unbalanced blocks"),
 		broken("an else without an if", plain().fn(void, "", "else").bytes(), "an else without an if"),
 	}
 }

@@ -205,7 +205,7 @@ func (i *Instance) buffer(name string, b *buffer, size uint32) error {
 	}
 	at := uint32(v)
 	if _, ok := i.memory.Read(at, size); !ok || at == 0 {
-		return i.broken(fmt.Sprintf("%s returned %d, which is no place for %d bytes in a memory of %d", name, at, size, i.memory.Size()))
+		return i.broken(fmt.Sprintf("%s returned address %d, but %d bytes do not fit there in a memory of %d bytes", name, at, size, i.memory.Size()))
 	}
 	*b = buffer{At: at, Size: size}
 	return nil
@@ -239,7 +239,7 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 	}
 	for {
 		if !i.memory.Write(i.in.At, in) {
-			return nil, i.broken("the guest's input buffer left its memory")
+			return nil, i.broken("the guest's input buffer is out of bounds")
 		}
 		if i.maps != nil {
 			i.maps.Begin()
@@ -335,7 +335,7 @@ func (i *Instance) yield([]uint64) {
 	}
 	if i.superseded != nil && i.superseded.Load() {
 		i.fuel.Set(0)
-		panic(fmt.Errorf("%w: compiled code is there", ErrInterpreter))
+		panic(fmt.Errorf("%w: compiled code is ready", ErrInterpreter))
 	}
 	if time.Now().After(i.deadline) {
 		i.fuel.Set(0)

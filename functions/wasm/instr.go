@@ -142,7 +142,7 @@ func (c *cursor) immediates(op byte) (misc uint32) {
 		c.u32()
 	case immTypes:
 		if c.u8() != 1 || !valueType(c.u8()) {
-			c.fail(Malformed, "a select with a type has not exactly one")
+			c.fail(Malformed, "a typed select must have exactly one type")
 		}
 	case immByte:
 		if t := c.u8(); t != typeFunc && t != typeExt {
@@ -171,14 +171,14 @@ func (c *cursor) misc() uint32 {
 	switch {
 	case sub <= 7:
 	case sub == miscTableGrow:
-		c.fail(ForbiddenInstruction, "table.grow is not run: no limit would cover it")
+		c.fail(ForbiddenInstruction, "table.grow is not supported: table sizes must be fixed")
 	case sub == miscMemoryInit, sub == miscMemoryCopy, sub == miscTableInit, sub == miscTableCopy:
 		c.u32()
 		c.u32()
 	case sub <= miscTableFill:
 		c.u32()
 	default:
-		c.fail(ForbiddenInstruction, "an instruction behind 0xfc is unknown")
+		c.fail(ForbiddenInstruction, "unknown instruction with prefix 0xfc")
 	}
 	return sub
 }
@@ -209,7 +209,7 @@ func (c *cursor) simd() {
 	if first >= 0x80 {
 		second := c.u8()
 		if sub = uint32(first&0x7F) | uint32(second)<<7; second == 0 || second >= 0x80 {
-			c.fail(Malformed, "a SIMD instruction is longer than it need be")
+			c.fail(Malformed, "a SIMD instruction has an overlong encoding")
 		}
 	}
 	switch {
@@ -226,18 +226,18 @@ func (c *cursor) simd() {
 		c.u8()
 	case sub <= 255:
 	default:
-		c.fail(ForbiddenInstruction, "relaxed SIMD is not run: its results differ between processors")
+		c.fail(ForbiddenInstruction, "relaxed SIMD is not supported: its results differ between processors")
 	}
 }
 
 func forbidden(op byte) string {
 	switch {
 	case op >= 0x06 && op <= 0x0A, op == 0x18, op == 0x19, op == 0x1F:
-		return "exception handling is not run"
+		return "exception handling is not supported"
 	case op == 0x12, op == 0x13:
-		return "tail calls are not run"
+		return "tail calls are not supported"
 	case op == 0xFE:
-		return "threads and atomics are not run"
+		return "threads and atomics are not supported"
 	}
 	return "opcode " + hex(op) + " is unknown"
 }

@@ -87,15 +87,15 @@ func (r *Refusal) Reason() string {
 func (r *Refusal) next() string {
 	switch r.Code {
 	case NotWASM:
-		return "upload a core module, such as one that GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared writes"
+		return "upload a core module, for example from GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared"
 	case Malformed, Invalid:
-		return "the file is damaged or its toolchain is at fault: build it again"
+		return "the file is corrupt or its toolchain has a bug: build it again"
 	case Limit:
 		return "make the module smaller or split it: docs/sandbox.md has all limits"
 	case ForbiddenInstruction:
-		return "turn this feature off in the toolchain: docs/sandbox.md has what is run"
+		return "turn this feature off in the toolchain: docs/sandbox.md lists unsupported features"
 	case ForbiddenImport:
-		return "import nothing but weir.* and WASI preview 1"
+		return "import only weir.* and WASI preview 1"
 	case ForbiddenExport:
 		return "rename the export"
 	case MissingExport:
@@ -106,9 +106,9 @@ func (r *Refusal) next() string {
 		return "declare the functions through a Weir SDK"
 	case InitFailed:
 		if errors.Is(r.cause, ErrTrap) {
-			return "mend what runs before the first message: init, and what it declares and calls"
+			return "fix the module's init functions and package variables"
 		}
-		return "keep what runs before the first message small"
+		return "do less work in init functions and package variables"
 	case CompileFailed, CompileTimeout:
 		return "make its largest functions smaller"
 	}
@@ -174,10 +174,10 @@ func (m *module) checkImports() *Refusal {
 		where := "import " + f.module + "." + f.name
 		want, ok := hostSignature(f.module, f.name)
 		if !ok {
-			return &Refusal{Code: ForbiddenImport, Where: where, Detail: "the platform offers no such function to guests"}
+			return &Refusal{Code: ForbiddenImport, Where: where, Detail: "the host does not provide this function"}
 		}
 		if got := m.types[f.typ]; string(got.params) != want.params || string(got.results) != want.results {
-			return &Refusal{Code: ForbiddenImport, Where: where, Detail: "the function has another type"}
+			return &Refusal{Code: ForbiddenImport, Where: where, Detail: "the function has the wrong signature"}
 		}
 	}
 	return nil
@@ -222,13 +222,13 @@ func (m *module) checkExports() *Refusal {
 			return &Refusal{Code: MissingExport, Where: where, Detail: "the export is an import"}
 		}
 		if ok && e.kind != kindFunc {
-			return &Refusal{Code: MissingExport, Where: where, Detail: "the export is no function"}
+			return &Refusal{Code: MissingExport, Where: where, Detail: "the export is not a function"}
 		}
 		if !ok {
 			return &Refusal{Code: MissingExport, Where: where, Detail: "the module does not export this function"}
 		}
 		if t := m.functionType(e.index); string(t.params) != want.typ.params || string(t.results) != want.typ.results {
-			return &Refusal{Code: MissingExport, Where: where, Detail: "the function has another type"}
+			return &Refusal{Code: MissingExport, Where: where, Detail: "the function has the wrong signature"}
 		}
 	}
 	return nil

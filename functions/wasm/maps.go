@@ -23,7 +23,7 @@ func (i *Instance) ServeMaps(m Maps) { i.maps = m }
 func (i *Instance) guestBytes(at, size uint64) []byte {
 	b, ok := i.memory.Read(uint32(at), uint32(size))
 	if !ok {
-		panic(fmt.Errorf("%w: a map was given %d bytes at %d, outside of the memory", ErrTrap, uint32(size), uint32(at)))
+		panic(fmt.Errorf("%w: a map call passed %d bytes at %d, outside of the memory", ErrTrap, uint32(size), uint32(at)))
 	}
 	return b
 }

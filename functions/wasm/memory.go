@@ -45,10 +45,10 @@ type linearMemory struct {
 // reserve maps limit bytes, the first initial of them usable. With an image, they are its pages, copied on write.
 func reserve(initial, limit int64, within *Allowance, image *image) (*linearMemory, error) {
 	if initial > limit {
-		return nil, fmt.Errorf("%w: an instance begins with %d bytes, the limit of an instance is %d", ErrMemory, initial, limit)
+		return nil, fmt.Errorf("%w: an instance needs %d bytes to start, but the limit per instance is %d", ErrMemory, initial, limit)
 	}
 	if !within.take(initial) {
-		return nil, fmt.Errorf("%w: an instance begins with %d bytes, and all that the job has of the module have %d of %d", ErrMemory, initial,
+		return nil, fmt.Errorf("%w: an instance needs %d bytes to start, but the job's instances of this module already use %d of %d", ErrMemory, initial,
 			within.used.Load(), within.limit)
 	}
 	b, err := unix.Mmap(-1, 0, int(limit), unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANON|unix.MAP_NORESERVE)

@@ -147,7 +147,7 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 		}
 	}
 	if w.c.refusal == nil && (len(w.blocks) > 0 || !w.c.done()) {
-		w.c.fail(Malformed, "a function's blocks do not end with its code")
+		w.c.fail(Malformed, "a function has unbalanced blocks")
 	}
 	if r := w.c.refusal; r != nil {
 		r.Where = function(len(m.imports)+i) + ", " + r.Where
@@ -290,7 +290,7 @@ func (w *planner) below(n uint64, what string) uint32 {
 func (w *planner) label() int {
 	label := w.c.u32()
 	if int64(label) >= int64(len(w.blocks)) {
-		w.c.fail(Malformed, "a branch leads to no block")
+		w.c.fail(Malformed, "a branch target is out of range")
 		return 0
 	}
 	return len(w.blocks) - 1 - int(label)
@@ -395,7 +395,7 @@ func (m *module) plan(full uint32) ([]plan, *Refusal) {
 		}
 		if squares += plans[i].nesting * plans[i].nesting; squares > maxNestingSquares {
 			return nil, &Refusal{Code: Limit, Where: function(len(m.imports) + i),
-				Detail: "squares of the nesting of all functions: " + ofLimit(int64(squares), maxNestingSquares)}
+				Detail: "sum of squared nesting depths: " + ofLimit(int64(squares), maxNestingSquares)}
 		}
 	}
 	return plans, nil

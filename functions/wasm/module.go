@@ -85,9 +85,9 @@ func (l *Limits) tooDeep() error {
 // tooLong is how a call ends that the wall clock stops.
 func (l *Limits) tooLong() error {
 	if l.draft {
-		return fmt.Errorf("%w: %v by the wall clock", ErrInterpreter, l.belt)
+		return fmt.Errorf("%w: wall-clock limit of %v", ErrInterpreter, l.belt)
 	}
-	return fmt.Errorf("%w: by the wall clock, after %v", ErrFuel, l.belt)
+	return fmt.Errorf("%w: wall-clock limit of %v exceeded", ErrFuel, l.belt)
 }
 
 // Module is code from which instances are made: compiled, or for weir dev interpreted. It is safe for concurrent use.
@@ -119,7 +119,7 @@ func (e *Engine) Load(ctx context.Context, digest string, module func() ([]byte,
 	if err == nil {
 		return m, nil
 	}
-	e.cfg.Log.Warn("cached module does not load, preparing it again", "module", digest, "err", err)
+	e.cfg.Log.Warn("cannot load cached module; compiling it again", "module", digest, "err", err)
 	if err := e.forget(p); err != nil {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func (t *trial) run(i *Instance, warm bool) error {
 	}
 	if int32(version) != abi.Version {
 		return &Refusal{Code: WrongABI, Where: "weir_abi",
-			Detail: fmt.Sprintf("the module speaks version %d, this server speaks %d", int32(version), abi.Version)}
+			Detail: fmt.Sprintf("the module uses ABI version %d, but this server supports %d", int32(version), abi.Version)}
 	}
 	place, err := i.ask("weir_describe", 0)
 	if err != nil {
@@ -140,13 +140,13 @@ func describe(i *Instance, place uint64) (d functions.Description, err error) {
 		return d, refuse(err.Error())
 	}
 	if d.ABI != abi.Version {
-		return d, &Refusal{Code: WrongABI, Where: "weir_describe", Detail: fmt.Sprintf("the module speaks version %d, this server speaks %d", d.ABI, abi.Version)}
+		return d, &Refusal{Code: WrongABI, Where: "weir_describe", Detail: fmt.Sprintf("the module uses ABI version %d, but this server supports %d", d.ABI, abi.Version)}
 	}
 	if err := checkFeatures(d.Features); err != nil {
 		return d, err
 	}
 	if len(d.Functions) == 0 {
-		return d, refuse("it names no function")
+		return d, refuse("the module registers no functions")
 	}
 	if len(d.Functions) > maxDescribed {
 		return d, refuse("function types: " + ofLimit(int64(len(d.Functions)), maxDescribed))
@@ -156,14 +156,14 @@ func describe(i *Instance, place uint64) (d functions.Description, err error) {
 			return d, refuse(fmt.Sprintf("function type %s: states: %s", f.Type, ofLimit(int64(len(f.States)), maxDescribed)))
 		}
 		if slices.ContainsFunc(d.Functions[:k], func(other functions.FunctionSpec) bool { return other.Type == f.Type }) {
-			return d, refuse(fmt.Sprintf("function type %s is named twice", f.Type))
+			return d, refuse(fmt.Sprintf("function type %s is registered twice", f.Type))
 		}
 		if f.Type == (functions.TypeName{}) {
 			return d, refuse(fmt.Sprintf("function %d has no type", k))
 		}
 		for s, state := range f.States {
 			if state.Name == "" || slices.ContainsFunc(f.States[:s], func(other functions.StateSpec) bool { return other.Name == state.Name }) {
-				return d, refuse(fmt.Sprintf("function type %s: state %q is empty or named twice", f.Type, state.Name))
+				return d, refuse(fmt.Sprintf("function type %s: state name %q is empty or duplicated", f.Type, state.Name))
 			}
 		}
 	}

@@ -99,14 +99,14 @@ func (e *Engine) readPrepared(digest string) (*preparedFile, error) {
 		return nil, fmt.Errorf("read prepared module %s: %w", path, err)
 	}
 	if p.Digest != digest || !filepath.IsLocal(p.CodeFile) {
-		return nil, fmt.Errorf("read prepared module %s: it is of another module", path)
+		return nil, fmt.Errorf("read prepared module %s: it belongs to another module", path)
 	}
 	sum, err := sumFile(e.path(codeDir, p.CodeFile))
 	if err != nil {
 		return nil, fmt.Errorf("read compiled module: %w", err)
 	}
 	if sum != p.CodeSum {
-		return nil, fmt.Errorf("read compiled module %s: %w: its checksum differs", p.CodeFile, errPrepared)
+		return nil, fmt.Errorf("read compiled module %s: %w: checksum mismatch", p.CodeFile, errPrepared)
 	}
 	return p, nil
 }
@@ -125,7 +125,7 @@ func sumFile(path string) (string, error) {
 	return fmt.Sprintf("%x", h.Sum(nil)), nil
 }
 
-var errPrepared = errors.New("prepared module is damaged")
+var errPrepared = errors.New("prepared module is corrupt")
 
 func parsePrepared(b []byte) (*preparedFile, error) {
 	if len(b) < preparedHeader+sha256.Size || string(b[:8]) != preparedMagic || le.Uint32(b[8:]) != rewriterVersion {
@@ -133,13 +133,13 @@ func parsePrepared(b []byte) (*preparedFile, error) {
 	}
 	content, sum := b[:len(b)-sha256.Size], b[len(b)-sha256.Size:]
 	if got := sha256.Sum256(content); string(got[:]) != string(sum) {
-		return nil, fmt.Errorf("%w: its checksum differs", errPrepared)
+		return nil, fmt.Errorf("%w: checksum mismatch", errPrepared)
 	}
 	meta, module, image := uint64(le.Uint32(b[12:])), le.Uint64(b[16:]), le.Uint64(b[24:])
 	body := content[preparedHeader:]
 	n := uint64(len(body))
 	if meta > n || module > n || image > n || meta+module+image != n {
-		return nil, fmt.Errorf("%w: its lengths differ", errPrepared)
+		return nil, fmt.Errorf("%w: length mismatch", errPrepared)
 	}
 	p := &preparedFile{module: body[meta : meta+module], image: body[meta+module:]}
 	if err := json.Unmarshal(body[:meta], &p.preparedMeta); err != nil {

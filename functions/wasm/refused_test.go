@@ -125,7 +125,7 @@ func TestARefusalReadsAsASentence(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = newEngine(t).Prepare(t.Context(), b)
-	want := "module refused: forbidden-import: import env.system: the platform offers no such function to guests"
+	want := "module refused: forbidden-import: import env.system: the host does not provide this function"
 	if err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got %v\nwant %s", err, want)
 	}
@@ -133,7 +133,7 @@ func TestARefusalReadsAsASentence(t *testing.T) {
 
 func TestARefusalSaysWhatToDoBehindTheGuestsStack(t *testing.T) {
 	r := wasm.Refusal{Code: wasm.InitFailed, Where: "initialisation", Detail: "guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\n"}
-	want := "init-failed: initialisation: guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\nkeep what runs before the first message small"
+	want := "init-failed: initialisation: guest trapped; it wrote: panic: x\n\ngoroutine 1 [running]:\ndo less work in init functions and package variables"
 	if r.Reason() != want {
 		t.Errorf("got %s\nwant %s", r.Reason(), want)
 	}

@@ -3,7 +3,7 @@ package wasm
 func (c *cursor) limits() (l limitsPair) {
 	flags := c.u8()
 	if flags > 1 {
-		c.fail(ForbiddenInstruction, "shared and 64-bit memories and tables are not run")
+		c.fail(ForbiddenInstruction, "shared and 64-bit memories and tables are not supported")
 	}
 	l.min = c.u32()
 	if flags&1 != 0 {
@@ -67,11 +67,11 @@ func (c *cursor) constExpr() []byte {
 // offset takes the constant expression of a place in a table or a memory.
 func (c *cursor) offset() uint32 {
 	if c.u8() != opI32Const {
-		c.fail(Malformed, "a segment's place is no constant")
+		c.fail(Malformed, "a segment offset is not a constant")
 	}
 	v := c.signed(32)
 	if c.u8() != opEnd {
-		c.fail(Malformed, "a segment's place is more than one constant")
+		c.fail(Malformed, "a segment offset is more than one constant")
 	}
 	return uint32(v)
 }
@@ -174,7 +174,7 @@ func (m *module) dataSection(c *cursor) {
 			m.passive = true
 		case 2:
 			if c.u32() != 0 {
-				c.fail(Malformed, "a data segment is for a memory that is not there")
+				c.fail(Malformed, "a data segment refers to an undefined memory")
 			}
 			s.at = c.offset()
 		default:

@@ -16,7 +16,7 @@ import (
 // cannot be removed is told in the log, and a later sweep tries again.
 func (e *Engine) Sweep(stored map[string]bool, before time.Time) {
 	if err := e.sweep(stored, before); err != nil {
-		e.cfg.Log.Warn("module cache is not swept", "err", err)
+		e.cfg.Log.Warn("cannot clean up the module cache", "err", err)
 	}
 }
 

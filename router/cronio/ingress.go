@@ -61,7 +61,7 @@ func OpenIngress(c Config) (*Ingress, error) {
 		}
 	}
 	if ahead := time.UnixMilli(i.start.Offset).Sub(now); ahead > clockLook {
-		i.log.Warn("the clock is behind the last run of a schedule, which goes on when it has caught up", "schedule", c.Schedule.ID, "ahead", ahead)
+		i.log.Warn("the clock is earlier than the schedule's last run; waiting for it to catch up", "schedule", c.Schedule.ID, "ahead", ahead)
 	}
 	i.moveTo(time.UnixMilli(i.start.Offset))
 	return i, nil

@@ -18,7 +18,7 @@ func (i *Ingress) owed(now time.Time, limit int) (runs []time.Time, decided time
 	if first := i.table.Next(decided); now.Sub(first) > late {
 		decided = i.madeUp(decided, now)
 		if !first.After(decided) {
-			i.log.Warn("runs of a schedule were missed and are left out", "schedule", i.schedule.ID, "first", first, "before", i.table.Next(decided), "policy", i.schedule.Missed)
+			i.log.Warn("skipping missed runs of a schedule", "schedule", i.schedule.ID, "first", first, "before", i.table.Next(decided), "policy", i.schedule.Missed)
 		}
 	}
 	for len(runs) < limit {

@@ -71,7 +71,7 @@ func (s *shared) Accept() (net.Conn, error) {
 // pause waits until the system may have room again, or the listener is closed.
 func (s *shared) pause(err error) {
 	if now := time.Now(); now.Sub(s.warned) >= acceptWarning {
-		s.log.Warn("connections are not taken", "err", err)
+		s.log.Warn("cannot accept connections", "err", err)
 		s.warned = now
 	}
 	select {

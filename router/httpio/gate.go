@@ -76,7 +76,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	case g.slots <- struct{}{}:
 		defer func() { <-g.slots }()
 	default:
-		return unavailable("too-many-calls", "too many calls wait for their commit", "try again; the call was not accepted")
+		return unavailable("too-many-calls", "too many calls are waiting for a commit", "try again; the call was not accepted")
 	}
 	bounded, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
@@ -87,10 +87,10 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	case err == nil:
 		return response{status: answer.Status, answer: answer, async: call.Async}
 	case ctx.Err() != nil:
-		return unavailable("shutting-down", "the server is shutting down", "whether the call takes effect is not known; send it again with the same Idempotency-Key")
+		return unavailable("shutting-down", "the server is shutting down", "the call may still take effect; retry with the same Idempotency-Key")
 	}
-	return response{status: http.StatusGatewayTimeout, problem: refuse(http.StatusGatewayTimeout, "timed-out", "no commit in time",
-		fmt.Sprintf("none came within %v: weir jobs shows what the job waits for, and a checkpoints.interval as long lets no answer come; whether the call takes effect is not known; send it again with the same Idempotency-Key", g.timeout))}
+	return response{status: http.StatusGatewayTimeout, problem: refuse(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
+		fmt.Sprintf("no checkpoint was committed within %v; check weir jobs and checkpoints.interval. The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
 }
 
 func unavailable(kind, title, detail string) response {

@@ -29,9 +29,9 @@ const route = "/in/{namespace}/{name}/{key}"
 // Metrics are those of the HTTP ingress.
 func Metrics() []telemetry.Metric {
 	return []telemetry.Metric{
-		{Name: "http.server.request.duration", Kind: telemetry.Histogram, Unit: "s", Help: "Time of a call, to the commit of its effects.",
+		{Name: "http.server.request.duration", Kind: telemetry.Histogram, Unit: "s", Help: "Duration of an HTTP invocation, including the commit of its effects.",
 			Attributes: []string{string(methodKey), string(routeKey), string(statusKey), string(errorKey)},
-			Bounds:     []float64{.001, .002, .005, .01, .025, .05, .075, .1, .25, .5, .75, 1, 2.5, 5, 7.5, 10}, Known: "OpenTelemetry's conventions for HTTP"},
+			Bounds:     []float64{.001, .002, .005, .01, .025, .05, .075, .1, .25, .5, .75, 1, 2.5, 5, 7.5, 10}, Known: "OpenTelemetry HTTP conventions"},
 	}
 }
 

@@ -43,7 +43,7 @@ func (r *request) call() (router.Call, *router.Problem) {
 	}
 	if r.method != http.MethodPost {
 		return call, refuse(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
-			"a function is invoked with POST; its state is read with GET /v1/jobs/{job}/state/{namespace}/{name}/{key}")
+			"use POST to invoke a function, or GET /v1/jobs/{job}/state/{namespace}/{name}/{key} to read its state")
 	}
 	if len(r.idempotency) > 0 {
 		call.Idempotency = r.idempotency[0]
@@ -101,14 +101,14 @@ func parsePath(path string) (router.Call, *router.Problem) {
 	call.Type = parts[0] + "/" + parts[1]
 	if _, err := functions.ParseTypeName(call.Type); err != nil || strings.Contains(parts[1], "/") {
 		return call, refuse(http.StatusNotFound, "no-such-function", "no such function",
-			fmt.Sprintf("%.512q is not a function type; letters, digits, '.', '_' and '-' make one", call.Type))
+			fmt.Sprintf("%.512q is not a function type; use only letters, digits, '.', '_' and '-'", call.Type))
 	}
 	if parts[2] == "" {
 		return call, refuse(http.StatusBadRequest, "bad-key", "key is empty", fmt.Sprintf("the path ends without a key; it must have 1 to %d bytes", maxKeyBytes))
 	}
 	if len(parts[2]) > maxKeyBytes {
 		return call, refuse(http.StatusBadRequest, "bad-key", "key is too long",
-			fmt.Sprintf("the key has %d bytes; at most %d are taken", len(parts[2]), maxKeyBytes))
+			fmt.Sprintf("the key has %d bytes; the limit is %d", len(parts[2]), maxKeyBytes))
 	}
 	call.Key = []byte(parts[2])
 	return call, nil
@@ -116,7 +116,7 @@ func parsePath(path string) (router.Call, *router.Problem) {
 
 func notFound(path string) *router.Problem {
 	return refuse(http.StatusNotFound, "not-found", "no such path",
-		fmt.Sprintf("%.512q is not /in/{namespace}/{name}/{key}; write / in a part as %%2F", path))
+		fmt.Sprintf("%.512q is not /in/{namespace}/{name}/{key}; encode a / within a segment as %%2F", path))
 }
 
 func refuse(status int, kind, title, detail string) *router.Problem {
@@ -142,7 +142,7 @@ func (r *request) fromElsewhere(loopback bool) *router.Problem {
 	name := hostname(r.host)
 	if loopback && name != "localhost" && net.ParseIP(name) == nil {
 		return refuse(http.StatusForbidden, "foreign-host", "request for another host",
-			"this listener is for this machine only: use localhost or an IP address as host")
+			"this listener is local; use localhost or an IP address as the host")
 	}
 	if r.origin == "" || r.site == "same-origin" {
 		return nil
@@ -150,7 +150,7 @@ func (r *request) fromElsewhere(loopback bool) *router.Problem {
 	origin, err := url.Parse(r.origin)
 	if err != nil || origin.Host != r.host {
 		return refuse(http.StatusForbidden, "foreign-origin", "request from another site",
-			"pages of other sites may not invoke functions here: send the request from a program, without the header Origin")
+			"cross-origin browser requests are not allowed; send the request without an Origin header")
 	}
 	return nil
 }

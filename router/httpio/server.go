@@ -117,7 +117,7 @@ func checkAddress(cfg Config) error {
 	if cfg.InsecureListen || onLoopback(cfg.Address) {
 		return nil
 	}
-	return fmt.Errorf("http ingress: address %s is not loopback, and nobody is authenticated there; set the insecure listen option to bind it all the same", cfg.Address)
+	return fmt.Errorf("http ingress: address %s is not loopback, and there is no authentication; use --insecure-listen to allow it", cfg.Address)
 }
 
 // onLoopback says whether an address can be reached from this machine alone.
@@ -165,7 +165,7 @@ func (s *Server) drain(served <-chan struct{}, calls context.Context, abandon co
 	s.listener.Close() // that it fails means that it is closed
 	<-served
 	late := time.AfterFunc(drainTimeout, func() {
-		s.log.Warn("calls were not committed in time to drain", "waited", drainTimeout)
+		s.log.Warn("shutdown timed out with uncommitted calls", "waited", drainTimeout)
 		abandon()
 	})
 	defer late.Stop()
@@ -247,7 +247,7 @@ func goOn(ctx *fasthttp.RequestCtx) int {
 // refuseDamaged answers what fasthttp could not read as a request.
 func (s *Server) refuseDamaged(ctx *fasthttp.RequestCtx, err error) {
 	renewWrite(ctx)
-	problem := refuse(http.StatusBadRequest, "bad-request", "malformed request", "the bytes sent are not an HTTP/1.1 request")
+	problem := refuse(http.StatusBadRequest, "bad-request", "malformed request", "the request is not valid HTTP/1.1")
 	var small *fasthttp.ErrSmallBuffer
 	var network *net.OpError
 	switch {
@@ -255,7 +255,7 @@ func (s *Server) refuseDamaged(ctx *fasthttp.RequestCtx, err error) {
 		problem = tooLarge(int64(s.http.MaxRequestBodySize))
 	case errors.As(err, &small):
 		problem = refuse(http.StatusRequestHeaderFieldsTooLarge, "headers-too-large", "headers are too large",
-			fmt.Sprintf("request line and headers may have %d bytes", maxHeaderBytes))
+			fmt.Sprintf("the request line and headers are limited to %d bytes", maxHeaderBytes))
 	case errors.As(err, &network) && network.Timeout():
 		problem = tooSlow()
 	}
@@ -263,12 +263,12 @@ func (s *Server) refuseDamaged(ctx *fasthttp.RequestCtx, err error) {
 }
 
 func tooSlow() *router.Problem {
-	return refuse(http.StatusRequestTimeout, "request-timeout", "the request came too slowly", fmt.Sprintf("send the whole request within %v", readTimeout))
+	return refuse(http.StatusRequestTimeout, "request-timeout", "timed out reading the request", fmt.Sprintf("send the whole request within %v", readTimeout))
 }
 
 func tooLarge(limit int64) *router.Problem {
 	return refuse(http.StatusRequestEntityTooLarge, "body-too-large", "body is too large",
-		fmt.Sprintf("a body may have %d bytes: send less, or put the content elsewhere and send where it is", limit))
+		fmt.Sprintf("the body is limited to %d bytes; store larger content elsewhere and send a reference", limit))
 }
 
 // quiet passes what fasthttp logs, all of it about single connections, on at Debug.

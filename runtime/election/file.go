@@ -25,7 +25,7 @@ const fileRetry = 100 * time.Millisecond
 func (f File) Campaign(ctx context.Context) (lost <-chan struct{}, resign func(), err error) {
 	file, err := os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, nil, fmt.Errorf("open the lock file of the election: %w", err)
+		return nil, nil, fmt.Errorf("open the election lock file: %w", err)
 	}
 	again := time.NewTicker(fileRetry)
 	defer again.Stop()
@@ -38,7 +38,7 @@ func (f File) Campaign(ctx context.Context) (lost <-chan struct{}, resign func()
 			return nil, nil, errors.Join(fmt.Errorf("lock %s: %w", f.Path, err), file.Close())
 		case !errors.Is(err, syscall.EWOULDBLOCK):
 			if !said {
-				f.Log.Warn("election waits for its lock file", "path", f.Path, "err", err)
+				f.Log.Warn("leader election is waiting for its lock file", "path", f.Path, "err", err)
 				said = true
 			}
 			file = f.reopened(file)

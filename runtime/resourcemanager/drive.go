@@ -20,10 +20,10 @@ type driven struct {
 
 // drive has the driver follow an order, and tells Run.
 func (m *Manager) drive(ctx context.Context, o order) {
-	m.log.Info("driver has an order", "order", o.verb(), "taskmanager", o.name, "why", o.why)
+	m.log.Info("scaling TaskManagers", "order", o.verb(), "taskmanager", o.name, "why", o.why)
 	err := m.fleet.follow(ctx, o)
 	if err != nil && ctx.Err() == nil {
-		m.log.Warn("driver cannot do as it is told, and tries again later", "order", o.verb(), "taskmanager", o.name, "err", err)
+		m.log.Warn("driver operation failed; retrying later", "order", o.verb(), "taskmanager", o.name, "err", err)
 	}
 	select {
 	case m.driven <- driven{order: o, err: err}:

@@ -121,11 +121,11 @@ func (f *fleet) wake(now time.Time) {
 func (f *fleet) outlook() string {
 	switch n := f.count(coming); {
 	case f.trouble != "":
-		return "a TaskManager cannot be started: " + f.trouble
+		return "cannot start a TaskManager: " + f.trouble
 	case n > 0:
 		return fmt.Sprintf("TaskManagers are starting: %d", n)
 	}
-	return fmt.Sprintf("lower the parallelism, stop another job, or have more than %d TaskManagers started", f.Max)
+	return fmt.Sprintf("lower the parallelism, stop another job, or allow more than %d TaskManagers", f.Max)
 }
 
 // review brings the fleet up to what the slot table says, and gives up whom it has waited for in vain.
@@ -261,12 +261,12 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 	if now.Before(f.resume) {
 		return nil
 	}
-	n, why := missing.jobs+missing.spare, "jobs wait for slots"
+	n, why := missing.jobs+missing.spare, "jobs are waiting for slots"
 	if missing.jobs == 0 {
-		why = fmt.Sprintf("%d slots are to be free", f.Spare)
+		why = fmt.Sprintf("keeping %d slots free", f.Spare)
 	}
 	if always := f.Min - f.count(coming) - f.count(there); always > n {
-		n, why = always, fmt.Sprintf("%d are always there", f.Min)
+		n, why = always, fmt.Sprintf("keeping a minimum of %d", f.Min)
 	}
 	var orders []order
 	for range min(n, f.Max-len(f.hired)) {
@@ -322,7 +322,7 @@ func (f *fleet) dismiss(now time.Time, s *slots) []order {
 		if more > 0 && h.stage == there && !h.calling && now.Sub(h.busy) >= f.Idle && free-s.managers[name].free() >= f.Spare {
 			free -= s.managers[name].free()
 			s.close(name, true)
-			orders = append(orders, f.tell(now, name, fmt.Sprintf("%s had no task for %s", name, f.Idle)))
+			orders = append(orders, f.tell(now, name, fmt.Sprintf("%s was idle for %s", name, f.Idle)))
 			more--
 		}
 	}

@@ -25,7 +25,7 @@ func TestATaskManagerIsStartedForASlotGroupThatFitsNowhere(t *testing.T) {
 	r.comes("tm-2")
 	r.comes("tm-3")
 	expects(t, "no more are started", r.until(60), "")
-	r.explained(t, "slots: 1 needed, 0 of 10 are free, and 5 beside tasks of other slot groups: lower the parallelism, stop another job, or have more than 3 TaskManagers started")
+	r.explained(t, "slots: 1 needed, 0 of 10 are free, and 5 on TaskManagers used by other slot groups: lower the parallelism, stop another job, or allow more than 3 TaskManagers")
 }
 
 func TestNoTaskManagerIsStartedForLabelsThatItWouldNotHave(t *testing.T) {

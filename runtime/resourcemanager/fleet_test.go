@@ -115,7 +115,7 @@ func TestTheNameOfOneThatMayStillBeEndingIsUsedLast(t *testing.T) {
 	expects(t, "a job waits", r.until(5), "1: start tm-1")
 	expects(t, "one comes", r.comes("tm-1"), "")
 	r.tell("jm", released("a"))
-	expects(t, "it is empty", r.until(60), "10: stop tm-1")
+	expects(t, "the command is empty", r.until(60), "10: stop tm-1")
 	r.obeyed("tm-1", nil) // as a command that does not wait for what it has begun
 	expects(t, "nothing is heard of it", r.goes("tm-1"), "")
 	r.tell("jm", ask("b", 1, 3))
@@ -136,10 +136,10 @@ func TestTheNameOfOneThatMayStillBeEndingIsUsedLast(t *testing.T) {
 func TestAFleetKeepsItsLimits(t *testing.T) {
 	r := newTroop(1, 2)
 	expects(t, "one is always there", r.until(20), "3: start tm-1")
-	expects(t, "it is empty", r.comes("tm-1")+r.until(60), "")
+	expects(t, "the command is empty", r.comes("tm-1")+r.until(60), "")
 	r.tell("jm", ask("large", 1, 5))
 	expects(t, "what does not fit into all", r.until(60), "")
-	r.explained(t, "slots: 5 needed, 2 of 2 are free: lower the parallelism, stop another job, or have more than 2 TaskManagers started")
+	r.explained(t, "slots: 5 needed, 2 of 2 are free: lower the parallelism, stop another job, or allow more than 2 TaskManagers")
 	r.tell("jm", ask("a", 1, 4))
 	expects(t, "what does", r.until(60), "1: start tm-2")
 	expects(t, "it comes", r.comes("tm-2")+r.until(60), "")
@@ -191,7 +191,7 @@ func TestADriverThatFailsIsToldAgainWithLongerAndLongerPauses(t *testing.T) {
 	}
 	expects(t, "pauses", strings.Join(all, "; "), "1: start tm-1; 1: start tm-1; 2: start tm-1; 4: start tm-1; 8: start tm-1; "+
 		"16: start tm-1; 32: start tm-1; 60: start tm-1; 60: start tm-1")
-	r.explained(t, "slots: 1 needed, 0 of 2 are free: a TaskManager cannot be started: no such command")
+	r.explained(t, "slots: 1 needed, 0 of 2 are free: cannot start a TaskManager: no such command")
 	r.until(60)
 	r.comes("tm-1")
 	r.until(120)

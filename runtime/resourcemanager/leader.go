@@ -37,7 +37,7 @@ func (m *Manager) heed(from string, message wire.Message) bool {
 // Ready says whether there is a JobManager to give slots to, which there always is in its own process.
 func (m *Manager) Ready() error {
 	if m.slots.apart && m.leader.Load() == nil {
-		return errors.New("there is no connection with a JobManager that leads")
+		return errors.New("not connected to a leading JobManager")
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func TestWhoWaitsIsToldWhichSlotsAreMissing(t *testing.T) {
 		"too few have it": {"4; 2 zone=a; 2 zone=a", placed("first", 1, zone), placed("a", 4, zone),
 			"waiting a: slots: 4 needed with zone=a, 3 of 4 are free: lower the parallelism, stop another job, or start a TaskManager with --labels zone=a"},
 		"the rest is another group's": {"4; 2", placed("first", 2, group("bills")), ask("a", 1, 3),
-			"waiting a: slots: 3 needed, 0 of 6 are free, and 4 beside tasks of other slot groups: lower the parallelism, stop another job, or start a TaskManager"},
+			"waiting a: slots: 3 needed, 0 of 6 are free, and 4 on TaskManagers used by other slot groups: lower the parallelism, stop another job, or start a TaskManager"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSlots(false, "jobmanager")

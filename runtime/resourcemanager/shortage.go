@@ -23,7 +23,7 @@ func (s *slots) shortage(r *request) string {
 	}
 	why += fmt.Sprintf(", %d of %d are free%s", able.roomFor(p), able.total(), able.lacking(p))
 	if others := able.where(func(m *taskManager) bool { return !m.takes(p) }).room(); others > 0 {
-		why += fmt.Sprintf(", and %d beside tasks of other slot groups", others)
+		why += fmt.Sprintf(", and %d on TaskManagers used by other slot groups", others)
 	}
 	return why + ": " + s.advice(p)
 }

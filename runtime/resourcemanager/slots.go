@@ -249,7 +249,7 @@ func (s *slots) rebalance(now time.Time) []action {
 		s.grants[job] = held
 		if s.uneven(&held) {
 			actions = append(actions, action{to: s.jobs, message: &wire.Rebalance{
-				Attempt: wire.Attempt{Job: job, Attempt: held.attempt}, Why: "TaskManagers have come, and its tasks are spread over them",
+				Attempt: wire.Attempt{Job: job, Attempt: held.attempt}, Why: "rebalancing tasks onto new TaskManagers",
 			}})
 		}
 	}

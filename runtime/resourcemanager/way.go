@@ -32,7 +32,7 @@ func (s *slots) makeWay(now time.Time) []action {
 		var actions []action
 		for _, job := range jobs {
 			actions = append(actions, action{to: s.jobs, message: &wire.Rebalance{
-				Attempt: wire.Attempt{Job: job, Attempt: s.grants[job].attempt}, Why: "a job of slot group " + r.Placement.Group() + " needs a TaskManager for itself",
+				Attempt: wire.Attempt{Job: job, Attempt: s.grants[job].attempt}, Why: "a job of slot group " + r.Placement.Group() + " needs a dedicated TaskManager",
 			}})
 		}
 		if len(actions) > 0 {

@@ -28,4 +28,4 @@ func newBroadcast[K MapKey, V any](name string, other Codec[V]) *MapState[K, V] 
 	return m
 }
 
-var errMapShared = errors.New("a broadcast state is full: its keys and values have at most 1 MiB together, less with more than 128 key groups; delete what no longer counts")
+var errMapShared = errors.New("a broadcast state is full: keys and values are limited to 1 MiB in total (less with more than 128 key groups); delete unused entries")

@@ -49,7 +49,7 @@ const (
 // Address is a function type, "namespace/name", and a key.
 type Address struct{ Type, Key string }
 
-var errReplied = errors.New("the invocation has replied already")
+var errReplied = errors.New("the invocation has already replied")
 
 // Function is the called function type, "namespace/name".
 func (c *Call) Function() string { return c.function.name }

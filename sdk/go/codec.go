@@ -18,7 +18,7 @@ func (intCodec) Append(b []byte, v int64) ([]byte, error) {
 
 func (intCodec) Parse(b []byte) (int64, error) {
 	if len(b) != 8 {
-		return 0, errors.New(strconv.Itoa(len(b)) + " bytes are no int64")
+		return 0, errors.New(strconv.Itoa(len(b)) + " bytes are not an int64")
 	}
 	return int64(binary.LittleEndian.Uint64(b)), nil
 }

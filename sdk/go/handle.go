@@ -137,7 +137,7 @@ func (r *registry) handle(name string, handle func(*Call, []byte) error, states 
 	}
 	for _, other := range r.functions {
 		if other.name == name {
-			panic("weir: Handle(" + quoted(name) + "): the function is registered already")
+			panic("weir: Handle(" + quoted(name) + "): the function is already registered")
 		}
 	}
 	r.functions = append(r.functions, f)

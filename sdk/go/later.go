@@ -16,7 +16,7 @@ type Later struct {
 	token string
 }
 
-var errToken = errors.New("a token of a delayed message has 1 to " + strconv.Itoa(abi.MaxToken) + " bytes")
+var errToken = errors.New("a delayed message token must have 1 to " + strconv.Itoa(abi.MaxToken) + " bytes")
 
 // After delays a message by d, counted from Now and rounded up to a millisecond: it is delivered then or soon after, once, also
 // when Weir was down meanwhile. A d that is not positive or above ten years fails the invocation.
@@ -26,7 +26,7 @@ var errToken = errors.New("a token of a delayed message has 1 to " + strconv.Ito
 //	c.After(30*time.Minute).Token("close").SendString(c.Function(), c.Key(), "close")
 func (c *Call) After(d time.Duration) Later {
 	if d <= 0 || d > abi.MaxDelay*time.Millisecond {
-		c.fail(errors.New("a message is delayed by " + d.String() + ": want more than 0 and at most ten years, 87600h"))
+		c.fail(errors.New("invalid message delay " + d.String() + ": want more than 0 and at most ten years, 87600h"))
 	}
 	return Later{call: c, delay: int64((d + time.Millisecond - 1) / time.Millisecond)}
 }

@@ -76,11 +76,11 @@ func TestADelayOrTokenOutOfBoundsFailsTheInvocation(t *testing.T) {
 		"after -1s - a":                               "delayed by -1s",
 		"after 87600h - a":                            "",
 		"after 87601h - a":                            "delayed by 87601h0m0s",
-		"cancel ":                                     "a token of a delayed message has 1 to 255 bytes",
+		"cancel ":                                     "a delayed message token must have 1 to 255 bytes",
 		"after 1s long a":                             "",
 		"cancel " + strings.Repeat("x", 255):          "",
-		"cancel " + strings.Repeat("x", 256):          "a token of a delayed message",
-		"after 1s " + strings.Repeat("x", 256) + " a": "a token of a delayed message",
+		"cancel " + strings.Repeat("x", 256):          "a delayed message token",
+		"after 1s " + strings.Repeat("x", 256) + " a": "a delayed message token",
 	} {
 		before := len(h.Delayed())
 		err := h.Invoke("t/later", "ann", text).Err()

@@ -252,9 +252,9 @@ func parseMapKey[K MapKey](b []byte) (key K) {
 const mapPage = 4 << 10
 
 var (
-	errMapKey   = errors.New("a key of a map has at most 255 bytes")
-	errMapValue = errors.New("a value of a map or a list has at most 16 MiB")
-	errMapFull  = errors.New("a map or a list is too large: the keys of a map have at most 1 MiB together, a list has 65536 entries, fewer where its key is long, and what is set in one batch 32 MiB, of which each entry takes 128 bytes more than it has")
+	errMapKey   = errors.New("a map key is limited to 255 bytes")
+	errMapValue = errors.New("a map or list value is limited to 16 MiB")
+	errMapFull  = errors.New("a map or a list is too large: the limits are 1 MiB of keys per map, 65536 entries per list (fewer with a long key), and 32 MiB of writes per batch, counting 128 extra bytes per entry")
 )
 
 // mapped is the index of a map among those of the function at hand. It panics when the function does not name it.

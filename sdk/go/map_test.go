@@ -101,7 +101,7 @@ func TestALargeMapIsWalkedInPages(t *testing.T) {
 	if got := weirtest.Entries(h, stock, "t/store", "ann"); !maps.Equal(got, want) || len(strings.Fields(reply)) != 1000 {
 		t.Errorf("%d entries, %d walked", len(got), len(strings.Fields(reply)))
 	}
-	if err := h.Invoke("t/store", "ann", "add "+strings.Repeat("k", 256)).Err(); err == nil || !strings.Contains(err.Error(), "at most 255 bytes") {
+	if err := h.Invoke("t/store", "ann", "add "+strings.Repeat("k", 256)).Err(); err == nil || !strings.Contains(err.Error(), "limited to 255 bytes") {
 		t.Errorf("a long key: %v", err)
 	}
 }
@@ -112,7 +112,7 @@ func TestAMapIsOutOfReachOfTheNextFunction(t *testing.T) {
 	h := weirtest.New(calm{t})
 	h.Invoke("t/store", "ann", "add pear")
 	got := h.Invoke("t/undeclared", "ann", "")
-	if got.Failure == nil || !strings.Contains(got.Failure.Text, `t/undeclared does not name state "stock" in Handle`) {
+	if got.Failure == nil || !strings.Contains(got.Failure.Text, `t/undeclared does not list state "stock" in Handle`) {
 		t.Errorf("failure %v", got.Failure)
 	}
 }

@@ -7,7 +7,7 @@ import "github.com/weir-run/weir/sdk/abi"
 // hostMaps are the maps that package weirtest keeps.
 func (c *Call) hostMaps() abi.Maps {
 	if c.maps == nil {
-		panic("weir: this guest has no host that keeps maps: see Guest.ServeMaps")
+		panic("weir: this guest has no map storage; call Guest.ServeMaps")
 	}
 	return c.maps
 }

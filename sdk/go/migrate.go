@@ -50,7 +50,7 @@ func (r *registry) migrate(to, from int, run func(c *Call) error) {
 	old, new := &r.states[from], &r.states[to]
 	for _, m := range r.migrations {
 		if m.from == from || m.to == to {
-			panic("weir: Migrate(" + quoted(new.name) + "): state " + quoted(r.states[m.from].name) + " is moved to " + quoted(r.states[m.to].name) + " already")
+			panic("weir: Migrate(" + quoted(new.name) + "): state " + quoted(r.states[m.from].name) + " is migrated to " + quoted(r.states[m.to].name) + " already")
 		}
 	}
 	if old.name == new.name {

@@ -58,5 +58,5 @@ func causeText(cause any) string {
 	case bool:
 		return strconv.FormatBool(cause)
 	}
-	return "a value that is no error and no text"
+	return "a value that is neither an error nor a string"
 }

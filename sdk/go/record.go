@@ -18,7 +18,7 @@ type Record struct {
 
 var (
 	errTimestamp = errors.New("record timestamp is before 1970; omit Timestamp to use the current time")
-	errUnput     = errors.New("a record got a topic or headers but was not put before the next one")
+	errUnput     = errors.New("a record was given a topic or headers, but Put was not called on it")
 	errPut       = errors.New("a record with a topic or headers was put twice, or after another was started")
 	errTooLong   = errors.New("a function type, egress, topic, value type or header name is longer than 65535 bytes")
 )

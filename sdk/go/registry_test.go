@@ -14,7 +14,7 @@ func TestARegistryRefusesWhatContradictsItself(t *testing.T) {
 		{"want namespace/name", func(r *registry) { r.handle("counter", nothing, nil) }},
 		{"want namespace/name", func(r *registry) { r.handle("a/"+strings.Repeat("x", 256), nothing, nil) }},
 		{"character ' ' is not allowed", func(r *registry) { r.handle("a/b c", nothing, nil) }},
-		{"registered already", func(r *registry) { r.handle("a/b", nothing, nil); r.handle("a/b", nothing, nil) }},
+		{"already registered", func(r *registry) { r.handle("a/b", nothing, nil); r.handle("a/b", nothing, nil) }},
 		{`two states called "n"`, func(r *registry) {
 			r.states = []declared{{name: "n", codec: "int64"}, {name: "n", codec: "json"}}
 			r.handle("a/b", nothing, nil)

@@ -50,11 +50,11 @@ func (c *Call) slot(index int) *slot {
 func (c *Call) misuse(s *slot) string {
 	switch {
 	case s.index < 0:
-		return "a state was never declared: make it with Int64, String, Bytes, JSON or State"
+		return "a state was never declared: create it with Int64, String, Bytes, JSON or State"
 	case s.bad:
-		return "state " + quoted(registered.states[s.index].name) + " has " + strconv.Itoa(len(s.value)) + " bytes: it is no int64"
+		return "state " + quoted(registered.states[s.index].name) + " has " + strconv.Itoa(len(s.value)) + " bytes: not an int64"
 	}
-	return c.function.name + " does not name state " + quoted(registered.states[s.index].name) + " in Handle"
+	return c.function.name + " does not list state " + quoted(registered.states[s.index].name) + " in Handle"
 }
 
 // load takes the next state of the batch.

@@ -55,7 +55,7 @@ func (l *ListState[T]) TTL(d time.Duration) *ListState[T] {
 func expire(slot int, after string, d time.Duration) {
 	s := &registered.states[slot-1]
 	if s.expires != "" {
-		panic("weir: state " + quoted(s.name) + " has two times to live")
+		panic("weir: state " + quoted(s.name) + " has more than one TTL")
 	}
 	s.expires, s.ttl = after, int64((d+time.Millisecond-1)/time.Millisecond)
 }

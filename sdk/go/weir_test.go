@@ -166,7 +166,7 @@ func TestBytesChangedInPlaceNeverReachAFailedInvocationsState(t *testing.T) {
 
 func TestEffectsThatCannotBeTakenFailTheInvocation(t *testing.T) {
 	for _, bad := range []struct{ steps, want string }{
-		{words("reply", "reply"), "replied already"},
+		{words("reply", "reply"), "already replied"},
 		{words("start"), "not put"},
 		{words("start", "other", "put"), "not put"},
 		{words("start", "record"), "not put"},
@@ -186,7 +186,7 @@ func TestEffectsThatCannotBeTakenFailTheInvocation(t *testing.T) {
 	}
 	h := weirtest.New(calm{t})
 	got := h.Invoke("t/unnamed", "k", 1)
-	if got.Failure == nil || !strings.Contains(got.Failure.Text, `t/unnamed does not name state "total" in Handle`) {
+	if got.Failure == nil || !strings.Contains(got.Failure.Text, `t/unnamed does not list state "total" in Handle`) {
 		t.Errorf("a state that the function does not name: %v", got.Failure)
 	}
 }
@@ -201,7 +201,7 @@ func TestANumberThatIsNoneFailsTheInvocationsOfItsKeyAlone(t *testing.T) {
 	}
 	g := weir.NewGuest(nil)
 	r := run(t, g, b.Bytes(), b.Counts())
-	for _, want := range []string{"", `panic: state "total" has 3 bytes: it is no int64`, ""} {
+	for _, want := range []string{"", `panic: state "total" has 3 bytes: not an int64`, ""} {
 		_, text, failed := r.Failure()
 		if failed != (want != "") || !strings.HasPrefix(string(text), want) {
 			t.Errorf("failed %v with %q, want %q", failed, text, want)

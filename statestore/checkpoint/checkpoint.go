@@ -67,7 +67,7 @@ func ReadPieces(b []byte, at int64, name string, size int64, piece func(at, want
 // CheckName refuses what is no name of a file. Elements that start with a dot are a storage's own.
 func CheckName(name string) error {
 	if !validName(name) {
-		return fmt.Errorf("file name %q: want elements divided by '/', none empty or starting with a dot", name)
+		return fmt.Errorf("file name %q: want elements separated by '/', none empty or starting with a dot", name)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func validName(name string) bool {
 }
 
 var (
-	ErrExists   = errors.New("file exists already")
+	ErrExists   = errors.New("file already exists")
 	ErrNotExist = errors.New("file does not exist")
 	// ErrDamaged comes wrapped with the file's name and what is wrong with it. Nothing is guessed.
 	ErrDamaged = errors.New("damaged")

@@ -72,7 +72,7 @@ func (s *Savepoint) copyContent(ctx context.Context, from, to Storage) error {
 		}
 	}
 	if err := s.Verify(ctx, to); err != nil {
-		return fmt.Errorf("read the copy back: %w", err)
+		return fmt.Errorf("verify the copy: %w", err)
 	}
 	return nil
 }

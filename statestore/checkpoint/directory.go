@@ -46,7 +46,7 @@ func Directory(path string) (*DirectoryStorage, error) {
 	}
 	now, err := d.probe()
 	if err != nil {
-		return nil, fmt.Errorf("open checkpoint directory: it must be writable and have hard links: %w", err)
+		return nil, fmt.Errorf("open checkpoint directory: it must be writable and support hard links: %w", err)
 	}
 	if err := d.sweepTemps(now.Add(-tempAge)); err != nil {
 		return nil, fmt.Errorf("open checkpoint directory: %w", err)
@@ -322,7 +322,7 @@ func (d *DirectoryStorage) List(ctx context.Context, prefix string) ([]string, e
 	if cut := strings.LastIndexByte(prefix, '/'); cut >= 0 {
 		dir = prefix[:cut]
 		if !validName(dir) {
-			return nil, fmt.Errorf("list %q: want elements divided by '/', none empty or starting with a dot", prefix)
+			return nil, fmt.Errorf("list %q: want elements separated by '/', none empty or starting with a dot", prefix)
 		}
 	}
 	var names []string

@@ -52,12 +52,12 @@ func ReadFiles(b []byte) (map[string][]byte, error) {
 			content, b, also = cutCounted(b)
 		}
 		if !ok || !also {
-			return nil, fmt.Errorf("%w: a file that it holds ends behind its end", ErrDamaged)
+			return nil, fmt.Errorf("%w: inline file is truncated", ErrDamaged)
 		}
 		if files == nil {
 			files = map[string][]byte{}
 		} else if string(name) <= last {
-			return nil, fmt.Errorf("%w: file %q that it holds stands behind %q", ErrDamaged, name, last)
+			return nil, fmt.Errorf("%w: inline file %q is out of order after %q", ErrDamaged, name, last)
 		}
 		last = string(name)
 		files[last] = content

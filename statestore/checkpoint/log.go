@@ -98,7 +98,7 @@ func (l *Log) numbersOf(ctx context.Context, names []string) (found listing, err
 	for _, name := range names {
 		number, ok := manifestNumber(l.prefix, name)
 		if !ok || number == 0 {
-			return listing{}, fmt.Errorf("manifest log: %s: %w: not the name of a manifest", name, ErrDamaged)
+			return listing{}, fmt.Errorf("manifest log: %s: %w: invalid manifest name", name, ErrDamaged)
 		}
 		if n := len(found.numbers); n > 0 && number != found.numbers[n-1]+1 {
 			below, err := l.Get(ctx, found.numbers[n-1])
@@ -110,7 +110,7 @@ func (l *Log) numbersOf(ctx context.Context, names []string) (found listing, err
 				return listing{}, err
 			}
 			if below.Term == above.Term && below.Claim == above.Claim {
-				return listing{}, fmt.Errorf("manifest log: %s: %w: it is missing, and %s is there", manifestName(l.prefix, found.numbers[n-1]+1),
+				return listing{}, fmt.Errorf("manifest log: %s: %w: it is missing, but %s exists", manifestName(l.prefix, found.numbers[n-1]+1),
 					ErrDamaged, name)
 			}
 			for _, old := range found.numbers {
@@ -215,7 +215,7 @@ func (l *Log) read(ctx context.Context, number uint64) (m *Manifest, seal []byte
 		return nil, nil, fmt.Errorf("manifest %s: %w", name, err)
 	}
 	if m.Number != number {
-		return nil, nil, fmt.Errorf("manifest %s: %w: it is number %d", name, ErrDamaged, m.Number)
+		return nil, nil, fmt.Errorf("manifest %s: %w: it contains manifest number %d", name, ErrDamaged, m.Number)
 	}
 	return m, lastLine(b), nil
 }
@@ -230,7 +230,7 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	if len(b) > maxManifestBytes {
-		return fmt.Errorf("append manifest %d: it would have %d bytes, and more than %d are not read", m.Number, len(b), maxManifestBytes)
+		return fmt.Errorf("append manifest %d: %d bytes exceed the limit of %d", m.Number, len(b), maxManifestBytes)
 	}
 	files := m.Files()
 	l.mu.Lock()
@@ -292,7 +292,7 @@ func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 	if seal != nil {
 		before, err := l.storage.Open(ctx, manifestName(l.prefix, number-1))
 		if errors.Is(err, ErrNotExist) {
-			return fmt.Errorf("%w: it was swept since", ErrExists)
+			return fmt.Errorf("%w: a newer leader already used and deleted this manifest number", ErrExists)
 		}
 		if err != nil {
 			return err
@@ -303,13 +303,13 @@ func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 			err = readAt(before, last, at)
 		}
 		if err = errors.Join(err, before.Close()); err == nil && !bytes.Equal(last, seal) && !planted.Is(planted.AnothersManifestTaken) {
-			err = fmt.Errorf("%w: manifest %d was swept since, and written by another", ErrExists, number-1)
+			err = fmt.Errorf("%w: manifest %d was deleted and rewritten by another leader", ErrExists, number-1)
 		}
 		return err
 	}
 	names, err := l.storage.List(ctx, l.prefix+manifestPrefix)
 	if err == nil && len(names) > 0 && names[len(names)-1] != manifestName(l.prefix, number) {
-		err = fmt.Errorf("%w: it was swept since", ErrExists)
+		err = fmt.Errorf("%w: a newer leader already used and deleted this manifest number", ErrExists)
 	}
 	return err
 }

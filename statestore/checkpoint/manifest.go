@@ -54,7 +54,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 			return nil, err
 		}
 		if m.Inline == nil {
-			return nil, fmt.Errorf("%w: format %d, and it holds no file", ErrDamaged, format)
+			return nil, fmt.Errorf("%w: format %d requires inline files", ErrDamaged, format)
 		}
 		text = text[:line]
 	}
@@ -62,7 +62,7 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	if m.Format != format {
-		return nil, fmt.Errorf("%w: format %d, its trailer says %d", ErrDamaged, m.Format, format)
+		return nil, fmt.Errorf("%w: format %d, but the trailer has %d", ErrDamaged, m.Format, format)
 	}
 	return m, nil
 }

@@ -99,7 +99,7 @@ func parseFooter(footer []byte, count uint32, end int64) ([]Section, error) {
 	at := int64(headerBytes)
 	for range count {
 		if len(footer) < footerEntryBytes {
-			return nil, fmt.Errorf("%w: the footer ends early", ErrDamaged)
+			return nil, fmt.Errorf("%w: the footer is truncated", ErrDamaged)
 		}
 		nameLen := int(binary.LittleEndian.Uint16(footer[28:]))
 		length := binary.LittleEndian.Uint64(footer[16:])

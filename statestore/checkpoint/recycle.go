@@ -59,11 +59,11 @@ type spare struct {
 // renamed to a free name only: RENAME_NOREPLACE, Linux.
 func (d *DirectoryStorage) Recycle() error {
 	if err := d.sweepTemps(time.Now().Add(tempAge)); err != nil {
-		return fmt.Errorf("recycle in checkpoint directory: %w", err)
+		return fmt.Errorf("reuse files in checkpoint directory: %w", err)
 	}
 	on, err := canRecycle(d.root)
 	if err != nil {
-		return fmt.Errorf("recycle in checkpoint directory: %w", err)
+		return fmt.Errorf("reuse files in checkpoint directory: %w", err)
 	}
 	d.spares.mu.Lock()
 	defer d.spares.mu.Unlock()

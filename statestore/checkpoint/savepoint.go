@@ -98,7 +98,7 @@ func (s *Savepoint) Bytes() int64 {
 func (s *Savepoint) create(ctx context.Context, storage Storage, file string) error {
 	text, err := json.Marshal(s)
 	if err == nil && len(text) > maxSavepointBytes-maxTrailerBytes {
-		err = fmt.Errorf("%d bytes of description, and more than %d are not read", len(text), maxSavepointBytes)
+		err = fmt.Errorf("metadata of %d bytes exceeds the limit of %d", len(text), maxSavepointBytes)
 	}
 	if err != nil {
 		return fmt.Errorf("encode savepoint %s: %w", s.Name, err)
@@ -202,7 +202,7 @@ func (s *Savepoint) copyTasks(ctx context.Context, to Storage, m *Manifest, plac
 		for i := range segments {
 			copied, known := places[segments[i].File.Name]
 			if !known {
-				return nil, false, fmt.Errorf("%w: %s refers to segment %s, which its manifest does not name", ErrDamaged, file.name, segments[i].File.Name)
+				return nil, false, fmt.Errorf("%w: %s refers to segment %s, which is not in its manifest", ErrDamaged, file.name, segments[i].File.Name)
 			}
 			segments[i].File = copied
 			segments[i].File.Name = path.Base(copied.Name)
@@ -274,7 +274,7 @@ func (s *Savepoint) Complete(ctx context.Context, storage Storage) error {
 func (s *Savepoint) ours(ctx context.Context, storage Storage, file string) error {
 	there, err := readDescription(ctx, storage, s.Name, file)
 	if errors.Is(err, ErrNotExist) || err == nil && there.Token != s.Token {
-		return fmt.Errorf("%w: it was deleted while it was written", ErrExists)
+		return fmt.Errorf("%w: it was deleted while being written", ErrExists)
 	}
 	return err
 }
@@ -397,18 +397,18 @@ func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
 		return s, nil
 	}
 	if len(s.Versions) == 0 || s.KeyGroups < 1 || s.KeyGroups > functions.MaxKeyGroups {
-		return nil, fmt.Errorf("%w: %d versions of a job of %d key groups", ErrDamaged, len(s.Versions), s.KeyGroups)
+		return nil, fmt.Errorf("%w: invalid job with %d versions and %d key groups", ErrDamaged, len(s.Versions), s.KeyGroups)
 	}
 	for i := range s.Versions {
 		for m := range s.Versions[i].Modules {
 			if s.Versions[i].Modules[m].Description == nil {
-				return nil, fmt.Errorf("%w: module %d of version %d of its job is not described", ErrDamaged, m, i)
+				return nil, fmt.Errorf("%w: module %d of job version %d has no description", ErrDamaged, m, i)
 			}
 		}
 	}
 	for _, ref := range s.refs() {
 		if !validName(ref.Name) || path.Base(ref.Name) != ref.Name {
-			return nil, fmt.Errorf("%w: file %q is not beside it", ErrDamaged, ref.Name)
+			return nil, fmt.Errorf("%w: file %q is outside the savepoint directory", ErrDamaged, ref.Name)
 		}
 	}
 	return s, nil

@@ -88,5 +88,5 @@ func ReadSegment(ctx context.Context, storage Storage, s *Segment) ([]byte, erro
 		}
 		return body[s.Taken:], nil
 	}
-	return nil, errors.Join(fmt.Errorf("segment %s: %w: it has no %d bytes of messages", s.File.Name, ErrDamaged, s.Taken), file.Close())
+	return nil, errors.Join(fmt.Errorf("segment %s: %w: expected %d bytes of messages", s.File.Name, ErrDamaged, s.Taken), file.Close())
 }

@@ -37,7 +37,7 @@ func OpenText(word string, latest int, b []byte) (text []byte, format int, err e
 		return nil, 0, fmt.Errorf("%w: format %q", ErrDamaged, fields[1])
 	}
 	if last != trailer(word, format, text) {
-		return nil, 0, fmt.Errorf("%w: its length or checksum is not what its trailer says", ErrDamaged)
+		return nil, 0, fmt.Errorf("%w: its length or checksum does not match its trailer", ErrDamaged)
 	}
 	if format > latest {
 		return nil, 0, fmt.Errorf("format %d, this weir reads up to %d: %w", format, latest, ErrNewer)

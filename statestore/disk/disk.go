@@ -55,7 +55,7 @@ func (b *Backend) Load(group functions.KeyGroup, block []byte) error {
 // place is where the table of a group is, or belongs.
 func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 	if group < b.from || int(group-b.from) >= len(b.tables) {
-		return nil, fmt.Errorf("key group %d is not of this task: it has %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
+		return nil, fmt.Errorf("key group %d is outside this task's range of %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
 	}
 	return &b.tables[group-b.from], nil
 }

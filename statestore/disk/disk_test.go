@@ -179,7 +179,7 @@ func TestADamagedFileIsAnErrorAndNoValue(t *testing.T) {
 	for n := uint64(0); n < keys && err == nil; n++ {
 		err = check(t, b, n, n+1, 0) // one by one: the read that meets it has to say so, and not the one after it
 	}
-	if !errors.Is(err, disk.ErrDisk) || !strings.Contains(err.Error(), "damaged") || !strings.Contains(err.Error(), dir) {
+	if !errors.Is(err, disk.ErrDisk) || !strings.Contains(err.Error(), "corrupt") || !strings.Contains(err.Error(), dir) {
 		t.Fatalf("reading ends with %v", err)
 	}
 
@@ -240,7 +240,7 @@ func TestAFullDiskIsAnErrorOfWhoWritesToIt(t *testing.T) {
 	for e := []statestore.Entry{{State: 1, Present: true, Value: make([]byte, 1000)}}; err == nil; err = b.Write(e) {
 		setKey(&e[0], uint64(b.Stats().Keys))
 	}
-	if !errors.Is(err, disk.ErrDisk) || !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "make room") {
+	if !errors.Is(err, disk.ErrDisk) || !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("writing ends with %v", err)
 	}
 	if errRead := b.Read(1, make([]statestore.Entry, 1)); !errors.Is(errRead, disk.ErrDisk) {

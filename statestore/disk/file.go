@@ -19,7 +19,7 @@ import (
 var ErrDisk = errors.New("state on disk cannot be used")
 
 // errDamaged reports bytes that nobody has written like this.
-var errDamaged = errors.New("a record is damaged")
+var errDamaged = errors.New("a record is corrupt")
 
 // storage is an open file.
 type storage interface {
@@ -173,7 +173,7 @@ func (f *file) give(p place) {
 	}
 	v.trimmer.Wait()
 	if err := errors.Join(v.Close(), os.Remove(v.Name())); err != nil {
-		f.log.Warn("file of state is left behind", "err", err)
+		f.log.Warn("cannot remove state file", "err", err)
 	}
 }
 
@@ -215,9 +215,9 @@ func (v *volume) read(b []byte, at int64) error {
 func describe(name string, err error) error {
 	switch {
 	case full(err):
-		return fmt.Errorf("%w: the disk of %s is full: make room there, or keep the state in memory: %w", ErrDisk, name, err)
+		return fmt.Errorf("%w: the disk of %s is full: free some space, or use the memory backend: %w", ErrDisk, name, err)
 	case errors.Is(err, errDamaged), errors.Is(err, io.EOF):
-		return fmt.Errorf("%w: %s is damaged; look at the disk: %w", ErrDisk, name, err)
+		return fmt.Errorf("%w: %s is corrupt; check the disk: %w", ErrDisk, name, err)
 	}
 	return fmt.Errorf("%w: %s: %w", ErrDisk, name, err)
 }

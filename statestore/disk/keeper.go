@@ -68,7 +68,7 @@ func (b *Backend) Resume(group functions.KeyGroup, usable func(statestore.Point)
 	if !usable(m.Point) || m.Lapsed > time.Now().UnixMilli() { // a clock that was ahead has removed what the checkpoint still has
 		t.extents = m.Extents // to give them back
 	} else if err := t.restore(m, on); err != nil {
-		shelf.log.Warn("key group is read from the checkpoint, since its image cannot be used", "key_group", group, "err", describe(m.path, err))
+		shelf.log.Warn("key group image is unusable; restoring from the checkpoint", "key_group", group, "err", describe(m.path, err))
 	} else {
 		*at, t.imaged = t, true
 		if err := new(mover).fit(t); err != nil {
@@ -179,7 +179,7 @@ func (b *Backend) shelve(images []*image, checkpoint uint64) {
 	}
 	if err != nil {
 		k.paused.Store(time.Now().Add(imagePause).UnixMilli())
-		shelf.log.Warn("image of a key group is not written, and a recovery may read all of it", "err", describe(b.space.file.dir, err))
+		shelf.log.Warn("cannot write key group image; recovery may be slower", "err", describe(b.space.file.dir, err))
 	}
 }
 

@@ -90,7 +90,7 @@ func (l *log) extend(size int) (int, error) {
 		n = len(l.extents)
 	}
 	if n == maxExtents {
-		return 0, fmt.Errorf("%w: a key group has %d bytes on disk, and more cannot be found there; a new job with more keyGroups has room", statestore.ErrFull, l.taken)
+		return 0, fmt.Errorf("%w: a key group has reached its limit at %d bytes on disk; create a new job with more keyGroups", statestore.ErrFull, l.taken)
 	}
 	on, where, err := l.file.take(size)
 	if err != nil {

@@ -153,7 +153,7 @@ func (p *pool) leave() error {
 	}
 	p.regions, p.free = nil, nil
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("return memory of state: %w", err)
+		return fmt.Errorf("release state memory: %w", err)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (s *shelf) open() error {
 	}
 	stays, err := s.reopen()
 	if err != nil {
-		s.log.Warn("state on disk is read from checkpoints, since what an earlier process has left is of no use", "err", err)
+		s.log.Warn("local state from the previous process is unusable; restoring from checkpoints", "err", err)
 		clear(s.images)
 	}
 	for _, entry := range left {
@@ -148,7 +148,7 @@ func (s *shelf) drop(gone func(*shelved) bool) {
 func (s *shelf) discard(m *image) {
 	if m.path != "" {
 		if err := os.Remove(m.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Warn("file of state is left behind", "err", err)
+			s.log.Warn("cannot remove state file", "err", err)
 		}
 	}
 	for _, p := range m.places() {

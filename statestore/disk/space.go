@@ -48,7 +48,7 @@ func Open(dir string, cfg Config) (*Space, error) {
 		cfg.Memory = DefaultMemory
 	}
 	if cfg.Memory < MinMemory {
-		return nil, fmt.Errorf("memory of %d bytes for state is too little: give it %d at least", cfg.Memory, MinMemory)
+		return nil, fmt.Errorf("state memory of %d bytes is too small; the minimum is %d", cfg.Memory, MinMemory)
 	}
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
@@ -56,7 +56,7 @@ func Open(dir string, cfg Config) (*Space, error) {
 	s := &Space{file: file{dir: dir, open: create, spare: maxSpare, log: cfg.Log, given: rand.Uint32()}}
 	s.shelf.file, s.shelf.boot, s.shelf.log = &s.file, bootID(), cfg.Log
 	if err := s.shelf.open(); err != nil {
-		return nil, fmt.Errorf("remove state that an earlier process has left: %w", err)
+		return nil, fmt.Errorf("remove the previous process's state: %w", err)
 	}
 	s.shared, s.pools = newBudget(cfg.Memory), map[string]*pool{}
 	return s, nil

@@ -168,7 +168,7 @@ func (t *table) alloc(size int) (packed, uint32, error) {
 			want = t.grain
 		}
 		if len(t.chunks) == 1<<numberBits {
-			return nil, 0, fmt.Errorf("%w: a key group has a million large values in memory; a new job with more keyGroups has room", statestore.ErrFull)
+			return nil, 0, fmt.Errorf("%w: a key group has a million large values in memory; create a new job with more keyGroups", statestore.ErrFull)
 		}
 		at = len(t.chunks)
 		if err := t.grow(want); err != nil {

@@ -124,7 +124,7 @@ func (a *arena) put(block []byte) {
 	unit := int(uintptr(unsafe.Pointer(unsafe.SliceData(block)))-r.addr()) / minBlockBytes
 	order := int(r.units[unit]) - 1
 	if order < 0 || order > maxOrder || minBlockBytes<<order != cap(block) {
-		panic(fmt.Sprintf("memory: block of %d bytes given back is not one taken: unit %d, order %d", cap(block), unit, order))
+		panic(fmt.Sprintf("memory: freed block of %d bytes was not allocated: unit %d, order %d", cap(block), unit, order))
 	}
 	last := orderOf(len(r.mem))
 	for order < last {
@@ -200,7 +200,7 @@ func (a *arena) hasRoom(size int) bool { return a.mapped+a.borrowed+int64(size) 
 
 func (a *arena) mapRegion(size int, shared bool) (*region, uint32, error) {
 	if !a.hasRoom(size) {
-		return nil, 0, fmt.Errorf("%w: %d bytes taken, limit %d", statestore.ErrFull, a.mapped+a.borrowed, a.limit)
+		return nil, 0, fmt.Errorf("%w: %d bytes in use, limit %d", statestore.ErrFull, a.mapped+a.borrowed, a.limit)
 	}
 	mem, err := pages.Take(size)
 	if err != nil {

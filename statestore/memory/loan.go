@@ -126,7 +126,7 @@ func (a *arena) lenderOf(block []byte) *arena {
 			return l.from
 		}
 	}
-	panic(fmt.Sprintf("memory: block of %d bytes is of no arena", cap(block)))
+	panic(fmt.Sprintf("memory: block of %d bytes belongs to no arena", cap(block)))
 }
 
 func (a *arena) has(block []byte) bool {

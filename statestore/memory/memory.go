@@ -80,7 +80,7 @@ func (b *Backend) table(group functions.KeyGroup) (*table, error) {
 // place is where the table of a group is, or belongs.
 func (b *Backend) place(group functions.KeyGroup) (**table, error) {
 	if group < b.from || int(group-b.from) >= len(b.tables) {
-		return nil, fmt.Errorf("key group %d is not of this task: it has %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
+		return nil, fmt.Errorf("key group %d is outside this task's range of %d to %d", group, b.from, int(b.from)+len(b.tables)-1)
 	}
 	return &b.tables[group-b.from], nil
 }
@@ -154,7 +154,7 @@ func (b *Backend) readOne(e *statestore.Entry) error {
 func (b *Backend) Write(entries []statestore.Entry) error {
 	if len(b.dirty)+len(entries) == 0 && b.fired {
 		if err := b.shrinkTimers(); err != nil {
-			return fmt.Errorf("give back the memory of timers: %w", err)
+			return fmt.Errorf("release timer memory: %w", err)
 		}
 	}
 	if len(b.dirty) == 0 && b.now != b.reclaimed {

@@ -47,7 +47,7 @@ func newBackend(s *Store, t Task) *Backend {
 
 func (b *Backend) group(group functions.KeyGroup) (*group, error) {
 	if group < b.from || int(group-b.from) >= len(b.groups) {
-		return nil, fmt.Errorf("key group %d is not of this task: it has %d to %d", group, b.from, int(b.from)+len(b.groups)-1)
+		return nil, fmt.Errorf("key group %d is outside this task's range of %d to %d", group, b.from, int(b.from)+len(b.groups)-1)
 	}
 	return &b.groups[group-b.from], nil
 }

@@ -161,7 +161,7 @@ func (b *Backend) writeLast(ctx context.Context) error {
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), lastLimit)
 	defer stop()
 	if err := b.writeCommitted(ctx); err != nil {
-		b.store.config.Log.Info("the last changes of the attempt are in its checkpoint, and not in redis", "err", err)
+		b.store.config.Log.Info("the attempt's last changes were checkpointed but not written to redis", "err", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 var ErrUnfit = errors.New("this redis cannot hold state")
 
 // errReplica passes.
-var errReplica = errors.New("it is a replica: a failover is not over")
+var errReplica = errors.New("the server is a replica; a failover is in progress")
 
 const (
 	// The oldest version that is tested.
@@ -39,7 +39,7 @@ func (s *Store) Check(ctx context.Context) error {
 	}
 	for server, key := range servers { // each has users of its own
 		if err := s.tryRights(ctx, server, key); err != nil {
-			return s.failure("try to read and write", err)
+			return s.failure("check read and write access", err)
 		}
 	}
 	return nil
@@ -70,7 +70,7 @@ func (s *Store) lookForSlots(ctx context.Context, cluster *redis.ClusterClient) 
 	read := cluster.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
 	text, err := cluster.ClusterInfo(ctx).Result()
 	if err != nil {
-		return s.failure("look for slots without a server", err)
+		return s.failure("check slot coverage", err)
 	}
 	if served := parseInfo(text)["cluster_slots_assigned"]; served != clusterSlots {
 		return fmt.Errorf("redis %s: %w: only %s of the cluster's %s slots have a server; redis-cli --cluster fix %s",
@@ -100,7 +100,7 @@ func (s *Store) lookAt(ctx context.Context, server *redis.Client) error {
 	}
 	text, err := server.Info(ctx).Result()
 	if err != nil {
-		return fmt.Errorf("redis %s: look at its settings: %w", name, explained(err))
+		return fmt.Errorf("redis %s: read server settings: %w", name, explained(err))
 	}
 	info := parseInfo(text)
 	if info["role"] != "master" && (s.config.Cluster || s.config.Master != "") {
@@ -110,12 +110,12 @@ func (s *Store) lookAt(ctx context.Context, server *redis.Client) error {
 		return fmt.Errorf("redis %s: %w: %s", name, ErrUnfit, what)
 	}
 	if info["loading"] == "1" {
-		return fmt.Errorf("redis %s: it is reading its data", name)
+		return fmt.Errorf("redis %s: the server is loading its data", name)
 	}
 	if s.config.Cluster {
 		text, err = server.ClusterInfo(ctx).Result()
 		if err == nil && parseInfo(text)["cluster_state"] != "ok" {
-			err = errors.New("the cluster is down, as it sees it")
+			err = errors.New("the server reports that the cluster is down")
 		}
 		if err != nil {
 			return fmt.Errorf("redis %s: %w", name, explained(err))
@@ -144,13 +144,13 @@ func unfit(info map[string]string, cluster bool) string {
 	mode := cmp.Or(info["redis_mode"], info["server_mode"]) // Valkey's name for it
 	switch {
 	case mode == "sentinel":
-		return "it is a Sentinel; write redis+sentinel://host:port/NAME, with the name that it has for its master"
+		return "it is a Sentinel; use redis+sentinel://host:port/NAME, where NAME is the master name"
 	case err != nil || x < leastMajor || x == leastMajor && y < leastMinor:
-		return fmt.Sprintf("its version is %q; it needs %d.%d or later", info["redis_version"], leastMajor, leastMinor)
+		return fmt.Sprintf("its version is %q; Weir requires %d.%d or later", info["redis_version"], leastMajor, leastMinor)
 	case mode == "cluster" && !cluster:
-		return "it is part of a Redis Cluster; write redis+cluster://host:port"
+		return "it is part of a Redis Cluster; use redis+cluster://host:port"
 	case info["role"] != "master":
-		return "it is a replica, and takes no writes; name its primary"
+		return "it is a read-only replica; use the primary's address"
 	// The volatile policies evict only keys with a TTL, and Weir sets none.
 	case info["maxmemory_policy"] != "noeviction" && !strings.HasPrefix(info["maxmemory_policy"], "volatile-"):
 		return fmt.Sprintf("its maxmemory-policy is %s, which can evict state; set it to noeviction or a volatile-* policy in redis.conf or your provider's settings",
@@ -176,7 +176,7 @@ func (s *Store) tryRights(ctx context.Context, server *redis.Client, key string)
 
 // explained adds the remedy to errors that only a person can end.
 func explained(err error) error {
-	const rights = "its user lacks a right: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards"
+	const rights = "the user lacks a permission: ACL SETUSER name on >password ~weir:* +@hash +@scripting +unlink +exists +info +ping, and in a cluster +asking +cluster|info +cluster|slots +cluster|shards"
 	remedies := []struct {
 		says, remedy string
 		passes       bool // it may, while an attempt waits
@@ -184,15 +184,15 @@ func explained(err error) error {
 		{"NOPERM", rights, false},
 		{"user executing the script can't", rights, false},
 		{"ACL failure in script", rights, false}, // from Redis 7.2 on, and in Valkey
-		{"NOAUTH", "it wants a user or password: see --redis-username and --redis-password", false},
-		{"WRONGPASS", "look at what --redis-username and --redis-password stand for", false},
-		{"READONLY", "it is a replica, and takes no writes; name its primary", true},
-		{"WRONGTYPE", "the key is not Weir's: remove it", true},
-		{"OOM", "it is full: raise its maxmemory", true},
-		{"cluster support disabled", "write host:port", false},
+		{"NOAUTH", "authentication is required: set --redis-username and --redis-password", false},
+		{"WRONGPASS", "check the values of --redis-username and --redis-password", false},
+		{"READONLY", "it is a read-only replica; use the primary's address", true},
+		{"WRONGTYPE", "another client wrote this key: remove it", true},
+		{"OOM", "the server is out of memory: raise its maxmemory", true},
+		{"cluster support disabled", "use host:port", false},
 		{"CLUSTERDOWN", "some of its slots have no server: redis-cli --cluster check host:port", true},
-		{"BUSY", "a script of another client does not end: redis-cli SCRIPT KILL", true},
-		{"Script killed", "somebody has ended a script of Weir's, which has changed nothing", true},
+		{"BUSY", "another client's script is blocking the server: redis-cli SCRIPT KILL", true},
+		{"Script killed", "another client killed a Weir script before it changed anything", true},
 	}
 	var said redis.Error
 	if !errors.As(err, &said) {

@@ -122,9 +122,9 @@ func (s *sentinels) ask(ctx context.Context, address string) (string, error) {
 	var said redis.Error
 	switch {
 	case errors.Is(err, redis.Nil):
-		return "", fmt.Errorf("%w: it knows no master called %q; redis-cli -p PORT SENTINEL MASTERS lists them", ErrUnfit, s.master)
+		return "", fmt.Errorf("%w: no master is named %q; redis-cli -p PORT SENTINEL MASTERS lists them", ErrUnfit, s.master)
 	case errors.As(err, &said) && strings.Contains(said.Error(), "unknown command"):
-		return "", fmt.Errorf("%w: it is no Sentinel", ErrUnfit)
+		return "", fmt.Errorf("%w: it is not a Sentinel", ErrUnfit)
 	case err != nil:
 		return "", err
 	}

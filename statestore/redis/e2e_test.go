@@ -37,7 +37,7 @@ func TestTheBackendMeetsTheContractOnARealRedis(t *testing.T) {
 	conforms(t, redis.Config{Addresses: []string{startReal(t).Address}})
 }
 
-// documented are the rights that docs/state.md names, and ofCluster those that a cluster takes too.
+// documented are the rights that docs/state-backends.md names, and ofCluster those that a cluster takes too.
 const (
 	documented = "~weir:* +@hash +@scripting +unlink +exists +info +ping"
 	ofCluster  = " +asking +cluster|info +cluster|slots +cluster|shards"
@@ -47,8 +47,8 @@ func TestAUserNeedsTheDocumentedRights(t *testing.T) {
 	server := startReal(t)
 	for user, c := range map[string]struct{ rights, password, want string }{
 		"weir":     {documented, "secret", ""},
-		"reader":   {"~weir:* +@read +info +ping", "secret", "lacks a right"},
-		"stranger": {strings.Replace(documented, "weir", "other", 1), "secret", "lacks a right"},
+		"reader":   {"~weir:* +@read +info +ping", "secret", "lacks a permission"},
+		"stranger": {strings.Replace(documented, "weir", "other", 1), "secret", "lacks a permission"},
 		"mistaken": {documented, "wrong", "--redis-password"},
 	} {
 		order(t, server, append([]string{"ACL", "SETUSER", user, "on", ">secret"}, strings.Fields(c.rights)...)...)
@@ -99,7 +99,7 @@ func TestEveryServerOfAClusterHasToFit(t *testing.T) {
 		}
 	}
 	order(t, last, "ACL", "SETUSER", "weir", "-hset")
-	refused("lacks a right")
+	refused("lacks a permission")
 	order(t, last, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 	refused("redis " + last.Address + ": this redis cannot hold state: its maxmemory-policy is allkeys-lru")
 	for _, server := range c.Servers { // none hears of it from another
@@ -119,11 +119,11 @@ func TestServersThatAreSomethingElseAreRefused(t *testing.T) {
 		cfg  redis.Config
 		want string
 	}{
-		"a replica":             {redis.Config{Addresses: []string{replica.Address}}, "it is a replica, and takes no writes; name its primary"},
-		"a Sentinel":            {redis.Config{Addresses: []string{w.Sentinel.Address}}, "write redis+sentinel://host:port/NAME"},
-		"a part of a cluster":   {redis.Config{Addresses: []string{c.Servers[1].Address}}, "write redis+cluster://host:port"},
-		"a server, no cluster":  {redis.Config{Addresses: []string{master.Address}, Cluster: true}, "cluster support disabled; write host:port"},
-		"a server, no Sentinel": {redis.Config{Addresses: []string{master.Address}, Master: redisserver.MasterName}, "it is no Sentinel"},
+		"a replica":             {redis.Config{Addresses: []string{replica.Address}}, "it is a read-only replica; use the primary's address"},
+		"a Sentinel":            {redis.Config{Addresses: []string{w.Sentinel.Address}}, "use redis+sentinel://host:port/NAME"},
+		"a part of a cluster":   {redis.Config{Addresses: []string{c.Servers[1].Address}}, "use redis+cluster://host:port"},
+		"a server, no cluster":  {redis.Config{Addresses: []string{master.Address}, Cluster: true}, "cluster support disabled; use host:port"},
+		"a server, no Sentinel": {redis.Config{Addresses: []string{master.Address}, Master: redisserver.MasterName}, "it is not a Sentinel"},
 	} {
 		if err := newStoreOf(t, c.cfg).Check(t.Context()); !errors.Is(err, redis.ErrUnfit) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %q", what, err, c.want)

@@ -74,7 +74,7 @@ func (b *Backend) sweepGroup(g *group) error {
 	there, written := b.backlog.written(), g.written.Load()
 	found, err := b.store.client.Eval(context.Background(), sweepScript, []string{g.key}, s.cursor, entries, s.now).StringSlice()
 	if err != nil {
-		return b.store.failure("look for what has expired", err)
+		return b.store.failure("scan for expired state", err)
 	}
 	if err := g.check(found[0], written); err != nil {
 		return fmt.Errorf("redis %s: %w", b.store.name, err)

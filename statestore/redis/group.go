@@ -81,9 +81,9 @@ func (g *group) check(mark any, written uint64) error {
 // refused is the error of a mark that is not this attempt's last.
 func (g *group) refused(mark string) error {
 	if mark == "" || mark == noMark {
-		return fmt.Errorf("%s has no mark: Redis has lost it, or the key is not Weir's, and has to be removed", g.key)
+		return fmt.Errorf("%s has no version mark: Redis lost data, or another client wrote the key and it must be removed", g.key)
 	}
-	return fmt.Errorf("%s has mark %s, and not that of write %d of attempt %d: another attempt has it, or Redis has lost writes",
+	return fmt.Errorf("%s has mark %s, expected write %d of attempt %d: another attempt owns it, or Redis has lost writes",
 		g.key, mark, g.written.Load(), g.attempt)
 }
 
@@ -97,7 +97,7 @@ func parseField(field string, e *statestore.Entry) error {
 	state, key, ok := strings.Cut(field, ":")
 	n, err := strconv.ParseUint(state, 10, 16)
 	if !ok || err != nil {
-		return fmt.Errorf("field %.40q is none of Weir's", field)
+		return fmt.Errorf("field %.40q was not written by Weir", field)
 	}
 	e.State, e.Key = uint16(n), []byte(key)
 	e.Hash = functions.Hash(e.Key)

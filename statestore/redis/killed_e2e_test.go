@@ -86,14 +86,14 @@ func TestAScriptThatIsKilledEndsTheAttemptAndHasChangedNothing(t *testing.T) {
 	go func() { ended <- b.Run(t.Context()) }()
 	awaitBusy(t, server)
 	order(t, server, "SCRIPT", "KILL")
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "somebody has ended a script of Weir's") {
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "another client killed a Weir script") {
 		t.Errorf("error %v", err)
 	}
 	goesOn(t, server)
 }
 
 func TestAScriptOfAnotherClientThatDoesNotEndIsNamed(t *testing.T) {
-	const want = "a script of another client does not end: redis-cli SCRIPT KILL"
+	const want = "another client's script is blocking the server: redis-cli SCRIPT KILL"
 	server, s, b := aboutToWrite(t)
 	ended := make(chan error, 1)
 	go func() {

@@ -88,7 +88,7 @@ func TestAnAttemptThatIsOverChangesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	old.Seal().Committed(4)
-	if err := old.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another attempt has it") {
+	if err := old.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "another attempt owns it") {
 		t.Errorf("an old attempt writes with error %v", err)
 	}
 	if _, err := s.Open(t.Context(), redis.Task{Job: "job", Attempt: 1, To: statestoretest.Groups}); err == nil {
@@ -180,10 +180,10 @@ func TestARedisThatCannotHoldStateIsRefused(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{"7.0.15", "5.0.14", `its version is "5.0.14"; it needs 6.2 or later`},
 		{"7.0.15", "6.0.9", `its version is "6.0.9"`},
-		{"role:master", "role:slave", "it is a replica, and takes no writes; name its primary"},
+		{"role:master", "role:slave", "it is a read-only replica; use the primary's address"},
 		{"noeviction", "allkeys-lru", "its maxmemory-policy is allkeys-lru, which can evict state; set it to noeviction"},
-		{"standalone", "cluster", "it is part of a Redis Cluster; write redis+cluster://host:port"},
-		{"standalone", "sentinel", "it is a Sentinel; write redis+sentinel://host:port/NAME"},
+		{"standalone", "cluster", "it is part of a Redis Cluster; use redis+cluster://host:port"},
+		{"standalone", "sentinel", "it is a Sentinel; use redis+sentinel://host:port/NAME"},
 	} {
 		s := newStore(t, startMini(t, strings.ReplaceAll(fits, c.from, c.to)).Addr(), 0)
 		_, opened := s.Open(t.Context(), redis.Task{Job: "job", Attempt: 1, To: 1})
@@ -213,11 +213,11 @@ func TestKeysOfSomebodyElseAreLeftAlone(t *testing.T) {
 
 func TestAWriteWhoseScriptIsNotRunSaysWhy(t *testing.T) {
 	for said, want := range map[string]string{
-		"ERR Script killed by user with SCRIPT KILL... script: 694a5fe1, on @user_script:1.":         "somebody has ended a script of Weir's",
-		"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.":     "a script of another client does not end: redis-cli SCRIPT KILL",
-		"READONLY You can't write against a read only replica. script: 694a5fe1, on @user_script:9.": "it is a replica",
+		"ERR Script killed by user with SCRIPT KILL... script: 694a5fe1, on @user_script:1.":         "another client killed a Weir script",
+		"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.":     "another client's script is blocking the server: redis-cli SCRIPT KILL",
+		"READONLY You can't write against a read only replica. script: 694a5fe1, on @user_script:9.": "read-only replica",
 		"CLUSTERDOWN Hash slot not served": "redis-cli --cluster check",
-		"ERR Error running script: @user_script:9: -READONLY You can't write against a read only replica.": "it is a replica", // 6.2
+		"ERR Error running script: @user_script:9: -READONLY You can't write against a read only replica.": "read-only replica", // 6.2
 	} {
 		m := startMini(t, fits)
 		b, err := newStore(t, m.Addr(), 0).Open(t.Context(), redis.Task{Job: "job", Attempt: 1, To: statestoretest.Groups})

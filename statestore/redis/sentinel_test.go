@@ -94,7 +94,7 @@ func TestAMasterThatLacksWritesIsNotBelieved(t *testing.T) {
 	}
 	who.names.Store(first)
 	second.Server().Close()
-	if got, err := read(next, "ann"); err == nil || !strings.Contains(err.Error(), "another attempt has it") {
+	if got, err := read(next, "ann"); err == nil || !strings.Contains(err.Error(), "another attempt owns it") {
 		t.Errorf("of a former master %q is served, error %v", got, err)
 	}
 }
@@ -109,8 +109,8 @@ func TestSentinelsAreAskedUntilOneNamesTheMaster(t *testing.T) {
 	}{
 		{"the first is dead", "main", "", []string{"127.0.0.1:1", open.address}},
 		{"it wants the password of Redis", "main", "", []string{closed.address}},
-		{"another name", "mian", `it knows no master called "mian"`, []string{open.address}},
-		{"the server in its place", "main", "it is no Sentinel", []string{startMini(t, fits).Addr()}},
+		{"another name", "mian", `no master is named "mian"`, []string{open.address}},
+		{"the server in its place", "main", "it is not a Sentinel", []string{startMini(t, fits).Addr()}},
 	} {
 		s := newStoreOf(t, redis.Config{
 			Addresses: c.sentinels, Master: c.name, Username: "weir", Password: "secret", Secrets: func(ref string) (string, error) { return ref, nil },

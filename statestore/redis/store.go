@@ -141,7 +141,7 @@ func (s *Store) await(ctx context.Context) error {
 			return err
 		}
 		if !told {
-			s.config.Log.Warn("redis is away, and waited for", "redis", s.name, "err", err)
+			s.config.Log.Warn("redis is unavailable; retrying", "redis", s.name, "err", err)
 		}
 		select {
 		case <-again.C:

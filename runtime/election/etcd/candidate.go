@@ -27,7 +27,7 @@ func join(ctx context.Context, client *clientv3.Client) (*candidate, error) {
 	defer cancel()
 	lease, err := client.Grant(within, int64(leaseTime/time.Second))
 	if err != nil {
-		return nil, fmt.Errorf("ask for a lease: %w", err)
+		return nil, fmt.Errorf("request a lease: %w", err)
 	}
 	session, err := concurrency.NewSession(client, concurrency.WithLease(lease.ID))
 	if err != nil {
@@ -50,7 +50,7 @@ func (c *candidate) there(ctx context.Context) (bool, error) {
 	defer cancel()
 	answer, err := c.client.Get(within, c.key, clientv3.WithCountOnly())
 	if err != nil {
-		return false, fmt.Errorf("look for the key of this process: %w", err)
+		return false, fmt.Errorf("read this process's election key: %w", err)
 	}
 	return answer.Count > 0, nil
 }
@@ -68,7 +68,7 @@ func (c *candidate) hold(log *slog.Logger) {
 			return
 		case err != nil:
 			if !silent {
-				log.Warn("election hears nothing of etcd: this process leads on, unless another one is chosen", "err", err)
+				log.Warn("etcd is unreachable; remaining leader unless another process is elected", "err", err)
 				silent = true
 			}
 			pause(ctx)
@@ -78,7 +78,7 @@ func (c *candidate) hold(log *slog.Logger) {
 			return
 		}
 		if silent {
-			log.Info("election hears of etcd again: this process still leads")
+			log.Info("etcd is reachable again; this process is still the leader")
 			silent = false
 		}
 		// It fails when the client is closed, and then its channel is.

@@ -146,7 +146,7 @@ func TestALeaderOutlivesEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	silent := make(chan string, 1)
-	go func() { silent <- hears.await("hears nothing of etcd") }()
+	go func() { silent <- hears.await("etcd is unreachable") }()
 	select {
 	case <-silent: // its lease would have run out
 	case <-leads.lost:
@@ -156,7 +156,7 @@ func TestALeaderOutlivesEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := make(chan string, 1)
-	go func() { again <- hears.await("still leads") }()
+	go func() { again <- hears.await("still the leader") }()
 	select {
 	case <-again:
 		leads.resign()
@@ -232,7 +232,7 @@ func TestEtcdIsReachedWithCertificatesAndAPassword(t *testing.T) {
 		_, _, err := refused.Campaign(ctx)
 		end <- err
 	}()
-	if line := says.await("invalid user ID or password"); !strings.Contains(line, "election waits for etcd") || strings.Contains(line, "staple") {
+	if line := says.await("invalid user ID or password"); !strings.Contains(line, "leader election is waiting for etcd") || strings.Contains(line, "staple") {
 		t.Errorf("a wrong password is said as %s", line)
 	}
 	cancel()

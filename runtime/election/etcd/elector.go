@@ -83,7 +83,7 @@ func (e *Elector) Campaign(ctx context.Context) (lost <-chan struct{}, resign fu
 			reason, err = "handshake", fmt.Errorf("%w: no TLS connection to etcd: %w", err, *failed)
 		}
 		if !said[reason] && ctx.Err() == nil {
-			e.config.Log.Warn("election waits for etcd", "election", e.config.Name, "err", err)
+			e.config.Log.Warn("leader election is waiting for etcd", "election", e.config.Name, "err", err)
 			said[reason] = true
 		}
 		pause(ctx)

@@ -68,7 +68,7 @@ func TestAnEtcdThatIsAwayIsWaitedForAndSaid(t *testing.T) {
 		_, _, err := e.Campaign(ctx)
 		end <- err
 	}()
-	j.await("election waits for etcd")
+	j.await("leader election is waiting for etcd")
 	cancel()
 	if err := <-end; !errors.Is(err, context.Canceled) {
 		t.Errorf("who gave up got %v", err)
@@ -122,7 +122,7 @@ func TestWhyEtcdRefusesIsSaidAlsoWhenItWasAwayBefore(t *testing.T) {
 		_, _, _ = e.Campaign(ctx) // it is never chosen
 		close(end)
 	}()
-	j.await("election waits for etcd")
+	j.await("leader election is waiting for etcd")
 	server := serve(issued(t, "another"))
 	j.await("certificate signed by unknown authority")
 	server.Stop()

@@ -49,10 +49,10 @@ func New(config Config) (*Driver, error) {
 	d := &Driver{slots: strconv.Itoa(config.Slots), log: config.Log}
 	var err error
 	if d.start, err = parse(config.Start); err != nil {
-		return nil, fmt.Errorf("the command that starts a TaskManager: %w", err)
+		return nil, fmt.Errorf("TaskManager start command: %w", err)
 	}
 	if d.stop, err = parse(config.Stop); err != nil {
-		return nil, fmt.Errorf("the command that stops a TaskManager: %w", err)
+		return nil, fmt.Errorf("TaskManager stop command: %w", err)
 	}
 	return d, nil
 }
@@ -80,7 +80,7 @@ func (d *Driver) run(ctx context.Context, template []string, name string) error 
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay):
 		return fmt.Errorf("run %s: %w: %s", words[0], err, said)
 	}
-	d.log.Info("driver has run a command", "command", strings.Join(words, " "), "output", said)
+	d.log.Info("driver command finished", "command", strings.Join(words, " "), "output", said)
 	return nil
 }
 
@@ -123,15 +123,15 @@ func parse(template string) ([]string, error) {
 	}
 	switch {
 	case quote != 0:
-		return nil, fmt.Errorf("a quote %c does not end", quote)
+		return nil, fmt.Errorf("unterminated quote %c", quote)
 	case len(words) == 0:
-		return nil, errors.New("it is empty")
+		return nil, errors.New("the command is empty")
 	case !strings.Contains(template, "{name}"):
-		return nil, errors.New("it does not say where {name}, the name of the TaskManager, goes")
+		return nil, errors.New("missing {name}, the placeholder for the TaskManager's name")
 	}
 	for _, found := range placeholder.FindAllString(template, -1) {
 		if !slices.Contains([]string{"{name}", "{slots}"}, found) {
-			return nil, fmt.Errorf("%s is not known; want {name} or {slots}", found)
+			return nil, fmt.Errorf("unknown placeholder %s; want {name} or {slots}", found)
 		}
 	}
 	return words, nil

@@ -93,11 +93,11 @@ func TestACommandThatHangsEndsWithItsCall(t *testing.T) {
 
 func TestATemplateThatCannotWorkIsRefused(t *testing.T) {
 	for template, want := range map[string]string{
-		"":                     "it is empty",
-		"  ":                   "it is empty",
-		"systemctl start weir": "where {name}",
+		"":                     "the command is empty",
+		"  ":                   "the command is empty",
+		"systemctl start weir": "missing {name}",
 		"run '{name}":          "a quote ' does not end",
-		"run {name} {cores}":   "{cores} is not known; want {name} or {slots}",
+		"run {name} {cores}":   "unknown placeholder {cores}; want {name} or {slots}",
 	} {
 		for _, c := range []command.Config{{Start: template, Stop: "true {name}"}, {Start: "true {name}", Stop: template}} {
 			if _, err := command.New(c); err == nil || !strings.Contains(err.Error(), want) {

@@ -74,7 +74,7 @@ func (d *Driver) Start(ctx context.Context, name string) error {
 	}
 	return wait(ctx, func() (bool, error) {
 		if status, ended := d.reap(name); ended {
-			return false, fmt.Errorf("its process has ended with status %d: what it wrote says why", status)
+			return false, fmt.Errorf("the process exited with status %d; see its log", status)
 		}
 		holder, _, err := locked(d.config.Lock(name))
 		return holder == pid, err
@@ -151,18 +151,18 @@ func locked(path string) (pid int, held bool, err error) {
 		return 0, false, nil
 	}
 	if err != nil {
-		return 0, false, fmt.Errorf("look for a process: %w", err)
+		return 0, false, fmt.Errorf("find process: %w", err)
 	}
 	defer file.Close() // it lets go of the lock
 	switch err := syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); {
 	case err == nil:
 		return 0, false, file.Truncate(0)
 	case !errors.Is(err, syscall.EWOULDBLOCK):
-		return 0, false, fmt.Errorf("look for a process: %w", err)
+		return 0, false, fmt.Errorf("find process: %w", err)
 	}
 	text, err := io.ReadAll(io.LimitReader(file, maxLockBytes))
 	if err != nil {
-		return 0, true, fmt.Errorf("read the id of a process: %w", err)
+		return 0, true, fmt.Errorf("read process ID: %w", err)
 	}
 	if pid, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil || pid < 0 {
 		pid = 0

@@ -37,7 +37,7 @@ func (h *Harness) invoke(m *message) {
 		}
 	}
 	if size < 0 {
-		h.t.Fatalf("weirtest: %s/%s: the batch ends with code %d", m.function, m.key, size)
+		h.t.Fatalf("weirtest: %s/%s: the batch failed with code %d", m.function, m.key, size)
 	}
 	var r abi.Result
 	if err := r.Open(bytes.Clone(h.guest.Out(0)[:size]), h.batch.Groups(), h.batch.Counts()); err != nil {

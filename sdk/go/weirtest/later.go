@@ -43,7 +43,7 @@ func (h *Harness) Advance(d time.Duration) {
 		}
 		h.send(&next.from, &next.op)
 		if n = h.deliver(n); n == maxDeliveries {
-			h.t.Fatalf("weirtest: %d invocations in one Advance: move time in smaller steps, or see whether a function delays messages without end", n)
+			h.t.Fatalf("weirtest: %d invocations in one Advance: use smaller steps, or check for an endless loop of delayed messages", n)
 		}
 	}
 	h.now = until

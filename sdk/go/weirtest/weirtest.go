@@ -220,7 +220,7 @@ func (h *Harness) call(function, key string, kind uint8, valueType string, value
 		Kind: kind, Time: h.now.UnixMilli(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
 	}, out})
 	if n := h.deliver(0); n == maxDeliveries {
-		h.t.Fatalf("weirtest: %d invocations after one call of %s: functions send to each other without end", n, function)
+		h.t.Fatalf("weirtest: %d invocations after one call of %s: check for an endless loop of messages", n, function)
 	}
 	return out
 }
@@ -364,7 +364,7 @@ func (v Value) String() string { return string(v.Bytes) }
 func (v Value) Int64() int64 {
 	n, err := strconv.ParseInt(string(v.Bytes), 10, 64)
 	if err != nil {
-		panic(fmt.Sprintf("weirtest: value %q is no number", v.Bytes))
+		panic(fmt.Sprintf("weirtest: value %q is not a number", v.Bytes))
 	}
 	return n
 }

@@ -122,9 +122,9 @@ func TestMistakesOfATestEndItWithAReason(t *testing.T) {
 		{func(h *weirtest.Harness) { h.Invoke("game/none", "k", 1) }, `no function "game/none"`},
 		{func(h *weirtest.Harness) { h.Deliver("none", "k", 1) }, `no function has topic "none" as ingress: add weir.Ingress("none", `},
 		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", func() {}) }, "unsupported type"},
-		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 1_000_000) }, "without end"},
+		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 1_000_000) }, "endless loop of messages"},
 		{func(h *weirtest.Harness) { h.Invoke("game/ping", "k", 14) }, "game/pong/k: panic: broke the racket (weirtest_test.go:39)\n  github.com/"},
-		{func(h *weirtest.Harness) { h.Invoke("game/again", "k", 0); h.Advance(time.Hour) }, "delays messages without end"},
+		{func(h *weirtest.Harness) { h.Invoke("game/again", "k", 0); h.Advance(time.Hour) }, "endless loop of delayed messages"},
 	} {
 		tb := &fatal{TB: t}
 		func() {

@@ -28,8 +28,8 @@ const (
 )
 
 var (
-	errUnseen  = errors.New("it is unclear whether it exists: its record was not found")
-	errGivenUp = errors.New("others have given it up: nothing was heard of this process for an hour")
+	errUnseen  = errors.New("the outcome of the write is unknown: its record was not found")
+	errGivenUp = errors.New("another process aborted the write after an hour without progress")
 )
 
 // Create writes a file; see checkpoint.Storage.
@@ -112,7 +112,7 @@ func (u *upload) sendPart(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if number == maxParts {
-		return fmt.Errorf("more than %d bytes, which is what one record can name", int64(maxParts)*partBytes)
+		return fmt.Errorf("the file exceeds the limit of %d bytes for Kafka storage", int64(maxParts)*partBytes)
 	}
 	if number >= u.begun.reserved || time.Since(u.begun.since) > renewal {
 		if err := u.reserve(ctx); err != nil {

@@ -52,7 +52,7 @@ type Topic interface {
 	Retention() time.Duration
 }
 
-var errLate = errors.New("reading took longer than the topic keeps what was replaced: this process stood still, or has too much to read")
+var errLate = errors.New("reading took longer than the topic's compaction lag: the process was paused, or the topic is too large")
 
 // Storage is a checkpoint.Storage; see there. A file that is open here outlives its deletion by this process, and not one
 // by another.

@@ -14,7 +14,7 @@ import (
 const readParts = 8
 
 // errGone says that a record is not where it was.
-var errGone = errors.New("it was deleted while it was read")
+var errGone = errors.New("the file was deleted while being read")
 
 // Open reads a file; see checkpoint.Storage.
 func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error) {

@@ -99,7 +99,7 @@ func (r *record) encode() []byte {
 	return b
 }
 
-var errRecord = fmt.Errorf("%w: not a record of a checkpoint storage", checkpoint.ErrDamaged)
+var errRecord = fmt.Errorf("%w: not a checkpoint storage record", checkpoint.ErrDamaged)
 
 // decode reads what key and encode write: ErrDamaged for anything else, ErrNewer for a later format. Its content is a view of value.
 func decode(key string, value []byte) (*record, error) {

@@ -116,7 +116,7 @@ func (u *upload) sendPart(ctx context.Context) error {
 		return err
 	}
 	if len(u.parts) == maxParts {
-		return fmt.Errorf("more than %d bytes, which is what one object takes in parts", int64(maxParts)*partBytes)
+		return fmt.Errorf("the file exceeds the multipart upload limit of %d bytes", int64(maxParts)*partBytes)
 	}
 	body, part := u.buffer, &types.CompletedPart{PartNumber: aws.Int32(int32(len(u.parts) + 1)), ChecksumCRC32C: checksum(*u.buffer)}
 	u.parts, u.buffer = append(u.parts, part), u.takeBuffer()
@@ -240,9 +240,9 @@ func (u *upload) look(ctx context.Context, cause error, until time.Time) error {
 	case err == nil:
 		return checkpoint.ErrExists
 	case fateOf(err) == missing:
-		return fmt.Errorf("it is unclear whether it comes into being: %w", cause)
+		return fmt.Errorf("the outcome of the write is unknown; the object may still appear: %w", cause)
 	}
-	return fmt.Errorf("it is unclear whether it exists: %w; and then: %w", cause, err)
+	return fmt.Errorf("the outcome of the write is unknown: %w; checking it failed: %w", cause, err)
 }
 
 // end gives back what the upload holds. Parts of one that failed are removed; what that cannot reach is for the bucket's

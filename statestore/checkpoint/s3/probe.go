@@ -22,7 +22,7 @@ const (
 
 // errUnconditional says what to do about an S3 that the manifest log cannot stand on.
 var errUnconditional = errors.New("this S3 does not honour conditional writes (If-None-Match: *), without which two servers could commit the same checkpoint: " +
-	"use one that does, or a directory")
+	"use a service that does, or a directory")
 
 // probe does once what Create needs, so that an S3 that cannot do it is refused at the start: of many writes at once one
 // wins, another is told 412, for an object in one piece and for one in parts, and the metadata comes back.
@@ -61,13 +61,13 @@ func (s *Storage) probe(ctx context.Context) (err error) {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("look at the probe: %w", err)
+		return fmt.Errorf("read the probe object: %w", err)
 	}
 	if winner != "" && there.Metadata[tokenKey] != winner {
-		return errors.New("this S3 does not keep the metadata of objects, by which a write whose answer was lost is found again: use one that does")
+		return errors.New("this S3 does not keep object metadata, which Weir needs to confirm a write after a lost response: use a service that does")
 	}
 	if err := s.probeParts(ctx, s.key(name)); err != nil {
-		return fmt.Errorf("probe an upload in parts: %w", err)
+		return fmt.Errorf("probe multipart uploads: %w", err)
 	}
 	return nil
 }

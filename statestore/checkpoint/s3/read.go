@@ -114,14 +114,14 @@ func place(got *sdk.GetObjectOutput) (at, size int64, err error) {
 	length := aws.ToInt64(got.ContentLength)
 	if got.ContentRange == nil { // all of it, as it is no longer than what was asked for
 		if length > tailBytes {
-			return 0, 0, errors.New("the server does not read by range")
+			return 0, 0, errors.New("the server does not support range requests")
 		}
 		return 0, length, nil
 	}
 	var last int64
 	n, err := fmt.Sscanf(*got.ContentRange, "bytes %d-%d/%d", &at, &last, &size)
 	if err != nil || n != 3 || at < 0 || last != size-1 || length != size-at || length > tailBytes {
-		return 0, 0, fmt.Errorf("the server answers with range %q and %d bytes", *got.ContentRange, length)
+		return 0, 0, fmt.Errorf("the server returned range %q and %d bytes", *got.ContentRange, length)
 	}
 	return at, size, nil
 }
@@ -130,7 +130,7 @@ func place(got *sdk.GetObjectOutput) (at, size int64, err error) {
 func readBody(body io.Reader, n int64) ([]byte, error) {
 	b := make([]byte, n)
 	if _, err := io.ReadFull(body, b); err != nil {
-		return nil, &lostError{fmt.Errorf("the answer ended early: %w", err), true}
+		return nil, &lostError{fmt.Errorf("the response is truncated: %w", err), true}
 	}
 	return b, nil
 }
@@ -146,13 +146,13 @@ func (s *Storage) part(ctx context.Context, name string, tag *string, at, n int6
 		}
 		want := fmt.Sprintf("bytes %d-%d/", at, at+n-1)
 		if !strings.HasPrefix(aws.ToString(got.ContentRange), want) {
-			return errors.Join(fmt.Errorf("the server answers with range %q, want %s", aws.ToString(got.ContentRange), want), got.Body.Close())
+			return errors.Join(fmt.Errorf("the server returned range %q, want %s", aws.ToString(got.ContentRange), want), got.Body.Close())
 		}
 		b, err = readBody(got.Body, n)
 		return errors.Join(err, got.Body.Close())
 	})
 	if err != nil && (fateOf(err) == missing || fateOf(err) == taken) {
-		err = fmt.Errorf("%w: it was deleted while it was read", checkpoint.ErrNotExist)
+		err = fmt.Errorf("%w: it was deleted while being read", checkpoint.ErrNotExist)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)

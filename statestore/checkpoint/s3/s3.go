@@ -71,7 +71,7 @@ func Parse(address string) (bucket, prefix string, err error) {
 	rest, ok := strings.CutPrefix(address, scheme)
 	if strings.ContainsAny(rest, "@?#%\\") {
 		// It may hold credentials, so it is not repeated.
-		return "", "", errors.New("it holds one of @ ? # % \\; want s3://bucket/prefix, credentials are found in the environment")
+		return "", "", errors.New("the address must not contain @ ? # % or \\; want s3://bucket/prefix, with credentials in the environment")
 	}
 	bucket, prefix, _ = strings.Cut(rest, "/")
 	prefix = strings.TrimSuffix(prefix, "/")
