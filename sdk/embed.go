@@ -1,8 +1,7 @@
-// Package sdk carries the source of the Go SDK, so that a scaffold can bring it along: a guest then builds offline, with
-// none of the platform's dependencies.
+// Package sdk embeds the SDK's source files, without tests. Scaffolded projects get a copy, so that
+// they build offline and without the server's dependencies.
 //
-// It hides which files those are. Its invariant: they are every source file of the SDK without tests, and nothing else. It
-// owns no other resource, and is not what a guest imports (package weir in sdk/go).
+// Functions do not import this package; they import package weir in sdk/go.
 package sdk
 
 import (

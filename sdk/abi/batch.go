@@ -9,8 +9,9 @@ import (
 
 var le = binary.LittleEndian
 
-// Batch encodes a batch into a buffer that it owns and reuses: once warm it does not allocate. The order of calls is
-// Reset, then per group Group, State for every state the function declares, in order, and Message at least once; or Single in their place.
+// Batch encodes a batch into a reusable buffer. Call Reset first. Then, for each group, call Group,
+// State for each declared state in order, and Message at least once. Single can replace these
+// three.
 type Batch struct {
 	buf    []byte // all of its room
 	size   int    // of the batch so far
@@ -28,7 +29,7 @@ func (b *Batch) Reset(now int64, seed uint64) {
 	store64(h, 24, 0)
 }
 
-// Group opens the next group: function is its index in the module's description.
+// Group starts the next group. function is an index into the module's description.
 func (b *Batch) Group(function uint16, key []byte) {
 	b.group = b.size
 	b.counts = append(b.counts, 0)
@@ -55,8 +56,8 @@ func (b *Batch) State(value []byte, present bool) {
 	storeBytes(h, stateHeader, value)
 }
 
-// Message adds a message to the open group. It panics when a type is longer than 64 KiB - 1: such a message is refused
-// where it enters the job.
+// Message adds a message to the current group. It panics if a type name exceeds [MaxName]; the host
+// rejects such messages when they enter the job.
 func (b *Batch) Message(m *Message) {
 	if len(m.Type) > 0xFFFF || len(m.SenderType) > 0xFFFF {
 		panic("abi: type names of " + strconv.Itoa(len(m.Type)) + " and " + strconv.Itoa(len(m.SenderType)) + " bytes")
@@ -79,8 +80,9 @@ func (b *Batch) Message(m *Message) {
 	storeBytes(h, at, m.Ext)
 }
 
-// Single is Group, State and Message for the commonest group, in less than half their instructions (BenchmarkEngine of runtime/taskmanager): one state, which is present, and one
-// message, whose Type and SenderType have less than 64 KiB each.
+// Single adds a group with one present state and one message, whose Type and SenderType must not
+// exceed [MaxName]. It takes less than half the instructions of Group, State and Message
+// (BenchmarkEngine in runtime/taskmanager).
 func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	b.group = b.size
 	b.counts = append(b.counts, 1)
@@ -112,8 +114,8 @@ func (b *Batch) Single(function uint16, key, state []byte, m *Message) {
 	storeBytes(message, at, m.Ext)
 }
 
-// Bytes is the batch so far, valid until the next call of another method. It panics above MaxBytes: who fills a batch
-// stops long before.
+// Bytes returns the encoded batch, valid until the next method call. It panics if the batch exceeds
+// [MaxBytes].
 func (b *Batch) Bytes() []byte {
 	if b.size > MaxBytes {
 		panic("abi: batch of " + strconv.Itoa(b.size) + " bytes")
@@ -123,13 +125,14 @@ func (b *Batch) Bytes() []byte {
 	return b.buf[:b.size]
 }
 
-// Len is the size of the batch so far in bytes.
+// Len returns the current size of the batch in bytes.
 func (b *Batch) Len() int { return b.size }
 
-// Groups is the number of groups so far.
+// Groups returns the number of groups added.
 func (b *Batch) Groups() int { return len(b.counts) }
 
-// Counts is the number of messages of each group, as Result.Open takes them; valid until the next Reset, Group or Single.
+// Counts returns the number of messages in each group, for [Result.Open]. The slice is valid until
+// the next Reset, Group or Single.
 func (b *Batch) Counts() []int { return b.counts }
 
 // count adds to a word of the open group's header.

@@ -2,8 +2,8 @@ package abi
 
 import "unsafe"
 
-// Cursor walks a batch in place: headers are read at fixed offsets, parts cut out only when asked for. Per group the order of
-// calls is Next, then NextState once for each of States, then NextMessage at most once for each of Messages.
+// Cursor reads a batch in place, without copying. For each group, call Next, then NextState once
+// per state, then NextMessage at most once per message.
 type Cursor struct {
 	base     unsafe.Pointer // of the batch
 	size     int
@@ -23,7 +23,7 @@ type Cursor struct {
 	epoch uint64 // what sets the turns of this batch apart from those of earlier ones
 }
 
-// Open starts on a batch. The error is an *Error, whose method Version tells a batch of another version from a damaged one.
+// Open starts reading a batch. Any error is an [*Error].
 func (r *Cursor) Open(in []byte) error {
 	*r = Cursor{epoch: r.epoch + uint64(r.size)}
 	if len(in) < batchHeader {
@@ -46,16 +46,16 @@ func (r *Cursor) Open(in []byte) error {
 	return nil
 }
 
-// Groups is how many Next has not come to.
+// Groups returns the number of unread groups.
 func (r *Cursor) Groups() int { return r.groups }
 
-// Now is the batch's time in unix ms.
+// Now returns the batch's time in Unix milliseconds.
 func (r *Cursor) Now() int64 { return r.now }
 
-// Seed is what the batch's random numbers start from.
+// Seed returns the batch's random seed.
 func (r *Cursor) Seed() uint64 { return r.seed }
 
-// Err is what stopped the reader, an *Error, or nil when it came to the end.
+// Err returns the [*Error] that stopped the cursor, or nil.
 func (r *Cursor) Err() error {
 	if r.err == nil {
 		return nil
@@ -69,7 +69,8 @@ func (r *Cursor) fail(what string, at int) bool {
 	return false
 }
 
-// Next goes to the next group, wherever in the last one the reader stands.
+// Next advances to the next group, skipping the rest of the current one. It returns false at the
+// end or on an error.
 func (r *Cursor) Next() bool {
 	at := r.next
 	if r.groups == 0 || r.messages == 0 && r.at != at || r.size-at < groupHeader {
@@ -109,20 +110,20 @@ func (r *Cursor) end() bool {
 	return false
 }
 
-// Key is the key of the group at hand.
+// Key returns the current group's key.
 func (r *Cursor) Key() string { return r.key }
 
-// Function is the group's function, as its index in the description.
+// Function returns the index of the group's function in the description.
 func (r *Cursor) Function() int { return r.function }
 
-// Messages is the number of the group's messages not yet read.
+// Messages returns the number of unread messages in the group.
 func (r *Cursor) Messages() int { return r.messages }
 
-// States is the number of the group's states.
+// States returns the number of states in the group.
 func (r *Cursor) States() int { return r.states }
 
-// NextState goes to the group's next state, in the order of the description: where its value lies in the batch and how long
-// it is, as Bytes takes them. After a damaged state, which reads as absent, there is no further message.
+// NextState returns the offset and length of the group's next state, for Bytes or Word. States are
+// in description order. A corrupt state reads as absent, and no messages follow it.
 func (r *Cursor) NextState() (at, size int, present bool) {
 	at = r.at + stateHeader
 	if at > r.next {
@@ -138,10 +139,10 @@ func (r *Cursor) NextState() (at, size int, present bool) {
 	return at, int(uint32(head)), head>>32 != 0
 }
 
-// Word is the 8 bytes of a state that NextState found at a place, as a number.
+// Word returns the 8-byte state at an offset from NextState as a number.
 func (r *Cursor) Word(at int) int64 { return int64(load64(r.base, at)) }
 
-// Bytes is what NextState found at a place: a view.
+// Bytes returns a view of the state at an offset from NextState.
 func (r *Cursor) Bytes(at, size int) []byte {
 	if size == 0 { // the place may be the end of the batch, where no pointer may lead
 		return nil
@@ -149,7 +150,7 @@ func (r *Cursor) Bytes(at, size int) []byte {
 	return view(unsafe.Add(r.base, at), size)
 }
 
-// NextMessage goes to the group's next message; false after the last.
+// NextMessage advances to the group's next message. It returns false after the last.
 func (r *Cursor) NextMessage() bool {
 	at, left := r.at, r.next-r.at
 	if r.messages == 0 {
@@ -173,34 +174,34 @@ func (r *Cursor) NextMessage() bool {
 	return true
 }
 
-// Value is the value of the message at hand.
+// Value returns the current message's value.
 func (r *Cursor) Value() []byte { return r.value }
 
 // typ is the length of the message's type.
 func (r *Cursor) typ() int { return int(load64(r.base, r.body) >> 48) }
 
-// Untyped says that the message does not name the type of its value.
+// Untyped reports whether the message has no value type.
 func (r *Cursor) Untyped() bool { return r.typ() == 0 }
 
-// Kind is the message's kind.
+// Kind returns the message's kind, such as [KindSend].
 func (r *Cursor) Kind() uint8 { return uint8(load64(r.base, r.body) >> 32) }
 
-// Time is the message's event time in unix ms.
+// Time returns the message's event time in Unix milliseconds.
 func (r *Cursor) Time() int64 { return int64(load64(r.base, r.body+8)) }
 
-// ID is the message's id.
+// ID returns the message's ID. It is not unique within a job; see [Message].
 func (r *Cursor) ID() uint64 { return load64(r.base, r.body+16) }
 
-// Type is the value type name, or empty.
+// Type returns the message's value type, which may be empty.
 func (r *Cursor) Type() []byte { return r.Bytes(r.body+messageHeader+len(r.value), r.typ()) }
 
-// Sender is the address of the function that sent the message; empty when none did.
+// Sender returns the sending function's address, which is empty if no function sent the message.
 func (r *Cursor) Sender() (function, key []byte) {
 	at, n := r.body+messageHeader+len(r.value)+r.typ(), int(load64(r.base, r.body+24)>>32&0xFFFF)
 	return r.Bytes(at, n), r.Bytes(at+n, int(uint32(load64(r.base, r.body+32))))
 }
 
-// Ext is the message's extensions.
+// Ext returns the message's encoded extensions; see [NextExt].
 func (r *Cursor) Ext() []byte {
 	lengths := load64(r.base, r.body+32)
 	sender := int(load64(r.base, r.body+24)>>32&0xFFFF) + int(uint32(lengths))

@@ -1,26 +1,25 @@
-// Package abi is the byte layout between host and guest, written once: how a batch of messages goes into a module and how
-// their effects come out.
+// Package abi defines the binary interface between the Weir host and a WASM guest: how a batch of
+// messages enters a module, and how their effects are returned. It is for SDK authors.
 //
-// It hides every offset and padding rule behind two halves: the host encodes a Batch and decodes a Result,
-// the guest reads a batch with a Reader and writes a result with a Writer, or does both with a Pass. Its invariant: what one half writes the other reads back
-// equal, and no bytes whatever make a decoder panic, read outside its input, or loop. Buffers belong to who fills them:
-// decoders hand out views, valid as long as the bytes they were opened on. It imports the standard library only, does no
-// I/O, and is not the vocabulary of the platform (package functions), whose tags it repeats.
+// The host encodes a [Batch] and decodes a [Result]. The guest uses a [Reader] and a [Writer], or a
+// [Pass], which combines them. Decoders accept untrusted input without panicking, reading out of
+// bounds or looping. They return views: slices of the input that are valid as long as it is. The
+// package imports only the standard library.
 //
 // # Calls
 //
-// A guest exports, all of them plain WASM functions:
+// A guest exports:
 //
 //	memory
 //	_initialize()                 optional: runs once, before anything else
-//	weir_abi() i32                the version it speaks: 1
+//	weir_abi() i32                the ABI version: 1
 //	weir_describe() i64           pointer<<32 | length of a JSON document, functions.Description
 //	weir_in(cap i32) i32          pointer to an input buffer of at least cap bytes, aligned to 8, valid until the next weir_in
 //	weir_out(cap i32) i32         the same for the output buffer
 //	weir_batch(length i32) i32    runs the batch of length bytes in the input buffer:
 //	                              > 0   bytes of the result in the output buffer
 //	                              -1    the output buffer is too small: the host enlarges it and replays the batch
-//	                              < -1  the guest cannot read the batch: GuestVersion, GuestBatch, GuestFunction; or gives it up: GuestRefused
+//	                              < -1  GuestVersion, GuestBatch, GuestFunction or GuestRefused
 //
 // and may import from module "weir":
 //
@@ -32,38 +31,46 @@
 //	map_delete(group i32, message i32, map i32, key i32, length i32) i32
 //	map_next(group i32, map i32, from i32, length i32, behind i32, out i32, capacity i32) i32
 //
-// The last five are Maps: states whose type is map[string]TYPE, map[int64]TYPE or list[TYPE] do not travel with the batch, and are no part of its
-// states. group and message are indices in the batch and in the group, map is one among the function's states that do not travel, in the order of the description. Keys of a
-// map[int64] are 8 bytes, big-endian, with the highest bit flipped, so that bytes sort as numbers do. broadcast[string]TYPE and broadcast[int64]TYPE are maps
-// that all functions share: what a message writes to them is found some time later.
+// The map functions implement [Maps]. States of type map[string]TYPE, map[int64]TYPE and list[TYPE]
+// are accessed through them and are not included in the batch. group is an index into the batch,
+// message an index into the group, and map an index into the function's states of this kind, in
+// description order. A map[int64] key is 8 bytes, big-endian, with the top bit flipped so that byte
+// order equals numeric order. broadcast[string]TYPE and broadcast[int64]TYPE are maps shared by all
+// functions; writes to them become visible asynchronously.
 //
-// The keys of a list are the places of its entries, from 0 on, as those of a map[int64]. Without a key the calls are for the list itself: map_get
-// has its length, as an int64, map_set appends an entry, and map_delete takes the first one away, so that the others move up. An entry cannot be set or deleted by its place. operator[TYPE] is a list
-// that the keys of a key group share.
+// A list's keys are zero-based indices, encoded like map[int64] keys. With an empty key, map_get
+// returns the list's length as an int64, map_set appends an entry, and map_delete removes the first
+// entry. Entries cannot be set or deleted by index. operator[TYPE] is a list shared by the keys of
+// a key group.
 //
-// Where the description has a map or a list expire after "write", each entry does, counted from when it was set. Entries of a map can expire after "use", which is
-// a map_set, or a map_get that finds the entry, by a message that succeeds. Such a map_get may write the entry again, and then return MapFull. map_next is no use, since a guest
-// may not look at all that it gets: it calls map_get for those that it does. A list cannot expire after "use", and a state that keys share not at all.
+// If a map or list expires after "write", each entry expires separately, counted from when it was
+// set. Map entries can also expire after "use": a map_set, or a map_get that finds the entry, in a
+// message that succeeds. Such a map_get may rewrite the entry and can therefore return MapFull.
+// map_next does not count as a use, so a guest calls map_get for the entries that it consumes.
+// Lists cannot expire after "use", and shared states cannot expire.
 //
-// States of type sum[int64], min[int64] and max[int64] do not travel either, and are called in the same way, without a key: map_set gives the state another int64,
-// which the host adds, or keeps when it is the least or the greatest.
+// States of type sum[int64], min[int64] and max[int64] use the same calls with an empty key.
+// map_set passes an int64, which the host combines with the current value.
 //
-// map_set_all makes several calls of map_set in their order, up to the first that is refused, and returns its result, or 0. They have up to 4 KiB together, and
-// none is made when they have more or are damaged: that is MapUnknown.
+// map_set_all applies several writes in order. It stops at the first rejected write and returns its
+// error code, or 0. If the input is corrupt or exceeds 4 KiB, it applies nothing and returns
+// MapUnknown.
 //
 //	set, 8 bytes
 //	 0 u16 group   2 u16 message   4 u16 map   6 u8 key length   7 u8 value length
 //	 8 key | value, each padded to a multiple of 8 with any bytes
 //
-// Writes come in the order of their groups, whichever call makes them, and reads see those that were made. A guest that is refused the write of a message
-// which has ended returns GuestRefused: as after any failure of a batch, the host runs its messages one by one.
+// Writes must be made in group order. Reads see the writes that have reached the host. If the host
+// rejects a buffered write after its message has ended, the guest returns GuestRefused. The host
+// then runs the batch's messages one at a time, as after any failed batch.
 //
-// A guest keeps nothing from one batch to the next: a batch may be replayed, and an instance may be gone at any time.
+// A guest must not rely on data from earlier batches: the host may replay a batch or replace the
+// instance at any time.
 //
 // # Batch
 //
-// All numbers are little-endian. Every block starts at a multiple of 8 and is padded with zeros to one; lengths of parts
-// do not count the padding, lengths of blocks do.
+// All numbers are little-endian. Blocks are aligned to 8 bytes and padded with zeros. A block
+// length includes the padding; the length of a part within a block does not.
 //
 //	batch header, 32 bytes
 //	 0 u16 version, 1        8 i64 now, unix ms             24 u32 length of the whole batch
@@ -78,21 +85,25 @@
 //	 8 u32 key length
 //	 24 key | extensions | state ... | message ...   (key and extensions padded)
 //
-//	state, 8 bytes: one per state that the function declares and that is no map, in the order of the description
+//	state, 8 bytes: one per value state of the function, in description order
 //	 0 u32 value length, 0 when absent    4 u32 1 present, 0 absent
 //	 8 value, padded
 //
-//	message, 40 bytes; one of kind 5 comes only to functions whose description names states that they move, and does that alone
+//	message, 40 bytes; kind 5 (migrate) is sent only to functions whose description has "moves"
 //	 0 u32 length of the block      24 u32 value length
 //	 4 u8  kind   5 u8 0            28 u16 sender type length   30 u16 0
 //	 6 u16 type length              32 u32 sender key length
 //	 8 i64 event time, unix ms      36 u32 extensions length
-//	16 u64 id, unique in the job    40 value | type | sender type | sender key | extensions, padded
+//	16 u64 id                       40 value | type | sender type | sender key | extensions, padded
+//
+// A message ID is a per-task counter that restarts at zero in each attempt. It is not unique within
+// a job.
 //
 // # Result
 //
-// A result answers every group of the batch, in order. A group's effects are those of its first done messages. A failure
-// belongs to the message after them: nothing of it applies, and later messages of the group were not run.
+// A result has one entry for each group of the batch, in order. The done field counts the messages
+// that succeeded. A failure belongs to the next message, which has no effects; later messages of
+// the group were not run.
 //
 //	result header, 16 bytes
 //	 0 u16 version, 1   2 u16 flags, 0   4 u32 groups   8 u32 length of the whole result   12 u32 extensions length
@@ -106,16 +117,16 @@
 //	12 u32 ops
 //	 32 op ... | failure text | extensions | state write ...   (text and extensions padded)
 //
-//	state write, 8 bytes: the value after the last done message; indices rise, and a state not named keeps its value
+//	state write, 8 bytes: the value after the last done message; indices increase; other states are unchanged
 //	 0 u16 index of the state   2 u8 0 set, 1 delete   3 u8 0   4 u32 value length
 //	 8 value, padded
 //
-//	op, 40 bytes: in order of emission, so the message index never falls
+//	op, 40 bytes: in order of emission, so the message index never decreases
 //	 0 u32 length of the block                    20 u16 topic length
 //	 4 u8 kind: 1 send, 2 egress, 3 reply,        22 u16 type length
 //	      4 later, 5 cancel                       24 u32 extensions length
 //	 5 u8 flags: 1 no key, 2 no value             28 u32 0
-//	 6 u16 target length                          32 i64 delay in ms, 0 but for later
+//	 6 u16 target length                          32 i64 delay in ms, 0 unless kind is 4
 //	 8 u32 message: index in the group, < done    40 target | key | value | topic | type | extensions, padded
 //	12 u32 key length
 //	16 u32 value length
@@ -123,24 +134,26 @@
 // A target is "namespace/name" of a function for a send, the id for an egress, empty for a reply. A message has at most one
 // reply.
 //
-// Later is a send that the host keeps for its delay, of 1 ms to ten years. In the place of the topic it may have a token, of 1 to
-// 255 bytes: the called address has at most one delayed message with that token, and a later one takes its place. Cancel has a
-// token and nothing else, and takes that message back; there may be none. A host that knows neither refuses the result.
+// Later is a send delayed by 1 ms to 10 years. Its topic field may hold a token of 1 to 255 bytes;
+// it then replaces any pending message that the invoked address sent with that token. Cancel has
+// only a token, and removes that message if it exists. A host rejects a result with an unknown op
+// kind.
 //
 // # Extensions
 //
-// An extension is u8 tag, u8 0, u16 0, u32 length, value, not padded inside a list of them; readers skip tags they do not
-// know. Messages and ops carry TagType, TagHeader, TagCoordinates, TagTombstone, TagTimestamp; batches and groups have none yet, their place is kept for
-// watermarks.
+// An extension is u8 tag, u8 0, u16 0, u32 length, value. There is no padding between extensions,
+// and readers skip unknown tags. Messages and ops carry TagType, TagHeader, TagCoordinates,
+// TagTombstone and TagTimestamp. Batch and group extensions are reserved for watermarks.
 //
 // # State values
 //
-// The host stores bytes. Their type is named in the description: int64 is 8 bytes little-endian two's complement, string is
-// UTF-8, bytes is itself, json is JSON text; any other name is a codec of the guest's own.
+// The host stores bytes, and the description names their type. int64 is 8 bytes, little-endian
+// two's complement; string is UTF-8; bytes is raw; json is JSON text. Any other name refers to a
+// codec in the guest.
 //
 // # Versions
 //
-// A guest that is handed another version returns GuestVersion. testdata/vectors holds batches and results, good and
-// damaged, with what they mean, for every language that speaks this layout. internal/tools/bench/guest/c/count.c is a whole guest
-// without an SDK.
+// A guest returns GuestVersion for a batch of another version. testdata/vectors has valid and
+// corrupt batches and results for testing other SDKs. internal/tools/bench/guest/c/count.c is a
+// complete guest without an SDK.
 package abi

@@ -2,26 +2,26 @@ package abi
 
 import "strconv"
 
-// Version is the layout that this package speaks, and what weir_abi returns.
+// Version is the ABI version that this package implements and weir_abi returns.
 const Version = 1
 
-// Results of weir_batch that are no length.
+// Error codes that weir_batch returns instead of a length.
 const (
 	GuestFull     = -1 // the output buffer is too small
-	GuestVersion  = -2 // the batch has another version
-	GuestBatch    = -3 // the batch is damaged
-	GuestFunction = -4 // the batch names a function that the description does not
-	GuestRefused  = -5 // the host has refused a set that was put off, see Sets
+	GuestVersion  = -2 // the batch has an unsupported version
+	GuestBatch    = -3 // the batch is corrupt
+	GuestFunction = -4 // a function index is out of range
+	GuestRefused  = -5 // the host rejected a buffered write; see Sets
 )
 
-// Codes of a failed message. Codes below 256 are the ABI's; a guest may use others for its own.
+// Failure codes of a message. Codes below 256 are reserved; a guest may define higher ones.
 const (
 	CodeError = 1 // the function returned an error
 	CodePanic = 2 // the function panicked
-	CodeValue = 3 // the message's value is not of the type the function takes: it fails the same way each time
+	CodeValue = 3 // the value cannot be decoded, so a retry would fail too
 )
 
-// Levels of log, those of log/slog.
+// Levels for the log import. They match those of log/slog.
 const (
 	LogDebug = -4
 	LogInfo  = 0
@@ -29,15 +29,15 @@ const (
 	LogError = 8
 )
 
-// Kinds of a message: those of functions.Kind that reach a guest.
+// Message kinds. They match functions.Kind.
 const (
 	KindSend    = 0 // from another function
-	KindIngress = 1 // from a record of an ingress
+	KindIngress = 1 // from an ingress record
 	KindRequest = 2 // from an HTTP request, which waits for a reply
-	KindMigrate = 5 // without a value: the function moves its states to what they are now, and does nothing else
+	KindMigrate = 5 // has no value; the function only migrates its states
 )
 
-// Tags of extensions: those of functions.Tag that reach a guest. A test holds them equal.
+// Extension tags. They match functions.Tag.
 const (
 	TagType        = 1
 	TagHeader      = 2
@@ -46,22 +46,22 @@ const (
 	TagTimestamp   = 12 // on an egress op: the record's timestamp, i64 Unix milliseconds, at least 0
 )
 
-// OpKind is what an op asks for.
+// OpKind is the kind of an [Op].
 type OpKind uint8
 
 const (
 	Send   OpKind = 1 // a message to a function
 	Egress OpKind = 2 // a record to an egress
-	Reply  OpKind = 3 // the answer to who asked
-	Later  OpKind = 4 // a message to a function, once its delay is over
-	Cancel OpKind = 5 // takes back the delayed message that has a token
+	Reply  OpKind = 3 // the response to a request
+	Later  OpKind = 4 // a delayed message to a function
+	Cancel OpKind = 5 // cancels the delayed message with a token
 )
 
-// Limits of delayed messages: what is beyond them fails its invocation.
+// Limits of delayed messages. Exceeding one fails the invocation.
 const (
-	// MaxDelay is ten years in ms: a delay above it is a mistake in a unit.
+	// MaxDelay is 10 years in milliseconds. A longer delay is almost certainly a unit error.
 	MaxDelay = 10 * 365 * 24 * 3600 * 1000
-	// MaxToken is the length of a token in bytes: it is a name, and stands in the state beside the key.
+	// MaxToken is the maximum length of a token in bytes.
 	MaxToken = 255
 )
 
@@ -71,33 +71,36 @@ const (
 	NoValue = 2
 )
 
-// Op is one effect of a message other than a state write. As decoded, its slices are views of the result.
+// Op is an effect other than a state write. The slices of a decoded Op are views of the result.
 type Op struct {
 	Kind    OpKind
 	Message int    // index of its message in the group
 	Target  []byte // "namespace/name" of a function, or the id of an egress
 	Key     []byte
 	Value   []byte
-	NoKey   bool   // the record has no key, which is not an empty key
+	NoKey   bool   // the record's key is null, as opposed to empty
 	NoValue bool   // the record is a tombstone
-	Topic   []byte // of an egress record: empty is the egress's default topic. Of Later and Cancel: the token
+	Topic   []byte // Egress: the topic, or empty for the default. Later and Cancel: the token
 	Type    []byte // value type name, or empty
 	Ext     []byte // headers, as AppendHeader writes them
-	Delay   int64  // of Later: ms, 1 to MaxDelay; else 0
+	Delay   int64  // Later: 1 to MaxDelay milliseconds. Otherwise 0
 }
 
 // StateWrite is the value of one state after a group. Value is a view of the result.
 type StateWrite struct {
-	Index  int // in the order of the function's states; the caller checks it against their number
+	Index  int // index into the function's states; the caller checks the range
 	Delete bool
 	Value  []byte
 }
 
-// Message is one message of a group, as the host encodes it.
+// Message is a message of a group, as the host encodes it.
+//
+// ID is a per-task counter that restarts at zero in each attempt. It is not unique within a job and
+// changes on a retry or replay, so it cannot serve as an idempotency key.
 type Message struct {
 	Kind       uint8
 	Time       int64  // event time, unix ms
-	ID         uint64 // unique in the job; seeds the message's random numbers
+	ID         uint64 // seeds the message's random numbers, with the batch's seed
 	Type       []byte // value type name, or empty; at most 64 KiB - 1
 	SenderType []byte // "namespace/name", or empty; at most 64 KiB - 1
 	SenderKey  []byte
@@ -105,9 +108,10 @@ type Message struct {
 	Ext        []byte
 }
 
-// Error says what is wrong with a batch or a result, and at which byte. What is one of the words of the test vectors.
+// Error describes a defect in a batch or a result and its byte offset. The What field holds one of
+// the fixed phrases used in the test vectors.
 type Error struct {
-	Result bool // a result, not a batch
+	Result bool // true for a result, false for a batch
 	What   string
 	At     int
 }
@@ -120,10 +124,10 @@ func (e *Error) Error() string {
 	return "damaged " + subject + ": " + e.What + " at byte " + strconv.Itoa(e.At)
 }
 
-// Version says that the bytes have another version, and so may be good ones.
+// Version reports whether the error is a version mismatch rather than corruption.
 func (e *Error) Version() bool { return e.What == faultVersion }
 
-// What can be wrong.
+// Values of Error.What.
 const (
 	faultShort   = "too short"              // a block or part ends outside of its container
 	faultVersion = "unknown version"        // not Version
@@ -147,8 +151,8 @@ const (
 	opHeader      = 40
 	extHeader     = 8
 
-	// MaxBytes bounds a batch, a result, and so every length in them: far above what a module's memory limit allows, and
-	// low enough that sums of a few lengths fit 32 bits on the guest's side.
+	// MaxBytes is the maximum size of a batch or a result. It is small enough that a guest can add
+	// a few lengths without overflowing 32 bits.
 	MaxBytes = 1 << 28
 )
 
@@ -161,8 +165,8 @@ func AppendExt(b []byte, tag uint8, value []byte) []byte {
 	return append(b, value...)
 }
 
-// AppendHeader appends one header as an extension: u16 key length, key, value. A key longer than 64 KiB - 1 is the
-// caller's to refuse.
+// AppendHeader appends a header extension: u16 key length, key, value. The caller must ensure that
+// the key does not exceed [MaxName].
 func AppendHeader[K, V ~string | ~[]byte](b []byte, key K, value V) []byte {
 	b = append(b, TagHeader, 0, 0, 0)
 	b = le.AppendUint32(b, uint32(2+len(key)+len(value)))
@@ -171,7 +175,7 @@ func AppendHeader[K, V ~string | ~[]byte](b []byte, key K, value V) []byte {
 	return append(b, value...)
 }
 
-// NextExt splits the first extension off b. ok is false at the end of b, and when what is left is damaged.
+// NextExt splits the first extension off b. ok is false if b is empty or corrupt.
 func NextExt(b []byte) (tag uint8, value, rest []byte, ok bool) {
 	if len(b) < extHeader {
 		return 0, nil, nil, false
@@ -184,7 +188,7 @@ func NextExt(b []byte) (tag uint8, value, rest []byte, ok bool) {
 	return b[0], b[extHeader:end:end], b[end:], true
 }
 
-// SplitHeader splits the value of a TagHeader extension; ok is false when it is damaged.
+// SplitHeader decodes the value of a TagHeader extension. ok is false if it is corrupt.
 func SplitHeader(v []byte) (key, value []byte, ok bool) {
 	if len(v) < 2 {
 		return nil, nil, false

@@ -1,35 +1,39 @@
 package abi
 
-// Maps is the host's side of maps, lists and aggregates, as a guest calls it while it runs a batch. A call says for which group of the batch it is, for
-// which message of that, and for which of the function's maps, in the order of the description, where lists and aggregates count as such. What messages have
-// written is there for those behind them in their group, and is kept when they succeed: nothing of a message that fails.
+// Maps is the host's interface to maps, lists and aggregates during a batch. Calls take the index
+// of the group, of the message within the group, and of the state among the function's maps, lists
+// and aggregates, in description order. A message's writes are visible to later messages of its
+// group, and are discarded if it fails.
 type Maps interface {
-	// MapGet copies the value of a key into out, and returns its length, also when out is too short: then nothing is copied.
+	// MapGet copies a key's value into out and returns its length. If out is too short, it copies
+	// nothing but still returns the length.
 	MapGet(group, index int, key, out []byte) int
-	// MapSet writes an entry, and MapDelete deletes one that may be missing. They return 0.
+	// MapSet writes an entry, and MapDelete removes one if it exists. Both return 0 on success.
 	MapSet(group, message, index int, key, value []byte) int
 	MapDelete(group, message, index int, key []byte) int
-	// MapNext copies the first entries from a key on, or behind it, into out, in the order of their keys, as many as fit: each is u32 key length, u32 value
-	// length, key, value. It returns the length of all, 0 when there are none, and MapShort less what the first one needs when out is too short for it.
-	// work is what that took, in the unit of fuel.
+	// MapNext copies as many entries as fit into out, in key order, starting at or after a key.
+	// Each is u32 key length, u32 value length, key, value. It returns their total length, or 0 if
+	// there are none. If the first does not fit, it returns MapShort minus that entry's size. work
+	// is the cost in fuel.
 	MapNext(group, index int, from []byte, behind bool, out []byte) (n int, work int64)
 }
 
-// MaxMapKey is the length of a key of a map in bytes, as functions.MaxMapKey.
+// MaxMapKey is the maximum length of a map key in bytes. It matches functions.MaxMapKey.
 const MaxMapKey = 255
 
-// Results of Maps that are no length.
+// Error codes that the methods of Maps return instead of a length.
 const (
 	MapAbsent  = -1 // there is no such entry
 	MapUnknown = -2 // there is no such group or map in the batch
-	MapKey     = -3 // the key is longer than 255 bytes, or a list was to be written with one
-	MapValue   = -4 // the value is longer than 16 MiB, or no int64 for an aggregate
-	MapFull    = -5 // the entries that the batch has written exceed 32 MiB, with 128 bytes more for each, or a list has 65536
+	MapKey     = -3 // the key exceeds 255 bytes, or a list write has a key
+	MapValue   = -4 // the value exceeds 16 MiB, or an aggregate's is not an int64
+	MapFull    = -5 // the batch's writes exceed 32 MiB (counting 128 extra bytes each), or a list is full
 	MapShared  = -6 // a broadcast state would exceed 1 MiB
-	MapShort   = -8 // and below: see MapNext
+	MapShort   = -8 // this value and lower ones: see MapNext
 )
 
-// Aggregate is what a state of type sum[int64], min[int64] or max[int64] has once n is given to it; old is what it had, nil when it is absent.
+// Aggregate returns the value of a sum[int64], min[int64] or max[int64] state after adding n. old
+// is the previous value, or nil if it is absent.
 func Aggregate(kind string, old []byte, n int64) int64 {
 	if len(old) != 8 {
 		return n
@@ -44,13 +48,14 @@ func Aggregate(kind string, old []byte, n int64) int64 {
 	return had + n
 }
 
-// Place is the index of the group at hand, and in it that of the message.
+// Place returns the index of the current group, and of the current message within it.
 func (p *Pass) Place() (group, message int) { return p.Writer.groups - 1, p.done }
 
 // EntryHeader is the size of the two lengths before an entry of MapNext.
 const EntryHeader = 8
 
-// PutEntry writes an entry as MapNext does, into out, and returns its length; 0 when it does not fit.
+// PutEntry encodes an entry into out in the format of MapNext. It returns the length, or 0 if the
+// entry does not fit.
 func PutEntry(out, key, value []byte) int {
 	n := EntryHeader + len(key) + len(value)
 	if n > len(out) {
@@ -61,7 +66,7 @@ func PutEntry(out, key, value []byte) int {
 	return n
 }
 
-// NextEntry splits the first entry off what MapNext wrote, as views.
+// NextEntry splits the first entry off the output of MapNext. The results are views.
 func NextEntry(b []byte) (key, value, rest []byte, ok bool) {
 	if len(b) < EntryHeader {
 		return nil, nil, nil, false

@@ -1,8 +1,8 @@
 package abi
 
-// Pass is a batch on its way through a module: a Cursor over it, a Writer of its result, and the states of the group at hand.
-// It is for modules what Reader and Writer are elsewhere, in fewer and larger steps, because there a call costs more than the
-// work in most of their methods. After Open, Step is called again and again, and says each time what its caller has to do.
+// Pass combines a [Cursor], a [Writer] and the current group's states. It needs fewer calls than a
+// separate Reader and Writer, which matters because calls are expensive in WASM. After Open, call
+// Step repeatedly and act on its result.
 type Pass struct {
 	Writer
 	Cursor
@@ -15,40 +15,43 @@ type Pass struct {
 // noFunction is the function of no group.
 const noFunction = -1
 
-// Cell is a state in the hands of a guest.
+// Cell is the guest's copy of one state.
 type Cell struct {
-	N       int64  // of a Number: its value, 0 when absent
-	Turn    uint64 // in which it was last written, by the guest
-	Number  bool   // it is 8 bytes; what else a state can be is the guest's business
+	N       int64  // the value if Number is set; 0 if absent
+	Turn    uint64 // the turn in which the guest last wrote it
+	Number  bool   // an 8-byte integer; the caller stores other kinds itself
 	Present bool
 }
 
-// What Step returns instead of a number of states.
+// Codes that Step returns instead of a number of states.
 const (
-	StepMessage = -1 // a message is at hand: the caller runs it, and adds its ops
-	StepEnd     = -2 // there is no further group
-	StepOther   = -3 // the group is of another function than the cells in use, or has another number of states: see Use
-	// StepUnsettled ends a group: its message at hand is odd, and not committed, or the batch is damaged, or states from Stored on are left to
-	// the caller to write. Settle follows.
+	StepMessage = -1 // a message is ready: run it and add its ops
+	StepEnd     = -2 // there are no more groups
+	StepOther   = -3 // the group has a different function or number of states: call Use
+	// StepUnsettled means that the caller must finish the group and call Settle. Either the current
+	// message was not committed (see Odd), the batch is corrupt, or the states from index Stored
+	// onwards are not yet written.
 	StepUnsettled = -4
 )
 
-// Open starts on a batch, with a result in out. The error is an *Error, as that of Cursor.Open. No function is in use.
+// Open starts reading a batch and writing its result to out. Any error is an [*Error]. No cells are
+// in use afterwards.
 func (p *Pass) Open(in, out []byte) error {
 	p.function, p.cells, p.stored = noFunction, nil, 0
 	p.Reset(out)
 	return p.Cursor.Open(in)
 }
 
-// Turn is that of the message at hand: turns rise from message to message and from batch to batch.
+// Turn returns a counter that increases with each message, across batches.
 func (p *Pass) Turn() uint64 { return p.epoch + uint64(p.body) }
 
-// First is what turns of the group are not below.
+// First returns a lower bound for the turns of the current group.
 func (p *Pass) First() uint64 { return p.first }
 
-// Step commits the message at hand, if there is one, and goes to the next, from group to group as long as their states are Numbers: those
-// of a group that ends are written, and those of the next are read into their cells. At the first that is no Number or has not 8 bytes it
-// returns how many it read, and the caller takes the rest with NextState. Or it returns one of the constants named after it.
+// Step commits the current message, if any, and advances to the next. Between groups, it writes the
+// old group's Number cells and loads the new group's. If it meets a state that is not an 8-byte
+// Number, it returns how many states it loaded, and the caller reads the rest with NextState.
+// Otherwise it returns one of the Step codes.
 func (p *Pass) Step() int { return step(p) }
 
 func stepInGo(p *Pass) int {
@@ -73,8 +76,8 @@ func stepInGo(p *Pass) int {
 	}
 }
 
-// Use says which cells the function of the group at hand has, after StepOther, and reads states as Step does: n of them. ok is false when
-// the group has another number of states. The cells stay in use for the groups that follow.
+// Use sets the cells for this and the following groups after StepOther, and loads n states as Step
+// does. ok is false if the group has a different number of states.
 func (p *Pass) Use(cells []*Cell) (n int, ok bool) {
 	if len(cells) != p.states {
 		return 0, false
@@ -135,8 +138,9 @@ func (p *Pass) store() {
 	p.stored = len(p.cells)
 }
 
-// Settle says that the caller has written what was left of the group's states, after StepUnsettled or a message that has failed.
+// Settle ends the group once the caller has written its remaining states, after StepUnsettled or a
+// failed message.
 func (p *Pass) Settle() { p.stored = len(p.cells) }
 
-// Stored is how many states Step has dealt with.
+// Stored returns the number of states that Step has already written or skipped as unchanged.
 func (p *Pass) Stored() int { return max(p.stored, 0) }

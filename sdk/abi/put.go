@@ -2,7 +2,7 @@ package abi
 
 import "unsafe"
 
-// MaxName bounds what the layout counts in 16 bits: names of functions, egresses, topics, types, and headers.
+// MaxName is the maximum length in bytes of a function, egress, topic, type or header name.
 const MaxName = 1<<16 - 1
 
 // stage is what the next record has beyond egress, key and value.
@@ -11,8 +11,8 @@ type stage struct {
 	ext   []byte
 }
 
-// Stage begins a record with a topic or headers: the next Put with staged true takes them. One that is never put makes its
-// message odd, and so does another that is begun before it.
+// Stage starts a record with a topic, headers or a timestamp, which a staged Put completes. Failing
+// to complete it before the next Stage or the end of the message is a [Fault].
 func (w *Writer) Stage() {
 	if w.odd&oddStaged != 0 {
 		w.blame(Unput)
@@ -22,7 +22,7 @@ func (w *Writer) Stage() {
 	w.stage.topic, w.stage.ext = "", w.stage.ext[:0]
 }
 
-// StageTopic chooses the topic of the staged record.
+// StageTopic sets the topic of the staged record.
 func (w *Writer) StageTopic(topic string) {
 	if len(topic) > MaxName {
 		w.blame(TooLong)
@@ -46,16 +46,16 @@ func (w *Writer) StageHeader(name, value string) {
 	w.stage.ext = AppendHeader(w.stage.ext, name, value)
 }
 
-// Put adds an op without type: a staged record, or any op without topic and extensions. A record or reply with an empty key
-// has none. It does what Op does, in the form that costs a module the least.
+// Put is a faster form of Op for an op without a value type: either a staged record, or an op with
+// no topic or extensions. An empty key of a record or reply becomes a null key.
 func (w *Writer) Put(op PutOp, target, key string, value []byte) {
 	put(w, op, target, key, unsafe.SliceData(value), len(value))
 }
 
-// PutOp is what Put adds.
+// PutOp is the kind of op that Put adds.
 type PutOp uint64
 
-// The ops of Put.
+// Values of PutOp.
 const (
 	PutSend   PutOp = PutOp(Send) << 32
 	PutRecord PutOp = PutOp(Egress)<<32 | NoKey<<40
@@ -63,7 +63,7 @@ const (
 	PutReply  PutOp = PutOp(Reply)<<32 | NoKey<<40
 )
 
-// PutInt is Put with a number in decimal.
+// PutInt is like Put for a number, which it writes as decimal text.
 func (w *Writer) PutInt(op PutOp, target, key string, n int64) {
 	u := uint64(n)
 	if n < 0 {
@@ -89,7 +89,7 @@ func (w *Writer) PutInt(op PutOp, target, key string, n int64) {
 	put(w, op, target, key, (*byte)(unsafe.Add(p, at)), len(w.digits)-at)
 }
 
-// PutTombstone is Put of a record without a value.
+// PutTombstone is like Put for a record with a null value.
 func (w *Writer) PutTombstone(op PutOp, target, key string) {
 	w.putOdd(op, target, key, nil, true)
 }
@@ -123,8 +123,8 @@ func (w *Writer) putOdd(op PutOp, target, key string, value []byte, tombstone bo
 // bytesOf is the bytes of s, to be read only.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// Op adds an op of the open message; its Message is ignored. Target, Topic and Type are at most MaxName bytes, which the
-// caller checks.
+// Op adds an op to the current message, ignoring its Message field. The caller must ensure that
+// Target, Topic and Type do not exceed [MaxName].
 func (w *Writer) Op(op *Op) {
 	b := w.reserve(pad8(opHeader + len(op.Target) + len(op.Key) + len(op.Value) + len(op.Topic) + len(op.Type) + len(op.Ext)))
 	if b == nil {
@@ -150,7 +150,7 @@ func (w *Writer) Op(op *Op) {
 	}
 }
 
-// PutText is Put with text.
+// PutText is like Put for a string.
 func (w *Writer) PutText(op PutOp, target, key, value string) {
 	put(w, op, target, key, unsafe.StringData(value), len(value))
 }

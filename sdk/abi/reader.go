@@ -1,11 +1,12 @@
 package abi
 
-// Reader walks a batch in the guest: groups with Next, and the messages of each with NextMessage. It checks each block as it
-// comes to it: after any method returned false, Err tells the end from damage. What it hands out are views of the batch.
+// Reader iterates over a batch's groups with Next, and over their messages with NextMessage. It
+// validates each block on arrival; check Err after a method returns false. All slices are views of
+// the batch.
 type Reader struct {
 	Cursor
-	Key   []byte // of the group at hand
-	Value []byte // of the message at hand
+	Key   []byte // the current group's key
+	Value []byte // the current message's value
 
 	values []extent
 }
@@ -16,7 +17,7 @@ type extent struct {
 	present  bool
 }
 
-// Next goes to the next group, wherever in the last one the reader stands, and takes its states.
+// Next advances to the next group, skipping the rest of the current one, and loads its states.
 func (r *Reader) Next() bool {
 	if !r.Cursor.Next() {
 		return false
@@ -29,7 +30,7 @@ func (r *Reader) Next() bool {
 	return r.at <= r.next || r.fail(faultShort, r.next)
 }
 
-// State is one of the group's states, in the order of the description.
+// State returns one of the group's states by its index in the description.
 func (r *Reader) State(i int) (value []byte, present bool) {
 	e := r.values[i]
 	if !e.present {
@@ -38,7 +39,7 @@ func (r *Reader) State(i int) (value []byte, present bool) {
 	return r.Bytes(e.at, e.size), true
 }
 
-// NextMessage goes to the group's next message; false after the last.
+// NextMessage advances to the group's next message. It returns false after the last.
 func (r *Reader) NextMessage() bool {
 	if !r.Cursor.NextMessage() {
 		return false

@@ -1,8 +1,8 @@
 package abi
 
-// Result decodes the effects of a batch. Open checks everything once, so that walking it cannot fail: groups with Next,
-// and in each group its state writes and its ops, in any interleaving. All it hands out are views of the opened bytes, which
-// must stay as they are.
+// Result decodes the effects of a batch. Open validates everything, so iteration cannot fail. Call
+// Next for each group, and then NextState and NextOp in any order. All slices are views of the
+// opened bytes, which must not change.
 type Result struct {
 	out    []byte
 	groups int    // not yet visited
@@ -18,8 +18,8 @@ type Result struct {
 // effects are ops and state writes: how many, and where the next ones start.
 type effects struct{ ops, writes, op, write int }
 
-// Open checks out as the answer to a batch of groups groups, of counts[i] messages each, and stands before its first group.
-// The error is an *Error. It does not know how many states a function has: the caller checks StateWrite.Index.
+// Open validates out as the result of a batch whose group i has counts[i] messages. Any error is an
+// [*Error]. The caller must check the range of StateWrite.Index.
 func (r *Result) Open(out []byte, groups int, counts []int) error {
 	*r = Result{}
 	if len(out) < resultHeader {
@@ -151,7 +151,7 @@ func checkWrites(out []byte, at, writes int) error {
 	return nil
 }
 
-// Next goes to the next group; false after the last.
+// Next advances to the next group. It returns false after the last.
 func (r *Result) Next() bool {
 	if r.groups == 0 {
 		return false
@@ -163,7 +163,7 @@ func (r *Result) Next() bool {
 	return true
 }
 
-// Rewind goes back to the first state write and the first op of the group at hand.
+// Rewind returns to the first state write and the first op of the current group.
 func (r *Result) Rewind() {
 	h := r.header()
 	r.done, r.code = int(le.Uint32(h[4:])), le.Uint16(h[8:])
@@ -177,11 +177,12 @@ func (r *Result) header() *[groupResult]byte {
 	return (*[groupResult]byte)(r.out[r.group : r.group+groupResult])
 }
 
-// Done is the number of the group's messages whose effects apply.
+// Done returns the number of messages in the group that succeeded.
 func (r *Result) Done() int { return r.done }
 
-// Failure says that the message at index Done failed, and why: nothing of it applies, and the messages after it were not
-// run. text is UTF-8 as far as the guest keeps to it, its first line fit for a list.
+// Failure reports whether and why the message at index Done failed. That message has no effects,
+// and later ones were not run. text comes from the guest and may be invalid UTF-8; its first line
+// is a summary.
 func (r *Result) Failure() (code uint16, text []byte, failed bool) {
 	if r.code == 0 {
 		return 0, nil, false
@@ -191,7 +192,7 @@ func (r *Result) Failure() (code uint16, text []byte, failed bool) {
 	return r.code, text, true
 }
 
-// NextState reads the group's next state write into s; false after the last.
+// NextState reads the group's next state write into s. It returns false after the last.
 func (r *Result) NextState(s *StateWrite) bool {
 	if r.left.writes == 0 {
 		return false
@@ -208,10 +209,10 @@ func (r *Result) NextState(s *StateWrite) bool {
 	return true
 }
 
-// Ops is the number of the group's ops that NextOp has not read yet.
+// Ops returns the number of unread ops in the group.
 func (r *Result) Ops() int { return r.left.ops }
 
-// NextOp reads the group's next op into op; false after the last.
+// NextOp reads the group's next op into op. It returns false after the last.
 func (r *Result) NextOp(op *Op) bool {
 	if r.left.ops == 0 {
 		return false

@@ -2,16 +2,17 @@ package abi
 
 import "unsafe"
 
-// MaxSets bounds what map_set_all takes, in bytes.
+// MaxSets is the maximum size of the input of map_set_all in bytes.
 const MaxSets = 4 << 10
 
-// MaxSetValue bounds the value of a set among Sets, in bytes.
+// MaxSetValue is the maximum size of a value in [Sets] in bytes.
 const MaxSetValue = 255
 
 // numberSet is the size of a set whose key and value are numbers.
 const numberSet = 24
 
-// Sets are calls of MapSet that a guest puts off, to make them with one call of the host, map_set_all. The package comment has their layout.
+// Sets buffers MapSet calls so that a guest can make them in one host call, map_set_all. The
+// package comment describes the layout.
 type Sets struct {
 	at    int
 	limit int // 0: it takes none
@@ -19,7 +20,7 @@ type Sets struct {
 	words [MaxSets / 8]uint64
 }
 
-// Reset drops all, and says whether it takes any from now on.
+// Reset empties the buffer, and enables or disables buffering.
 func (s *Sets) Reset(takes bool) {
 	s.at, s.limit, s.group = 0, 0, -1
 	if takes {
@@ -27,30 +28,31 @@ func (s *Sets) Reset(takes bool) {
 	}
 }
 
-// Has tells whether one is of this group, which is the one at hand.
+// Has reports whether a write is buffered for the given group, which must be the current one.
 func (s *Sets) Has(group int) bool { return s.group == group }
 
-// Empty tells that there is none.
+// Empty reports whether no writes are buffered.
 func (s *Sets) Empty() bool { return s.at == 0 }
 
-// Take returns all, as a view until the next is added, and drops them.
+// Take returns the buffered writes and empties the buffer. The slice is valid until the next write.
 func (s *Sets) Take() []byte {
 	at := s.at
 	s.at, s.group = 0, -1
 	return view(unsafe.Pointer(&s.words), at)
 }
 
-// FitsNumber tells that there is room for AddNumber.
+// FitsNumber reports whether there is room for AddNumber.
 func (s *Sets) FitsNumber() bool { return s.at+numberSet <= s.limit }
 
-// AddNumber is Add with a key and a value of 8 bytes each, little-endian, after FitsNumber. It is small enough to be inlined.
+// AddNumber is an inlinable Add for an 8-byte key and value, both little-endian. Check FitsNumber
+// first.
 func (s *Sets) AddNumber(group, message, index int, key, value uint64) {
 	to := (*[3]uint64)(unsafe.Add(unsafe.Pointer(&s.words), s.at))
 	to[0], to[1], to[2] = uint64(group|message<<16)|uint64(index)<<32|8<<48|8<<56, key, value
 	s.at, s.group = s.at+numberSet, group
 }
 
-// Add puts a set off; false when there is no room, or key or value are too long.
+// Add buffers a write. It returns false if the buffer is full or the key or value is too long.
 func (s *Sets) Add(group, message, index int, key, value []byte) bool {
 	valueAt := s.at + 8 + pad8(len(key))
 	end := valueAt + pad8(len(value))
@@ -65,7 +67,7 @@ func (s *Sets) Add(group, message, index int, key, value []byte) bool {
 	return true
 }
 
-// CountSets is how many sets there are; ok is false for bytes that are no Sets.
+// CountSets returns the number of encoded writes. ok is false if the encoding is invalid.
 func CountSets(sets []byte) (n int, ok bool) {
 	if len(sets) > MaxSets {
 		return 0, false
@@ -79,7 +81,8 @@ func CountSets(sets []byte) (n int, ok bool) {
 	return n, true
 }
 
-// SetAll is the host's side, for sets that CountSets takes: it makes the calls in their order, up to the first that is refused, and returns the result of the last.
+// SetAll implements map_set_all for input that CountSets accepts. It applies the writes in order,
+// stops at the first rejected one, and returns the last result.
 func SetAll(m Maps, sets []byte) (result int) {
 	for len(sets) > 0 && result == 0 {
 		head := le.Uint64(sets)

@@ -5,9 +5,10 @@ import (
 	"unsafe"
 )
 
-// Single is the commonest kind of group in a result, as a view: one message that has succeeded, has set at most one state, and has at most one op, a Send or an
-// Egress of nothing but a target, a key and a value. No value is empty, nor the key of a Send. It tells what NextState and NextOp do, in less than half their instructions
-// (BenchmarkEngine of runtime/taskmanager).
+// Single is a view of the most common result group: one successful message that set at most one
+// state and has at most one op. The op is a Send or Egress with only a target, a key and a value.
+// Values and the key of a Send are not empty. Reading it takes less than half the instructions of
+// NextState and NextOp (BenchmarkEngine in runtime/taskmanager).
 type Single struct{ group unsafe.Pointer }
 
 // checkSingle is the length of the group at byte at when that is a Single and good, and else 0: checkGroup then looks at it.
@@ -54,7 +55,7 @@ func checkSingle(out []byte, at int) int {
 	return int(size)
 }
 
-// Single is the group that Next would go to, when that is such and among the first 64.
+// Single returns the next group without advancing, if it is a [Single] and among the first 64.
 func (r *Result) Single() (s Single, ok bool) {
 	if r.single&1 == 0 {
 		return Single{}, false
@@ -62,8 +63,9 @@ func (r *Result) Single() (s Single, ok bool) {
 	return Single{unsafe.Add(start(r.out), r.next)}, true
 }
 
-// Run fills into with the group that Single gives and those behind it, as long as they are such too, set the same state or none, have an op of the same kind and target or none,
-// and that has a Payload of at most so many bytes. Several together have at most size bytes.
+// Run fills into with consecutive [Single] groups, starting at the next one. They all set the same
+// state (or none), have the same op kind and target (or no op), and stay within the payload limit.
+// A run of several groups has at most size bytes.
 func (r *Result) Run(into []Single, payload, size int) []Single {
 	into = into[:min(len(into), bits.TrailingZeros64(^r.single))]
 	first, at := Single{unsafe.Add(start(r.out), r.next)}, 0
@@ -100,7 +102,7 @@ func sameTarget(a, b unsafe.Pointer) bool {
 	return differs == 0
 }
 
-// Pass takes the place of Next for the first groups of a run. No group is at hand behind it.
+// Pass skips the first groups of a run, instead of Next. There is no current group afterwards.
 func (r *Result) Pass(run []Single) {
 	if len(run) > 0 {
 		last := run[len(run)-1].group
@@ -109,16 +111,16 @@ func (r *Result) Pass(run []Single) {
 	}
 }
 
-// Sets says that a state is set.
+// Sets reports whether the group sets a state.
 func (s Single) Sets() bool { return load16(s.group, 10) != 0 }
 
-// State is the index of that state, which the caller checks, and its value.
+// State returns the index and value of the state. The caller must check the index's range.
 func (s Single) State() (index int, value []byte) {
 	write := unsafe.Add(s.group, groupResult+load32(s.group, 16))
 	return int(load16(write, 0)), within(write, writeHeader, load32(write, 4))
 }
 
-// Kind is that of the op, or 0 without one.
+// Kind returns the op's kind, or 0 if there is no op.
 func (s Single) Kind() OpKind {
 	if load32(s.group, 12) == 0 {
 		return 0
@@ -126,12 +128,12 @@ func (s Single) Kind() OpKind {
 	return OpKind(load16(s.group, groupResult+4))
 }
 
-// Target is that of an op that there is.
+// Target returns the op's target. The group must have an op.
 func (s Single) Target() []byte {
 	return within(s.group, groupResult+opHeader, load16(s.group, groupResult+6))
 }
 
-// Payload is the bytes of key and value of the op, or 0 without one.
+// Payload returns the combined length of the op's key and value, or 0 if there is no op.
 func (s Single) Payload() int {
 	if load32(s.group, 12) == 0 {
 		return 0
@@ -139,7 +141,7 @@ func (s Single) Payload() int {
 	return int(load32(s.group, groupResult+12) + load32(s.group, groupResult+16))
 }
 
-// KeyValue is the key of the op and, behind that many bytes, its value.
+// KeyValue returns the op's key and value as one slice, with the length of the key.
 func (s Single) KeyValue() (both []byte, key int) {
 	n := load32(s.group, groupResult+12)
 	return within(s.group, groupResult+opHeader+load16(s.group, groupResult+6), n+load32(s.group, groupResult+16)), int(n)

@@ -2,12 +2,12 @@ package abi
 
 import "unsafe"
 
-// Writer writes a result into a buffer of its caller, which never grows: when it is full, the writer drops what follows and
-// Finish answers GuestFull. The order of calls is Reset, then per group Group, per message any number of ops (Put, PutInt,
-// Op) and then Commit or, for the last message run, Fail; then State for every state that changed, in rising order; at the
-// end Finish.
+// Writer encodes a result into a fixed buffer. If the buffer fills up, further output is dropped
+// and Finish returns [GuestFull].
 //
-// An op that the writer cannot take makes the open message odd: see Odd and Fault.
+// Call Reset first and Finish last. For each group, call Group; then, for each message, add its ops
+// and call Commit or Fail; then call State for each changed state in index order. Check Odd before
+// each Commit, because invalid ops are reported there.
 type Writer struct {
 	out    []byte
 	base   unsafe.Pointer // of out
@@ -27,7 +27,7 @@ type Writer struct {
 	digits [20]byte // of a number in text
 }
 
-// What can be odd about the open message.
+// Reasons why the current message cannot be committed.
 const (
 	oddStaged = 1 << iota // a record is staged
 	oddFault              // fault says what
@@ -35,16 +35,16 @@ const (
 	oddStuck              // it is full of more than the open message
 )
 
-// Fault is what a writer could not take of the open message.
+// Fault is the reason why a Writer rejected an op of the current message.
 type Fault uint8
 
-// The faults of a message.
+// Values of Fault.
 const (
 	Sound    Fault = iota
 	TooLong        // a name is longer than 64 KiB - 1
-	Unput          // a record was staged and not put, or another was started before
+	Unput          // a staged record was never put
 	PutTwice       // a staged record was put twice, or after another was staged
-	Refused        // the caller refuses it: Refuse
+	Refused        // the caller called Refuse
 )
 
 // Reset starts a result in out.
@@ -56,13 +56,14 @@ func (w *Writer) Reset(out []byte) {
 	}
 }
 
-// Odd says that the open message must not be committed: it has a Fault, or the writer is Full.
+// Odd reports whether the current message must not be committed, because of a Fault or a full
+// buffer.
 func (w *Writer) Odd() bool { return w.odd != 0 }
 
-// Full says that the result will not fit: nothing that follows matters.
+// Full reports whether the result has outgrown the buffer.
 func (w *Writer) Full() bool { return w.odd&oddFull != 0 }
 
-// Fault says what is wrong with the open message.
+// Fault returns the current message's fault, if any.
 func (w *Writer) Fault() Fault {
 	if w.odd&oddStaged != 0 && w.fault == Sound {
 		return Unput
@@ -70,7 +71,7 @@ func (w *Writer) Fault() Fault {
 	return w.fault
 }
 
-// Refuse makes the open message odd.
+// Refuse marks the current message with the fault Refused.
 func (w *Writer) Refuse() { w.blame(Refused) }
 
 func (w *Writer) blame(f Fault) {
@@ -91,7 +92,7 @@ func (w *Writer) reserve(n int) []byte {
 	return h
 }
 
-// Group opens the result of the batch's next group.
+// Group starts the result of the batch's next group.
 func (w *Writer) Group() {
 	if w.group != 0 && w.odd == 0 {
 		w.close()
@@ -125,7 +126,8 @@ func (w *Writer) Commit() {
 	}
 }
 
-// Fail ends a message that failed: its ops are dropped. It is the last message of its group. code is not 0.
+// Fail ends a failed message and drops its ops. No more messages may follow in the group. code must
+// not be 0.
 func (w *Writer) Fail(code uint16, text string) {
 	if w.odd&oddStuck != 0 {
 		return
@@ -144,7 +146,7 @@ func (w *Writer) Fail(code uint16, text string) {
 	w.text = len(text)
 }
 
-// State writes or deletes a state. Indices rise from call to call.
+// State writes or deletes a state. Indices must increase within a group.
 func (w *Writer) State(index int, value []byte, del bool) {
 	if del {
 		value = nil
@@ -163,7 +165,7 @@ func (w *Writer) State(index int, value []byte, del bool) {
 	copy(b[writeHeader:], value)
 }
 
-// StateInt is State with an int64 in 8 bytes.
+// StateInt is like State for an int64, which it stores as 8 bytes.
 func (w *Writer) StateInt(index int, n int64) {
 	if b := w.reserve(writeHeader + 8); b != nil {
 		w.writes++

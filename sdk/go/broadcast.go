@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// Broadcast declares a map that all functions of the job share which declare it by this name, whatever key they are called for:
+// Broadcast declares a map shared by all keys and all functions of the job that declare this name:
 //
 //	var rules = weir.Broadcast[string, Rule]("rules")
 //
-// Any of them may change it. A change is found some time after the invocation has succeeded, also by that function, and every key goes through all changes
-// in the same order. The platform holds a copy for each key group of the job, so a broadcast state has at most 1 MiB.
+// Any function may change it. Changes become visible asynchronously after the invocation succeeds,
+// even to the writer, and all keys see them in the same order. Each key group holds a copy, so the
+// map is limited to 1 MiB (less with more than 128 key groups).
 func Broadcast[K MapKey, V any](name string) *MapState[K, V] {
 	var other Codec[V] = jsonCodec[V]{} // as in Map, and not by a call: that would be too large to be inlined
 	switch any(jsonCodec[V]{}).(type) {

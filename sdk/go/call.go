@@ -11,8 +11,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Call is one invocation: who is called, with which message, and the effects it asks for. It is valid until the handler
-// returns.
+// Call is one invocation. It provides the message and its address, and collects the invocation's
+// effects. It is valid until the handler returns.
 type Call struct {
 	pass     abi.Pass
 	slots    []slot // one per declared state, from 1
@@ -37,36 +37,38 @@ type Call struct {
 	sets     abi.Sets // see sets.go
 }
 
-// Origin says where a message came from.
+// Origin is the kind of source that a message came from.
 type Origin uint8
 
 const (
-	FromFunction Origin = abi.KindSend    // another function sent it: Sender says which
-	FromIngress  Origin = abi.KindIngress // it is a record of an ingress
-	FromRequest  Origin = abi.KindRequest // it is a request, which waits for Reply
+	FromFunction Origin = abi.KindSend    // sent by a function; see Call.Sender
+	FromIngress  Origin = abi.KindIngress // an ingress record; see Call.Source
+	FromRequest  Origin = abi.KindRequest // an HTTP request; see Call.Reply
 )
 
-// Address is a function type, "namespace/name", and a key.
+// Address identifies a function instance by its type ("namespace/name") and key.
 type Address struct{ Type, Key string }
 
 var errReplied = errors.New("the invocation has already replied")
 
-// Function is the called function type, "namespace/name".
+// Function returns the type of the invoked function, as "namespace/name".
 func (c *Call) Function() string { return c.function.name }
 
-// Key is the key of the called address: a view, valid until the handler returns.
+// Key returns the key of the invoked address. It is valid until the handler returns.
 func (c *Call) Key() string { return c.pass.Key() }
 
-// KeyBytes is Key as bytes; they are read-only.
+// KeyBytes returns the key as read-only bytes, valid until the handler returns.
 func (c *Call) KeyBytes() []byte { return bytesOf(c.pass.Key()) }
 
-// Now is the platform's time when the batch was made. A call that is made again after a crash gets another.
+// Now returns the processing time: the server's time when the batch was created. An invocation that
+// is retried or replayed sees a different time.
 func (c *Call) Now() time.Time { return time.UnixMilli(c.pass.Now()) }
 
-// EventTime is the time of the record or request from which the message comes.
+// EventTime returns the timestamp of the record or request that caused the message.
 func (c *Call) EventTime() time.Time { return time.UnixMilli(c.pass.Time()) }
 
-// Rand is a source of random numbers, seeded anew for each call; one that is made again gets others. It is valid until the handler returns.
+// Rand returns a random number generator seeded for this invocation. A retry or replay gets
+// different numbers. It is valid until the handler returns. Use crypto/rand for secrets.
 func (c *Call) Rand() *rand.Rand {
 	if c.rand == nil {
 		c.pcg = rand.NewPCG(0, 0)
@@ -79,22 +81,25 @@ func (c *Call) Rand() *rand.Rand {
 	return c.rand
 }
 
-// Origin says where the message came from.
+// Origin returns the kind of source that the message came from.
 func (c *Call) Origin() Origin { return Origin(c.pass.Kind()) }
 
-// Sender is the function that sent the message, as views; ok is false when none did.
+// Sender returns the address of the function that sent the message, or false if no function sent
+// it. The address is valid until the handler returns.
 func (c *Call) Sender() (from Address, ok bool) {
 	function, key := c.pass.Sender()
 	return Address{view(function), view(key)}, len(function) > 0
 }
 
-// Type is the value type that the message names, such as io.statefun.types/long, or empty: a view.
+// Type returns the message's value type, such as io.statefun.types/long, or "" if it has none. It
+// is valid until the handler returns.
 func (c *Call) Type() string { return view(c.pass.Type()) }
 
-// Value is the message's value in bytes, whatever the handler takes: a view.
+// Value returns the undecoded message value. It is valid until the handler returns.
 func (c *Call) Value() []byte { return c.pass.Value() }
 
-// Header is the first header of that name, as a view.
+// Header returns the value of the first header with this name. It is valid until the handler
+// returns.
 func (c *Call) Header(name string) (value []byte, ok bool) {
 	for k, v := range c.Headers() {
 		if k == name {
@@ -104,7 +109,8 @@ func (c *Call) Header(name string) (value []byte, ok bool) {
 	return nil, false
 }
 
-// Headers walks the message's headers in order, as views.
+// Headers iterates over the message's headers in order. Names and values are valid until the
+// handler returns.
 func (c *Call) Headers() iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		rest := c.pass.Ext()
@@ -123,30 +129,30 @@ func (c *Call) Headers() iter.Seq2[string, []byte] {
 	}
 }
 
-// Send sends a number to the function of that type at key. A message sent is delivered once the invocation has succeeded;
-// messages from one address to another keep their order.
+// Send sends n to the given function type and key if the invocation succeeds. Messages from one
+// address to another are delivered in order.
 func (c *Call) Send(function, key string, n int64) {
 	c.pass.PutInt(abi.PutSend, function, key, n)
 }
 
-// SendString is Send with text.
+// SendString is like Send for a string.
 func (c *Call) SendString(function, key, s string) {
 	c.pass.PutText(abi.PutSend, function, key, s)
 }
 
-// SendBytes is Send with bytes, which it copies.
+// SendBytes is like Send for bytes. It copies value.
 func (c *Call) SendBytes(function, key string, value []byte) {
 	c.pass.Put(abi.PutSend, function, key, value)
 }
 
-// SendJSON is Send with v as JSON. A v that JSON cannot hold fails the invocation.
+// SendJSON is like Send but encodes v as JSON. An encoding error fails the invocation.
 func (c *Call) SendJSON(function, key string, v any) {
 	if text, ok := c.json(v); ok {
 		c.pass.Put(abi.PutSend, function, key, text)
 	}
 }
 
-// SendTyped is SendBytes with the name of the value's type, for functions written with StateFun's SDKs.
+// SendTyped is like SendBytes but also sets the value type, which StateFun SDKs expect.
 func (c *Call) SendTyped(function, key, valueType string, value []byte) {
 	if len(function) > abi.MaxName || len(valueType) > abi.MaxName {
 		c.fail(errTooLong)
@@ -155,8 +161,9 @@ func (c *Call) SendTyped(function, key, valueType string, value []byte) {
 	c.pass.Op(&abi.Op{Kind: abi.Send, Target: bytesOf(function), Key: bytesOf(key), Value: value, Type: bytesOf(valueType)})
 }
 
-// Reply answers the request with a number, once its effects are durable. Without a request nobody hears it. A second reply is
-// an error, which also fails the invocation.
+// Reply sets the HTTP response to n. It is sent after the invocation's effects are committed, and
+// discarded if the message is not a request. A second reply returns an error and fails the
+// invocation.
 func (c *Call) Reply(n int64) error {
 	if c.replied == c.pass.Turn() {
 		return c.failReplied()
@@ -166,13 +173,13 @@ func (c *Call) Reply(n int64) error {
 	return nil
 }
 
-// ReplyString is Reply with text.
+// ReplyString is like Reply for a string.
 func (c *Call) ReplyString(s string) error { return c.replyValue(bytesOf(s)) }
 
-// ReplyBytes is Reply with bytes, which it copies.
+// ReplyBytes is like Reply for bytes. It copies value.
 func (c *Call) ReplyBytes(value []byte) error { return c.replyValue(value) }
 
-// ReplyJSON is Reply with v as JSON.
+// ReplyJSON is like Reply but encodes v as JSON. An encoding error fails the invocation.
 func (c *Call) ReplyJSON(v any) error {
 	text, ok := c.json(v)
 	if !ok {
@@ -195,10 +202,11 @@ func (c *Call) failReplied() error {
 	return errReplied
 }
 
-// Log writes a line to the job's log (weir logs). It is no effect: a failed invocation has logged too, a replayed one twice.
+// Log writes a line to the job's log, which "weir logs" shows. Logging is not transactional: lines
+// of failed invocations are kept, and a replay logs them again.
 func (c *Call) Log(line string) { c.log(abi.LogInfo, line) }
 
-// Logf is Log with a format of package fmt.
+// Logf is like Log but formats the line with [fmt.Sprintf].
 func (c *Call) Logf(format string, args ...any) {
 	c.log(abi.LogInfo, fmt.Sprintf(format, args...))
 }

@@ -51,7 +51,7 @@ type valueError struct{ text string }
 
 func (e *valueError) Error() string { return e.text }
 
-// StateFun's names of types whose values are protobuf wrappers, which its SDKs and ingresses send.
+// StateFun type names whose values are protobuf wrappers.
 const (
 	typeLong   = "io.statefun.types/long"   // {1: sfixed64}
 	typeInt    = "io.statefun.types/int"    // {1: sfixed32}

@@ -1,5 +1,5 @@
-// Package weir is what a function is written with: a module registers its functions in init, and Weir calls them with a
-// message and the state of its key.
+// Package weir is the Go SDK for stateful functions. A module registers its functions in init. Weir
+// calls a function with a message and the state of the message's key.
 //
 //	var count = weir.Int64("count")
 //
@@ -14,24 +14,33 @@
 //
 //	func main() {}
 //
-// It hides the layout of package abi and the batches in which calls arrive. Its invariant: the effects of an invocation
-// (state, sends, records, reply) take effect together, or none does: a handler that returns an error or panics leaves no
-// trace but its failure, and what the same key did before stays. Buffers of a batch belong to the package: what a Call hands
-// out as a view (Key, KeyBytes, []byte values, headers) is valid until the handler returns, and strings.Clone or
-// bytes.Clone keep it. It is not where functions run: package weirtest runs them in go test, the platform in a module built
-// by
+// Test functions with package weirtest. Build a module with "weir build", or with:
 //
 //	GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o counter.wasm .
 //
-// A function is deterministic: it reads no clock but Now and EventTime, no random numbers but Rand, and keeps nothing in
-// variables from one call to the next, because a batch may be replayed and an instance replaced. Handlers start no
-// goroutines.
+// # Effects
+//
+// An invocation's effects (state changes, messages, output records and the reply) are atomic. If
+// the handler returns an error or panics, none of them apply. Earlier invocations are not affected.
+//
+// # Rules for handlers
+//
+// Keep data in declared states, not in package variables: Weir may replay a batch or replace an
+// instance at any time. Do not start goroutines.
+//
+// Keys, headers and []byte values point into the SDK's buffers and are valid only until the handler
+// returns. Use [strings.Clone] or [bytes.Clone] to keep them longer.
+//
+// Prefer [Call.Now] and [Call.Rand], which tests can control. time.Now, math/rand and crypto/rand
+// also work. A replayed invocation sees a different time and different random numbers.
 //
 // # Values
 //
-// A handler takes int64, string, []byte, or any other type as JSON. An int64 travels as decimal text (JSON's form), unless
-// the message says that its type is io.statefun.types/long or io.statefun.types/int; a string is its bytes, unless the type
-// is io.statefun.types/string. A value that is not what the handler takes fails its invocation with its own code, because
-// another attempt would end the same. Methods without a suffix take int64, the others say what they take: Send,
-// SendString, SendBytes, SendJSON.
+// A handler's argument is an int64, a string, a []byte, or any other type decoded from JSON. An
+// int64 is decimal text and a string is its bytes, unless the message has the StateFun type
+// io.statefun.types/long, int or string. A value that cannot be decoded fails the invocation with
+// [abi.CodeValue].
+//
+// Methods without a suffix take an int64. The others name their type: Send, SendString, SendBytes
+// and SendJSON.
 package weir

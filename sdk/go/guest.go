@@ -4,8 +4,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Guest runs the registered functions on batches, as the host of a module does. A module has one, behind its exports; tests
-// make their own. It is used by one goroutine.
+// Guest runs the registered functions on encoded batches. The SDK creates one for the module's
+// exports, and test harnesses create their own. It is not safe for concurrent use.
 type Guest struct {
 	in    []byte
 	out   []byte
@@ -13,28 +13,28 @@ type Guest struct {
 	ready bool
 }
 
-// NewGuest is a guest of all that is registered; log gets what functions write with Log.
+// NewGuest returns a Guest for all registered functions. log receives the lines of [Call.Log].
 func NewGuest(log func(level int32, line string)) *Guest {
 	return &Guest{call: Call{log: log}}
 }
 
-// ServeMaps sets who keeps the maps of functions, for guests that are no module.
+// ServeMaps sets the storage for maps, lists and aggregates when the Guest runs outside WASM.
 func (g *Guest) ServeMaps(m abi.Maps) { g.call.maps = m }
 
-// Describe is what the module says of itself: JSON in the form of functions.Description. It panics on a module that
-// contradicts itself.
+// Describe returns the module's functions and states as JSON (see functions.Description). It panics
+// if the registrations are inconsistent.
 func (g *Guest) Describe() []byte {
 	g.prepare()
 	return registered.describe()
 }
 
-// In is the input buffer, of at least size bytes, valid until the next call of In.
+// In returns an input buffer of at least size bytes, valid until the next call of In.
 func (g *Guest) In(size int) []byte {
 	g.in = enlarge(g.in, size)
 	return g.in
 }
 
-// Out is the output buffer, of at least size bytes, valid until the next call of Out.
+// Out returns an output buffer of at least size bytes, valid until the next call of Out.
 func (g *Guest) Out(size int) []byte {
 	g.out = enlarge(g.out, size)
 	return g.out
@@ -61,8 +61,8 @@ func (g *Guest) prepare() {
 	g.ready = true
 }
 
-// Batch runs the batch in the first size bytes of the input buffer and returns the size of the result in the output buffer,
-// or abi.GuestFull, GuestVersion, GuestBatch, GuestFunction or GuestRefused.
+// Batch runs the batch in the first size bytes of the input buffer. It returns the length of the
+// result in the output buffer, or a negative code such as [abi.GuestFull].
 func (g *Guest) Batch(size int) int {
 	g.prepare()
 	if size < 0 || size > len(g.in) {

@@ -52,22 +52,23 @@ type ingress struct {
 	functions []string
 }
 
-// Declared is a state as Handle takes it: any *Value, or Stateless.
+// Declared is a state argument of [Handle]: any declared state, or [Stateless].
 type Declared interface{ position() int }
 
-// Stateless, given to Handle alone, says that a function uses no state, in a module that declares some.
+// Stateless marks a function that uses none of the module's states. Pass it as the only state
+// argument of [Handle].
 var Stateless Declared = stateless{}
 
 type stateless struct{}
 
 func (stateless) position() int { return -1 }
 
-// Handle registers fn as the function type name, "namespace/name". It is called from init and panics on a name that is
-// malformed or taken.
+// Handle registers fn as the function type name, which has the form "namespace/name". Call it from
+// init. It panics if the name is malformed or already registered.
 //
-// A function that names no states may use every state that the module declares, which suits a module with one function:
-// all of them travel with each of its batches, and an absent one costs about as much as a lookup. In a module with several
-// functions name the states each uses, or Stateless. Touching another state panics, and so fails the invocation.
+// If states is empty, the function may use every state that the module declares, and all value
+// states are loaded for each of its keys. In a module with several functions, list the states that
+// each uses, or pass [Stateless]. Using an unlisted state fails the invocation.
 func Handle[T any](name string, fn func(*Call, T) error, states ...Declared) {
 	// Small enough to be inlined where T is known, so that the linker drops package json unless a message needs it.
 	var other handler = jsonHandler[T](fn)
@@ -155,8 +156,8 @@ func (f *function) use(r *registry, state int) {
 // all are the states of the function, values first, in the order of the description.
 func (f *function) all() []int { return slices.Concat(f.states, f.maps) }
 
-// Ingress names a topic whose records go to the given functions when no module.yaml says otherwise. One that does is refused when it
-// has neither this topic nor an ingress with this id.
+// Ingress routes the records of a topic to the given functions, unless module.yaml configures the
+// ingresses. In that case it must contain this topic or an ingress with this ID.
 func Ingress(topic string, functions ...string) {
 	if topic == "" || len(functions) == 0 {
 		panic("weir: Ingress(" + quoted(topic) + "): want a topic and the functions that get its records")
@@ -164,8 +165,8 @@ func Ingress(topic string, functions ...string) {
 	registered.ingresses = append(registered.ingresses, ingress{topic, functions})
 }
 
-// Egresses names the egresses that the module's functions write to; each has a topic of its name when no module.yaml says
-// otherwise.
+// Egresses declares the egress IDs that the module writes to. Unless module.yaml configures them,
+// each writes to the topic with the same name.
 func Egresses(ids ...string) { registered.egresses = append(registered.egresses, ids...) }
 
 // resolve gives functions that named no states all of them, once every init has run, and panics on what contradicts itself.

@@ -8,8 +8,8 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Later is a message that waits before it is sent: choose a token if need be, and end with one of the Send methods, which are
-// those of Call.
+// Later builds a delayed message. Get one from [Call.After], optionally set a token, and then call
+// one of its Send methods.
 type Later struct {
 	call  *Call
 	delay int64 // ms
@@ -18,10 +18,11 @@ type Later struct {
 
 var errToken = errors.New("a delayed message token must have 1 to " + strconv.Itoa(abi.MaxToken) + " bytes")
 
-// After delays a message by d, counted from Now and rounded up to a millisecond: it is delivered then or soon after, once, also
-// when Weir was down meanwhile. A d that is not positive or above ten years fails the invocation.
+// After starts a message that is delayed by d, counted from [Call.Now] and rounded up to a
+// millisecond. It is delivered once, at or soon after that time, and survives restarts. The
+// invocation fails if d is not positive or exceeds 10 years.
 //
-// A timer is a delayed message from a function to itself:
+// To set a timer, send a delayed message to the current address:
 //
 //	c.After(30*time.Minute).Token("close").SendString(c.Function(), c.Key(), "close")
 func (c *Call) After(d time.Duration) Later {
@@ -31,15 +32,15 @@ func (c *Call) After(d time.Duration) Later {
 	return Later{call: c, delay: int64((d + time.Millisecond - 1) / time.Millisecond)}
 }
 
-// Token names the message, so that Cancel can take it back. The called address has one delayed message of that token at most:
-// another one takes its place, with a delay of its own.
+// Token names the message for [Call.Cancel]. A token has 1 to 255 bytes. The message replaces any
+// pending one that the current address sent with the same token.
 func (l Later) Token(token string) Later {
 	l.call.checkToken(token)
 	l.token = token
 	return l
 }
 
-// Cancel takes back the delayed message that this address has sent with that token. There may be none, or none any more.
+// Cancel cancels the pending delayed message that the current address sent with this token, if any.
 func (c *Call) Cancel(token string) {
 	if c.checkToken(token) {
 		c.pass.Op(&abi.Op{Kind: abi.Cancel, Topic: bytesOf(token)})
@@ -54,26 +55,26 @@ func (c *Call) checkToken(token string) bool {
 	return ok
 }
 
-// Send sends a number.
+// Send schedules n for the given function type and key if the invocation succeeds.
 func (l Later) Send(function, key string, n int64) {
 	var digits [20]byte
 	l.SendBytes(function, key, strconv.AppendInt(digits[:0], n, 10))
 }
 
-// SendString is Send with text.
+// SendString is like Send for a string.
 func (l Later) SendString(function, key, s string) { l.SendBytes(function, key, bytesOf(s)) }
 
-// SendBytes is Send with bytes, which it copies.
+// SendBytes is like Send for bytes. It copies value.
 func (l Later) SendBytes(function, key string, value []byte) { l.SendTyped(function, key, "", value) }
 
-// SendJSON is Send with v as JSON. A v that JSON cannot hold fails the invocation.
+// SendJSON is like Send but encodes v as JSON. An encoding error fails the invocation.
 func (l Later) SendJSON(function, key string, v any) {
 	if text, ok := l.call.json(v); ok {
 		l.SendBytes(function, key, text)
 	}
 }
 
-// SendTyped is SendBytes with the name of the value's type.
+// SendTyped is like SendBytes but also sets the value type, which StateFun SDKs expect.
 func (l Later) SendTyped(function, key, valueType string, value []byte) {
 	if len(function) > abi.MaxName || len(valueType) > abi.MaxName {
 		l.call.fail(errTooLong)

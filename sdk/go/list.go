@@ -5,15 +5,16 @@ import (
 	"iter"
 )
 
-// ListState is a named list of a key. It grows at its end and is taken away from its beginning, and only the entries that a call touches are
-// read and written, however many there are; all else is as with a Value.
+// ListState is a per-key list. Entries are appended at the end and dropped from the front. Only the
+// entries that an invocation accesses are read or written. Its methods are used like those of
+// [Value].
 type ListState[T any] struct{ entries *MapState[int64, T] }
 
-// List declares a state that holds a list:
+// List declares a list state:
 //
 //	var visits = weir.List[string]("visits")
 //
-// Values are numbers, text, bytes, or anything else as JSON.
+// Values of type int64, string and []byte are stored directly, and other types as JSON.
 func List[T any](name string) *ListState[T] {
 	// Small enough to be inlined, for the reason that Handle has.
 	var other Codec[T] = jsonCodec[T]{}
@@ -31,10 +32,11 @@ func newList[T any](name string, other Codec[T]) *ListState[T] {
 	return &ListState[T]{newEntries[int64](name, "list[", "]", other)}
 }
 
-// Append puts v behind all others when the invocation succeeds. It reads no entry, or the first when entries expire.
+// Append adds v to the end of the list if the invocation succeeds. It reads no entries, except the
+// first one if the list has a TTL.
 func (l *ListState[T]) Append(c *Call, v T) { l.entries.put(c, nil, v) }
 
-// Len is how many entries there are as this invocation sees it.
+// Len returns the number of entries, including this invocation's changes.
 func (l *ListState[T]) Len(c *Call) int {
 	b, ok := c.entry(c.mapped(l.entries.slot), nil)
 	if !ok {
@@ -43,10 +45,11 @@ func (l *ListState[T]) Len(c *Call) int {
 	return int(binary.LittleEndian.Uint64(b))
 }
 
-// Get is the entry at a place, from 0 on; T's zero value when there is none.
+// Get returns the entry at a zero-based index, or the zero value if the index is out of range.
 func (l *ListState[T]) Get(c *Call, i int) T { return l.entries.Get(c, int64(i)) }
 
-// All walks the list from its beginning. What is appended meanwhile may come too; Drop in the middle of it makes it leave entries out.
+// All iterates over the list from the front. Entries appended during iteration may be included.
+// Calling Drop during iteration makes it skip entries.
 func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] {
 	return func(yield func(int, T) bool) {
 		for i, v := range l.entries.All(c) {
@@ -57,7 +60,8 @@ func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] {
 	}
 }
 
-// Drop takes the first n entries away when the invocation succeeds, or all when there are fewer: what is behind them moves up.
+// Drop removes up to n entries from the front if the invocation succeeds. The remaining entries are
+// renumbered from 0.
 func (l *ListState[T]) Drop(c *Call, n int) {
 	index := c.mapped(l.entries.slot)
 	for range min(n, l.Len(c)) {
@@ -65,13 +69,13 @@ func (l *ListState[T]) Drop(c *Call, n int) {
 	}
 }
 
-// Clear takes all entries away when the invocation succeeds.
+// Clear removes all entries if the invocation succeeds.
 func (l *ListState[T]) Clear(c *Call) { l.Drop(c, l.Len(c)) }
 
-// Name is the name under which the state was declared.
+// Name returns the state's declared name.
 func (l *ListState[T]) Name() string { return l.entries.Name() }
 
-// ParseEntry reads an entry in bytes, as package weirtest finds it.
+// ParseEntry decodes a stored entry. Package weirtest uses it.
 func (l *ListState[T]) ParseEntry(value []byte) T { return l.entries.parse(value) }
 
 func (l *ListState[T]) position() int { return l.entries.position() }

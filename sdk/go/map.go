@@ -11,11 +11,11 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// MapKey is what keys of a map can be: text of up to 255 bytes, or numbers.
+// MapKey is the set of map key types. String keys are limited to 255 bytes.
 type MapKey interface{ string | int64 }
 
-// MapState is a named map of a key. Only the entries that a call touches are read and written, however many there are; all else is as with a
-// Value. Entries are in the order of their keys: that of numbers, or of bytes.
+// MapState is a per-key map, sorted numerically or bytewise by map key. Only the entries that an
+// invocation accesses are read or written. Its methods are used like those of [Value].
 type MapState[K MapKey, V any] struct {
 	slot    int // as in Value
 	codec   Codec[V]
@@ -23,11 +23,11 @@ type MapState[K MapKey, V any] struct {
 	waits   bool // its sets may, see sets.go
 }
 
-// Map declares a state that holds a map:
+// Map declares a map state:
 //
 //	var cart = weir.Map[string, int64]("cart")
 //
-// Values are numbers, text, bytes, or anything else as JSON.
+// Values of type int64, string and []byte are stored directly, and other types as JSON.
 func Map[K MapKey, V any](name string) *MapState[K, V] {
 	// Small enough to be inlined, for the reason that Handle has.
 	var other Codec[V] = jsonCodec[V]{}
@@ -70,7 +70,8 @@ func newEntries[K MapKey, V any](name, before, behind string, other Codec[V]) *M
 	return m
 }
 
-// Get is the value of a key as this invocation sees it, with what it has set; V's zero value when there is none.
+// Get returns the value for a key, or the zero value if there is none. It sees this invocation's
+// writes, except in a [Broadcast] state.
 func (m *MapState[K, V]) Get(c *Call, key K) (v V) {
 	// A number takes no call but that of the host: calls are what a module pays most for (BenchmarkKinds).
 	if group, _ := c.pass.Place(); m.numbers && !c.sets.Has(group) {
@@ -102,7 +103,7 @@ func (m *MapState[K, V]) get(c *Call, key K) (v V) {
 	return m.parse(b)
 }
 
-// Exists says whether there is an entry with that key.
+// Exists reports whether the map contains the key.
 func (m *MapState[K, V]) Exists(c *Call, key K) bool {
 	_, ok := c.entry(c.mapped(m.slot), mapKey(&c.number, key))
 	return ok
@@ -119,7 +120,7 @@ func (m *MapState[K, V]) parse(b []byte) V {
 	return v
 }
 
-// Set stores an entry when the invocation succeeds.
+// Set stores an entry if the invocation succeeds.
 func (m *MapState[K, V]) Set(c *Call, key K, v V) {
 	if _, text := any(key).(string); !text && m.numbers && m.waits && c.fitsNumber() { // without a call, as in Get
 		group, message := c.pass.Place()
@@ -150,12 +151,12 @@ func (m *MapState[K, V]) encode(c *Call, v V) []byte {
 	return value
 }
 
-// Delete takes an entry away when the invocation succeeds. There may be none.
+// Delete removes an entry if the invocation succeeds. A missing entry is not an error.
 func (m *MapState[K, V]) Delete(c *Call, key K) {
 	c.deleteEntry(c.mapped(m.slot), mapKey(&c.number, key))
 }
 
-// Clear takes all entries away when the invocation succeeds.
+// Clear removes all entries if the invocation succeeds.
 func (m *MapState[K, V]) Clear(c *Call) {
 	index := c.mapped(m.slot)
 	for key := range c.scan(index, nil, nil) {
@@ -163,20 +164,20 @@ func (m *MapState[K, V]) Clear(c *Call) {
 	}
 }
 
-// All walks the map in the order of its keys. What is set or deleted meanwhile may or may not come.
+// All iterates over the map in key order. Changes made during iteration may or may not be seen.
 func (m *MapState[K, V]) All(c *Call) iter.Seq2[K, V] { return m.walk(c, nil, nil) }
 
-// Range is All for the keys from from on, and below to.
+// Range is like All for the keys k with from <= k < to.
 func (m *MapState[K, V]) Range(c *Call, from, to K) iter.Seq2[K, V] {
 	return m.walk(c, mapKey(new([8]byte), from), append([]byte{}, mapKey(&c.number, to)...))
 }
 
-// Prefix is All for the keys of a map that begin in the same way.
+// Prefix is like [MapState.All] for the keys that start with the prefix.
 func Prefix[V any](c *Call, m *MapState[string, V], prefix string) iter.Seq2[string, V] {
 	return m.walk(c, []byte(prefix), behindPrefix(prefix))
 }
 
-// DeletePrefix takes the entries away whose keys begin in the same way, when the invocation succeeds.
+// DeletePrefix removes all entries whose keys start with the prefix, if the invocation succeeds.
 func DeletePrefix[V any](c *Call, m *MapState[string, V], prefix string) {
 	index := c.mapped(m.slot)
 	for key := range c.scan(index, []byte(prefix), behindPrefix(prefix)) {
@@ -211,10 +212,10 @@ func (m *MapState[K, V]) walk(c *Call, from, to []byte) iter.Seq2[K, V] {
 	}
 }
 
-// Name is the name under which the state was declared.
+// Name returns the state's declared name.
 func (m *MapState[K, V]) Name() string { return registered.states[m.slot-1].name }
 
-// ParseEntry reads an entry in bytes, as package weirtest finds it.
+// ParseEntry decodes a stored entry. Package weirtest uses it.
 func (m *MapState[K, V]) ParseEntry(key, value []byte) (K, V) {
 	return parseMapKey[K](key), m.parse(value)
 }

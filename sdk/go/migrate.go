@@ -7,7 +7,7 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Kept is a state with values of T, as Migrate takes it: a Number or a *Value.
+// Kept is a state argument of [Migrate]: a [Number] or a [*Value] that holds a T.
 type Kept[T any] interface {
 	Declared
 	Get(c *Call) T
@@ -16,12 +16,14 @@ type Kept[T any] interface {
 	Exists(c *Call) bool
 }
 
-// Migrate declares a state whose values were stored with another type, or under another name, by earlier versions of the module. Each is moved when its key is next
-// called, ahead of the handler, or when `weir state migrate` moves those of all keys:
+// Migrate declares a state that earlier versions of the module stored under another type or name. A
+// key's value is converted before its next invocation, or when "weir state migrate" converts all
+// keys:
 //
-//	var total = weir.Migrate(weir.Int64("total"), weir.String("total"), parseEuros) // in cents since version 2
+//	var total = weir.Migrate(weir.Int64("total"), weir.String("total"), parseEuros)
 //
-// The value gets the time to live of the new declaration. An error of convert fails the call, and the value stays as it was. It has to make the same of the same: a call that is tried again runs it again.
+// The value gets the TTL of the new declaration. If convert returns an error, the invocation fails
+// and the old value is kept. convert must be deterministic, because a retry runs it again.
 func Migrate[S Kept[New], New, Old any](to S, from Kept[Old], convert func(Old) (New, error)) S {
 	registered.migrate(to.position(), from.position(), func(c *Call) error {
 		if !from.Exists(c) {

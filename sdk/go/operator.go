@@ -2,12 +2,13 @@ package weir
 
 import "strings"
 
-// OperatorList declares a list that keys share: all functions of the job find it which declare it by this name, and all keys of one key group find the same:
+// OperatorList declares a list shared by all keys of a key group, and by all functions of the job
+// that declare this name:
 //
 //	var waiting = weir.OperatorList[Order]("waiting")
 //
-// It gathers what many keys bring, so that one of them can hand it on together. A call finds it as the call before has left it, whatever their keys. When the
-// parallelism changes each list goes with its key group. Package weirtest has one key group.
+// Use it to batch items across keys. Each invocation sees the changes of the previous one. When the
+// job is rescaled, each list moves with its key group. Package weirtest has a single key group.
 func OperatorList[T any](name string) *ListState[T] {
 	var other Codec[T] = jsonCodec[T]{} // as in Map, and not by a call: that would be too large to be inlined
 	switch any(jsonCodec[T]{}).(type) {

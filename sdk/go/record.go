@@ -7,9 +7,9 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Record is a record for an egress on its way: choose topic and headers if need be, and end with one of the Put methods
-// before the next record is started. A topic or headers that are not put fail the invocation, because they were surely
-// meant to be.
+// Record builds an output record. Get one from [Call.Egress], optionally set its topic, headers and
+// timestamp, and call one of the Put methods before starting another. Setting any of these without
+// calling Put fails the invocation.
 type Record struct {
 	call *Call
 	id   string
@@ -23,17 +23,18 @@ var (
 	errTooLong   = errors.New("a function type, egress, topic, value type or header name is longer than 65535 bytes")
 )
 
-// Egress starts a record for the egress of that id, to its default topic.
+// Egress starts a record for the egress with this ID. It goes to the egress's default topic unless
+// [Record.Topic] sets another.
 func (c *Call) Egress(id string) Record { return Record{c, id, abi.PutRecord} }
 
-// Topic chooses the topic: one that the job lists for the egress.
+// Topic sets the record's topic. If the egress lists topics in module.yaml, it must be one of them.
 func (r Record) Topic(topic string) Record {
 	r = r.stage()
 	r.call.pass.StageTopic(topic)
 	return r
 }
 
-// Header adds a header; order is kept and names may repeat.
+// Header adds a header. Headers keep their order, and names may repeat.
 func (r Record) Header(name, value string) Record {
 	r = r.stage()
 	r.call.pass.StageHeader(name, value)
@@ -61,24 +62,25 @@ func (r Record) stage() Record {
 	return r
 }
 
-// Put writes the record with a number as its value. An empty key is no key, as in StateFun.
+// Put writes the record, with n as decimal text, if the invocation succeeds. As in StateFun, an
+// empty key produces a record with a null key.
 func (r Record) Put(key string, n int64) { r.call.pass.PutInt(r.op, r.id, key, n) }
 
-// PutString is Put with text.
+// PutString is like Put for a string.
 func (r Record) PutString(key, s string) {
 	r.call.pass.PutText(r.op, r.id, key, s)
 }
 
-// PutBytes is Put with bytes, which it copies.
+// PutBytes is like Put for bytes. It copies value.
 func (r Record) PutBytes(key string, value []byte) {
 	r.call.pass.Put(r.op, r.id, key, value)
 }
 
-// PutJSON is Put with v as JSON. A v that JSON cannot hold fails the invocation.
+// PutJSON is like Put but encodes v as JSON. An encoding error fails the invocation.
 func (r Record) PutJSON(key string, v any) {
 	text, _ := r.call.json(v)
 	r.call.pass.Put(r.op, r.id, key, text)
 }
 
-// PutTombstone writes a record without a value, which deletes the key in a compacted topic.
+// PutTombstone writes a record with a null value, which deletes the key in a compacted topic.
 func (r Record) PutTombstone(key string) { r.call.pass.PutTombstone(r.op, r.id, key) }

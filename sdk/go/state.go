@@ -7,8 +7,9 @@ import (
 	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
 
-// Value is one named state of a key, declared once as a package variable. Its methods are called within a handler, with the
-// handler's Call. Values of other keys are out of reach: send their address a message.
+// Value is a named state that holds one T per key. Declare it once as a package variable, and call
+// its methods in a handler with that handler's [Call]. A handler can access only its own key's
+// state; to reach another key, send it a message.
 type Value[T any] struct {
 	slot   int // index in Call.slots, from 1: that of a Value which was never declared is 0
 	name   string
@@ -17,33 +18,33 @@ type Value[T any] struct {
 	views  bool            // the codec parses values in place
 }
 
-// Number is the state of a number, with the methods that a *Value[int64] has: Get and Set are small enough for the compiler
-// to put them in place of their calls.
+// Number is an int64 state. It works like a Value[int64], but Get and Set can be inlined.
 type Number struct {
 	slot int // as in Value
 }
 
-// Codec turns a state's value into bytes and back.
+// Codec encodes and decodes the values of a state declared with [State].
 type Codec[T any] interface {
-	// Name is the type as the platform shows and checks it: a change of name between versions refuses the upgrade.
+	// Name returns the state's type name. A deployment that changes it without a migration is
+	// rejected.
 	Name() string
-	// Append appends v in bytes; an error fails the invocation.
+	// Append appends the encoding of v to b. An error fails the invocation.
 	Append(b []byte, v T) ([]byte, error)
-	// Parse reads what Append wrote. It may change b, and may keep views of it until the handler returns.
+	// Parse decodes the output of Append. It may modify b and use it until the handler returns.
 	Parse(b []byte) (T, error)
 }
 
-// Int64 declares a state that holds a number; it is 0 while absent.
+// Int64 declares an int64 state. An absent value reads as 0.
 func Int64(name string) Number { return Number{declare(name, intCodec{}.Name(), true)} }
 
-// String declares a state that holds text. Get allocates: where that matters, use Bytes.
+// String declares a string state. Each Get allocates; use [Bytes] to avoid that.
 func String(name string) *Value[string] { return State[string](name, stringCodec{}) }
 
-// Bytes declares a state that holds bytes. What Get returns is the invocation's own copy, valid until the handler returns: it
-// may be changed and appended to, and only Set stores it.
+// Bytes declares a []byte state. Get returns a copy that is valid until the handler returns. The
+// handler may modify it, but must call Set to store the change.
 func Bytes(name string) *Value[[]byte] { return State[[]byte](name, bytesCodec{}) }
 
-// JSON declares a state that holds a T as JSON text.
+// JSON declares a state that stores a T as JSON.
 func JSON[T any](name string) *Value[T] {
 	host := hostCodec[T]()
 	v := State[T](name, &jsonCodec[T]{host})
@@ -51,7 +52,8 @@ func JSON[T any](name string) *Value[T] {
 	return v
 }
 
-// State declares a state with a codec of its own, whose name has no [: such types are maps, lists and the like.
+// State declares a state with a custom codec. The codec's name must not contain "[", which is
+// reserved for collections and aggregates.
 func State[T any](name string, codec Codec[T]) *Value[T] {
 	if strings.Contains(codec.Name(), "[") {
 		panic("weir: state " + quoted(name) + " has a codec with [ in its name")
@@ -68,7 +70,7 @@ func declare(name, codec string, number bool) int {
 	return len(registered.states)
 }
 
-// Get is the number as this invocation sees it, with what it has set; 0 when absent.
+// Get returns the number, including this invocation's changes, or 0 if it is absent.
 func (v Number) Get(c *Call) int64 {
 	s := &c.slots[v.slot]
 	if !s.usable {
@@ -77,7 +79,7 @@ func (v Number) Get(c *Call) int64 {
 	return s.N
 }
 
-// Set stores n when the invocation succeeds.
+// Set stores n if the invocation succeeds.
 func (v Number) Set(c *Call, n int64) {
 	s := &c.slots[v.slot]
 	if !s.usable {
@@ -89,13 +91,13 @@ func (v Number) Set(c *Call, n int64) {
 	s.N, s.Present = n, true
 }
 
-// Delete makes the number absent when the invocation succeeds.
+// Delete removes the value if the invocation succeeds.
 func (v Number) Delete(c *Call) { c.remove(v.slot) }
 
-// Exists says whether the number is present as this invocation sees it.
+// Exists reports whether the state has a value, including this invocation's changes.
 func (v Number) Exists(c *Call) bool { return c.slot(v.slot).Present }
 
-// Name is the name under which the state was declared.
+// Name returns the state's declared name.
 func (v Number) Name() string {
 	if v.slot == 0 {
 		return ""
@@ -103,15 +105,15 @@ func (v Number) Name() string {
 	return registered.states[v.position()].name
 }
 
-// Parse reads the number out of bytes, as package weirtest finds them.
+// Parse decodes a stored value. Package weirtest uses it.
 func (v Number) Parse(b []byte) (int64, error) { return intCodec{}.Parse(b) }
 
-// Append appends the number in bytes, as package weirtest stores them.
+// Append appends the stored form of a value to b. Package weirtest uses it.
 func (v Number) Append(b []byte, n int64) ([]byte, error) { return intCodec{}.Append(b, n) }
 
 func (v Number) position() int { return v.slot - 1 }
 
-// Get is the value as this invocation sees it, with what it has set; T's zero value when absent.
+// Get returns the value, including this invocation's changes, or the zero value if it is absent.
 func (v *Value[T]) Get(c *Call) (x T) {
 	s := c.slot(v.slot)
 	if !s.Present || v.direct.Decode(s.value, unsafe.Pointer(&x)) {
@@ -128,7 +130,7 @@ func (v *Value[T]) decode(c *Call, s *slot) T {
 	return x
 }
 
-// Set stores x when the invocation succeeds.
+// Set stores x if the invocation succeeds.
 func (v *Value[T]) Set(c *Call, x T) {
 	s := c.slot(v.slot)
 	if s.Turn == c.pass.Turn() { // neither way over the value that is there: the codec may fail, and the handler go on
@@ -155,19 +157,19 @@ func (v *Value[T]) encode(b []byte, x T) []byte {
 	return b
 }
 
-// Delete makes the state absent when the invocation succeeds.
+// Delete removes the value if the invocation succeeds.
 func (v *Value[T]) Delete(c *Call) { c.remove(v.slot) }
 
-// Exists says whether the state is present as this invocation sees it.
+// Exists reports whether the state has a value, including this invocation's changes.
 func (v *Value[T]) Exists(c *Call) bool { return c.slot(v.slot).Present }
 
-// Name is the name under which the state was declared.
+// Name returns the state's declared name.
 func (v *Value[T]) Name() string { return registered.states[v.position()].name }
 
-// Parse reads one of the state's values in bytes, as package weirtest finds them.
+// Parse decodes a stored value. Package weirtest uses it.
 func (v *Value[T]) Parse(b []byte) (T, error) { return v.codec.Parse(b) }
 
-// Append appends a value in bytes, as package weirtest stores them.
+// Append appends the stored form of a value to b. Package weirtest uses it.
 func (v *Value[T]) Append(b []byte, x T) ([]byte, error) { return v.codec.Append(b, x) }
 
 func (v *Value[T]) position() int { return v.slot - 1 }

@@ -2,51 +2,53 @@ package weir
 
 import "time"
 
-// TTL lets a value go by itself, d after it was last set: then it is absent, and its memory is given back. It is said where the state is
-// declared, once:
+// TTL makes a value expire d after it was last set. An expired value is absent, and its memory is
+// released. Call TTL once, in the declaration:
 //
 //	var seen = weir.Int64("seen").TTL(24 * time.Hour)
 //
-// The time is the platform's, as Call.Now reads it, in ms. A d that is not positive, or above ten years, is refused when the module is
-// deployed.
+// Expiry uses processing time ([Call.Now]) in milliseconds. The deployment is rejected if d is not
+// positive or exceeds 10 years.
 func (v Number) TTL(d time.Duration) Number {
 	expire(v.slot, "write", d)
 	return v
 }
 
-// IdleTTL is TTL counted from the last call of the function for this key that succeeded, whether or not it has looked at the value. The
-// value stays for up to a sixteenth longer.
+// IdleTTL is like TTL but counts from the function's last successful invocation for the key,
+// whether or not it accessed the state. The value may live up to d/16 longer.
 func (v Number) IdleTTL(d time.Duration) Number {
 	expire(v.slot, "use", d)
 	return v
 }
 
-// TTL is that of a Number.
+// TTL makes the value expire d after it was last set. See [Number.TTL].
 func (v *Value[T]) TTL(d time.Duration) *Value[T] {
 	expire(v.slot, "write", d)
 	return v
 }
 
-// IdleTTL is that of a Number.
+// IdleTTL makes the state expire after its key has been idle for d. See [Number.IdleTTL].
 func (v *Value[T]) IdleTTL(d time.Duration) *Value[T] {
 	expire(v.slot, "use", d)
 	return v
 }
 
-// TTL is that of a Number for each entry, counted from when it was last set. A broadcast state has none.
+// TTL makes each entry expire d after it was last set. See [Number.TTL]. A broadcast state cannot
+// have a TTL.
 func (m *MapState[K, V]) TTL(d time.Duration) *MapState[K, V] {
 	expire(m.slot, "write", d)
 	return m
 }
 
-// IdleTTL is TTL counted from the last call that succeeded and has set or read the entry: by Get, by Exists, or as one that a walk came to. The entry
-// stays for up to a sixteenth longer.
+// IdleTTL makes each entry expire d after a successful invocation last set or read it. Get, Exists
+// and iteration count as reads. An entry may live up to d/16 longer.
 func (m *MapState[K, V]) IdleTTL(d time.Duration) *MapState[K, V] {
 	expire(m.slot, "use", d)
 	return m
 }
 
-// TTL is that of a Number for each entry, counted from when it was appended: those behind it move up.
+// TTL makes each entry expire d after it was appended. The remaining entries are renumbered from 0.
+// See [Number.TTL].
 func (l *ListState[T]) TTL(d time.Duration) *ListState[T] {
 	expire(l.entries.slot, "write", d)
 	return l

@@ -2,21 +2,23 @@ package weir
 
 import "iter"
 
-// UnionListState is a list of which each key gives a part, and every key finds all.
+// UnionListState is a list to which each key contributes a part, and which every key can read
+// whole.
 type UnionListState[T any] struct{ parts *MapState[string, []T] }
 
-// UnionList declares one; all functions of the job share it which declare it by this name:
+// UnionList declares a union list, shared by all functions of the job that declare this name:
 //
 //	var cursors = weir.UnionList[Cursor]("cursors")
 //
-// It is a Broadcast state with an entry for each key that gives something, as a JSON array. So a part is found some time after the invocation that
-// has set it, also by its own key, whatever becomes of the parallelism; all parts have 1 MiB at most, and a key that gives one 255 bytes.
+// It is a [Broadcast] state with one JSON array per contributing key, so it is unaffected by
+// rescaling, and changes become visible asynchronously, even to the writer. The parts are limited
+// to 1 MiB in total, and a contributing key to 255 bytes.
 func UnionList[T any](name string) *UnionListState[T] {
 	return &UnionListState[T]{Broadcast[string, []T](name)}
 }
 
-// Set makes values the part of this invocation's key when it succeeds, in place of what that key has given before, in whatever function. Without
-// values the key has no part.
+// Set replaces the current key's part if the invocation succeeds, even if another function wrote
+// it. Passing no values removes the part.
 func (l *UnionListState[T]) Set(c *Call, values ...T) {
 	if len(values) == 0 {
 		l.parts.Delete(c, c.Key())
@@ -25,7 +27,7 @@ func (l *UnionListState[T]) Set(c *Call, values ...T) {
 	l.parts.Set(c, c.Key(), values)
 }
 
-// All walks the values of all parts, each with the key that has given it, in the order of these keys.
+// All iterates over all values, each with the key that contributed it, in key order.
 func (l *UnionListState[T]) All(c *Call) iter.Seq2[string, T] {
 	return func(yield func(string, T) bool) {
 		for key, part := range l.parts.All(c) {
@@ -38,10 +40,10 @@ func (l *UnionListState[T]) All(c *Call) iter.Seq2[string, T] {
 	}
 }
 
-// Name is the name under which the state was declared.
+// Name returns the state's declared name.
 func (l *UnionListState[T]) Name() string { return l.parts.Name() }
 
-// ParseEntry reads a part in bytes, as package weirtest finds it.
+// ParseEntry decodes a stored entry. Package weirtest uses it.
 func (l *UnionListState[T]) ParseEntry(key, value []byte) (string, []T) {
 	return l.parts.ParseEntry(key, value)
 }

@@ -15,14 +15,14 @@ type delayed struct {
 	op   abi.Op
 }
 
-// Delayed is a message that a function has delayed.
+// Delayed is a pending delayed message.
 type Delayed struct {
 	Due   time.Time
-	Token string // empty: it has none
+	Token string // empty if the message has no token
 	Sent
 }
 
-// Delayed is what waits to be sent, by when it is due.
+// Delayed returns the pending delayed messages, ordered by due time.
 func (h *Harness) Delayed() []Delayed {
 	waiting := make([]Delayed, len(h.delayed))
 	for i := range h.delayed {
@@ -31,7 +31,7 @@ func (h *Harness) Delayed() []Delayed {
 	return waiting
 }
 
-// Advance moves the harness's time on, and delivers each delayed message at the moment at which it is due.
+// Advance moves the clock forward and delivers each delayed message at its due time.
 func (h *Harness) Advance(d time.Duration) {
 	h.t.Helper()
 	until := h.now.Add(d)
@@ -49,7 +49,8 @@ func (h *Harness) Advance(d time.Duration) {
 	h.now = until
 }
 
-// SetTime sets the harness's time, to the millisecond. A later time delivers what is due until then, as Advance does.
+// SetTime sets the clock, with millisecond precision. Moving it forward delivers delayed messages
+// as Advance does.
 func (h *Harness) SetTime(now time.Time) {
 	h.t.Helper()
 	if now.After(h.now) {

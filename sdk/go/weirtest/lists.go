@@ -43,7 +43,7 @@ func places(entries map[string][]byte) map[string][]byte {
 	return byPlace
 }
 
-// List is a list of an address, whole; an operator list is the same for all.
+// List returns all entries of an address's list. An operator list is the same for every address.
 func List[T any](h *Harness, state *weir.ListState[T], function, key string) []T {
 	entries := h.maps.alive(place{function, key, state.Name()}, true)
 	if shared, ok := h.maps.entries[place{function: operators, state: state.Name()}]; ok {
@@ -57,7 +57,7 @@ func List[T any](h *Harness, state *weir.ListState[T], function, key string) []T
 	return all
 }
 
-// Union is a union list, whole: the part of each key that has given one.
+// Union returns the parts of a union list by contributing key.
 func Union[T any](h *Harness, state *weir.UnionListState[T]) map[string][]T {
 	all := map[string][]T{}
 	for k, v := range h.maps.entries[place{state: state.Name()}] {

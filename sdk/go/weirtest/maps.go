@@ -256,7 +256,7 @@ func (m *maps) MapNext(_, index int, from []byte, behind bool, out []byte) (n in
 	return n, 0
 }
 
-// Entries is a map of an address, whole; a broadcast state is the same for all.
+// Entries returns all entries of an address's map. A broadcast state is the same for every address.
 func Entries[K weir.MapKey, V any](h *Harness, state *weir.MapState[K, V], function, key string) map[K]V {
 	all := map[K]V{}
 	entries := h.maps.alive(place{function, key, state.Name()}, false)

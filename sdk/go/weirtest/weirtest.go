@@ -1,15 +1,15 @@
-// Package weirtest runs a module's functions natively in go test: what init registered with package weir, called with the
-// same bytes as on the platform, each invocation's effects applied or dropped as there.
+// Package weirtest runs a module's functions in go test, without WASM or a server.
 //
 //	h := weirtest.New(t)
 //	got := h.Invoke("example/counter", "ann", int64(3))
 //	if got.Int64() != 3 || h.Egress("counts")[0].String() != "3" { ... }
 //
-// It hides the batch behind each call, the state between calls, and the delivery of messages between functions. Its
-// invariant is the platform's: a failed invocation changes nothing, messages of one address to another keep their order. It
-// does not retry a failed invocation, and it is not a sandbox: limits of memory and time hold only on the platform. A function that
-// panics ends the test, as it does in any other of Go, though on the platform it only fails its invocation. A Harness is used by one
-// goroutine.
+// A [Harness] calls the functions registered with package weir, keeps their state and delivers
+// their messages. As on a server, a failed invocation changes nothing, and messages from one
+// address to another stay in order.
+//
+// Unlike a server, it does not retry failed invocations or enforce memory and time limits, and a
+// panic in a function ends the test.
 package weirtest
 
 import (
@@ -24,7 +24,7 @@ import (
 	weir "github.com/weir-run/weir/sdk/go"
 )
 
-// Epoch is the time at which a harness starts.
+// Epoch is the initial time of a Harness.
 var Epoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // maxDeliveries bounds what one call, or one Advance, may set off: functions that send to each other for ever must not hang a test.
@@ -33,7 +33,8 @@ const maxDeliveries = 20_000
 // bufferBytes is the size at which the output buffer starts; it doubles as on the platform.
 const bufferBytes = 64 << 10
 
-// Harness is a job of the module's functions: their state, and what has left them.
+// Harness holds the state and the output of the module's functions. It is not safe for concurrent
+// use.
 type Harness struct {
 	t         testing.TB
 	guest     *weir.Guest
@@ -86,7 +87,7 @@ type message struct {
 	root          *Outcome // of the call that it is, or nil
 }
 
-// Record is one record that went to an egress.
+// Record is a record written to an egress.
 type Record struct {
 	Egress, Topic, Key string
 	Headers            []Header
@@ -107,7 +108,7 @@ type Sent struct {
 	Value
 }
 
-// Failure is one invocation that failed.
+// Failure describes a failed invocation.
 type Failure struct {
 	Function, Key string
 	Code          uint16 // abi.CodeError, abi.CodePanic, abi.CodeValue
@@ -116,7 +117,7 @@ type Failure struct {
 
 func (f *Failure) Error() string { return f.Function + "/" + f.Key + ": " + f.Text }
 
-// New starts a harness without state. It ends t when the module contradicts itself.
+// New returns a Harness with no state. It fails the test if the registrations are inconsistent.
 func New(t testing.TB) *Harness {
 	t.Helper()
 	h := &Harness{t: t, state: map[place]stored{}, offsets: map[string]uint64{}, held: map[string]bool{}, now: Epoch, seed: 1, output: bufferBytes}
@@ -134,33 +135,33 @@ func New(t testing.TB) *Harness {
 	return h
 }
 
-// Now is the harness's time, for functions both Now and EventTime.
+// Now returns the harness's time. Functions see it as both Call.Now and Call.EventTime.
 func (h *Harness) Now() time.Time { return h.now }
 
-// Seed sets what random numbers start from; 1 at first.
+// Seed sets the seed of Call.Rand. The default is 1.
 func (h *Harness) Seed(seed uint64) { h.seed = seed }
 
-// Hold keeps messages for these functions from being delivered: they show in Sent only. Messages for functions of other
-// modules are held anyway.
+// Hold stops the delivery of messages to these functions. The messages still appear in Sent.
+// Messages to functions outside the module are always held.
 func (h *Harness) Hold(functions ...string) {
 	for _, f := range functions {
 		h.held[f] = true
 	}
 }
 
-// Invoke calls a function as an HTTP request does, and then everything that its messages set off.
+// Invoke calls a function as an HTTP request would, and then delivers all resulting messages.
 func (h *Harness) Invoke(function, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.call(function, key, abi.KindRequest, "", value, appendHeaders(nil, headers))
 }
 
-// InvokeTyped is Invoke with a value type name, such as io.statefun.types/long.
+// InvokeTyped is like Invoke but also sets the value type, such as io.statefun.types/long.
 func (h *Harness) InvokeTyped(function, key, valueType string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.call(function, key, abi.KindRequest, valueType, value, appendHeaders(nil, headers))
 }
 
-// Migrate moves the state of a key, as weir state migrate does for all.
+// Migrate runs the state migrations for one key, as "weir state migrate" does for all keys.
 func (h *Harness) Migrate(function, key string) *Outcome {
 	h.t.Helper()
 	if at := h.index(function); at >= 0 && len(h.functions[at].Moves) == 0 {
@@ -169,8 +170,9 @@ func (h *Harness) Migrate(function, key string) *Outcome {
 	return h.call(function, key, abi.KindMigrate, "", []byte(nil), nil)
 }
 
-// Deliver hands a record of topic to every function that names the topic with weir.Ingress, and then everything that
-// their messages set off. The outcome is that of the last such function. Topics of module.yaml are not known here.
+// Deliver passes a record to every function that [weir.Ingress] lists for the topic, and then
+// delivers all resulting messages. It returns the last listed function's outcome. The harness does
+// not read module.yaml.
 func (h *Harness) Deliver(topic, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.deliverRecord(topic, key, value, appendHeaders(nil, headers))
@@ -267,7 +269,7 @@ func (h *Harness) index(function string) int {
 	return -1
 }
 
-// Egress is what went to an egress so far, in order.
+// Egress returns the records written to an egress so far, in order.
 func (h *Harness) Egress(id string) []Record {
 	var records []Record
 	for _, r := range h.records {
@@ -278,7 +280,8 @@ func (h *Harness) Egress(id string) []Record {
 	return records
 }
 
-// Sent is what functions sent to a function so far, in order, delivered or held. A delayed message is sent when it is due.
+// Sent returns the messages sent to a function so far, in order, whether delivered or held. A
+// delayed message appears once it is due.
 func (h *Harness) Sent(function string) []Sent {
 	var sent []Sent
 	for _, s := range h.sent {
@@ -289,13 +292,13 @@ func (h *Harness) Sent(function string) []Sent {
 	return sent
 }
 
-// Failures is every invocation that failed so far, in order.
+// Failures returns the failed invocations so far, in order.
 func (h *Harness) Failures() []Failure { return h.failures }
 
-// Logs is every line that functions logged so far.
+// Logs returns the lines that functions have logged so far.
 func (h *Harness) Logs() []string { return h.logs }
 
-// Bytes is a state of an address as it is stored; ok is false when it is absent.
+// Bytes returns the stored bytes of an address's state, or false if it is absent.
 func (h *Harness) Bytes(function, key, state string) (value []byte, ok bool) {
 	s, ok := h.state[place{function, key, state}]
 	if !ok || !s.expires.IsZero() && !h.now.Before(s.expires) {
@@ -313,14 +316,14 @@ func (h *Harness) store(function, key string, s *declared, value []byte) {
 	h.state[place{function, key, s.Name}] = kept
 }
 
-// State is a state as package weir declares it: a weir.Number, a weir.Aggregate or a *weir.Value.
+// State is a [weir.Number], a [weir.Aggregate] or a [*weir.Value].
 type State[T any] interface {
 	Name() string
 	Parse(b []byte) (T, error)
 	Append(b []byte, x T) ([]byte, error)
 }
 
-// Get is a state of an address; ok is false when it is absent.
+// Get returns the value of an address's state, or false if it is absent.
 func Get[T any](h *Harness, state State[T], function, key string) (value T, ok bool) {
 	h.t.Helper()
 	b, ok := h.Bytes(function, key, state.Name())
@@ -334,7 +337,7 @@ func Get[T any](h *Harness, state State[T], function, key string) (value T, ok b
 	return value, true
 }
 
-// Set gives an address a state to start from.
+// Set stores a value in an address's state without invoking the function.
 func Set[T any](h *Harness, state State[T], function, key string, value T) {
 	h.t.Helper()
 	b, err := state.Append(nil, value)
@@ -352,15 +355,15 @@ func Set[T any](h *Harness, state State[T], function, key string, value T) {
 	h.store(function, key, spec, b)
 }
 
-// Value is bytes with the forms in which tests compare them.
+// Value is an encoded value, with methods that decode it for assertions.
 type Value struct {
 	Bytes []byte
 }
 
-// String is the value as text.
+// String returns the value as a string.
 func (v Value) String() string { return string(v.Bytes) }
 
-// Int64 is the value as a number; it panics when it is none.
+// Int64 returns the value as a number. It panics if the value is not one.
 func (v Value) Int64() int64 {
 	n, err := strconv.ParseInt(string(v.Bytes), 10, 64)
 	if err != nil {
@@ -369,21 +372,21 @@ func (v Value) Int64() int64 {
 	return n
 }
 
-// JSON reads the value into p; it panics when it does not fit.
+// JSON decodes the value into p. It panics if decoding fails.
 func (v Value) JSON(p any) {
 	if err := json.Unmarshal(v.Bytes, p); err != nil {
 		panic(fmt.Sprintf("weirtest: value %q: %v", v.Bytes, err))
 	}
 }
 
-// Outcome is how one call went. Its Value is the reply, empty without one.
+// Outcome is the result of an invocation. Its Value is the reply, or empty if there was none.
 type Outcome struct {
 	Replied bool
 	Failure *Failure // nil when the invocation succeeded
 	Value
 }
 
-// Err is the failure as an error, or nil.
+// Err returns the failure as an error, or nil if the invocation succeeded.
 func (o *Outcome) Err() error {
 	if o.Failure == nil {
 		return nil
