@@ -148,7 +148,7 @@ func lies() []hostile {
 		lie("no result", "i32.const 0", "weir_batch returned 0"),
 		lie("an error code", "i32.const -2", "weir_batch returned -2"),
 		lie("the smallest number", "i32.const -2147483648", "weir_batch returned -2147483648"),
-		lie("an output buffer that is never enough", "i32.const -1", "no place for 262144 bytes"),
+		lie("an output buffer that is never enough", "i32.const -1", "262144 bytes do not fit"),
 	}
 }
 

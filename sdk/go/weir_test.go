@@ -167,9 +167,9 @@ func TestBytesChangedInPlaceNeverReachAFailedInvocationsState(t *testing.T) {
 func TestEffectsThatCannotBeTakenFailTheInvocation(t *testing.T) {
 	for _, bad := range []struct{ steps, want string }{
 		{words("reply", "reply"), "already replied"},
-		{words("start"), "not put"},
-		{words("start", "other", "put"), "not put"},
-		{words("start", "record"), "not put"},
+		{words("start"), "Put was not called"},
+		{words("start", "other", "put"), "Put was not called"},
+		{words("start", "record"), "Put was not called"},
 		{words("start", "put", "put"), "put twice"},
 		{words("json"), "unsupported type"},
 		{words("long"), "longer than 65535 bytes"},

@@ -262,7 +262,7 @@ func TestAFullDiskIsAnErrorOfWhoWritesToIt(t *testing.T) {
 }
 
 func TestTooLittleMemoryIsRefused(t *testing.T) {
-	if _, err := disk.Open(t.TempDir(), disk.Config{Memory: 1000}); err == nil || !strings.Contains(err.Error(), "give it 65536 at least") {
+	if _, err := disk.Open(t.TempDir(), disk.Config{Memory: 1000}); err == nil || !strings.Contains(err.Error(), "the minimum is 65536") {
 		t.Errorf("opened with %v", err)
 	}
 }

@@ -178,7 +178,7 @@ func TestAWriteWhoseAnswerIsLostIsMadeOnce(t *testing.T) {
 
 func TestARedisThatCannotHoldStateIsRefused(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
-		{"7.0.15", "5.0.14", `its version is "5.0.14"; it needs 6.2 or later`},
+		{"7.0.15", "5.0.14", `its version is "5.0.14"; Weir requires 6.2 or later`},
 		{"7.0.15", "6.0.9", `its version is "6.0.9"`},
 		{"role:master", "role:slave", "it is a read-only replica; use the primary's address"},
 		{"noeviction", "allkeys-lru", "its maxmemory-policy is allkeys-lru, which can evict state; set it to noeviction"},

@@ -96,7 +96,7 @@ func TestATemplateThatCannotWorkIsRefused(t *testing.T) {
 		"":                     "the command is empty",
 		"  ":                   "the command is empty",
 		"systemctl start weir": "missing {name}",
-		"run '{name}":          "a quote ' does not end",
+		"run '{name}":          "unterminated quote",
 		"run {name} {cores}":   "unknown placeholder {cores}; want {name} or {slots}",
 	} {
 		for _, c := range []command.Config{{Start: template, Stop: "true {name}"}, {Start: "true {name}", Stop: template}} {

@@ -136,7 +136,7 @@ func TestADriverOfProcessesKeepsTheContract(t *testing.T) {
 
 func TestAProcessThatEndsAtOnceIsAnError(t *testing.T) {
 	h := newHost(t)
-	if err := h.driver(broken).Start(t.Context(), "tm"); err == nil || !strings.Contains(err.Error(), "ended with status 7") {
+	if err := h.driver(broken).Start(t.Context(), "tm"); err == nil || !strings.Contains(err.Error(), "exited with status 7") {
 		t.Error(err)
 	}
 }
