@@ -47,9 +47,9 @@ func TestAJobManagerThatStandsBySaysWhoLeads(t *testing.T) {
 		t.Errorf("/healthz: %d", w.Code)
 	}
 	for want, set := range map[string]func(){
-		"no leader has been elected yet":                      func() { leader, problem = nil, nil },
-		"leadership 7 began":                      func() { leader, problem = &jobmanager.Leadership{Number: 7, Control: "host-2:8088"}, nil },
-		"host-2:8088":                             func() { leader, problem = &jobmanager.Leadership{Number: 7, Control: "host-2:8088"}, nil },
+		"no leader has been elected yet":                func() { leader, problem = nil, nil },
+		"leadership 7 began":                            func() { leader, problem = &jobmanager.Leadership{Number: 7, Control: "host-2:8088"}, nil },
+		"host-2:8088":                                   func() { leader, problem = &jobmanager.Leadership{Number: 7, Control: "host-2:8088"}, nil },
 		"cannot determine the leader: the disk is away": func() { leader, problem = nil, errors.New("the disk is away") },
 	} {
 		set()
