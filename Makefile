@@ -45,7 +45,8 @@ run: build ## the 60-second tour: start weir dev, deploy the counter, send it ev
 .PHONY: test
 test: ## every test that needs no server
 	go test -timeout $(TESTTIMEOUT) ./...
-	go test -timeout $(TESTTIMEOUT) -tags planted -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim # a change of what tasks do in which order makes other runs of them
+	overlay=$$(go run ./internal/tools/plant) && \
+		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
 
 .PHONY: check
 check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticcheck and API compatibility

@@ -5,14 +5,16 @@
 # Seeds are dealt in turn; a failure names the one command that makes it again.
 set -eu
 
+overlay=$(go run ./internal/tools/plant)
+
 if [ -n "${SEED:-}" ]; then
-	exec go test -count=1 -tags planted -v ./runtime/internal/sim -run '^TestSeed$' -args -seed "$SEED" -workload "${WORKLOAD:-0}" -generation "${GENERATION:-0}" \
+	exec go test -count=1 -tags planted -overlay "$overlay" -v ./runtime/internal/sim -run '^TestSeed$' -args -seed "$SEED" -workload "${WORKLOAD:-0}" -generation "${GENERATION:-0}" \
 		-schedule "${SCHEDULE:-0}" -without "${WITHOUT:-}"
 fi
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-go test -tags planted -c -o "$dir/sim.test" ./runtime/internal/sim
+go test -tags planted -overlay "$overlay" -c -o "$dir/sim.test" ./runtime/internal/sim
 
 export GOGC=800 GOMEMLIMIT=512MiB # a run keeps little and makes much garbage: collecting it as usual takes a third of the time
 shards=$(getconf _NPROCESSORS_ONLN)

@@ -1,15 +1,13 @@
-// Package planted compiles deliberate bugs and tight limits into the platform, for the simulation of a build with the tag
-// "planted": a checker that never met a bug proves nothing. In every other build a bug is never there and a limit is the
-// normal one; both are constants to the compiler and cost nothing.
-//
-// It hides which bug is planted. Its invariant: at most one is, and only a test plants it. It is not fault injection:
-// disks, brokers and networks fail in runtime/internal/sim, not in the platform's code.
+// Package planted names the deliberate bugs that the simulation must find, and selects the active
+// one. The bugs themselves are patches in runtime/internal/sim/testdata/planted.txt, so production
+// code does not contain them. Production code uses only Limit, which the build tag "planted"
+// lowers so that short simulated runs reach it.
 package planted
 
 // Bug is one deliberate bug.
 type Bug uint8
 
-// The bugs, each where the code that it breaks says planted.Is.
+// The bugs. The patch of each one checks Is.
 const (
 	None Bug = iota
 	FenceOff

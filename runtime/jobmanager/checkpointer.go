@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 )
@@ -106,9 +105,6 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 
 // unpublishedThrough reports whether output of an epoch up to number may be unpublished.
 func (c *checkpointer) unpublishedThrough(number uint64) bool {
-	if planted.Is(planted.SavepointBeforeItsOutput) {
-		return false
-	}
 	if c.coordinator == nil {
 		return c.store.manifest == nil || owes(c.store.manifest)
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -41,7 +40,6 @@ func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newD
 	placed := !c.merge
 	for _, d := range deltas {
 		switch {
-		case !gone[d.Name] && planted.Is(planted.FoldRacesDelta):
 		case !gone[d.Name]:
 			newDeltas = append(newDeltas, d)
 		case !placed:

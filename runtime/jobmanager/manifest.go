@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -85,9 +84,6 @@ func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest
 func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
 	var lanes []checkpoint.Lane
 	for _, lane := range m.Lanes {
-		if planted.Is(planted.VanishedLaneForgotten) {
-			continue
-		}
 		if lane.Task >= parallelism || !clusters[lane.Cluster] {
 			lanes = append(lanes, lane)
 		}
@@ -112,14 +108,6 @@ func owes(m *checkpoint.Manifest) bool {
 		}
 	}
 	return false
-}
-
-// lastEpoch returns the number of the last manifest, up to m, that committed an epoch.
-func lastEpoch(m *checkpoint.Manifest) uint64 {
-	if planted.Is(planted.RepeatTakenForEpoch) {
-		return m.Number
-	}
-	return m.LastEpoch()
 }
 
 func clustersOf(job *functions.Job) map[string]bool {

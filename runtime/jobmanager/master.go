@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -191,7 +190,7 @@ func (j *master) save(ctx context.Context, r *registry.Record) error {
 
 // claim writes the record again, unless this term wrote the newest one. See jobStore.
 func (j *master) claim(ctx context.Context) error {
-	if j.store.claimed || planted.Is(planted.TermWithoutClaim) {
+	if j.store.claimed {
 		return nil
 	}
 	r := *j.store.record

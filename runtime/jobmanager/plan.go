@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -94,7 +93,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		}
 		dictionary = *current.Dictionary()
 		p.names = dictionary.States
-		if err := checkStateTypes(current, job, &dictionary); err != nil && !planted.Is(planted.StateTypesNotCompared) {
+		if err := checkStateTypes(current, job, &dictionary); err != nil {
 			return nil, err
 		}
 		p.view.Dropped = functions.Dropped(&running.Job, job)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -184,7 +183,7 @@ func (s *jobStore) firstManifest(ctx context.Context) (*checkpoint.Manifest, err
 // doubtClaim voids a claim that was made before the log was read, if the latest manifest belongs to
 // a term with a later claim.
 func (s *jobStore) doubtClaim(latest *checkpoint.Manifest) {
-	if latest != nil && latest.Claim > s.record.Sequence && !planted.Is(planted.OldClaimCounts) {
+	if latest != nil && latest.Claim > s.record.Sequence {
 		s.claimed = false
 	}
 }
@@ -215,9 +214,6 @@ func (s *jobStore) writeManifest(ctx context.Context, next *checkpoint.Manifest)
 // confirmClaim checks that no successor has written a record. A free manifest number does not prove
 // that: a successor may have deleted the log, or stopped a job whose manifest was already final.
 func (s *jobStore) confirmClaim(ctx context.Context) error {
-	if planted.Is(planted.TermWithoutClaim) || planted.Is(planted.OldClaimCounts) {
-		return nil
-	}
 	newest, err := s.env.registry.Refresh(ctx, s.handle.name)
 	if err == nil && (newest == nil || newest.UID != s.record.UID || newest.Sequence > s.record.Sequence) {
 		err = fmt.Errorf("%w: another JobManager has written a newer record of job %s", checkpoint.ErrExists, s.handle.name)

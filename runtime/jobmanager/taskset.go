@@ -99,7 +99,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.slotsOf = s.attempt
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: lastEpoch(s.manifest), Trigger: trigger})
+		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger})
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -94,9 +93,6 @@ func (m *taskManager) used() (n int) {
 // takes says that a job may have tasks there: it has the labels, and no other slot group has tasks there. One without tasks belongs to
 // nobody.
 func (m *taskManager) takes(p *functions.Placement) bool {
-	if planted.Is(planted.SlotGroupIgnored) {
-		return m.labels.Have(p.Labels)
-	}
 	group := p.Group()
 	if !m.labels.Have(p.Labels) || m.way != nil && m.way.group != group {
 		return false
@@ -296,9 +292,6 @@ func (s *slots) close(name string, closed bool) {
 // hold enters slots that an attempt has already. A TaskManager that has not offered any yet has as long for it as one may be
 // silent.
 func (s *slots) hold(now time.Time, m *wire.Hold) {
-	if planted.Is(planted.SlotGivenTwice) {
-		return
-	}
 	s.release(m.Job, m.Attempt.Attempt)
 	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: m.Clusters}
 	for _, place := range m.Places {

@@ -9,7 +9,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -94,9 +93,6 @@ type StateRequest struct {
 // stateRequest returns the request for a task's state, without an attempt.
 func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.Logger) *StateRequest {
 	from, to := functions.Range(task, v.Job.KeyGroups, v.Job.Parallelism)
-	if planted.Is(planted.RangesOverlap) {
-		to = min(to+1, v.Job.KeyGroups)
-	}
 	return &StateRequest{
 		Backend: v.Job.State.Kind(), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
 		States: v.Dictionary.States, Undo: c.Host != nil, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -182,7 +181,7 @@ func (m *Manager) handle(ctx context.Context, from string, message wire.Message)
 		m.gone(from, c.Cause)
 	default:
 		l := m.leader.Load()
-		leads := l != nil && from == l.jobManager || planted.Is(planted.OldLeaderObeyed)
+		leads := l != nil && from == l.jobManager
 		if !leads || !m.order(ctx, message) {
 			m.stale.Add(1)
 			m.log.Warn("dropping a control message that is unknown or not from the leading JobManager", "from", from, "message", fmt.Sprintf("%T", message))

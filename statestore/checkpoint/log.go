@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/weir-run/weir/internal/planted"
 )
 
 // Log is a job's manifest log, as one coordinator uses it during its term: Latest, then Append and Sweep. Get, List and
@@ -153,12 +151,6 @@ func (l *Log) newest(ctx context.Context) (found listing, m *Manifest, seal []by
 		if found, err = l.look(ctx, l.prefix); err != nil {
 			return listing{}, nil, nil, err
 		}
-		if n := len(found.numbers); n > 1 && planted.Is(planted.EpochNumberReused) {
-			if err := l.storage.Delete(ctx, manifestName(l.prefix, found.numbers[n-1])); err != nil {
-				return listing{}, nil, nil, err
-			}
-			found.numbers = found.numbers[:n-1]
-		}
 		if len(found.numbers) == 0 {
 			return found, nil, nil, nil
 		}
@@ -253,10 +245,8 @@ func (l *Log) Append(ctx context.Context, m *Manifest) error {
 	l.mu.Unlock()
 	name := manifestName(l.prefix, m.Number)
 	err = l.storage.Create(ctx, name, func(w io.Writer) error {
-		if _, err := w.Write(b); !planted.Is(planted.TornManifestTaken) {
-			return err
-		}
-		return nil
+		_, err := w.Write(b)
+		return err
 	})
 	if err == nil {
 		err = l.follows(ctx, m.Number, seal)
@@ -286,9 +276,6 @@ func (l *Log) next() uint64 {
 // newest: so what went before it is gone then, or is what another paused coordinator wrote in its place, or, when nothing went
 // before, there are higher numbers. seal is the last line of what went before, which holds its checksum; nil: nothing did.
 func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
-	if planted.Is(planted.SweptNumberTaken) {
-		return nil
-	}
 	if seal != nil {
 		before, err := l.storage.Open(ctx, manifestName(l.prefix, number-1))
 		if errors.Is(err, ErrNotExist) {
@@ -302,7 +289,7 @@ func (l *Log) follows(ctx context.Context, number uint64, seal []byte) error {
 		if at >= 0 {
 			err = readAt(before, last, at)
 		}
-		if err = errors.Join(err, before.Close()); err == nil && !bytes.Equal(last, seal) && !planted.Is(planted.AnothersManifestTaken) {
+		if err = errors.Join(err, before.Close()); err == nil && !bytes.Equal(last, seal) {
 			err = fmt.Errorf("%w: manifest %d was deleted and rewritten by another leader", ErrExists, number-1)
 		}
 		return err

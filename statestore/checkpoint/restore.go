@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 )
 
 // Restore calls load with every block of the key groups [from, to) that m names: of one group in order, its bases and
@@ -26,11 +25,7 @@ func Restore(ctx context.Context, storage Storage, m *Manifest, from, to functio
 // blocks, and loads only deltas from that one on, of which some may hold earlier changes too. With 0 it loads all.
 func Resume(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	since func(group functions.KeyGroup) (uint64, error), load func(group functions.KeyGroup, block []byte) error) error {
-	deltas := m.Deltas
-	if planted.Is(planted.LastDeltaNotRestored) {
-		deltas = deltas[:max(len(deltas)-1, 0)]
-	}
-	source, err := openBlocks(ctx, m.Over(storage), m.Bases, deltas)
+	source, err := openBlocks(ctx, m.Over(storage), m.Bases, m.Deltas)
 	if err != nil {
 		return fmt.Errorf("restore checkpoint %d: %w", m.Number, err)
 	}

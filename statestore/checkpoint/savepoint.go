@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 )
 
 const (
@@ -189,8 +188,7 @@ func (s *Savepoint) copyTasks(ctx context.Context, to Storage, m *Manifest, plac
 	s.Tasks = FileRef{Name: s.file(tasksFile)}
 	return copySections(ctx, to, &s.Tasks, m.Snapshots, func(file *Snapshot, section *Section, body []byte) ([]byte, bool, error) {
 		switch {
-		case section.Kind == KindDelta, section.Kind == KindOutbox && !keep(section),
-			section.Kind == KindRecorded && planted.Is(planted.SavepointWithoutMessages):
+		case section.Kind == KindDelta, section.Kind == KindOutbox && !keep(section):
 			return nil, false, nil
 		case section.Kind != KindReferences:
 			return body, true, nil

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/weir-run/weir/internal/planted"
 )
 
 // Fail says why the savepoint was not completed, and removes what its writer has written of it. Whoever still writes it finds that out
@@ -37,9 +35,6 @@ func (s *Savepoint) Fail(ctx context.Context, storage Storage, why string) error
 // Sync makes a description durable that may be there though its write has failed: else a loss of power could take it back, and the next leader
 // would remove the files that a job has started from.
 func (s *Savepoint) Sync(ctx context.Context, storage Storage) error {
-	if planted.Is(planted.SavepointNotSynced) {
-		return nil
-	}
 	if err := storage.Sync(ctx, savepointPrefix+s.Name); err != nil {
 		return fmt.Errorf("savepoint %s: %w", s.Name, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -73,9 +72,6 @@ func New(interval time.Duration, cores int, workers []string) *Coordinator {
 // Resume continues from the previous leader's last trigger and the outboxes listed in m.
 func (c *Coordinator) Resume(now time.Time, m *checkpoint.Manifest, published map[string]uint64, trigger uint64) {
 	c.next = trigger + 1
-	if planted.Is(planted.TriggerUsedTwice) {
-		c.next = max(trigger, 1)
-	}
 	for i := range m.Lanes {
 		lane := &m.Lanes[i]
 		for _, o := range lane.Outboxes {
@@ -115,9 +111,6 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 		c.unsettled = false
 	case Cancelled:
 		c.ended = true
-		if planted.Is(planted.CancelAwaitsOneLane) {
-			clear(c.unpublished)
-		}
 	case Ticked:
 		actions = c.checkTimeout(now)
 	}
@@ -133,7 +126,7 @@ func (c *Coordinator) acknowledge(now time.Time, e Acked) []Action {
 		return c.decline(now, e.Ack.Error)
 	}
 	c.open.Acks[e.Worker] = e.Ack
-	if len(c.open.Acks) < len(c.workers) && !planted.Is(planted.ManifestBeforeAllAcknowledgements) {
+	if len(c.open.Acks) < len(c.workers) {
 		return nil
 	}
 	return []Action{Commit{Epoch: c.open}}

@@ -15,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -185,9 +184,6 @@ func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err er
 	case err != nil || r == nil:
 		return 0, err
 	case r.Deleted:
-		if planted.Is(planted.NewJobsRecordDeleted) {
-			return 0, g.Remove(ctx, r)
-		}
 		return r.Sequence, g.Remove(ctx, r)
 	}
 	mine, err := g.own(ctx, recordName(job, r.Sequence))
@@ -276,7 +272,7 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 			return fmt.Errorf("list files of job %s: %w", r.Name, err)
 		}
 		for _, name := range names {
-			if strings.HasPrefix(name, registryPrefix) && name >= tombstone && !planted.Is(planted.NewJobsRecordDeleted) {
+			if strings.HasPrefix(name, registryPrefix) && name >= tombstone {
 				continue
 			}
 			if err := g.storage.Delete(ctx, name); err != nil {
@@ -284,7 +280,7 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 			}
 		}
 	}
-	if time.Since(r.DeletedAt) < TombstoneRetention || planted.Is(planted.NewJobsRecordDeleted) {
+	if time.Since(r.DeletedAt) < TombstoneRetention {
 		return nil
 	}
 	if err := g.storage.Delete(ctx, tombstone); err != nil {

@@ -3,7 +3,6 @@ package exchange
 import (
 	"slices"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 )
@@ -31,10 +30,6 @@ func (x *Exchange) SendBarrier(barrier wire.Barrier) {
 			continue
 		}
 		x.in[i].recording, x.in[i].recorded = true, nil
-		if planted.Is(planted.BarrierBehindQueuedOutput) {
-			x.out[i].credit += x.queued
-			x.drain(&x.out[i])
-		}
 		x.out[i].inbox.Put(wire.AppendBarrier(nil, uint16(x.id), uint16(i), x.attempt, barrier))
 	}
 }

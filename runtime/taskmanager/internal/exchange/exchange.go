@@ -164,7 +164,7 @@ func (x *Exchange) Receive(b []byte) (frame wire.Frame, ok bool, err error) {
 	if frame, err = wire.ParseFrame(b); err != nil {
 		return frame, false, err
 	}
-	if frame.Attempt != x.attempt && !planted.Is(planted.OldFrameAccepted) || int(frame.To) != x.id || int(frame.From) >= len(x.in) {
+	if frame.Attempt != x.attempt || int(frame.To) != x.id || int(frame.From) >= len(x.in) {
 		return frame, false, nil
 	}
 	switch frame.Kind {
@@ -182,7 +182,7 @@ func (x *Exchange) Receive(b []byte) (frame wire.Frame, ok bool, err error) {
 func (x *Exchange) receiveData(frame *wire.Frame, b []byte) {
 	in := &x.in[frame.From]
 	x.queue.AppendEncoded(frame.Payload)
-	if in.recording && !planted.Is(planted.InFlightNotRecorded) {
+	if in.recording {
 		in.recorded = append(in.recorded, frame.Payload)
 	} else {
 		x.queue.Own(b)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
@@ -102,9 +101,6 @@ func (a *applier) deliver(m *functions.Message) {
 // delay stores a message in its sender's key group until it is due.
 func (a *applier) delay(m *functions.Message, op *abi.Op) {
 	d := timers.Delayed{Message: *m, Due: a.scope.Now + op.Delay, Token: op.Topic}
-	if planted.Is(planted.DelayFromEventTime) {
-		d.Due = m.Time + op.Delay
-	}
 	a.writes = append(a.writes, a.timers.Schedule(a.scope.GroupOf(m.SenderKey), &d))
 }
 
@@ -116,7 +112,7 @@ func (a *applier) cancelDelayed(function uint16, key, token []byte) {
 // answer responds to a request at the next commit, and stores the response if the request has an
 // Idempotency-Key.
 func (a *applier) answer(m *functions.Message, answer router.Answer) error {
-	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil && !planted.Is(planted.IdempotencyOutsideTheEpoch) {
+	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
 		if err := a.state.SaveAnswer(m, key, &answer); err != nil {
 			return err
 		}

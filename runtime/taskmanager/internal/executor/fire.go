@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -59,9 +58,6 @@ func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
 	}
 	x.scope.Worked = true
 	x.scope.Changed()
-	if planted.Is(planted.SentTimerStays) {
-		return batched, nil
-	}
 	return batched, x.state.Write(sent)
 }
 

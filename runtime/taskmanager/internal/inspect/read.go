@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -33,7 +32,7 @@ func (s *Server) answerRead(m *functions.Message, places []statestore.Entry, val
 		}
 	}
 	r.Answer.Body = Encode(values)
-	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return s.state.Changed(&e) }) && !planted.Is(planted.ReadBeforeCommit) {
+	if slices.ContainsFunc(places, func(e statestore.Entry) bool { return s.state.Changed(&e) }) {
 		s.output.Reply(m, r.Answer)
 	} else if number, held := s.history.hold(places, r); !held {
 		r.Answer.Epoch = number

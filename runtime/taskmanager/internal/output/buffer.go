@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -99,9 +98,6 @@ const replyOverhead = 512
 // crash could roll back.
 func (o *Buffer) Reply(m *functions.Message, answer router.Answer) {
 	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
-		if planted.Is(planted.ReplyBeforeCommit) {
-			o.respond(binary.LittleEndian.Uint64(c), answer)
-		}
 		o.Sample(m.Time)
 		o.replies = append(o.replies, Reply{Correlation: binary.LittleEndian.Uint64(c), Answer: answer})
 		o.replyBytes += len(answer.Body) + replyOverhead

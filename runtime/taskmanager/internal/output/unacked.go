@@ -3,7 +3,6 @@ package output
 import (
 	"slices"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 )
 
@@ -39,9 +38,6 @@ func (u *unacked) room(cluster, size int) []byte {
 
 func (u *unacked) capture() [][][]byte {
 	captured := make([][][]byte, len(u.sent))
-	if planted.Is(planted.UnacknowledgedForgotten) {
-		return captured
-	}
 	for cluster, list := range u.sent {
 		for _, s := range list {
 			s.captured = true
@@ -97,9 +93,6 @@ func (o *Buffer) Acknowledge(s *Batch) {
 // UnackedInSnapshot reports whether a snapshot may hold records that are still unacknowledged.
 func (o *Buffer) UnackedInSnapshot() bool {
 	u := &o.unacked
-	if planted.Is(planted.UnacknowledgedCalledSent) {
-		return false
-	}
 	for cluster, list := range u.sent {
 		if slices.ContainsFunc(list, func(s *Batch) bool { return s.captured }) || u.open[cluster] != nil && u.open[cluster].captured {
 			return true

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -131,9 +130,6 @@ func (s *Set) pendingOutboxes(ctx context.Context, p *plan.Plan, d *wire.Deploy,
 	}
 	var pending []router.Pending
 	for _, outbox := range r.known.Outboxes {
-		if outbox.Number < d.Manifest.Number && planted.Is(planted.OlderOutboxSkipped) {
-			continue
-		}
 		next := router.Pending{Number: outbox.Number}
 		var err error
 		next.Outbox, err = snapshot.ReadOutbox(ctx, d.Manifest.Over(s.config.Storage), outbox.File, r.id)

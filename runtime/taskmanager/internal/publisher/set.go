@@ -4,7 +4,6 @@ import (
 	"log/slog"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
@@ -66,7 +65,7 @@ func (s *Set) chooseLanes(e *snapshot.Epoch, job *functions.Job) wire.Drain {
 		return wire.DrainNot
 	}
 	small := size <= s.config.ShareBytes
-	if s.unpublished == 0 || planted.Is(planted.LaneChangedWhileOwing) {
+	if s.unpublished == 0 {
 		s.shares = small
 	}
 	if s.shares {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 )
 
 // parking holds the addresses whose first message failed and awaits a retry, with all later
@@ -52,9 +51,6 @@ func (q *Queue) Parked(function uint16, key []byte) [][]byte {
 
 // capture returns the parked messages in order.
 func (r *parking) capture() []Part {
-	if planted.Is(planted.ParkedNotInTheEpoch) {
-		return nil
-	}
 	var captured []Part
 	for _, address := range r.order {
 		captured = AppendRuns(captured, address.queue.chunks)
@@ -65,14 +61,11 @@ func (r *parking) capture() []Part {
 // ParkIfBlocked parks m if its address is parked, and reports whether it did.
 func (q *Queue) ParkIfBlocked(m *functions.Message) bool {
 	r := &q.parked
-	if len(r.blocked) == 0 || planted.Is(planted.FailureOvertaken) {
+	if len(r.blocked) == 0 {
 		return false
 	}
 	var buffer [128]byte
 	address, ok := r.blocked[string(addressKey(buffer[:0], m))]
-	if !ok && planted.Is(planted.FailureHoldsOthers) {
-		address, ok = r.order[0], true
-	}
 	if ok {
 		address.queue.Append(m)
 		r.bytes += m.Size()

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -120,12 +119,8 @@ func (r *Request) read(ctx context.Context, t *State, missing []groupRange, prel
 		}
 		return number, err
 	}
-	load := t.load
-	if planted.Is(planted.AlarmsNotRestored) {
-		load = t.Load
-	}
 	for _, groups := range missing {
-		if err := checkpoint.Resume(ctx, r.Storage, r.Manifest, groups.from, groups.to, since, load); err != nil {
+		if err := checkpoint.Resume(ctx, r.Storage, r.Manifest, groups.from, groups.to, since, t.load); err != nil {
 			return err
 		}
 	}

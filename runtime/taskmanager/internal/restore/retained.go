@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -93,7 +92,7 @@ func (k *Retained) Close() {
 // snapshot files, and compaction does not change them.
 func (k *Retained) cutIn(m *checkpoint.Manifest) (snapshot.Cut, bool) {
 	at := slices.IndexFunc(k.cuts, func(c snapshot.Cut) bool {
-		return planted.Is(planted.KeptStateOfAnotherEpoch) || slices.ContainsFunc(m.Snapshots, func(ref checkpoint.FileRef) bool {
+		return slices.ContainsFunc(m.Snapshots, func(ref checkpoint.FileRef) bool {
 			return ref.Name == c.File && ref.Number == c.Number
 		})
 	})

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -112,9 +111,7 @@ func (s *Standby) read(ctx context.Context, order *wire.Warm) error {
 			return err
 		}
 	}
-	if w.since = m.Number + 1; planted.Is(planted.WarmUpSkipsAnEpoch) {
-		w.since++
-	}
+	w.since = m.Number + 1
 	s.whole.Store(true)
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -45,7 +44,7 @@ func (s *State) finish() bool {
 // rollBack undoes all changes after the seal for trigger.
 func (s *State) rollBack(trigger uint64) error {
 	for last := len(s.changes) - 1; last >= 0 && s.changes[last].trigger > trigger; last-- {
-		if c := s.changes[last]; len(c.Blocks) > 0 && !planted.Is(planted.ChangesNotTakenBack) {
+		if c := s.changes[last]; len(c.Blocks) > 0 {
 			for _, block := range c.Undo() {
 				if err := s.load(block.Group, block.Bytes); err != nil {
 					return err

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -66,7 +65,7 @@ func (t *Tracker) Add(s *Snapshot) *Epoch {
 // ready returns e, once, when it can be written. It must wait for its trigger, because the abort of
 // the previous epoch, whose changes it would have to carry, arrives on the same connection.
 func (t *Tracker) ready(e *Epoch) *Epoch {
-	if len(e.Snapshots) < t.tasks || e.aborted || !e.ordered && !planted.Is(planted.BarrierAheadOfItsTrigger) || e.written {
+	if len(e.Snapshots) < t.tasks || e.aborted || !e.ordered || e.written {
 		return nil
 	}
 	e.written = true
@@ -112,9 +111,6 @@ func (t *Tracker) Abort(trigger uint64) bool {
 	e.aborted = true
 	if t.awaiting == e {
 		t.awaiting = nil
-	}
-	if planted.Is(planted.DeltaDroppedAfterFailedCheckpoint) {
-		return true
 	}
 	t.carried = append(append(t.carried, e.carried...), e.Snapshots...)
 	e.carried = nil

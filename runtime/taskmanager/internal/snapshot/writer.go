@@ -11,7 +11,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/internal/failpoint"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -96,10 +95,6 @@ func (w *Writer) write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) err
 		err := fill(out, e, &ack.File, parts...)
 		if e.changes() && !split {
 			ack.Delta = ack.File
-		}
-		if err == nil && planted.Is(planted.AcknowledgeBeforeSync) {
-			early := *ack
-			w.Send(&early)
 		}
 		return err
 	})
