@@ -180,6 +180,8 @@ var (
 	ErrRefused = errors.New("record is refused by the broker")
 	// ErrUnknownTopic: the topic of an egress record does not exist.
 	ErrUnknownTopic = errors.New("topic does not exist")
+	// ErrNoKey is returned by Egress.Check for a record without a key whose topic requires one.
+	ErrNoKey = errors.New("record has no key")
 	// ErrTooLarge: the record is larger than the topic takes.
 	ErrTooLarge = errors.New("record is too large for the topic")
 )

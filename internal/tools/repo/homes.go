@@ -16,38 +16,42 @@ type home struct {
 // libraries lists every third-party module that this one imports, and packages of the standard library that cost too much
 // to be everywhere. The longest matching module counts.
 var libraries = []home{
-	{"github.com/goccy/go-yaml", []string{"functions", "cmd/weir", "internal/flagfile"}, false}, // module.yaml; and `-o yaml`
-	{"github.com/netresearch/go-cron", []string{"functions"}, false},                            // schedules
+	{"github.com/goccy/go-yaml", []string{"internal/yamlfile", "cmd/weir"}, false}, // module.yaml; and `-o yaml`
+	{"github.com/netresearch/go-cron", []string{"functions"}, false},               // schedules
 	{"github.com/tetratelabs/wazero", []string{"functions/wasm"}, false},
 	{"github.com/twmb/franz-go", []string{"router/kafkaio/...", "internal/testenv/kafkabroker", "internal/tools/e2e/...", "internal/tools/bench/..."}, true}, // checks look from outside
 	{"github.com/valyala/fasthttp", []string{"router/httpio"}, false},
 	{"github.com/danielgtaylor/huma/v2", []string{"deploy"}, false},
 	{"github.com/spf13/cobra", []string{"cmd/weir"}, false},
-	{"github.com/spf13/pflag", []string{"cmd/weir", "internal/flagfile"}, false},
-	{"github.com/knadh/koanf", []string{"cmd/weir"}, false},
-	{"github.com/fsnotify/fsnotify", []string{"cmd/weir"}, false},
+	{"github.com/spf13/pflag", []string{"cmd/weir", "internal/flagfile", "internal/server/config"}, false},
+	{"github.com/knadh/koanf", []string{"internal/server/config"}, false},
+	{"github.com/fsnotify/fsnotify", []string{"internal/project/watch"}, false},
 	{"github.com/redis/go-redis/v9", []string{"statestore/redis"}, false},
-	{"github.com/aws/aws-sdk-go-v2", []string{"statestore/checkpoint/s3"}, false},
+	{"github.com/aws/aws-sdk-go-v2", []string{"router/kafkaio/internal/auth", "statestore/checkpoint/s3"}, false},
 	{"github.com/aws/smithy-go", []string{"statestore/checkpoint/s3"}, false},
 	{"go.etcd.io/etcd", []string{"runtime/election/etcd"}, false},
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
 	{"github.com/klauspost/compress", []string{"router/kafkaio", "statestore/checkpoint"}, false},
-	{"go.opentelemetry.io/otel", []string{"cmd/weir", "deploy", "functions/...", "router/...", "runtime/...", "internal/telemetry/..."}, true}, // the API: each package's metrics.go
-	{"go.opentelemetry.io/otel/sdk", []string{"cmd/weir"}, true},
-	{"go.opentelemetry.io/otel/exporters", []string{"cmd/weir"}, false},
+	{"go.opentelemetry.io/otel", []string{"internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/telemetry/..."}, true}, // the API: each package's metrics.go
+	{"go.opentelemetry.io/otel/sdk", []string{"internal/server/exporter"}, true},
+	{"go.opentelemetry.io/otel/exporters", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
-	{"google.golang.org/protobuf", nil, true},              // tests that read what is exported
-	{"github.com/prometheus", []string{"cmd/weir"}, false}, // the way from the SDK to /metrics
+	{"google.golang.org/protobuf", nil, true},                             // tests that read what is exported
+	{"github.com/prometheus", []string{"internal/server/exporter"}, true}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
+	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, false},
+	{"golang.org/x/text", []string{"internal/recordtext", "internal/yamlfile"}, true},
+	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/certs"}, true},
+	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}, true},
 	{"golang.org/x/term", []string{"cmd/weir"}, false},
 	{"github.com/alicebob/miniredis/v2", nil, true},
 	{"pgregory.net/rapid", nil, true},
 	{"github.com/anishathalye/porcupine", nil, true}, // is a history linearizable?
 	{"github.com/cespare/xxhash/v2", nil, true},
 	// They look methods up by name: a program with them keeps every exported method of every type, a fourth of weir's size.
-	{"text/template", nil, true},
+	{"text/template", []string{"internal/tools/bench/page"}, true},
 	{"html/template", nil, true},
 }
 

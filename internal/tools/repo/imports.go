@@ -18,8 +18,8 @@ type row struct {
 
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
-	{"functions", nil},
-	{"functions/wasm", []string{"functions", "sdk/abi"}},
+	{"functions", []string{"internal/yamlfile"}},
+	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
@@ -52,10 +52,16 @@ var table = []row{
 	{"runtime/resourcemanager/drivertest", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
-	{"runtime/taskmanager", []string{"runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
-	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs"}},
+	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
+		"internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
+	{"internal/server", []string{"runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
+		"internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
+	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
+	{"internal/apiclient", []string{"deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
+	{"internal/project", []string{"deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
 	{"sdk", nil},
@@ -72,13 +78,22 @@ var table = []row{
 	{"internal/buffers", nil},
 	{"internal/prefetch", nil},
 	{"internal/short", nil},
-	{"internal/flagfile", nil},
+	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
+	{"internal/hostenv", []string{"functions", "internal/usererr"}},
+	{"internal/values", []string{"sdk/abi"}},
+	{"internal/cgroup", nil},
+	{"internal/recordtext", nil},
+	{"internal/stacktrace", nil},
+	{"internal/usererr", nil},
+	{"internal/yamlfile", nil},
 	{"internal/testenv/guest", nil},
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},
-	// These stand outside and look in; the rule on private packages below keeps everything else from leaning on them.
-	{"internal", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/...",
-		"internal/tools/bench/page"}}, // the report of chaos is put into its page as figures are
+	// Test servers and tools may use everything. No row of the product lists them.
+	{"internal/testenv", everything},
+	{"internal/tools", everything},
 }
+
+var everything = []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}
 
 // roles talk in wire messages also inside one process, so not even a test may join two of them; runtime/internal/sim and
 // cmd/weir put them together.
