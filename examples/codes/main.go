@@ -5,6 +5,8 @@
 package main
 
 import (
+	"crypto/rand"
+	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +35,11 @@ func main() {}
 // enter gives out a code, or takes one, with the device that it comes from behind it.
 func enter(c *weir.Call, text string) error {
 	if text == "ask" {
-		code.Set(c, 100_000+c.Rand().Int64N(900_000))
+		n, err := rand.Int(rand.Reader, big.NewInt(900_000)) // c.Rand is not for secrets
+		if err != nil {
+			return err
+		}
+		code.Set(c, 100_000+n.Int64())
 		tried.Delete(c)
 		return c.Reply(code.Get(c))
 	}
