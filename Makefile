@@ -86,24 +86,28 @@ e2e-redis: ## what e2e does with Redis, for trying another release of it, or Val
 	set -e; for state in redis redis-sentinel redis-cluster; do go run ./internal/tools/e2e -embedded -state $$state -kills 10 -records 12000; done
 
 .PHONY: soak
-soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; nothing may grow; writes bench/soak.md
+soak: ## the workload of e2e for DURATION=1h with kills, stops and deployments; nothing may grow; writes .cache/soak.md
 	go run ./internal/tools/e2e -soak $(DURATION) -rate 300 $(SOAKFLAGS)
 
 .PHONY: chaos
 chaos: DURATION = 2m30s
-chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes its report into docs/reliability.md
+chaos: ## a cluster on hosts of its own for DURATION=2m30s: kills, stops, cut and slow networks, full disks, wrong clocks; needs Linux; without root and namespaces, or with CHAOSFLAGS=-loopback, behind a proxy and without full disks; writes .cache/chaos.md
 	go run ./internal/tools/e2e -chaos $(DURATION) -rate 300 $(CHAOSFLAGS)
 
 .PHONY: docs
 docs: build ## run every command of the README and of docs, and compare what it prints
 	go test -count=1 -tags docs -timeout 9m ./internal/tools/repo/transcript
 
+.PHONY: reference
+reference: metrics ## regenerate the CLI, configuration and metrics pages; `make test` compares them
+	go test -count=1 ./cmd/weir -run TestReferencePagesAreCurrent -rewrite
+
 .PHONY: metrics
 metrics: ## write docs/metrics.md from the declarations in the code; `make test` compares it
 	go test -count=1 ./cmd/weir -run TestTheMetricsPageIsTrue -rewrite
 
 .PHONY: guests
-guests: ## compile the guest in C anew, with clang and lld, for whoever changes it
+guests: ## rebuild the C guest; needs clang and lld
 	cd internal/tools/bench/guest/c && clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -Wl,--strip-all \
 		-Wl,-z,stack-size=8192 -o count.wasm count.c && chmod 644 count.wasm
 
@@ -120,15 +124,15 @@ bench: build ## system scenarios: writes bench/results.json and docs/benchmarks.
 	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)
 
 .PHONY: bench-large
-bench-large: build ## a gigabyte of state: writes bench/large.json and docs/benchmarks-large.md; takes minutes
+bench-large: build ## a gigabyte of state: writes bench/large.json and docs/benchmarks.md; takes minutes
 	go run ./internal/tools/bench -weir bin/weir -large $(BENCHFLAGS)
 
 .PHONY: bench-sweep
-bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs: bench/sweep.json and docs/benchmark-sweeps.md
+bench-sweep: build ## how cost grows with keys, values, batches, partitions, functions and epochs: bench/sweep.json and docs/benchmarks.md
 	go run ./internal/tools/bench -weir bin/weir -sweep $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/peers.md; PEERFLAGS='-only flink -records 2000000 -write=false'
+bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/benchmarks.md; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release

@@ -181,8 +181,8 @@ func TestSettingsOfADriverThatCannotWorkAreRefused(t *testing.T) {
 		"too few for those":    {[]string{"--driver=process", "--taskmanagers=0..2", "--slots=2", "--spare-slots=5"}, "spare-slots is 5, but the limit is 2 TaskManagers with 2 slots each"},
 		"a process of its own": {[]string{"--driver=process", "--resourcemanager=rm:6124"}, "driver and resourcemanager cannot both be set"},
 		"another one's":        {[]string{"--driver=process", "--start-command=x {name}"}, "start-command and stop-command require the exec driver"},
-		"no command":           {[]string{"--driver=exec", "--stop-command=x {name}"}, "the command that starts a TaskManager: it is empty"},
-		"no name":              {[]string{"--driver=exec", "--start-command=x {name}", "--stop-command=x"}, "the command that stops a TaskManager: it does not say where {name}"},
+		"no command":           {[]string{"--driver=exec", "--stop-command=x {name}"}, "TaskManager start command: the command is empty"},
+		"no name":              {[]string{"--driver=exec", "--start-command=x {name}", "--stop-command=x"}, "TaskManager stop command: missing {name}"},
 		"the other jobmanager": {[]string{"--driver=process", "--high-availability=file:lock"}, "jobmanager is missing"},
 	} {
 		var complaint bytes.Buffer
