@@ -43,12 +43,17 @@ public final class KeyedCounter {
 
   private static final TypeInformation<byte[]> RECORD = PrimitiveArrayTypeInfo.BYTE_PRIMITIVE_ARRAY_TYPE_INFO;
 
-  public static void main(String[] args) throws Exception {
+  static Map<String, String> arguments(String[] args) {
     Map<String, String> given = new HashMap<>();
     for (String arg : args) {
       String[] pair = arg.split("=", 2);
       given.put(pair[0], pair[1]);
     }
+    return given;
+  }
+
+  public static void main(String[] args) throws Exception {
+    Map<String, String> given = arguments(args);
     endWithInput();
     int tasks = Integer.parseInt(given.get("tasks"));
     StreamExecutionEnvironment env = StreamExecutionEnvironment.createLocalEnvironment(tasks, configuration(given));
@@ -61,7 +66,7 @@ public final class KeyedCounter {
   }
 
   /** The runner ends the program by closing its input. A job that is cut off there has no work to save. */
-  private static void endWithInput() {
+  static void endWithInput() {
     Thread watch = new Thread(() -> {
       try {
         while (System.in.read() >= 0) {}

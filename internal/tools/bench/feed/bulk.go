@@ -54,10 +54,14 @@ func (k *Kafka) Bulk(ctx context.Context, topic string) (*Bulk, error) {
 
 // Add puts a record into the batch of its key's partition, and says whether there is room for more ahead of a Send.
 func (b *Bulk) Add(key []byte, scheduled int64) (room bool) {
-	b.record.Key = key
 	binary.BigEndian.PutUint64(b.record.Value, uint64(scheduled))
+	return b.add(key, b.record.Value)
+}
+
+func (b *Bulk) add(key, value []byte) (room bool) {
+	b.record.Key = key
 	batch := &b.batches[b.choose.Partition(&b.record, len(b.batches))]
-	r := kmsg.Record{OffsetDelta: batch.NumRecords, Key: key, Value: b.record.Value}
+	r := kmsg.Record{OffsetDelta: batch.NumRecords, Key: key, Value: value}
 	b.encoded = r.AppendTo(b.encoded[:0])
 	body := b.encoded[1:] // without its length, which is 0 there
 	batch.Records = append(binary.AppendVarint(batch.Records, int64(len(body))), body...)

@@ -62,19 +62,28 @@ func Used(pid int) (Usage, error) {
 // Proportional is the memory of a process with each page shared among its mappings: of a module's image, which every instance
 // maps and few of whose pages it writes to, each page counts once.
 func Proportional(pid int) (bytes float64, err error) {
-	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	return memoryField(pid, "smaps_rollup", "Pss")
+}
+
+// PeakResident returns the highest resident set size of a process since it started.
+func PeakResident(pid int) (bytes float64, err error) {
+	return memoryField(pid, "status", "VmHWM")
+}
+
+func memoryField(pid int, file, field string) (bytes float64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	if err != nil {
 		return 0, fmt.Errorf("read usage: %w", err)
 	}
-	for line := range strings.Lines(string(maps)) {
-		if kib, ok := strings.CutPrefix(line, "Pss:"); ok {
+	for line := range strings.Lines(string(text)) {
+		if kib, ok := strings.CutPrefix(line, field+":"); ok {
 			if bytes, err = strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(kib), " kB"), 64); err != nil {
 				return 0, fmt.Errorf("read usage: %w", err)
 			}
 			return 1024 * bytes, nil
 		}
 	}
-	return 0, fmt.Errorf("read usage: smaps_rollup of process %d has no Pss", pid)
+	return 0, fmt.Errorf("read usage: %s of process %d has no %s", file, pid, field)
 }
 
 // Spent is the CPU time of the whole machine, in seconds: in use, and by a hypervisor given to others. A machine that cannot

@@ -25,9 +25,10 @@ var layout string
 
 // results holds the files in bench/, as the template sees them.
 type results struct {
-	Default, Large, Orders scenarios
-	Peers                  peerRuns
-	Sweeps                 []struct {
+	Default, Large scenarios
+	JSON           JSONRun
+	Peers          peerRuns
+	Sweeps         []struct {
 		Name, Cost, Taken string
 		Samples           []struct {
 			Label string
@@ -52,7 +53,7 @@ func Publish(root string) error {
 func Render(root string) (page, headline string, err error) {
 	var r results
 	for name, into := range map[string]any{
-		"results": &r.Default, "large": &r.Large, "orders": &r.Orders, "peers": &r.Peers, "sweep": &r.Sweeps,
+		"results": &r.Default, "large": &r.Large, "peers-json": &r.JSON, "peers": &r.Peers, "sweep": &r.Sweeps,
 	} {
 		text, err := os.ReadFile(filepath.Join(root, "bench", name+".json"))
 		if err == nil {
@@ -62,16 +63,22 @@ func Render(root string) (page, headline string, err error) {
 			return "", "", fmt.Errorf("read bench/%s.json: %w", name, err)
 		}
 	}
-	t, err := template.New("page").Funcs(template.FuncMap{
-		"commit": commit,
-		"ratio":  func(a, b number) number { return (a / b).round(2) },
-	}).Parse(layout)
+	t, err := parseLayout()
 	if err != nil {
 		return "", "", err
 	}
 	var p, h strings.Builder
 	err = errors.Join(t.Execute(&p, r), t.ExecuteTemplate(&h, "headline", r))
 	return p.String(), h.String(), err
+}
+
+func parseLayout() (*template.Template, error) {
+	return template.New("page").Funcs(template.FuncMap{
+		"commit":   commit,
+		"number":   func(v float64) number { return number(v) },
+		"quotient": quotient,
+		"ratio":    func(a, b number) number { return (a / b).round(2) },
+	}).Parse(layout)
 }
 
 // number prints with three significant digits and thousands separators. NaN means not measured.

@@ -18,8 +18,10 @@ import (
 const (
 	// sources is where the peers' programs are, from the root of the repository.
 	sources = "bench/peers"
-	// heap is enough for a million keys and for whatever a record leaves behind under full load.
-	heap = "3g"
+	// defaultHeap is enough for a million keys and for whatever a record leaves behind under full load.
+	defaultHeap = "3g"
+	// counterClass is the main class of every peer's counter.
+	counterClass = "KeyedCounter"
 	// tailBytes of a log say why a program ended.
 	tailBytes = 2000
 )
@@ -35,10 +37,12 @@ var flinkOptions = []string{
 	"--add-opens=java.base/java.time=ALL-UNNAMED", "--add-exports=java.base/sun.net.util=ALL-UNNAMED",
 }
 
-// javaSystem is a peer in one JVM: the class KeyedCounter in bench/peers/<name>, with the libraries that pom.xml beside it
+// javaSystem is a peer in one JVM: a main class in bench/peers/<name>, with the libraries that pom.xml beside it
 // names. Maven brings those once; they are kept for each text of pom.xml. That folder is on the class path, for META-INF.
 type javaSystem struct {
 	name    string
+	class   string
+	heap    string
 	library string // the jar whose version is the system's
 	cache   string // of libraries, shared by all runs of a machine
 	dir     string
@@ -47,13 +51,22 @@ type javaSystem struct {
 	jars, classes string
 }
 
+func (c *contest) java(name, library, class string, options ...string) *javaSystem {
+	return &javaSystem{name: name, library: library, class: class, heap: c.heap, cache: c.cache, dir: c.dir, options: options}
+}
+
+func (c *contest) flink(class string, options ...string) *javaSystem {
+	return c.java("flink", "flink-streaming-java", class, append(options, flinkOptions...)...)
+}
+
 func (j *javaSystem) prepare(ctx context.Context) (string, error) {
 	source := filepath.Join(sources, j.name)
 	if err := j.fetch(ctx, filepath.Join(source, "pom.xml")); err != nil {
 		return "", fmt.Errorf("fetch %s: %w", j.name, err)
 	}
 	j.classes = filepath.Join(j.dir, j.name+"-classes")
-	compile := exec.CommandContext(ctx, "javac", "-cp", filepath.Join(j.jars, "*"), "-d", j.classes, filepath.Join(source, "KeyedCounter.java"))
+	compile := exec.CommandContext(ctx, "javac", "-cp", filepath.Join(j.jars, "*"), "-proc:none", "-sourcepath", source,
+		"-d", j.classes, filepath.Join(source, j.class+".java"))
 	if out, err := compile.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("compile %s, which needs JDK 17: %w: %s", j.name, err, out)
 	}
@@ -96,9 +109,9 @@ func (j *javaSystem) version() (string, error) {
 }
 
 func (j *javaSystem) start(_ context.Context, a assignment) (process, error) {
-	args := append([]string{"-Xms" + heap, "-Xmx" + heap, "-XX:+UseG1GC"}, j.options...)
+	args := append([]string{"-Xms" + j.heap, "-Xmx" + j.heap, "-XX:+UseG1GC"}, j.options...)
 	args = append(args, "-Dlog4j2.configurationFile="+filepath.Join(sources, "log4j2.properties"),
-		"-cp", strings.Join([]string{j.classes, filepath.Join(sources, j.name), filepath.Join(j.jars, "*")}, string(os.PathListSeparator)), "KeyedCounter",
+		"-cp", strings.Join([]string{j.classes, filepath.Join(sources, j.name), filepath.Join(j.jars, "*")}, string(os.PathListSeparator)), j.class,
 		"brokers="+a.brokers, "in="+a.in, "out="+a.out, "id="+a.id, "dir="+filepath.Join(a.dir, "state"),
 		"delivery="+a.Delivery, "interval="+a.Interval, "tasks="+strconv.Itoa(a.tasks))
 	if a.large > 0 {

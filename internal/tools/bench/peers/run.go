@@ -139,7 +139,7 @@ func (c *contest) drain(ctx context.Context, e entry, id string) (*throughput, e
 	a := c.assign(e, id, in)
 	var found *throughput
 	err = c.at(ctx, a, func(p process) error {
-		readings, err := c.watch(ctx, a.out, all, p)
+		readings, err := c.kafka.watch(ctx, a.out, all, 0, p)
 		if err != nil {
 			return err
 		}
@@ -160,15 +160,16 @@ func (c *contest) drain(ctx context.Context, e entry, id string) (*throughput, e
 	return found, nil
 }
 
-// watch reads the meters until so many records are out.
-func (c *contest) watch(ctx context.Context, out string, records int64, p process) ([]reading, error) {
+// watch reads the meters until the output has the given number of records. Unless limit is 0, it
+// also stops at the first commit that comes that long after the first output.
+func (t *topics) watch(ctx context.Context, out string, records int64, limit time.Duration, p process) ([]reading, error) {
 	var readings []reading
 	done, moved := int64(0), time.Now()
 	for done < records {
 		if err := errors.Join(pause(ctx, look), p.ended()); err != nil {
 			return nil, err
 		}
-		now, err := c.kafka.Committed(ctx, out)
+		now, err := t.Committed(ctx, out)
 		if err != nil {
 			return nil, err
 		}
@@ -180,6 +181,9 @@ func (c *contest) watch(ctx context.Context, out string, records int64, p proces
 		readings = append(readings, r)
 		if now > done {
 			done, moved = now, r.at
+			if limit > 0 && r.at.Sub(reached(readings, 1).at) >= limit {
+				break
+			}
 		} else if time.Since(moved) > patience(done) {
 			return nil, fmt.Errorf("output stands still at %d of %d records", done, records)
 		}

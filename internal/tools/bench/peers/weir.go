@@ -103,18 +103,27 @@ func (w *weirSystem) run(ctx context.Context, dir, name, job, brokers string, en
 			return nil, fmt.Errorf("write job %s: %w", name, err)
 		}
 	}
+	return startWeir(ctx, dir, binary.Config{Path: w.binary, Kafka: brokers, Env: env}, func(s *binary.Server) error {
+		return s.Deploy(ctx, dir, name)
+	})
+}
+
+// startWeir starts a server with its data and log in dir, and stops it again if deploy fails.
+func startWeir(ctx context.Context, dir string, cfg binary.Config, deploy func(*binary.Server) error) (*weirProcess, error) {
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		return nil, fmt.Errorf("open log: %w", err)
 	}
-	server, err := binary.Start(ctx, binary.Config{Path: w.binary, Data: filepath.Join(dir, "data"), Kafka: brokers, Env: env, Log: log})
-	p := &weirProcess{server, log}
-	if err == nil {
-		if err = server.Deploy(ctx, dir, name); err == nil {
-			return p, nil
-		}
+	cfg.Data, cfg.Log = filepath.Join(dir, "data"), log
+	server, err := binary.Start(ctx, cfg)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%w; see %s", err, log.Name()), log.Close())
 	}
-	return nil, fmt.Errorf("%w; stop: %v; see %s", err, p.stop(), log.Name())
+	p := &weirProcess{server, log}
+	if err := deploy(server); err != nil {
+		return nil, errors.Join(fmt.Errorf("%w; see %s", err, log.Name()), p.stop())
+	}
+	return p, nil
 }
 
 type weirProcess struct {

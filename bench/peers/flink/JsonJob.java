@@ -1,0 +1,56 @@
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import org.apache.flink.api.common.eventtime.WatermarkStrategy;
+import org.apache.flink.api.common.serialization.DeserializationSchema;
+import org.apache.flink.api.common.typeinfo.Types;
+import org.apache.flink.api.java.functions.KeySelector;
+import org.apache.flink.api.java.tuple.Tuple2;
+import org.apache.flink.configuration.Configuration;
+import org.apache.flink.connector.base.DeliveryGuarantee;
+import org.apache.flink.connector.kafka.sink.KafkaRecordSerializationSchema;
+import org.apache.flink.connector.kafka.sink.KafkaSink;
+import org.apache.flink.connector.kafka.source.KafkaSource;
+import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
+import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
+import org.apache.kafka.clients.producer.ProducerRecord;
+
+/** The pipeline of the JSON workloads: Kafka to Kafka, exactly-once, with heap state. */
+final class JsonJob {
+  static <T> void run(String[] args, DeserializationSchema<T> read, KeySelector<T, String> key,
+      KeyedProcessFunction<String, T, Tuple2<String, byte[]>> update) throws Exception {
+    Map<String, String> given = KeyedCounter.arguments(args);
+    KeyedCounter.endWithInput();
+    Configuration c = new Configuration();
+    c.setString("pipeline.object-reuse", "true");
+    c.setString("pipeline.generic-types", "false"); // fail rather than fall back to Kryo
+    c.setString("rest.bind-address", "127.0.0.1");
+    c.setString("jobmanager.bind-host", "127.0.0.1");
+    c.setString("restart-strategy.type", "disable");
+    c.setString("execution.checkpointing.interval", given.get("interval") + " ms");
+    c.setString("execution.checkpointing.dir", "file://" + given.get("dir"));
+    var env = StreamExecutionEnvironment.createLocalEnvironment(Integer.parseInt(given.get("tasks")), c);
+    var source = KafkaSource.<T>builder()
+        .setBootstrapServers(given.get("brokers"))
+        .setTopics(given.get("in"))
+        .setValueOnlyDeserializer(read)
+        .build();
+    var sink = KafkaSink.<Tuple2<String, byte[]>>builder()
+        .setBootstrapServers(given.get("brokers"))
+        .setRecordSerializer(new Write(given.get("out")))
+        .setDeliveryGuarantee(DeliveryGuarantee.EXACTLY_ONCE)
+        .setTransactionalIdPrefix(given.get("id"))
+        .setProperty("transaction.timeout.ms", "900000") // the broker's default maximum
+        .setProperty("batch.size", "262144")
+        .setProperty("compression.type", "lz4")
+        .build();
+    env.fromSource(source, WatermarkStrategy.noWatermarks(), "in").keyBy(key, Types.STRING).process(update).sinkTo(sink);
+    env.execute();
+  }
+
+  private record Write(String topic) implements KafkaRecordSerializationSchema<Tuple2<String, byte[]>> {
+    @Override
+    public ProducerRecord<byte[], byte[]> serialize(Tuple2<String, byte[]> r, KafkaSinkContext c, Long time) {
+      return new ProducerRecord<>(topic, r.f0.getBytes(StandardCharsets.UTF_8), r.f1);
+    }
+  }
+}
