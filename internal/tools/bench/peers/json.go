@@ -176,7 +176,7 @@ func (b *jsonBench) runDataset(ctx context.Context, d dataset) error {
 			return key, value
 		})
 		if err != nil {
-			return err
+			return fmt.Errorf("fill the topic for %s: %w", d.title, err)
 		}
 		for _, e := range d.rows {
 			row, err := b.measure(ctx, d, e, w.Checker())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/weir-run/weir/internal/tools/bench/feed"
 	"github.com/weir-run/weir/internal/tools/bench/machine"
@@ -39,8 +40,24 @@ func (b *jsonBench) withTopic(ctx context.Context, topic string, use func(*topic
 	err = use(k)
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopLimit)
 	defer cancel()
-	_, deleteErr := k.Admin.DeleteTopic(cleanup, topic)
-	return errors.Join(err, deleteErr)
+	return errors.Join(err, k.deleteAndWait(cleanup, topic))
+}
+
+// deleteAndWait returns once the broker no longer lists the topic. The controller confirms a
+// deletion earlier, when a client could still mistake the old topic for a new one of that name.
+func (t *topics) deleteAndWait(ctx context.Context, topic string) error {
+	_, err := t.Admin.DeleteTopic(ctx, topic)
+	for err == nil {
+		var all *kmsg.MetadataResponse // requested directly, because kadm caches metadata
+		if all, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, t.Client); err != nil {
+			break
+		}
+		if !slices.ContainsFunc(all.Topics, func(m kmsg.MetadataResponseTopic) bool { return *m.Topic == topic }) {
+			return nil
+		}
+		err = pause(ctx, look)
+	}
+	return fmt.Errorf("delete topic %s: %w", topic, err)
 }
 
 // measure runs one system on a filled topic, stops it and checks its output.
