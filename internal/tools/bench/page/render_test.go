@@ -87,3 +87,21 @@ func TestAnAmbiguousMetricIsRefused(t *testing.T) {
 		t.Errorf("got %v, want an error that names both metrics", err)
 	}
 }
+
+func TestJSONRowsAreComparedWithFlinkOnTheSameWorkload(t *testing.T) {
+	root := repository(t, map[string]string{"peers-json": `{"flinkHeap": "2g", "rows": [
+		{"name": "orders-go", "workload": "A", "system": "Go", "recordBytes": 200, "recordsPerCPUSecond": 292, "peakResidentMB": 10},
+		{"workload": "A", "system": "Flink", "recordBytes": 200, "recordsPerCPUSecond": 200, "peakResidentMB": 80},
+		{"name": "keys-go", "workload": "B", "system": "Go", "recordsPerCPUSecond": 146, "peakResidentMB": 30},
+		{"workload": "C", "system": "Go", "recordsPerCPUSecond": 40, "peakResidentMB": 20},
+		{"workload": "C", "system": "Flink", "recordsPerCPUSecond": 50, "peakResidentMB": 40}]}`})
+	if err := page.Publish(root); err != nil {
+		t.Fatal(err)
+	}
+	assertContains(t, filepath.Join(root, "README.md"),
+		"--:|\n| A, 200 bytes | Go | 292 | 200 | 1.46 |\n| C, 0 bytes | Go | 40 | 50 | 0.8 |\n| Counter",
+		"0.13 times Flink's", "-Xmx2g")
+	assertContains(t, filepath.Join(root, page.ResultsPage),
+		"| Go | 292 | 1.46 | 10 | 0.13 |", "| Go | 146 |  | 30 |  |", "| Go | 40 | 0.8 | 20 | 0.5 |",
+		"(2g heap)", "takes 2 times the CPU, and peak RSS is 3 times")
+}
