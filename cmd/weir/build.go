@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -17,7 +18,8 @@ func buildCommand(s *shell) *cobra.Command {
 		Use:   "build [FOLDER]",
 		Short: "Compile functions to a WASM module",
 		Long: `Builds the modules listed in the module.yaml of FOLDER (default: the current folder). Without a
-module.yaml, compiles the Go package in FOLDER to FOLDER.wasm.`,
+module.yaml, compiles the project in FOLDER to FOLDER.wasm. The language is Go if there is a main.go,
+Rust if there is a Cargo.toml, and TypeScript if there is a main.ts.`,
 		Example: `  weir build
   weir build ./counter --file /tmp/counter.wasm`,
 		Args: arguments(0, 1),
@@ -37,13 +39,25 @@ module.yaml, compiles the Go package in FOLDER to FOLDER.wasm.`,
 				return err
 			})
 			for _, b := range all {
-				err = errors.Join(err, s.show(b, func(t *table) { t.row("built", buildSummary(b)) }))
+				err = errors.Join(err, showBuilt(cmd.Context(), s, b))
 			}
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&file, "file", "", "compile the Go package to this file, ignoring module.yaml")
+	cmd.Flags().StringVar(&file, "file", "", "compile the project to this file, ignoring module.yaml")
 	return cmd
+}
+
+func showBuilt(ctx context.Context, s *shell, b project.Built) (err error) {
+	if b.Notes, err = project.Notes(ctx, b.File); err != nil {
+		s.warn(filepath.Base(b.File) + ": " + err.Error())
+	}
+	return s.show(b, func(t *table) {
+		t.row("built", buildSummary(b))
+		for _, note := range b.Notes {
+			t.row("note", note)
+		}
+	})
 }
 
 func buildSummary(b project.Built) string {

@@ -46,9 +46,9 @@ func deployCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deploy [PATH]",
 		Short: "Build and deploy a job, or upgrade it",
-		Long: `PATH is a module.yaml, a .wasm file, or a folder with a module.yaml, module.yml or main.go (default:
-the current folder). A .wasm file is not rebuilt, and uses the module.yaml next to it if that lists
-the file.
+		Long: `PATH is a module.yaml, a .wasm file, or a folder with a module.yaml, module.yml, main.go, Cargo.toml
+or main.ts (default: the current folder). A .wasm file is not rebuilt, and uses the module.yaml next
+to it if that lists the file.
 
 The job is validated before anything changes. A running job switches to the new version at a
 checkpoint and keeps its state.`,
@@ -241,7 +241,7 @@ func deployedRows(t *table, d *deployed) {
 	}
 }
 
-// changes are what a version changes beside its code, each as a word and what it is about.
+// changes returns labelled rows for the side effects of a deployment and its modules' notes.
 func (d *deployed) changes() (rows [][2]string) {
 	if d.TasksBefore > 0 {
 		rows = append(rows, [2]string{"tasks", d.tasksText()})
@@ -256,6 +256,11 @@ func (d *deployed) changes() (rows [][2]string) {
 			names = append(names, rest[0].State)
 		}
 		rows = append(rows, [2]string{"dropped", fmt.Sprintf("state of %s: %s; inaccessible until a version declares it again", function, strings.Join(names, ", "))})
+	}
+	for _, m := range d.Modules {
+		for _, note := range m.Description.Notes {
+			rows = append(rows, [2]string{"note", note})
+		}
 	}
 	return rows
 }

@@ -95,7 +95,7 @@ func TestDevStartsNothingWhereNothingIs(t *testing.T) {
 	for folder, want := range map[string]string{
 		"nowhere":   "error: nowhere does not exist\n",
 		"notes.txt": "error: notes.txt is not a folder\n",
-		"empty":     "contains neither module.yaml nor main.go\n",
+		"empty":     "contains neither module.yaml nor main.go",
 	} {
 		var stderr bytes.Buffer
 		s := shellIn(dir, nil)

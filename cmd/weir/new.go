@@ -4,7 +4,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/project"
-	"github.com/weir-run/weir/internal/usererr"
 )
 
 func newCommand(s *shell) *cobra.Command {
@@ -12,14 +11,11 @@ func newCommand(s *shell) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "new NAME",
 		Short:   "Create a project with an example function",
-		Long:    "Creates the folder NAME with a counter function, its test and a copy of the SDK, so it builds offline.",
-		Example: "  weir new counter && cd counter && weir dev",
+		Long:    "Creates the folder NAME with a counter function, its test and a copy of the SDK.",
+		Example: "  weir new counter && cd counter && weir dev\n  weir new counter --lang rust",
 		Args:    arguments(1, 1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if language != "go" {
-				return usererr.Usagef("--lang %s: want go", language)
-			}
-			p, err := project.Create(s.dir, args[0])
+			p, err := project.Create(s.dir, args[0], language)
 			if err != nil {
 				return err
 			}
@@ -29,6 +25,6 @@ func newCommand(s *shell) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&language, "lang", "go", "language of the function")
+	cmd.Flags().StringVar(&language, "lang", "go", "language of the function: go, rust or typescript")
 	return cmd
 }

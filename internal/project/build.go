@@ -24,41 +24,59 @@ const (
 
 // Built describes a compiled module.
 type Built struct {
-	File   string  `json:"file"`
-	Bytes  int64   `json:"bytes"`
-	Millis float64 `json:"millis"`
+	File   string   `json:"file"`
+	Bytes  int64    `json:"bytes"`
+	Millis float64  `json:"millis"`
+	Notes  []string `json:"notes,omitempty"` // set by the caller; see Notes
 }
 
-// compile runs command in folder, or the Go compiler if command is empty. Go builds are
-// reproducible, so that the server can recognize an unchanged deployment.
-func compile(ctx context.Context, environment []string, folder, file, command string) (Built, error) {
+// compile runs command in folder or, if command is empty, the compiler of the folder's language.
+func compile(ctx context.Context, environ []string, folder, file, command string) (Built, error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 	started := time.Now()
-	var compiler *exec.Cmd
 	if command != "" {
-		compiler = exec.CommandContext(ctx, "sh", "-c", command)
-	} else {
-		if _, err := os.Stat(filepath.Join(folder, "main.go")); errors.Is(err, fs.ErrNotExist) {
-			return Built{}, usererr.New("there is no main.go in "+folder, "pass the folder of a function: weir build FOLDER")
+		shell := exec.CommandContext(ctx, "sh", "-c", command)
+		shell.Dir, shell.Env = folder, environ
+		if err := runCompiler(ctx, shell, "the build command in module.yaml needs a shell"); err != nil {
+			return Built{}, err
 		}
-		compiler = exec.CommandContext(ctx, "go", "build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file, ".")
-		environment = append(environment[:len(environment):len(environment)], "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
-	}
-	compiler.Dir, compiler.Env = folder, environment
-	output, err := outputOf(compiler)
-	if err != nil {
-		if err := writable(filepath.Dir(file)); err != nil && command == "" {
-			return Built{}, usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
-				"make the folder writable, or choose another file with weir build --file FILE")
-		}
-		return Built{}, compileFailure(ctx, folder, err, output)
+	} else if err := compileSource(ctx, environ, folder, file); err != nil {
+		return Built{}, err
 	}
 	stat, err := os.Stat(file)
 	if err != nil {
 		return Built{}, usererr.New("the build did not create "+file, "the build command must write the file that module.yaml lists")
 	}
 	return Built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond)}, nil
+}
+
+func compileSource(ctx context.Context, environ []string, folder, file string) error {
+	l := detect(folder)
+	if l == nil {
+		return usererr.New("there is no "+markers()+" in "+folder, "pass the folder of a function: weir build FOLDER")
+	}
+	_ = os.MkdirAll(filepath.Dir(file), 0o755) // a failure is reported below
+	err := l.build(ctx, environ, folder, file)
+	if err != nil {
+		if err := writable(filepath.Dir(file)); err != nil {
+			return usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
+				"make the folder writable, or choose another file with weir build --file FILE")
+		}
+	}
+	return err
+}
+
+// runCompiler runs a compiler and explains its failure. install is the advice if it is missing.
+func runCompiler(ctx context.Context, compiler *exec.Cmd, install ...string) error {
+	output, err := outputOf(compiler)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, exec.ErrNotFound):
+		return usererr.New("the "+compiler.Args[0]+" command is not installed", install...)
+	}
+	return compileFailure(ctx, compiler.Dir, err, output)
 }
 
 // outputOf runs a command and gives what it has written when it fails. That goes to a file: a pipe would be open for as long as
@@ -70,7 +88,9 @@ func outputOf(command *exec.Cmd) (string, error) {
 	}
 	defer os.Remove(f.Name()) // in the folder for what may be left
 	defer f.Close()           // the command has written
-	command.Stdout, command.Stderr = f, f
+	if command.Stderr = f; command.Stdout == nil {
+		command.Stdout = f
+	}
 	if err = command.Run(); err == nil {
 		return "", nil
 	}
@@ -95,9 +115,6 @@ func writable(folder string) error {
 const maxCompilerLines = 30
 
 func compileFailure(ctx context.Context, folder string, err error, output string) error {
-	if errors.Is(err, exec.ErrNotFound) {
-		return usererr.New("the go command is not installed", "install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
-	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

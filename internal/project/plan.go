@@ -32,7 +32,7 @@ type Plan struct {
 type Module struct {
 	File    string // absolute
 	folder  string // where the build runs
-	command string // of module.yaml; empty: the Go compiler
+	command string // of module.yaml; empty: the compiler of the folder's language
 	Source  bool   // it is built before it is deployed
 }
 
@@ -98,7 +98,7 @@ func planModule(env hostenv.Env, path string, module fs.FileInfo, document strin
 }
 
 // LoadForBuild plans to build the modules of folder's module.yaml. If file is set, or module.yaml
-// builds nothing, it plans to compile the Go package in folder. An unreadable module.yaml is only a
+// builds nothing, it plans to compile the project in folder. An unreadable module.yaml is only a
 // warning, because it may refer to variables that are not set until deployment.
 func LoadForBuild(env hostenv.Env, folder, file string) *Plan {
 	direct := &Plan{Modules: []Module{{File: cmp.Or(file, defaultModule(folder)), folder: folder, Source: true}}}
@@ -107,7 +107,7 @@ func LoadForBuild(env hostenv.Env, folder, file string) *Plan {
 		return direct // the build reports a missing folder
 	}
 	p, err := planDocument(env, document)
-	reason := "none of its modules has a build command or a main.go"
+	reason := "none of its modules has a build command or source code next to it"
 	switch {
 	case file != "":
 		reason = "--file is set"
@@ -123,7 +123,7 @@ func LoadForBuild(env hostenv.Env, folder, file string) *Plan {
 
 func defaultModule(folder string) string { return filepath.Join(folder, filepath.Base(folder)+".wasm") }
 
-// CheckFolder returns an error unless path is a folder with a module.yaml or main.go. It does not
+// CheckFolder returns an error unless path is a folder with a module.yaml or a project. It does not
 // check their contents.
 func CheckFolder(env hostenv.Env, path string) error {
 	stat, err := os.Stat(path)
@@ -132,7 +132,7 @@ func CheckFolder(env hostenv.Env, path string) error {
 		_, err = Load(env, path)
 		return err
 	case !stat.IsDir():
-		return usererr.New(env.Rel(path)+" is not a folder", "pass the folder that contains "+DocumentName+" or main.go; use weir deploy for a single file")
+		return usererr.New(env.Rel(path)+" is not a folder", "pass the folder that contains "+DocumentName+" or the source code; use weir deploy for a single file")
 	}
 	if document, _, err := findDocument(path); err != nil || document != "" {
 		return err
@@ -141,15 +141,15 @@ func CheckFolder(env hostenv.Env, path string) error {
 	return err
 }
 
-// LoadWithoutDocument plans a .wasm file or a Go package whose module describes the job.
+// LoadWithoutDocument plans a .wasm file or a project whose module describes the job.
 func LoadWithoutDocument(path string) (*Plan, error) {
-	if _, err := os.Stat(filepath.Join(path, "main.go")); err == nil {
+	if detect(path) != nil {
 		return &Plan{Modules: []Module{{File: defaultModule(path), folder: path, Source: true}}}, nil
 	}
 	if IsModule(path) {
 		return &Plan{Modules: []Module{{File: path}}}, nil
 	}
-	return nil, usererr.New(fmt.Sprintf("%s contains neither %s nor main.go", path, DocumentName),
+	return nil, usererr.New(fmt.Sprintf("%s contains neither %s nor %s", path, DocumentName, markers()),
 		"pass a function's folder, a module.yaml or a .wasm file, or create a project with weir new NAME")
 }
 
@@ -175,8 +175,7 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 		module := Module{File: file, folder: folder, command: m.Build, Source: true}
 		if m.Build == "" {
 			module.folder = filepath.Dir(file)
-			_, err := os.Stat(filepath.Join(module.folder, "main.go"))
-			module.Source = err == nil
+			module.Source = usesSDK(module.folder)
 		}
 		p.Modules = append(p.Modules, module)
 	}
@@ -204,7 +203,7 @@ func (p *Plan) Build(ctx context.Context, environ []string) ([]Built, error) {
 func (p *Module) Read() (module []byte, err error) {
 	module, err = hostenv.ReadFile(p.File, deploy.MaxModuleBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, usererr.New(p.File+" does not exist", "build it, or put main.go next to it so that weir deploy builds it")
+		return nil, usererr.New(p.File+" does not exist", "build it, or put its source code next to it so that weir deploy builds it")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read module: %w", err)

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/internal/usererr"
-	"github.com/weir-run/weir/sdk"
 )
 
 //go:embed scaffold
@@ -33,14 +32,20 @@ type Scaffold struct {
 	Function  string `json:"function"`
 	Folder    string `json:"folder"`
 	GoVersion string `json:"-"`
+
+	language *language
 }
 
 // Create writes a new project to the folder name in parent.
-func Create(parent, name string) (*Scaffold, error) {
+func Create(parent, name, lang string) (*Scaffold, error) {
+	i := slices.Index(Languages(), lang)
+	if i < 0 {
+		return nil, usererr.Usagef("--lang %s: want %s", lang, oneOf(Languages()))
+	}
 	if !projectName.MatchString(name) {
 		return nil, usererr.Usagef("name %q: use lower-case letters, digits and '-', starting with a letter", name)
 	}
-	p := &Scaffold{Name: name, Function: "example/" + name, Folder: filepath.Join(parent, name), GoVersion: guestGo}
+	p := &Scaffold{Name: name, Function: "example/" + name, Folder: filepath.Join(parent, name), GoVersion: guestGo, language: languages[i]}
 	return p, p.make()
 }
 
@@ -66,28 +71,32 @@ func (p *Scaffold) make() error {
 	return nil
 }
 
-// fill writes the scaffold, with the project's names in place: by plain replacement, see internal/tools/repo/homes.go on templates.
 func (p *Scaffold) fill(folder string) error {
-	files, err := fs.Glob(scaffold, "scaffold/go/*.tmpl")
-	if err != nil {
-		return err
+	for _, templates := range []string{"common", p.language.name} {
+		if err := p.expand("scaffold/"+templates, folder); err != nil {
+			return err
+		}
 	}
-	said := strings.NewReplacer("{{.Name}}", p.Name, "{{.Function}}", p.Function, "{{.GoVersion}}", p.GoVersion)
-	for _, file := range files {
-		text, err := scaffold.ReadFile(file)
+	return p.language.copySDK(filepath.Join(folder, sdkFolder))
+}
+
+// expand writes a tree of templates to folder. It avoids text/template; see
+// internal/tools/repo/homes.go.
+func (p *Scaffold) expand(templates, folder string) error {
+	values := strings.NewReplacer("{{.Name}}", p.Name, "{{.Function}}", p.Function, "{{.GoVersion}}", p.GoVersion)
+	names := strings.NewReplacer(templates, "", ".tmpl", "", "gitignore", ".gitignore")
+	return fs.WalkDir(scaffold, templates, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		name := strings.TrimSuffix(path.Base(file), ".tmpl")
-		if name == "gitignore" {
-			name = ".gitignore"
+		target := filepath.Join(folder, names.Replace(path))
+		if entry.IsDir() {
+			return os.MkdirAll(target, 0o755)
 		}
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(said.Replace(string(text))), 0o644); err != nil {
+		text, err := scaffold.ReadFile(path)
+		if err != nil {
 			return err
 		}
-	}
-	if err := os.CopyFS(filepath.Join(folder, sdkFolder, "sdk"), sdk.Source()); err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(folder, sdkFolder, "go.mod"), []byte(sdk.GoMod), 0o644)
+		return os.WriteFile(target, []byte(values.Replace(string(text))), 0o644)
+	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
+	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -83,7 +84,7 @@ func (w *Watcher) add(folder string) error {
 			w.note(fsnotify.Event{Name: path, Op: fsnotify.Create})
 			return nil
 		}
-		if path != folder && (hiddenName(path) || slices.Contains(w.data, path)) {
+		if path != folder && (hiddenName(path) || w.isOutput(path)) {
 			return fs.SkipDir
 		}
 		told := w.full
@@ -175,7 +176,7 @@ func (w *Watcher) counts(event fsnotify.Event) bool {
 			return false
 		}
 	}
-	if slices.Contains(w.data, event.Name) {
+	if w.isOutput(event.Name) {
 		return false
 	}
 	if stat, err := os.Stat(event.Name); err == nil {
@@ -186,6 +187,11 @@ func (w *Watcher) counts(event fsnotify.Event) bool {
 		}
 	}
 	return event.Op != fsnotify.Chmod && !hiddenName(event.Name) && !strings.HasSuffix(event.Name, "~")
+}
+
+// isOutput reports whether path is a folder that the server, a compiler or a package manager fills.
+func (w *Watcher) isOutput(path string) bool {
+	return slices.Contains(w.data, path) || project.IsGenerated(path)
 }
 
 func hiddenName(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }

@@ -1,0 +1,64 @@
+package project
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/weir-run/weir/sdk"
+)
+
+var golang = language{name: "go", marker: "main.go", copySDK: copyGoSDK, build: buildGo}
+
+func copyGoSDK(folder string) error {
+	if err := os.CopyFS(filepath.Join(folder, "sdk"), sdk.Source()); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(folder, "go.mod"), []byte(sdk.GoMod), 0o644)
+}
+
+// buildGo adds the time zone database (400 KB) only to modules that can load a zone. Only the
+// linker knows which those are, so buildGo guesses from the previous module and builds again if it
+// was wrong.
+func buildGo(ctx context.Context, environ []string, folder, file string) error {
+	zones := loadsZones(file)
+	if err := runGoBuild(ctx, environ, folder, file, zones); err != nil || loadsZones(file) == zones {
+		return err
+	}
+	return runGoBuild(ctx, environ, folder, file, !zones)
+}
+
+// loadsZones looks for time.LoadLocation in a module's table of function names.
+func loadsZones(file string) bool {
+	if stat, err := os.Stat(file); err != nil || !stat.Mode().IsRegular() {
+		return false
+	}
+	module, err := os.ReadFile(file)
+	return err == nil && bytes.Contains(module, []byte("\x00time.LoadLocation\x00"))
+}
+
+// runGoBuild builds reproducibly, so that the server can recognize an unchanged deployment.
+func runGoBuild(ctx context.Context, environ []string, folder, file string, zones bool) error {
+	args := []string{"build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file}
+	if zones {
+		args = append(args, "-tags="+goTags(ctx, environ, folder)+"timetzdata")
+	}
+	return runCompiler(ctx, goCommand(ctx, environ, folder, append(args, ".")...),
+		"install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
+}
+
+// goTags returns the build tags from GOFLAGS, which -tags would override, each followed by a comma.
+func goTags(ctx context.Context, environ []string, folder string) string {
+	const format = "{{range context.BuildTags}}{{.}},{{end}}"
+	tags, _ := goCommand(ctx, environ, folder, "list", "-f", format, "unsafe").Output() // the build reports errors
+	return string(bytes.TrimSpace(tags))
+}
+
+func goCommand(ctx context.Context, environ []string, folder string, args ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, "go", args...)
+	command.Dir, command.Env = folder, append(slices.Clip(environ), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
+	return command
+}
