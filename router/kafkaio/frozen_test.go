@@ -306,3 +306,21 @@ func TestFrozenCoordinatorDoesNotEndALeadership(t *testing.T) {
 		}
 	})
 }
+
+// A partition leader holds a transactional write until the coordinator has confirmed it.
+func TestRequestThatWaitsForAFrozenBrokerIndirectlyIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFreezer(t)
+		cl := f.client(t, allSeeds, f.dial)
+		f.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+			return nil, nil, true // no response, once
+		})
+		moved := f.fence(t, 2)
+		req := kmsg.NewPtrProduceRequest()
+		req.TimeoutMillis = 10_000
+		_, err := cl.Broker(1).RetriableRequest(t.Context(), req)
+		if took := time.Since(moved); err != nil || took < 0 || took > resumeLimit {
+			t.Errorf("%v after the leaders moved: %v", took, err)
+		}
+	})
+}

@@ -46,6 +46,7 @@ type liveness struct {
 
 	mu        sync.Mutex // guards the fields below and all endpoints
 	clients   []*kgo.Client
+	members   []string                    // the last broker list
 	endpoints map[string]*endpoint        // by address
 	spawn     func(func(context.Context)) // starts a goroutine; only valid while there are clients
 	stop      func()                      // cancels and joins those goroutines
@@ -56,7 +57,6 @@ type endpoint struct {
 	conns    map[*timedConn]struct{}
 	evicted  bool
 	pinging  bool
-	listed   bool      // in the last broker list
 	answered time.Time // when a ping last succeeded
 }
 
@@ -199,14 +199,17 @@ func (l *liveness) checkMembership(ctx context.Context, broker *kgo.Broker) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	left := slices.DeleteFunc(l.members, func(address string) bool { return slices.Contains(members, address) })
+	if l.members = members; len(left) > 0 && len(l.clients) > 0 {
+		l.spawn(l.retryOverdue)
+	}
 	for address, e := range l.endpoints {
-		wasListed := e.listed
-		if e.listed = slices.Contains(members, address); e.listed {
+		if slices.Contains(members, address) {
 			e.answered = time.Time{}
 			continue
 		}
 		// A bootstrap alias is never listed. If it is merely slow, its requests need time to finish.
-		if wasListed || e.untilOverdue() <= 0 && time.Since(e.answered) >= RequestTimeout {
+		if slices.Contains(left, address) || e.untilOverdue() <= 0 && time.Since(e.answered) >= RequestTimeout {
 			l.startPing(address, e)
 		}
 	}
@@ -268,6 +271,24 @@ func (l *liveness) finishPing(e *endpoint, silent bool) {
 	e.answered = time.Now()
 	// Behind a load balancer, the ping may reach a healthy broker while older connections lead to
 	// the frozen one.
+	e.abortOverdue()
+}
+
+// retryOverdue closes the overdue connections to all brokers after one has left the cluster. A
+// healthy leader holds a transactional write until the coordinator confirms it, and keeps waiting
+// for a frozen one. Only a new request goes to the new coordinator.
+func (l *liveness) retryOverdue(ctx context.Context) {
+	if Sleep(ctx, membershipInterval) != nil { // lets all brokers learn of the change
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.endpoints {
+		e.abortOverdue()
+	}
+}
+
+func (e *endpoint) abortOverdue() {
 	for c := range e.conns {
 		if c.untilOverdue() <= 0 {
 			c.abort()
