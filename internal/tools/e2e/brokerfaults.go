@@ -35,8 +35,8 @@ func (o *options) checkBrokerFaults() error {
 		}
 	}
 	switch three := len(o.brokerFaults) > 0; {
-	case !three && (o.secure || o.resumeLimit != 0):
-		return errors.New("e2e: -secure and -resume-limit need -broker-faults")
+	case !three && (o.secure || o.resumeLimit != 0 || o.brokerTimeout != 0):
+		return errors.New("e2e: -secure, -broker-timeout and -resume-limit need -broker-faults")
 	case three && (o.embedded || o.s3 || o.soak != 0 || o.chaos != 0):
 		return errors.New("e2e: -broker-faults cannot be combined with -embedded, -s3, -soak or -chaos")
 	case !o.secure && slices.Contains(o.brokerFaults, faultRevoke):
@@ -128,6 +128,9 @@ func (r *brokerRun) inject(ctx context.Context, kind string, b *kafkabroker.Brok
 			return err
 		}
 		moved := time.Since(began)
+		waiting, resumed := context.WithCancel(during)
+		defer resumed()
+		group.Go(func() error { r.kafka.reportStuckCommits(waiting, began.Add(moved)); return nil })
 		took, err := r.awaitOutput(during)
 		if err == nil {
 			r.resumed[kind] = append(r.resumed[kind], took.Round(metadataInterval))

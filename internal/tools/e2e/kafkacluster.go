@@ -63,6 +63,13 @@ func (w *world) startKafkaCluster(ctx context.Context) (err error) {
 			"WEIR_KAFKA_SASL_USERNAME="+tenant, "WEIR_KAFKA_SASL_PASSWORD=${env:WEIR_SECRET_KAFKA}",
 			"WEIR_SECRET_KAFKA="+config.Password)
 	}
+	if w.brokerTimeout > 0 {
+		// A coordinator that is sending commit markers to a frozen broker waits for these timeouts,
+		// even after the leaders have moved. No client can finish that transaction sooner.
+		for _, name := range []string{"request.timeout.ms", "socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"} {
+			config.Settings = append(config.Settings, fmt.Sprintf("%s=%d", name, w.brokerTimeout.Milliseconds()))
+		}
+	}
 	say("starting %d brokers of Apache Kafka %s", clusterBrokers, w.kafka)
 	k := &kafkaCluster{conns: map[string][]net.Conn{}}
 	if k.nodes, err = kafkabroker.StartCluster(ctx, config, clusterBrokers); err != nil {
@@ -178,6 +185,19 @@ func (k *kafkaCluster) rebalance(ctx context.Context) error {
 		}
 		return settled > 2*clusterBrokers
 	})
+}
+
+// reportStuckCommits prints the transactions that their producer ended, but that Kafka still has
+// not completed some seconds after a leader move. It tells Kafka's delays from weir's.
+func (k *kafkaCluster) reportStuckCommits(ctx context.Context, moved time.Time) {
+	for pause(ctx, 4*time.Second) == nil {
+		transactions, _ := kadm.NewClient(k.client).DescribeTransactions(ctx) // a partial list will do
+		for _, t := range transactions {
+			if strings.HasPrefix(t.State, "Prepare") && t.StartTimestamp < moved.UnixMilli() {
+				say("Kafka is still writing the markers of %s (%s)", t.TxnID, t.State)
+			}
+		}
+	}
 }
 
 func tenantACLs() *kadm.ACLBuilder {

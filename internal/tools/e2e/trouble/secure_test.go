@@ -180,13 +180,13 @@ func TestCommandsNameWhatDoesNotFitAndWhatToDo(t *testing.T) {
 		want     string
 		todo     string
 	}{
-		"WrongPassword":      {broker.SASLTLSAddress(), append(sasl[:3:3], "WEIR_KAFKA_SASL_PASSWORD="+mistaken), "refuses user name and password", "--kafka-sasl-password"},
-		"NoCredentials":      {broker.SASLTLSAddress(), tls, "it wants SASL", "--kafka-sasl-mechanism"},
-		"StrangeAuthority":   {broker.TLSAddress(), strange, "shows a certificate that is not trusted", "--kafka-ssl-ca-location"},
-		"PlainToTLS":         {broker.TLSAddress(), nil, "it wants TLS", "--kafka-security-protocol SSL"},
-		"TLSToPlain":         {broker.Address(), tls, "speaks no TLS", "--kafka-security-protocol PLAINTEXT"},
-		"NoCertificate":      {broker.MutualTLSAddress(), tls, "refuses the client certificate, or misses it", "--kafka-ssl-certificate-location"},
-		"StrangeCertificate": {broker.MutualTLSAddress(), append(tls[:1:1], foreign[1:]...), "refuses the client certificate, or misses it", "--kafka-ssl-key-location"},
+		"WrongPassword":      {broker.SASLTLSAddress(), append(sasl[:3:3], "WEIR_KAFKA_SASL_PASSWORD="+mistaken), "rejected the credentials", "--kafka-sasl-password"},
+		"NoCredentials":      {broker.SASLTLSAddress(), tls, "it requires SASL", "--kafka-sasl-mechanism"},
+		"StrangeAuthority":   {broker.TLSAddress(), strange, "has an untrusted certificate", "--kafka-ssl-ca-location"},
+		"PlainToTLS":         {broker.TLSAddress(), nil, "it requires TLS", "--kafka-security-protocol SSL"},
+		"TLSToPlain":         {broker.Address(), tls, "does not use TLS", "--kafka-security-protocol PLAINTEXT"},
+		"NoCertificate":      {broker.MutualTLSAddress(), tls, "requires a client certificate", "--kafka-ssl-certificate-location"},
+		"StrangeCertificate": {broker.MutualTLSAddress(), append(tls[:1:1], foreign[1:]...), "requires a client certificate", "--kafka-ssl-key-location"},
 		"WrongName":          {broker.MutualTLSAddress(), append(mutual[:3:3], "WEIR_KAFKA_SSL_SERVER_NAME=kafka.example"), "for another name", "--kafka-ssl-server-name"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -224,15 +224,15 @@ func TestADeploymentIsRefusedWhenTheServersBrokerDoesNotFit(t *testing.T) {
 		settings []string
 		want     string
 	}{
-		"WrongPassword":    {broker.SASLTLSAddress(), append(sasl[:3:3], "WEIR_KAFKA_SASL_PASSWORD="+mistaken), "refuses user name and password"},
-		"StrangeAuthority": {broker.TLSAddress(), strange, "shows a certificate that is not trusted"},
-		"PlainToTLS":       {broker.TLSAddress(), nil, "it wants TLS"},
+		"WrongPassword":    {broker.SASLTLSAddress(), append(sasl[:3:3], "WEIR_KAFKA_SASL_PASSWORD="+mistaken), "rejected the credentials"},
+		"StrangeAuthority": {broker.TLSAddress(), strange, "has an untrusted certificate"},
+		"PlainToTLS":       {broker.TLSAddress(), nil, "it requires TLS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server, l := startServerAt(t, one.address, one.settings...)
 			out, err := server.Command(t.Context(), folder, "deploy")
 			text := out + fmt.Sprint(err)
-			if err == nil || !strings.Contains(text, one.want) || !strings.Contains(text, "the settings kafka-... that the server was started with") {
+			if err == nil || !strings.Contains(text, one.want) || !strings.Contains(text, "the server's --kafka-* settings") {
 				t.Errorf("weir deploy: %s, want %q", text, one.want)
 			}
 			if strings.Contains(text+l.String(), mistaken) {
@@ -264,7 +264,7 @@ func TestARunningJobTakesRenewedCertificatesWithoutARestart(t *testing.T) {
 	if err := broker.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, l, "kafka cannot be used with these settings", "not trusted")
+	until(t, l, "kafka cannot be used with these settings", "untrusted")
 	click(t, c, "renewed", 5)
 	issue(t, next, broker.files)
 	counted(t, c, "renewed", 10)

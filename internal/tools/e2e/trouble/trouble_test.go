@@ -167,10 +167,16 @@ func produce(t *testing.T, c *kafkaio.Client, key, value string) {
 
 func first(t *testing.T, c *kafkaio.Client, topic string) string {
 	t.Helper()
+	return nth(t, c, topic, 1)
+}
+
+// nth waits for n records and returns the value of the last one.
+func nth(t *testing.T, c *kafkaio.Client, topic string, n int) string {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var value string
-	err := c.Consume(ctx, kafkaio.Consumption{Topic: topic, Partition: -1, Offset: kafkaio.FromStart, Count: 1, Follow: true},
+	err := c.Consume(ctx, kafkaio.Consumption{Topic: topic, Partition: -1, Offset: kafkaio.FromStart, Count: n, Follow: true},
 		func(r *kafkaio.ConsumedRecord) error { value = string(r.Value); return nil })
 	if err != nil {
 		t.Fatalf("consume %s: %v", topic, err)
