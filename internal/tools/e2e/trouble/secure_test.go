@@ -187,7 +187,7 @@ func TestCommandsNameWhatDoesNotFitAndWhatToDo(t *testing.T) {
 		"TLSToPlain":         {broker.Address(), tls, "does not use TLS", "--kafka-security-protocol PLAINTEXT"},
 		"NoCertificate":      {broker.MutualTLSAddress(), tls, "requires a client certificate", "--kafka-ssl-certificate-location"},
 		"StrangeCertificate": {broker.MutualTLSAddress(), append(tls[:1:1], foreign[1:]...), "requires a client certificate", "--kafka-ssl-key-location"},
-		"WrongName":          {broker.MutualTLSAddress(), append(mutual[:3:3], "WEIR_KAFKA_SSL_SERVER_NAME=kafka.example"), "for another name", "--kafka-ssl-server-name"},
+		"WrongName":          {broker.MutualTLSAddress(), append(mutual[:3:3], "WEIR_KAFKA_SSL_SERVER_NAME=kafka.example"), "for another host name", "--kafka-ssl-server-name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			export(t, one.settings)
