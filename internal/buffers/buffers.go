@@ -10,6 +10,7 @@ package buffers
 import (
 	"math/bits"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -21,8 +22,17 @@ const (
 	MaxBytes = 1 << maxShift
 )
 
-// free are the buffers of each size, as *[]byte.
-var free [maxShift - minShift + 1]sync.Pool
+// MaxFreeBytes limits each size's free list. It is the pending output at which a task pauses its
+// ingresses, so a steady load reuses its buffers and the surplus of a burst is freed.
+const MaxFreeBytes = 32 << 20
+
+// free holds the buffers of each size.
+var free [maxShift - minShift + 1]struct {
+	pool sync.Pool // of *[]byte
+	// bytes counts the pool's contents. The garbage collector empties pools without notice, so a
+	// Take that finds nothing resets it.
+	bytes atomic.Int64
+}
 
 // Take returns an empty buffer with room for size bytes at least: a power of two from MinBytes up to MaxBytes, and beyond that size itself.
 func Take(size int) []byte {
@@ -30,9 +40,12 @@ func Take(size int) []byte {
 		return make([]byte, 0, size)
 	}
 	shift := bits.Len(uint(max(size, MinBytes) - 1))
-	if b, ok := free[shift-minShift].Get().(*[]byte); ok {
+	list := &free[shift-minShift]
+	if b, ok := list.pool.Get().(*[]byte); ok {
+		list.bytes.Add(-1 << shift)
 		return *b
 	}
+	list.bytes.Store(0)
 	return make([]byte, 0, 1<<shift)
 }
 
@@ -43,6 +56,9 @@ func Put(b []byte) {
 		return
 	}
 	Spoil(b[:size])
-	empty := b[:0]
-	free[bits.Len(uint(size-1))-minShift].Put(&empty)
+	if list := &free[bits.Len(uint(size-1))-minShift]; list.bytes.Load() < MaxFreeBytes {
+		empty := b[:0]
+		list.bytes.Add(int64(size))
+		list.pool.Put(&empty)
+	}
 }

@@ -1,6 +1,7 @@
 package buffers_test
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"github.com/weir-run/weir/internal/buffers"
@@ -17,5 +18,25 @@ func TestWhatIsTakenIsEmptyAndHasRoomWhateverWasPutBack(t *testing.T) {
 				t.Errorf("behind a buffer of %d bytes, one for %d has %d in room for %d, want none in %d", room, size, len(b), cap(b), want)
 			}
 		}
+	}
+}
+
+func TestAFreeListDropsBuffersBeyondItsLimit(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would empty the list
+	const limit = buffers.MaxFreeBytes / buffers.MaxBytes
+	returned := map[*byte]bool{}
+	for range 2 * limit {
+		b := make([]byte, buffers.MaxBytes)
+		returned[&b[0]] = true
+		buffers.Put(b)
+	}
+	reused := 0
+	for range 2 * limit {
+		if returned[&buffers.Take(buffers.MaxBytes)[:1][0]] {
+			reused++
+		}
+	}
+	if reused == 0 || reused > limit {
+		t.Errorf("%d buffers were reused, want 1 to %d", reused, limit)
 	}
 }
