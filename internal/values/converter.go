@@ -1,6 +1,7 @@
 package values
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"unsafe"
@@ -48,6 +49,7 @@ type Converter struct {
 	layouts     map[uint64]*layout // by address
 	layoutBytes uint64
 	layout      *layout // of the current call
+	previous    *layout
 	depth       int
 	// short is set once a pool has run out. The call then stores nothing, and continues only to
 	// measure how much each pool needs.
@@ -61,13 +63,14 @@ func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error
 	if !c.begin(layout) {
 		return abi.ValueDeclined, nil
 	}
+	c.readPools()
 	d := decoder{c, c.bytes(src, size)}
 	c.spend(costByte * len(d.src))
 	if end := d.value(&c.layout.types[0], dst, d.src.space(0)); end < 0 || d.src.space(end) != len(d.src) {
-		return c.end(abi.ValueDeclined), nil
+		return c.writePools(abi.ValueDeclined), nil
 	}
 	patches := &c.layout.pools[abi.PoolPatches]
-	return c.end(int((patches.next - patches.start) / abi.PatchSize)), nil
+	return c.writePools(int((patches.next - patches.start) / abi.PatchSize)), nil
 }
 
 // Encode writes the value at src into the size bytes at out. If entries is not 0, src holds the
@@ -77,6 +80,9 @@ func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, 
 	defer catch(&err)
 	if !c.begin(layout) {
 		return abi.ValueDeclined, nil
+	}
+	if c.layout.patches {
+		c.readPools()
 	}
 	e := encoder{Converter: c, out: c.bytes(out, size)}
 	switch {
@@ -88,10 +94,10 @@ func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, 
 		return 0, errLayout
 	}
 	c.spend(costByte * e.n)
-	if e.failure != 0 {
-		return c.end(e.failure), nil
+	if result = cmp.Or(e.failure, e.n); c.layout.patches {
+		result = c.writePools(result)
 	}
-	return c.end(e.n), nil
+	return result, nil
 }
 
 func catch(err *error) {
@@ -104,26 +110,33 @@ func catch(err *error) {
 	}
 }
 
-// begin selects a layout and reads its pools. It reports false if the host does not support it.
+// begin selects a layout, and reports false if the host does not support it.
 func (c *Converter) begin(address uint64) bool {
-	l := c.layouts[address]
-	if l == nil {
-		if l = c.register(address); l == nil {
-			return false
+	// Calls alternate between few layouts, and the map takes longer (BenchmarkOrders).
+	if c.layout == nil || c.layout.table != address+abi.LayoutHeader {
+		c.layout, c.previous = c.previous, c.layout
+	}
+	if c.layout == nil || c.layout.table != address+abi.LayoutHeader {
+		if c.layout = c.layouts[address]; c.layout == nil {
+			c.layout = c.register(address)
 		}
 	}
-	c.layout, c.depth, c.short = l, 0, false
-	table := c.bytes(l.table, uint64(len(l.pools))*abi.PoolSize)
-	c.spend(len(table))
-	for i := range l.pools {
-		entry := table[i*abi.PoolSize:][:abi.PoolSize]
-		l.pools[i] = pool{le.Uint64(entry), le.Uint64(entry), le.Uint64(entry[8:])}
-	}
-	return true
+	c.depth, c.short = 0, false
+	return c.layout != nil
 }
 
-// end writes back how much of each pool is used.
-func (c *Converter) end(result int) int {
+func (c *Converter) readPools() {
+	pools := c.layout.pools
+	table := c.bytes(c.layout.table, uint64(len(pools))*abi.PoolSize)
+	c.spend(len(table))
+	for i := range pools {
+		p, entry := &pools[i], table[i*abi.PoolSize:][:abi.PoolSize]
+		p.start, p.next, p.end = le.Uint64(entry), le.Uint64(entry), le.Uint64(entry[8:])
+	}
+}
+
+// writePools reports to the guest how much of each pool is used, and returns the call's result.
+func (c *Converter) writePools(result int) int {
 	table := c.Memory[c.layout.table:]
 	for i := range c.layout.pools {
 		p, entry := &c.layout.pools[i], table[i*abi.PoolSize:][:abi.PoolSize]

@@ -75,7 +75,12 @@ func (d *decoder) object(t *valueType, at uint64, i int) int {
 		// Producers usually write fields in the order of their declaration.
 		n, start := expected, declined
 		if n < len(t.fields) {
-			start = s.space(s.literal(i, t.fields[n].label))
+			if f := &t.fields[n]; len(f.label) > shortBytes || i+shortBytes > len(s) {
+				start = s.literal(i, f.label)
+			} else if b := s[i : i+shortBytes]; le.Uint64(b)&f.mask[0] == f.words[0] && le.Uint64(b[8:])&f.mask[1] == f.words[1] {
+				start = i + len(f.label)
+			}
+			start = s.space(start)
 		}
 		if start < 0 {
 			if n, start = d.lookup(t, i); n < 0 {
@@ -88,11 +93,19 @@ func (d *decoder) object(t *valueType, at uint64, i int) int {
 			return declined // encoding/json merges a repeated field into the earlier value
 		}
 		*word, expected = *word|bit, n+1
-		if f := &t.fields[n]; f.flags&abi.FieldQuoted == 0 || s.at(start) == 'n' {
+		switch f := &t.fields[n]; {
+		case s.at(start) == 'n':
 			i = d.value(f.typ, at+f.offset, start)
-		} else {
+		case f.flags&abi.FieldQuoted != 0:
 			i = s.literal(d.value(f.typ, at+f.offset, s.literal(start, `"`)), `"`)
+		case f.typ.kind == abi.ValueString: // the most common kinds skip a call (BenchmarkOrders)
+			i = d.string(at+f.offset, start)
+		case f.typ.kind == abi.ValueInt:
+			i = d.integer(f.typ, at+f.offset, start)
+		default:
+			i = d.value(f.typ, at+f.offset, start)
 		}
+		d.Fuel -= costValue
 	}
 	return i
 }
@@ -201,6 +214,18 @@ func (d *decoder) keep(b []byte) uint64 {
 }
 
 func (d *decoder) string(at uint64, i int) int {
+	// A short ASCII string is copied as a fixed block. The byte pool need not stay zeroed.
+	if s, p := d.src, &d.layout.pools[abi.PoolBytes]; s.at(i) == '"' && i+shortBytes < len(s) && p.next+shortBytes <= p.end && !d.short {
+		block := (*[shortBytes]byte)(s[i+1:])
+		if n := text(block[:]).plain(0); n < shortBytes && block[n] == '"' {
+			*(*[shortBytes]byte)(d.bytes(p.next, shortBytes)) = *block
+			header := d.bytes(at, stringSize)
+			le.PutUint64(header, p.next)
+			le.PutUint64(header[8:], uint64(n))
+			p.next += uint64(n)
+			return i + n + 2
+		}
+	}
 	content, end := d.unquote(i)
 	d.storeWords(at, d.keep(content), uint64(len(content)))
 	return end

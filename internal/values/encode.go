@@ -120,8 +120,15 @@ func (e *encoder) object(t *valueType, at uint64, addressable bool) {
 		if f.omitSize > 0 && e.omitted(f, at) {
 			continue
 		}
-		e.byte(separator)
-		e.write(f.label)
+		if out := e.out[e.n:]; len(f.label) <= shortBytes && len(out) > shortBytes {
+			out[0] = separator
+			le.PutUint64(out[1:], f.words[0])
+			le.PutUint64(out[9:], f.words[1])
+			e.n += 1 + len(f.label)
+		} else {
+			e.byte(separator)
+			e.write(f.label)
+		}
 		if separator = ','; f.flags&abi.FieldQuoted == 0 {
 			e.value(f.typ, at+f.offset, addressable)
 			continue

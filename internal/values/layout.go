@@ -24,10 +24,11 @@ var errLayout = errors.New("invalid type layout")
 
 // layout is the parsed description of a type and of the types that it contains.
 type layout struct {
-	types []valueType // the root is first
-	pools []pool
-	table uint64 // address of the guest's copy of pools
-	utc   uint64 // address of a time zone that equals UTC, or 0
+	types   []valueType // the root is first
+	pools   []pool
+	patches bool   // encoding can cause patches, so it uses the pools
+	table   uint64 // address of the guest's copy of pools
+	utc     uint64 // address of a time zone that equals UTC, or 0
 }
 
 type valueType struct {
@@ -46,6 +47,18 @@ type field struct {
 	// The field is omitted if the omitSize bytes at omitAt, relative to the struct, are zero.
 	omitAt, omitSize uint64
 	label            string // `"name":`
+	// A label of up to shortBytes is compared and copied as two words. mask selects its bytes.
+	words, mask [2]uint64
+}
+
+const shortBytes = 16
+
+func (f *field) setLabel(label string) {
+	f.label = label
+	for i := range min(len(label), shortBytes) {
+		f.words[i/8] |= uint64(label[i]) << (i % 8 * 8)
+		f.mask[i/8] |= 0xFF << (i % 8 * 8)
+	}
 }
 
 // description reads the varints and names of a layout.
@@ -84,6 +97,8 @@ func (l *layout) parse(d description) {
 			if t.size != 4 && t.size != 8 && (t.kind == abi.ValueFloat || t.size != 1 && t.size != 2) {
 				panic(fault{errLayout})
 			}
+		case abi.ValueOpaque, abi.ValueMap, abi.ValueTime:
+			l.patches = true
 		case abi.ValueStruct:
 			l.parseFields(t, &d)
 		}
@@ -99,7 +114,7 @@ func (l *layout) parseFields(t *valueType, d *description) {
 		f := field{typ: &l.types[d.below(len(l.types))], offset: d.number(), flags: d.number(), omitAt: d.number(), omitSize: d.below(9)}
 		name := d.name()
 		label, _ := json.Marshal(string(name)) // cannot fail for a string
-		f.label = string(label) + ":"
+		f.setLabel(string(label) + ":")
 		t.fields, t.exact[string(name)] = append(t.fields, f), i
 		key := string(appendFolded(nil, name))
 		if _, taken := t.folded[key]; !taken {

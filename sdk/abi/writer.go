@@ -148,21 +148,20 @@ func (w *Writer) Fail(code uint16, text string) {
 
 // State writes or deletes a state. Indices must increase within a group.
 func (w *Writer) State(index int, value []byte, del bool) {
+	head := uint64(index) | uint64(len(value))<<32
 	if del {
-		value = nil
+		head, value = uint64(index)|1<<16, nil
 	}
-	b := w.reserve(pad8(writeHeader + len(value)))
-	if b == nil {
+	size := pad8(writeHeader + len(value))
+	if w.Full() || size > w.size-w.at {
+		w.odd |= oddFull
 		return
 	}
-	w.writes++
-	op := uint64(0)
-	if del {
-		op = 1
-	}
-	padTail(b)
-	le.PutUint64(b, uint64(index)|op<<16|uint64(len(value))<<32)
-	copy(b[writeHeader:], value)
+	h := unsafe.Add(w.base, w.at)
+	w.at, w.writes = w.at+size, w.writes+1
+	store64(h, size-8, 0) // padding
+	store64(h, 0, head)
+	storeBytes(h, writeHeader, value)
 }
 
 // StateInt is like State for an int64, which it stores as 8 bytes.
