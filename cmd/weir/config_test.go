@@ -116,7 +116,7 @@ func TestCoresAndMemoryThatCannotBeAreRefused(t *testing.T) {
 	for flag, want := range map[string]string{
 		"--cores=-2":    "configuration: cores: -2 is not between 0.001 and 4096\n  write a number such as 4 or 0.5",
 		"--memory=4096": "configuration: memory: 4KiB is not between 1MiB and 65536GiB\n  write a size such as 8GiB",
-		"--memory=8g":   `configuration: memory: "8g" is not a size`,
+		"--memory=8x":   `configuration: memory: "8x" is not a size`,
 	} {
 		if out, code := outcome(t, t.TempDir(), config.RoleTaskManager, flag, "--print-config"); code == usererr.ExitOK || !strings.Contains(out, want) {
 			t.Errorf("%s: exit %d: %s", flag, code, out)

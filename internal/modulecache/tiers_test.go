@@ -136,7 +136,7 @@ func TestAnInterpretedInstanceIsReplacedBetweenTwoBatches(t *testing.T) {
 	if strings.Join(got, "\n") != strings.Join(want, "\n") || first.(*tieredInvoker).interpreted {
 		t.Errorf("compiled code answered\n%q, interpreted code\n%q", got, want)
 	}
-	if _, err := other.(*tieredInvoker).instance.Call([]byte("l")); !errors.Is(err, wasm.ErrInterpreter) || !strings.Contains(err.Error(), "is there") {
+	if _, err := other.(*tieredInvoker).instance.Call([]byte("l")); !errors.Is(err, wasm.ErrInterpreter) || !strings.Contains(err.Error(), "is ready") {
 		t.Errorf("a long call was left to the interpreter: %v", err)
 	}
 	other.Close() // without a batch
