@@ -25,7 +25,7 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 	}
 	w := rewrite(m, plans)
 	p := &preparedFile{module: w.encode()}
-	limits := trialLimits()
+	limits, snapshot := trialLimits(), w.bakeable && m.snapshot
 	if w.bakeable {
 		limits.Memory = maxImage
 	}
@@ -35,6 +35,9 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 		config = runtimeConfig(wazero.NewRuntimeConfigInterpreter())
 	} else {
 		config = config.WithCompilationCache(cache)
+		if snapshot {
+			limits.Fuel = snapshotFuel
+		}
 	}
 	rt := wazero.NewRuntimeWithConfig(ctx, config)
 	defer func() { err = errors.Join(err, rt.Close(unbounded)) }()
@@ -46,6 +49,10 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 		return nil, &Refusal{Code: Invalid, Detail: err.Error(), cause: err}
 	}
 	t, err := try(ctx, rt, code, w, limits)
+	if snapshot && limits.draft && errors.Is(err, ErrFuel) {
+		// Compiling is faster than interpreting the rest of a long initialisation.
+		return nil, initFailed("initialisation", ErrInterpreter)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -58,10 +65,10 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 	return p, nil
 }
 
-// bakeable says whether memory and globals are all that a standard-Go guest changes while it initialises itself. Go
-// writes no passive segments, and no instruction that changes a table.
+// bakeable reports whether a module is pre-initialised: it is a standard Go guest or asks for it,
+// and its initialisation can change nothing but memory and numeric globals.
 func (m *module) bakeable() bool {
-	if !m.standard || m.passive || m.reshapes {
+	if !m.standard && !m.snapshot || m.passive || m.reshapes {
 		return false
 	}
 	for _, g := range m.globals {
@@ -92,7 +99,7 @@ type globalValue struct {
 // state, the image holds only the data segments.
 func (t *trial) bake(w *metered, i *Instance) {
 	unknownRuntime := i.random.reads > 0 && len(t.generators) < runtimeGenerators
-	if t.initEach = unknownRuntime || w.m.mayHoldRandomState(i); t.initEach {
+	if t.initEach = !w.m.snapshot && (unknownRuntime || w.m.mayHoldRandomState(i)); t.initEach {
 		t.image = make([]byte, i.memory.Size())
 		for _, s := range w.m.segments {
 			copy(t.image[s.at:], s.data)

@@ -73,6 +73,7 @@ type module struct {
 	dataCount []byte // the section as it was
 	names     []byte // the content of the name section
 	standard  bool   // made by the standard Go toolchain: it leaves a go:buildid section
+	snapshot  bool   // it has a snapshotSection
 	reshapes  bool   // an instruction writes to a table or names a segment: memory and globals are not all its state
 }
 
@@ -275,6 +276,8 @@ func (m *module) section(id byte, c *cursor) {
 		switch c.name() {
 		case "go:buildid":
 			m.standard = true
+		case snapshotSection:
+			m.snapshot = true
 		case "name":
 			m.names = c.b[c.at:]
 		}

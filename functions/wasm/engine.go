@@ -123,7 +123,7 @@ func (e *Engine) path(parts ...string) string {
 type Prepared struct {
 	Digest      string                `json:"digest"` // sha256:hex of the bytes as uploaded
 	Description functions.Description `json:"description"`
-	Standard    bool                  `json:"standard"` // a standard-Go guest, pre-initialised
+	Standard    bool                  `json:"standard"` // pre-initialised: standard Go, or marked with weir:snapshot
 	Memory      int64                 `json:"memory"`   // bytes an instance begins with
 }
 

@@ -18,6 +18,11 @@ const (
 	// trialFuel bounds what a module runs while it is deployed. A standard-Go guest with json and fmt initialises itself
 	// with 1.1 million units.
 	trialFuel = 30_000_000
+	// snapshotSection is the custom section with which a module asks to be pre-initialised. Such a
+	// module must reseed its random number generators in each batch.
+	snapshotSection = "weir:snapshot"
+	// snapshotFuel replaces trialFuel for such a module. Loading zod in QuickJS takes 200 million.
+	snapshotFuel = 4_000_000_000
 	// trialMemory bounds the memory of that run.
 	trialMemory = 256 << 20
 	// maxImage bounds it for a guest that is pre-initialised: all of its memory becomes a file of the cache, whatever the size of the
