@@ -1,0 +1,150 @@
+// The JavaScript engine of TypeScript functions: QuickJS behind Weir's ABI (docs/abi.md).
+//
+// It is one translation unit because json_*.h use QuickJS's internal object layout. QuickJS itself
+// is unmodified. This file loads the program that weir build appends to the engine.
+
+#include "quickjs.c"
+
+#include <wasi/api.h>
+
+#define EXPORT(name) __attribute__((export_name(#name)))
+#define IMPORT(name) __attribute__((import_module("weir"), import_name(#name)))
+#define ALWAYS_INLINE static inline __attribute__((always_inline))
+
+// NATIVE defines a method of the Host interface in src/host.ts, or of Engine in runtime/engine.ts.
+// QuickJS pads argv with undefined up to the length given in natives.
+#define NATIVE(name) static JSValue name(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv)
+
+static JSContext *context;
+static JSValue bridge; // globalThis.__weir
+
+#include "buffer.h"
+#include "text.h"
+#include "json_decode.h"
+#include "json_encode.h"
+#include "formats.h"
+#include "promises.h"
+#include "batch.h"
+#include "message.h"
+#include "effects.h"
+#include "maps.h"
+
+IMPORT(log) void weir_log(int level, const u8 *text, u32 length);
+
+NATIVE(host_log) {
+    scratch.length = 0;
+    if (!append_text(ctx, argv[1])) return JS_EXCEPTION;
+    weir_log(JS_VALUE_GET_INT(argv[0]), scratch.data, scratch.length);
+    return JS_UNDEFINED;
+}
+
+NATIVE(host_encode_text) {
+    scratch.length = 0;
+    if (!append_text(ctx, argv[0])) return JS_EXCEPTION;
+    return JS_NewUint8ArrayCopy(ctx, scratch.data, scratch.length);
+}
+
+NATIVE(host_decode_text) {
+    size_t length;
+    u8 *data = JS_GetUint8Array(ctx, &length, argv[0]);
+    return data ? decode_text(ctx, data, length, JS_ToBool(ctx, argv[1])) : JS_EXCEPTION;
+}
+
+NATIVE(host_random) {
+    if (!call.message) {
+        return JS_ThrowPlainError(ctx, "call crypto inside a handler: top-level code runs once, "
+                                       "so every instance would get the same random values");
+    }
+    size_t length;
+    u8 *data = JS_GetUint8Array(ctx, &length, argv[0]);
+    if (!data) return JS_EXCEPTION;
+    if (__wasi_random_get(data, length)) abort();
+    return JS_UNDEFINED;
+}
+
+static const JSCFunctionListEntry natives[] = {
+    JS_CFUNC_DEF("input", 1, host_input),
+    JS_CFUNC_DEF("key", 1, host_key),
+    JS_CFUNC_DEF("now", 0, host_now),
+    JS_CFUNC_DEF("eventTime", 0, host_event_time),
+    JS_CFUNC_DEF("kind", 0, host_kind),
+    JS_CFUNC_DEF("valueType", 0, host_value_type),
+    JS_CFUNC_DEF("sender", 0, host_sender),
+    JS_CFUNC_DEF("source", 0, host_source),
+    JS_CFUNC_DEF("headers", 0, host_headers),
+    JS_CFUNC_DEF("tombstone", 0, host_tombstone),
+    JS_CFUNC_DEF("get", 2, host_get),
+    JS_CFUNC_DEF("set", 3, host_set),
+    JS_CFUNC_DEF("clear", 1, host_clear),
+    JS_CFUNC_DEF("effect", 5, host_effect),
+    JS_CFUNC_DEF("mapGet", 3, host_map_get),
+    JS_CFUNC_DEF("mapSet", 4, host_map_set),
+    JS_CFUNC_DEF("mapDelete", 2, host_map_delete),
+    JS_CFUNC_DEF("mapPage", 6, host_map_page),
+    JS_CFUNC_DEF("log", 2, host_log),
+    JS_CFUNC_DEF("encodeText", 1, host_encode_text),
+    JS_CFUNC_DEF("decodeText", 2, host_decode_text),
+    JS_CFUNC_DEF("random", 1, host_random),
+};
+
+static Span description;
+
+// must returns value. If it is an exception, it prints the error and exits, which refuses the module.
+static JSValue must(JSValue value) {
+    if (!JS_IsException(value)) return value;
+    take_exception(context);
+    fwrite(scratch.data, 1, scratch.length, stderr);
+    exit(1);
+}
+
+// load_program moves the program to the heap. internal/tsbuild/link.go describes its placement.
+static u8 *load_program(void) {
+    u8 *trailer = (u8 *)(__builtin_wasm_memory_size(0) * 65536 - 256);
+    u32 length = get_u32(trailer);
+    return memcpy(allocate(length), trailer - length, length);
+}
+
+// next_part reads one part of the program: u32 length, the bytes, and a NUL.
+static Span next_part(u8 **at) {
+    Span part = {*at + 4, get_u32(*at)};
+    *at = part.data + part.length + 1;
+    return part;
+}
+
+static void evaluate(JSContext *ctx, Span code, const char *name, int type) {
+    if (!settle(ctx, JS_Eval(ctx, (char *)code.data, code.length, name, type))) must(JS_EXCEPTION);
+}
+
+__attribute__((constructor)) static void start(void) {
+    u8 *program = load_program(), *at = program;
+    Span files = next_part(&at), lines = next_part(&at), polyfills = next_part(&at), bundle = next_part(&at);
+
+    JSRuntime *rt = JS_NewRuntime();
+    JS_SetMaxStackSize(rt, STACK_BYTES - (64 << 10));
+    JS_SetHostPromiseRejectionTracker(rt, track_rejection, NULL);
+    JSContext *ctx = context = JS_NewContext(rt);
+    reserve(4096);
+    bridge = JS_NewObject(ctx);
+    JS_SetPropertyFunctionList(ctx, bridge, natives, countof(natives));
+    JS_SetPropertyStr(ctx, bridge, "files", must(JS_ParseJSON(ctx, (char *)files.data, files.length, "files")));
+    JS_SetPropertyStr(ctx, bridge, "lines", must(JS_NewArrayBufferCopy(ctx, lines.data, lines.length)));
+    JS_DefinePropertyValueStr(ctx, ctx->global_obj, "__weir", js_dup(bridge), 0);
+
+    evaluate(ctx, polyfills, "weir:polyfills", JS_EVAL_TYPE_GLOBAL);
+    evaluate(ctx, bundle, "weir:bundle", JS_EVAL_TYPE_MODULE);
+    free(program);
+
+    size_t length;
+    description.data = (u8 *)JS_ToCStringLen(ctx, &length, JS_GetPropertyStr(ctx, bridge, "description"));
+    description.length = length;
+    handlers = JS_GetPropertyStr(ctx, bridge, "handlers");
+
+    // A collection writes to every object, which makes an instance copy the shared image. Leave
+    // room so that only handlers that create cycles cause one.
+    JS_RunGC(rt);
+    JS_SetGCThreshold(rt, rt->malloc_state.malloc_size + (2 << 20));
+}
+
+EXPORT(weir_abi) int weir_abi(void) { return ABI_VERSION; }
+
+EXPORT(weir_describe) u64 weir_describe(void) { return (u64)(uintptr_t)description.data << 32 | description.length; }

@@ -1,0 +1,21 @@
+import type { Host } from "../src/host.ts";
+
+/** The object that engine/engine.c shares with the bundle. */
+interface Engine extends Host {
+  log(level: number, line: string): void;
+  encodeText(text: string): Uint8Array;
+  decodeText(data: Uint8Array, fatal: boolean): string;
+  random(data: Uint8Array): void;
+  /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */
+  readonly files: string[];
+  readonly lines: ArrayBuffer;
+
+  // The bundle sets these for the engine.
+  explain(error: unknown): { code: number; text: string };
+  description: string;
+  handlers: ((typed: boolean) => unknown)[];
+}
+
+declare const __weir: Engine;
+
+export const engine = __weir;

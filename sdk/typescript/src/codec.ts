@@ -1,0 +1,102 @@
+import { Format, type Host } from "./host.ts";
+import { unwrapInteger, unwrapString } from "./statefun.ts";
+
+/** Decodes the messages of a function. */
+export interface Input<T> {
+  /** @internal typed is true if the message has a value type. */
+  readonly read: (host: Host, typed: boolean) => T;
+}
+
+/** Decodes messages, and converts state to and from bytes. */
+export interface Codec<T> extends Input<T> {
+  /** The state's type. Weir refuses an upgrade that changes it. */
+  readonly name: string;
+  /** @internal */
+  readonly format: Format;
+  /** @internal Applied after the host has decoded the state. */
+  readonly load?: (stored: unknown) => T;
+  /** @internal Applied before the host encodes the state. */
+  readonly store?: (value: T) => unknown;
+}
+
+/** A validator such as a zod schema. parse throws if the value is invalid. */
+export interface Schema<T> {
+  parse(value: unknown): T;
+}
+
+/** Raw bytes. */
+export const bytes: Codec<Uint8Array> = {
+  name: "bytes",
+  format: Format.Bytes,
+  read: (host) => host.input(Format.Bytes) as Uint8Array,
+};
+
+/** UTF-8 text. */
+export const string: Codec<string> = {
+  name: "string",
+  format: Format.String,
+  read: (host, typed) => (typed ? unwrapString(host) : undefined) ?? (host.input(Format.String) as string),
+};
+
+/** A signed 64-bit integer. It is decimal text in messages. */
+export const bigint: Codec<bigint> = {
+  name: "int64",
+  format: Format.BigInt,
+  store: checkInt64,
+  read(host, typed) {
+    const unwrapped = typed ? unwrapInteger(host) : undefined;
+    if (unwrapped !== undefined) return unwrapped;
+    const text = (host.input(Format.String) as string).trim();
+    if (text.length > 64 || !/^-?\d+$/.test(text)) {
+      throw new TypeError(`${JSON.stringify(text.slice(0, 64))} is not a 64-bit integer`);
+    }
+    return checkInt64(BigInt(text));
+  },
+};
+
+/** Like {@link bigint}, but as a number. Anything but a safe integer is an error. */
+export const int: Codec<number> = {
+  name: "int64",
+  format: Format.Int,
+  read(host, typed) {
+    const text = host.input(Format.String) as string;
+    const small = +text | 0;
+    if (!typed && "" + small === text) return small;
+    const n = bigint.read(host, typed);
+    if (!Number.isSafeInteger(Number(n))) throw new RangeError(`${n} is not a safe integer; use weir.bigint`);
+    return Number(n);
+  },
+};
+
+function checkInt64(n: bigint): bigint {
+  if (BigInt.asIntN(64, n) !== n) throw new RangeError(`${n} is not a 64-bit integer`);
+  return n;
+}
+
+/** JSON text. A schema checks each value that is read. Without one, T is not checked at run time. */
+export function json<T = unknown>(schema?: Schema<T>): Codec<T> {
+  if (!schema) return { name: "json", format: Format.Json, read: (host) => host.input(Format.Json) as T };
+  const load = (stored: unknown) => schema.parse(stored);
+  return { name: "json", format: Format.Json, load, read: (host) => load(host.input(Format.Json)) };
+}
+
+/** A binary format of your own, such as Protobuf. */
+export function codec<T>(
+  name: string,
+  conversion: { encode(value: T): Uint8Array; decode(data: Uint8Array): T },
+): Codec<T> {
+  if (!name || name.includes("[")) throw new TypeError(`codec name "${name}" must not be empty or contain "["`);
+  const load = (stored: unknown) => conversion.decode(stored as Uint8Array);
+  return {
+    name,
+    format: Format.Bytes,
+    load,
+    store: (value) => conversion.encode(value),
+    read: (host) => load(host.input(Format.Bytes)),
+  };
+}
+
+/** Accepts Kafka tombstones as null. The ingress must set invalid.tombstone to deliver. */
+export function nullable<T>(input: Input<T>): Input<T | null> {
+  return { read: (host, typed) => (host.tombstone() ? null : input.read(host, typed)) };
+}

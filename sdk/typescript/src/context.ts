@@ -1,0 +1,140 @@
+import { duration } from "./duration.ts";
+import { Effect, Format } from "./host.ts";
+import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
+
+export interface SendOptions {
+  /** The name of the value's type, which the receiver sees as ctx.valueType. */
+  valueType?: string;
+}
+
+export interface TimerOptions extends SendOptions {
+  /** Names the timer for ctx.cancel, in 1 to 255 bytes. It replaces this key's timer of the same token. */
+  token?: string;
+}
+
+export interface EmitOptions {
+  /** One of the topics that module.yaml lists for the egress. The default is its `topic`. */
+  topic?: string;
+  /** Use pairs to repeat a name. */
+  headers?: Record<string, Key> | Iterable<readonly [string, Key]>;
+  /** The Kafka timestamp, as a Date or in Unix milliseconds. The default is ctx.now. */
+  timestamp?: number | Date;
+}
+
+const origins = ["function", "ingress", "request"] as const;
+
+/**
+ * One invocation, valid until its handler finishes. State changes and output are committed together
+ * if the handler succeeds, and discarded if it throws.
+ */
+export class Context {
+  constructor(
+    /** The function type, "namespace/name". */
+    readonly type: string,
+    /** @internal */
+    readonly host: Host,
+    /** @internal The slots of the function's states, by state ID. */
+    readonly slots: readonly (number | undefined)[],
+  ) {}
+
+  /** The key as text. Use keyBytes for keys that are not UTF-8. */
+  get key(): string {
+    return this.host.key(Format.String) as string;
+  }
+
+  get keyBytes(): Uint8Array {
+    return this.host.key(Format.Bytes) as Uint8Array;
+  }
+
+  /** The processing time in Unix milliseconds. It does not advance during an invocation. */
+  get now(): number {
+    return this.host.now();
+  }
+
+  /** The time of the record or request that led to this message, in Unix milliseconds. */
+  get eventTime(): number {
+    return this.host.eventTime();
+  }
+
+  get origin(): "function" | "ingress" | "request" {
+    return origins[this.host.kind()];
+  }
+
+  /** The function that sent the message, if any. */
+  get sender(): Address | undefined {
+    return this.host.sender();
+  }
+
+  /** The input record's position, if the message comes from an ingress. */
+  get source(): Source | undefined {
+    return this.host.source();
+  }
+
+  /** Whether the input is a Kafka record with a null value. See weir.nullable. */
+  get tombstone(): boolean {
+    return this.host.tombstone();
+  }
+
+  /** The name of the value's type, or "". */
+  get valueType(): string {
+    return this.host.valueType();
+  }
+
+  /** All headers of the message, in order. */
+  get headers(): Header[] {
+    return this.host.headers();
+  }
+
+  /** Returns the first header with that name, as text. */
+  header(name: string): string | undefined {
+    const found = this.headers.find((header) => header[0] === name);
+    return found && new TextDecoder().decode(found[1]);
+  }
+
+  /** Sends a message to a function. Messages between the same two addresses keep their order. */
+  send(type: string, key: Key, value: Payload, options?: SendOptions): void {
+    this.host.effect(Effect.Send, type, key, value, options && ["", options.valueType ?? "", 0, undefined]);
+  }
+
+  /** Sends a message after delayMs, even if Weir restarts meanwhile. For a timer, use ctx.type and ctx.key. */
+  sendAfter(delayMs: number, type: string, key: Key, value: Payload, options?: TimerOptions): void {
+    const token = options?.token === undefined ? "" : checkToken(options.token);
+    const delay = duration("the delay", delayMs);
+    this.host.effect(Effect.Later, type, key, value, [token, options?.valueType ?? "", delay, undefined]);
+  }
+
+  /** Cancels the delayed message that this function and key sent with that token, if there is one. */
+  cancel(token: string): void {
+    this.host.effect(Effect.Cancel, "", "", "", [checkToken(token), "", 0, undefined]);
+  }
+
+  /** Writes a record to an egress. An empty key means no key, and a null value is a tombstone. */
+  emit(egress: string, key: Key, value: Payload, options?: EmitOptions): void {
+    this.host.effect(Effect.Egress, egress, key, value, options && recordDetails(options));
+  }
+
+  /** Answers the HTTP request, if there is one. A second reply throws. */
+  reply(value: Payload): void {
+    this.host.effect(Effect.Reply, "", "", value, undefined);
+  }
+}
+
+function checkToken(token: string): string {
+  // A UTF-16 code unit takes at most 3 bytes.
+  if (!token || (token.length > 85 && new TextEncoder().encode(token).length > 255)) {
+    throw new RangeError("a timer token must have 1 to 255 bytes");
+  }
+  return token;
+}
+
+function recordDetails({ topic = "", headers = [], timestamp }: EmitOptions): Details {
+  const millis = timestamp === undefined ? undefined : Math.floor(+timestamp);
+  if (millis !== undefined && !(millis >= 0 && Number.isSafeInteger(millis))) {
+    throw new RangeError("the record timestamp is invalid or before 1970; omit it to use the current time");
+  }
+  const details: Details = [topic, "", 0, millis];
+  for (const [name, value] of Symbol.iterator in headers ? headers : Object.entries(headers)) {
+    details.push(name, value);
+  }
+  return details;
+}

@@ -1,0 +1,85 @@
+// The private interface between the SDK and whatever runs it: the engine or the test harness.
+
+/** The key of a function instance or of a record. Strings are encoded as UTF-8. */
+export type Key = string | Uint8Array;
+
+/** An outgoing value. Strings are sent as UTF-8, bytes unchanged, bigints in decimal, and the rest as JSON. */
+export type Payload = string | number | bigint | boolean | object | null;
+
+export type Header = [name: string, value: Uint8Array];
+
+/** A function type, "namespace/name", and a key. */
+export interface Address {
+  type: string;
+  key: string;
+}
+
+/** The position of an input record. For a schedule, topic is its ID and offset the planned time. */
+export interface Source {
+  topic: string;
+  partition: number;
+  offset: number;
+}
+
+/** How the host converts a value. Integers have 8 bytes, and an IntKey sorts in numeric order. */
+export enum Format {
+  Bytes,
+  String,
+  Json,
+  Int,
+  BigInt,
+  IntKey,
+}
+
+export enum Effect {
+  Send = 1,
+  Egress,
+  Reply,
+  Later,
+  Cancel,
+}
+
+/** The rarely used parts of an effect. Header names and values alternate. */
+export type Details = [
+  topicOrToken: string,
+  valueType: string,
+  delay: number,
+  timestamp: number | undefined,
+  ...headers: Key[],
+];
+
+/** The key of a map entry, or the index of a list entry. For a list, "" means the list itself. */
+export type EntryKey = Key | number;
+
+/** The running invocation. A function's values are numbered separately from its maps and lists. */
+export interface Host {
+  input(format: Format): unknown;
+  key(format: Format): unknown;
+  now(): number;
+  eventTime(): number;
+  kind(): 0 | 1 | 2;
+  valueType(): string;
+  sender(): Address | undefined;
+  source(): Source | undefined;
+  headers(): Header[];
+  tombstone(): boolean;
+
+  effect(kind: Effect, target: string, key: Key, value: Payload, details: Details | undefined): void;
+
+  get(slot: number, format: Format): unknown;
+  set(slot: number, format: Format, value: unknown): void;
+  clear(slot: number): void;
+
+  mapGet(slot: number, key: EntryKey, format: Format): unknown;
+  mapSet(slot: number, key: EntryKey, format: Format, value: unknown): void;
+  mapDelete(slot: number, key: EntryKey): void;
+  /** Returns alternating keys and values. If more may follow, it adds the bytes of the last key. */
+  mapPage(
+    slot: number,
+    from: EntryKey,
+    after: boolean,
+    to: EntryKey | undefined,
+    keyFormat: Format,
+    format: Format,
+  ): unknown[];
+}

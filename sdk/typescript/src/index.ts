@@ -1,0 +1,9 @@
+// The Weir SDK for TypeScript. Run `weir help typescript` for a guide.
+export { bigint, bytes, codec, int, json, nullable, string } from "./codec.ts";
+export type { Codec, Input, Schema } from "./codec.ts";
+export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.ts";
+export type { Address, Header, Key, Payload, Source } from "./host.ts";
+export { handle, InvalidMessageError } from "./registry.ts";
+export type { FunctionOptions, Handler } from "./registry.ts";
+export { list, map, value } from "./state.ts";
+export type { Expiry, KeyRange, ListState, MapState, State, ValueState } from "./state.ts";

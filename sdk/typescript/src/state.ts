@@ -1,0 +1,213 @@
+import type { Codec } from "./codec.ts";
+import type { Context } from "./context.ts";
+import { duration } from "./duration.ts";
+import { type EntryKey, Format } from "./host.ts";
+
+/** When a value, or each entry of a map, expires. Set at most one option. */
+export interface Expiry {
+  /** Milliseconds after the last write. */
+  ttlMs?: number;
+  /** Milliseconds after the last use: for a value, any invocation of its key; for an entry, a read or write. */
+  idleTtlMs?: number;
+}
+
+/** Selects the keys that are at least `from` and less than `to`, or that start with `prefix`. */
+export type KeyRange<K> =
+  | { from?: K; to?: K; prefix?: never }
+  | { prefix: K & string; from?: never; to?: never };
+
+/** All states of the module. A state's ID is its index. */
+export const declaredStates: State[] = [];
+
+/** A named state. Each function and key has its own copy. Declare states at the top level. */
+export abstract class State {
+  /** @internal */
+  readonly id: number;
+  /** @internal */
+  readonly expires?: { after: "write" | "use"; millis: number };
+
+  constructor(
+    readonly name: string,
+    readonly type: string,
+    { ttlMs, idleTtlMs }: Expiry = {},
+  ) {
+    if (!name) throw new TypeError("a state needs a name");
+    if (ttlMs !== undefined && idleTtlMs !== undefined) {
+      throw new TypeError(`state "${name}" has both ttlMs and idleTtlMs; remove one`);
+    }
+    const ttl = ttlMs ?? idleTtlMs;
+    if (ttl !== undefined) {
+      this.expires = { after: ttlMs ? "write" : "use", millis: duration(`the TTL of state "${name}"`, ttl) };
+    }
+    this.id = declaredStates.push(this) - 1;
+  }
+
+  protected slot(ctx: Context): number {
+    const slot = ctx.slots[this.id];
+    if (slot !== undefined) return slot;
+    throw new Error(`${ctx.type} cannot use state "${this.name}"; declare it at the top level and list it in states`);
+  }
+}
+
+function load<T>(codec: Codec<T>, stored: unknown): T {
+  return codec.load && stored !== undefined ? codec.load(stored) : (stored as T);
+}
+
+function store<T>(codec: Codec<T>, value: T): unknown {
+  return codec.store ? codec.store(value) : value;
+}
+
+/** Yields the entries of a map or list, reading a page at a time. */
+function* scan(ctx: Context, slot: number, keyFormat: Format, format: Format, from: EntryKey = "", to?: EntryKey) {
+  for (let after = false; ; after = true) {
+    const page = ctx.host.mapPage(slot, from, after, to, keyFormat, format);
+    for (let i = 0; i + 1 < page.length; i += 2) yield { key: page[i] as EntryKey, stored: page[i + 1] };
+    if (page.length % 2 === 0) return;
+    from = page.at(-1) as Uint8Array;
+  }
+}
+
+/** One value per key. */
+export class ValueState<T> extends State {
+  constructor(
+    name: string,
+    private readonly codec: Codec<T>,
+    expiry?: Expiry,
+  ) {
+    super(name, codec.name, expiry);
+  }
+
+  // get and set inline slot, load and store, because calls are slow in the engine (BenchmarkOrders).
+
+  /** Returns a copy of the value. Call set to store changes to it. */
+  get(ctx: Context): T | undefined {
+    const codec = this.codec;
+    const stored = ctx.host.get(ctx.slots[this.id] ?? this.slot(ctx), codec.format);
+    return codec.load ? load(codec, stored) : (stored as T);
+  }
+
+  set(ctx: Context, value: T): void {
+    const codec = this.codec;
+    ctx.host.set(ctx.slots[this.id] ?? this.slot(ctx), codec.format, codec.store ? codec.store(value) : value);
+  }
+
+  clear(ctx: Context): void {
+    ctx.host.clear(this.slot(ctx));
+  }
+}
+
+/** A sorted map per key. Only the entries that an invocation touches are read or written. */
+export class MapState<K extends string | number, V> extends State {
+  private readonly keyType: "string" | "number";
+
+  constructor(
+    name: string,
+    keys: Codec<K>,
+    private readonly codec: Codec<V>,
+    expiry?: Expiry,
+  ) {
+    if (keys.format !== Format.String && keys.format !== Format.Int) {
+      throw new TypeError(`the keys of map "${name}" must be weir.string or weir.int`);
+    }
+    super(name, `map[${keys.name}]${codec.name}`, expiry);
+    this.keyType = keys.format === Format.Int ? "number" : "string";
+  }
+
+  get(ctx: Context, key: K): V | undefined {
+    return load(this.codec, ctx.host.mapGet(this.slot(ctx), this.check(key), this.codec.format));
+  }
+
+  has(ctx: Context, key: K): boolean {
+    return ctx.host.mapGet(this.slot(ctx), this.check(key), Format.Bytes) !== undefined;
+  }
+
+  set(ctx: Context, key: K, value: V): void {
+    ctx.host.mapSet(this.slot(ctx), this.check(key), this.codec.format, store(this.codec, value));
+  }
+
+  delete(ctx: Context, key: K): void {
+    ctx.host.mapDelete(this.slot(ctx), this.check(key));
+  }
+
+  clear(ctx: Context): void {
+    const slot = this.slot(ctx);
+    for (const { key } of scan(ctx, slot, Format.Bytes, Format.Bytes)) ctx.host.mapDelete(slot, key);
+  }
+
+  /** Iterates in numeric or UTF-8 key order. Changes made meanwhile may or may not be seen. */
+  *entries(ctx: Context, { prefix, from = prefix, to }: KeyRange<K> = {}): Generator<[K, V], void> {
+    for (const bound of [from, to]) if (bound !== undefined) this.check(bound);
+    const keyFormat = this.keyType === "number" ? Format.IntKey : Format.String;
+    for (const { key, stored } of scan(ctx, this.slot(ctx), keyFormat, this.codec.format, from, to)) {
+      if (prefix && !(key as string).startsWith(prefix)) return;
+      if (this.expires?.after === "use") this.has(ctx, key as K); // reading a page does not renew entries
+      yield [key as K, load(this.codec, stored)];
+    }
+  }
+
+  // Keys often come from unchecked JSON, and one of the wrong type would be stored as garbage.
+  private check(key: K): K {
+    if (typeof key === this.keyType) return key;
+    throw new TypeError(`a key of map "${this.name}" must be a ${this.keyType}, not ${typeof key}`);
+  }
+}
+
+/** A list per key, which grows at its end and shrinks at its start. */
+export class ListState<T> extends State {
+  constructor(
+    name: string,
+    private readonly codec: Codec<T>,
+    expiry?: Pick<Expiry, "ttlMs">,
+  ) {
+    super(name, `list[${codec.name}]`, expiry);
+  }
+
+  length(ctx: Context): number {
+    return (ctx.host.mapGet(this.slot(ctx), "", Format.Int) as number | undefined) ?? 0;
+  }
+
+  get(ctx: Context, index: number): T | undefined {
+    return load(this.codec, ctx.host.mapGet(this.slot(ctx), +index, this.codec.format));
+  }
+
+  push(ctx: Context, value: T): void {
+    ctx.host.mapSet(this.slot(ctx), "", this.codec.format, store(this.codec, value));
+  }
+
+  /** Removes the first count entries, or all if there are fewer. */
+  drop(ctx: Context, count: number): void {
+    const slot = this.slot(ctx);
+    for (let n = Math.min(count, this.length(ctx)); n >= 1; n--) ctx.host.mapDelete(slot, "");
+  }
+
+  clear(ctx: Context): void {
+    this.drop(ctx, Infinity);
+  }
+
+  /** Iterates from the oldest entry. Calling drop meanwhile may skip entries. */
+  *values(ctx: Context): Generator<T, void> {
+    for (const { stored } of scan(ctx, this.slot(ctx), Format.IntKey, this.codec.format)) {
+      yield load(this.codec, stored);
+    }
+  }
+}
+
+/** Declares a value: `weir.value("count", weir.int)`. */
+export function value<T>(name: string, codec: Codec<T>, expiry?: Expiry): ValueState<T> {
+  return new ValueState(name, codec, expiry);
+}
+
+/** Declares a map: `weir.map("cart", weir.string, weir.int)`. Keys are weir.int, or weir.string up to 255 bytes. */
+export function map<K extends string | number, V>(
+  name: string,
+  keys: Codec<K>,
+  values: Codec<V>,
+  expiry?: Expiry,
+): MapState<K, V> {
+  return new MapState(name, keys, values, expiry);
+}
+
+/** Declares a list: `weir.list("visits", weir.string)`. A TTL applies to each entry. */
+export function list<T>(name: string, codec: Codec<T>, expiry?: Pick<Expiry, "ttlMs">): ListState<T> {
+  return new ListState(name, codec, expiry);
+}

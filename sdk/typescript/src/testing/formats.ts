@@ -1,0 +1,72 @@
+// The engine's conversions between values and bytes, for the harness.
+import { type EntryKey, Format, type Key, type Payload } from "../host.ts";
+
+const signBit = 1n << 63n;
+
+export function decode(format: Format, data: Uint8Array): unknown {
+  if (format === Format.Bytes) return data.slice();
+  if (format === Format.String) return text(data);
+  if (format === Format.Json) return JSON.parse(text(data));
+  const view = new DataView(data.buffer);
+  const n = format === Format.IntKey ? view.getBigUint64(0) - signBit : view.getBigInt64(0, true);
+  return format === Format.BigInt ? n : Number(n);
+}
+
+export function encode(format: Format, value: unknown): Uint8Array {
+  switch (format) {
+    case Format.Bytes:
+      if (!(value instanceof Uint8Array)) throw new TypeError("not a Uint8Array");
+      return new Uint8Array(value);
+    case Format.String:
+      if (typeof value !== "string") throw new TypeError("expected a string");
+      return new TextEncoder().encode(value);
+    case Format.Json: {
+      const json = JSON.stringify(value) as string | undefined;
+      if (json === undefined) throw new TypeError("JSON cannot represent undefined, a function or a symbol");
+      return encode(Format.String, json);
+    }
+    default: {
+      if (format !== Format.BigInt && !Number.isSafeInteger(value)) throw new RangeError("expected a safe integer");
+      const n = BigInt(value as number | bigint);
+      const view = new DataView(new ArrayBuffer(8));
+      if (format === Format.IntKey) view.setBigUint64(0, n + signBit);
+      else view.setBigInt64(0, n, true);
+      return new Uint8Array(view.buffer);
+    }
+  }
+}
+
+export function text(data: Uint8Array): string {
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(data);
+}
+
+export function encodeKey(key: Key): Uint8Array {
+  return encode(key instanceof Uint8Array ? Format.Bytes : Format.String, key);
+}
+
+export function encodeEntryKey(key: EntryKey): Uint8Array {
+  return typeof key === "number" ? encode(Format.IntKey, key) : encodeKey(key);
+}
+
+export function encodePayload(value: Payload): Uint8Array {
+  if (typeof value === "bigint") return encodeKey(String(value));
+  return typeof value === "string" || value instanceof Uint8Array ? encodeKey(value) : encode(Format.Json, value);
+}
+
+/** Returns a string that compares like the bytes. */
+export function sortable(data: Uint8Array): string {
+  return Array.from(data, (byte) => String.fromCharCode(byte)).join("");
+}
+
+/** The value of a reply or record. */
+export class Body {
+  constructor(readonly bytes: Uint8Array) {}
+
+  text(): string {
+    return text(this.bytes);
+  }
+
+  json<T = unknown>(): T {
+    return JSON.parse(this.text()) as T;
+  }
+}

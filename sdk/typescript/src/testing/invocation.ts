@@ -1,0 +1,101 @@
+import { Effect } from "../host.ts";
+import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
+import { Body, decode, encode, encodeKey, encodePayload } from "./formats.ts";
+import { entryId, type Table } from "./table.ts";
+
+export interface Message {
+  type: string;
+  key: Uint8Array;
+  value: Uint8Array | null;
+  eventTime: number;
+  valueType?: string;
+  sender?: Address;
+  source?: Source;
+  headers?: Header[];
+}
+
+export interface PendingEffect {
+  kind: Effect;
+  target: string;
+  key: Uint8Array;
+  value: Uint8Array | null;
+  topicOrToken: string;
+  valueType: string;
+  delay: number;
+  timestamp: number;
+  headers: Header[];
+}
+
+/** The host of one invocation. It collects changes for the harness to commit. */
+export class Invocation implements Host {
+  readonly effects: PendingEffect[] = [];
+  reply?: Body;
+
+  constructor(
+    readonly message: Message,
+    private readonly time: number,
+    readonly values: Table[],
+    readonly collections: Table[],
+  ) {}
+
+  input(format: Format) {
+    if (this.message.value) return decode(format, this.message.value);
+    throw new TypeError("the record is a tombstone; wrap the input in weir.nullable to accept it");
+  }
+
+  key = (format: Format) => decode(format, this.message.key);
+  now = () => this.time;
+  eventTime = () => this.message.eventTime;
+  kind = () => (this.message.sender ? 0 : this.message.source ? 1 : 2);
+  valueType = () => this.message.valueType ?? "";
+  sender = () => this.message.sender;
+  source = () => this.message.source;
+  headers = () => this.message.headers ?? [];
+  tombstone = () => this.message.value === null;
+
+  effect(kind: Effect, target: string, key: Key, payload: Payload, details: Details = ["", "", 0, undefined]) {
+    if (kind === Effect.Reply) {
+      if (this.reply) throw new Error("the invocation has already replied");
+      this.reply = new Body(encodePayload(payload));
+      return;
+    }
+    const value = kind === Effect.Egress && payload === null ? null : encodePayload(payload);
+    const [topicOrToken, valueType, delay, timestamp = this.time, ...parts] = details;
+    const headers: Header[] = [];
+    for (let i = 0; i < parts.length; i += 2) headers.push([parts[i] as string, encodeKey(parts[i + 1]!)]);
+    this.effects.push({ kind, target, key: encodeKey(key), value, topicOrToken, valueType, delay, timestamp, headers });
+  }
+
+  get(slot: number, format: Format) {
+    const data = this.values[slot]!.get("");
+    return data && decode(format, data);
+  }
+
+  set(slot: number, format: Format, value: unknown) {
+    this.values[slot]!.set("", encode(format, value));
+  }
+
+  clear(slot: number) {
+    this.values[slot]!.delete("");
+  }
+
+  mapGet(slot: number, key: EntryKey, format: Format) {
+    const data = this.collections[slot]!.get(key);
+    return data && decode(format, data);
+  }
+
+  mapSet(slot: number, key: EntryKey, format: Format, value: unknown) {
+    this.collections[slot]!.set(key, encode(format, value));
+  }
+
+  mapDelete(slot: number, key: EntryKey) {
+    this.collections[slot]!.delete(key);
+  }
+
+  // Everything fits on one page, so the SDK never asks for the page after a key.
+  mapPage(slot: number, from: EntryKey, _after: boolean, to: EntryKey | undefined, keyFormat: Format, format: Format) {
+    return this.collections[slot]!.sorted()
+      .filter(({ key }) => entryId(key) >= entryId(from) && (to === undefined || entryId(key) < entryId(to)))
+      .flatMap(({ key, value }) => [decode(keyFormat, key), decode(format, value)]);
+  }
+}

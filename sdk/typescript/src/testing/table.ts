@@ -1,0 +1,62 @@
+import type { EntryKey } from "../host.ts";
+import { Format } from "../host.ts";
+import { ListState, type State } from "../state.ts";
+import { encode, encodeEntryKey, sortable } from "./formats.ts";
+
+export interface Entry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly expiresAt: number;
+}
+
+/** An invocation's private copy of one state. A value is a table with the single key "". */
+export class Table {
+  private readonly entries = new Map<string, Entry>();
+  private readonly isList: boolean;
+
+  constructor(
+    readonly state: State,
+    stored: readonly Entry[],
+    private readonly now: number,
+  ) {
+    this.isList = state instanceof ListState;
+    this.fill(stored.filter((entry) => entry.expiresAt > now));
+  }
+
+  get(key: EntryKey): Uint8Array | undefined {
+    if (this.isList && key === "") return encode(Format.Int, this.entries.size);
+    const entry = this.entries.get(entryId(key));
+    if (entry && this.state.expires?.after === "use") this.set(key, entry.value);
+    return entry?.value;
+  }
+
+  set(key: EntryKey, value: Uint8Array): void {
+    if (this.isList) key = this.entries.size;
+    const expiresAt = this.now + (this.state.expires?.millis ?? Infinity);
+    this.entries.set(entryId(key), { key: encodeEntryKey(key), value, expiresAt });
+  }
+
+  delete(key: EntryKey): void {
+    if (this.isList) this.fill(this.sorted().slice(1));
+    else this.entries.delete(entryId(key));
+  }
+
+  sorted(): Entry[] {
+    return [...this.entries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, entry]) => entry);
+  }
+
+  private fill(entries: Entry[]): void {
+    this.entries.clear();
+    entries.forEach((entry, index) => {
+      const key = this.isList ? encodeEntryKey(index) : entry.key;
+      this.entries.set(sortable(key), { ...entry, key });
+    });
+  }
+}
+
+/** Returns a string that identifies the key and sorts like it. */
+export function entryId(key: EntryKey): string {
+  const id = sortable(encodeEntryKey(key));
+  if (id.length > 255) throw new RangeError("a map key is longer than 255 bytes");
+  return id;
+}

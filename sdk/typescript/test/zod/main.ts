@@ -1,0 +1,8 @@
+import * as weir from "@weir/sdk";
+import { z } from "zod";
+
+const Visit = z.object({ page: z.url(), email: z.email(), seconds: z.number().int().default(1) });
+
+weir.handle("test/visit", { input: weir.json(Visit) }, (ctx, visit) => {
+  ctx.reply(`${new URL(visit.page).host} ${visit.seconds}`);
+});
