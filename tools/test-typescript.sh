@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Runs the TypeScript checks that need Node.js 20.19 or later: tsc, ESLint, the SDK's and the
+# scaffold's unit tests, and zod in the engine. `make test` covers the rest.
+set -euo pipefail
+root=$(cd "$(dirname "$0")/.." && pwd)
+cd "$root/sdk/typescript"
+npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+
+# Code from elsewhere is copied here, so that it gets the same checks and finds the same packages.
+rm -rf copies
+mkdir copies
+trap 'rm -rf copies' EXIT
+cp "$root/cmd/weir/testdata/conformance/main.ts" copies/conformance.ts
+(
+	cd copies
+	go run "$root/cmd/weir" new app --lang typescript >/dev/null
+	cd app
+	# The two examples of the documentation.
+	awk '/^```/ { file = /^```ts/ ? (n++ ? "cart.test.ts" : "cart.ts") : ""; next } file { print >file }' "$root/docs/typescript.md"
+	npm test
+	npm run check
+	rm -r weir-sdk tsconfig.json
+)
+
+npm run lint
+npm test
+go -C "$root" test -tags typescript -run Zod -timeout 2m ./internal/tsbuild
