@@ -127,7 +127,7 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 			err := kerr.ErrorForCode(p.ErrorCode)
 			switch {
 			case err == nil && p.EndOffset >= 0 && p.EndOffset < src.at.offset:
-				return f.in.truncated(ctx, src, fmt.Errorf("the log diverges at offset %d: the new leader is missing records of leader epoch %d", p.EndOffset, src.at.epoch))
+				return f.in.truncated(ctx, src, divergedAt(p.EndOffset, src.at.epoch))
 			case err == nil:
 				f.in.mu.Lock()
 				src.unproved = src.epoch != asked[n].epoch
@@ -141,4 +141,8 @@ func (f *fetcher) proved(ctx context.Context, resp *kmsg.OffsetForLeaderEpochRes
 		}
 	}
 	return nil
+}
+
+func divergedAt(offset int64, epoch int32) error {
+	return fmt.Errorf("the log diverges at offset %d: the new leader is missing records of leader epoch %d", offset, epoch)
 }

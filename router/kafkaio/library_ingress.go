@@ -150,7 +150,9 @@ func (c *libraryConsumer) judge(ctx context.Context, src *source, id [16]byte, p
 			return nil
 		}
 		return fmt.Errorf("%w: topic %s has ID %s, but the checkpointed offset belongs to ID %s", router.ErrTopicGone, src.start.Topic, kadm.TopicID(id), kadm.TopicID(was))
-	case errors.Is(err, kerr.OffsetOutOfRange), errors.As(err, &lost):
+	case errors.As(err, &lost):
+		return c.in.truncated(ctx, src, divergedAt(lost.ResetTo, src.at.epoch))
+	case errors.Is(err, kerr.OffsetOutOfRange):
 		return c.in.truncated(ctx, src, err)
 	case len(p.Records) > 0 && (p.LogStartOffset > src.at.offset || p.Records[0].Offset < src.at.offset):
 		// The library moves an offset into the log, without a word, when it is told of it before it knows the partition.
