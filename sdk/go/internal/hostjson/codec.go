@@ -25,7 +25,7 @@ type Codec struct {
 	chunks  []chunk
 	nodes   []node
 	utc     *time.Location // keeps the address in the header valid
-	patches bool           // the type can cause patches
+	patches bool           // values of the type usually cause patches
 	pointer bool           // an interface holds the value itself, not its address
 }
 
@@ -77,7 +77,7 @@ func newCodec(t reflect.Type, d *describer) *Codec {
 	zero := reflect.Zero(t).Interface()
 	c := &Codec{nodes: d.nodes, pointer: unpack(&zero).data == nil}
 	for _, n := range d.nodes {
-		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap || n.kind == abi.ValueTime
+		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap
 		if n.kind == abi.ValueTime {
 			c.utc = localIfUTC()
 		}
@@ -96,6 +96,28 @@ func newCodec(t reflect.Type, d *describer) *Codec {
 	return c
 }
 
+// begin gives the host room for patches. It has none in calls of Direct, because a patch must never
+// point into a stack.
+func (c *Codec) begin() {
+	ch := &c.chunks[abi.PoolPatches]
+	c.pools[abi.PoolPatches].end = uint64(uintptr(ch.base)) + ch.size
+}
+
+// end undoes begin, and prepares a repeat if the call's result asks for one.
+func (c *Codec) end(result int32) int32 {
+	if result == abi.ValueShort {
+		c.refill()
+	}
+	p := &c.pools[abi.PoolPatches]
+	p.end = p.next
+	return result
+}
+
+func (c *Codec) decode(text []byte, p unsafe.Pointer) int32 {
+	c.begin()
+	return c.end(hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), p))
+}
+
 // refill replaces every chunk that has too little left for a repeat of the last call.
 func (c *Codec) refill() {
 	for i := range c.pools {
@@ -109,7 +131,7 @@ func (c *Codec) refill() {
 	}
 }
 
-// Direct converts values whose type causes no patches, so they can stay on the stack. Its methods
+// Direct converts values that need no patches, so they can stay on the stack. Its methods
 // are inlined, because calls are most of what a guest pays for a conversion (BenchmarkOrders). If
 // one fails, as those of the zero Direct always do, the caller uses Unmarshal or Append.
 type Direct struct{ layout unsafe.Pointer }
@@ -145,11 +167,10 @@ func (d Direct) Encode(b []byte, p unsafe.Pointer) int32 {
 func Unmarshal[T any](c *Codec, text []byte) (*T, error) {
 	if c != nil {
 		p := new(T)
-		result := hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
+		result := c.decode(text, unsafe.Pointer(p))
 		if result == abi.ValueShort {
-			c.refill()
 			p = new(T)
-			result = hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), unsafe.Pointer(p))
+			result = c.decode(text, unsafe.Pointer(p))
 		}
 		if result == 0 || result > 0 && c.completeValue() {
 			return p, nil
@@ -203,16 +224,15 @@ func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) ([]
 	}
 	for {
 		free := b[len(b):cap(b)]
-		switch n := int(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free)))); {
+		c.begin()
+		switch n := int(c.end(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free))))); {
 		case n >= 0 && c.pools[abi.PoolPatches].need == 0:
 			return b[:len(b)+n], true
 		case n >= 0:
 			return c.completeText(b, slices.Clone(free[:n]), depth)
 		case n == abi.ValueFull:
 			b = slices.Grow(b, max(2*len(free), minChunk))
-		case n == abi.ValueShort:
-			c.refill()
-		default:
+		case n != abi.ValueShort:
 			return nil, false
 		}
 	}

@@ -72,11 +72,10 @@ func TestRandomTypesConvertAsWithEncodingJSON(t *testing.T) {
 		if c == nil {
 			continue
 		}
-		result := hostDecode(c.layout, &text[0], int32(len(text)), got.UnsafePointer())
+		result := c.decode(text, got.UnsafePointer())
 		if result == abi.ValueShort {
-			c.refill()
 			got.Elem().SetZero()
-			result = hostDecode(c.layout, &text[0], int32(len(text)), got.UnsafePointer())
+			result = c.decode(text, got.UnsafePointer())
 		}
 		if result == abi.ValueDeclined || result > 0 && !c.completeValue() {
 			continue
