@@ -13,7 +13,7 @@ import (
 const (
 	costByte       = 4
 	costValue      = 60
-	costSlowValue  = 800 // a float, a time, or a string with escapes
+	costSlowValue  = 800 // a time, or a float with an exponent
 	costSlowByte   = 40
 	costLayoutByte = 200
 )
@@ -54,6 +54,8 @@ type Converter struct {
 	// short is set once a pool has run out. The call then stores nothing, and continues only to
 	// measure how much each pool needs.
 	short bool
+
+	scratch [256]byte // for short strings with escapes
 }
 
 // Decode parses the size bytes at src into the zeroed value at dst. It returns the number of

@@ -1,9 +1,7 @@
 package values
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"math"
 	"strconv"
 	"time"
@@ -181,6 +179,7 @@ func (d *decoder) collection(t *valueType, at uint64, i int, bracket byte) int {
 	return i
 }
 
+// unquote returns the content of a string, which is valid until the next call.
 func (d *decoder) unquote(i int) (content []byte, end int) {
 	end, plain := d.src.string(i)
 	if end < 0 {
@@ -190,15 +189,10 @@ func (d *decoder) unquote(i int) (content []byte, end int) {
 		return content, end
 	}
 	d.spend(costSlowByte * len(content))
-	if bytes.IndexByte(content, '\\') < 0 && utf8.Valid(content) {
-		return content, end
+	if !utf8.Valid(content) {
+		content = []byte(string([]rune(view(content)))) // each invalid byte becomes U+FFFD
 	}
-	d.spend(costSlowValue)
-	var unescaped string
-	if json.Unmarshal(d.src[i:end], &unescaped) != nil {
-		return nil, declined
-	}
-	return []byte(unescaped), end
+	return appendUnescaped(d.scratch[:0], content), end
 }
 
 // keep copies b into the guest's byte pool and returns its address.

@@ -199,14 +199,6 @@ func (e *encoder) content(at uint64) []byte {
 	return e.bytes(le.Uint64(header), le.Uint64(header[8:]))
 }
 
-// verbatim marks the bytes that encoding/json writes without an escape.
-var verbatim = func() (table [256]bool) {
-	for c := ' '; c < 0x80; c++ {
-		table[c] = c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
-	}
-	return table
-}()
-
 func (e *encoder) string(s []byte) {
 	if !e.room(len(s) + 2) {
 		return
@@ -215,7 +207,10 @@ func (e *encoder) string(s []byte) {
 	for i, c := range s {
 		if !verbatim[c] {
 			e.spend(costSlowByte * len(s))
-			e.marshal(view(s))
+			e.byte('"')
+			e.n += i
+			e.escape(view(s[i:]))
+			e.byte('"')
 			return
 		}
 		out[i] = c
@@ -224,7 +219,7 @@ func (e *encoder) string(s []byte) {
 	e.n += len(s) + 2
 }
 
-// marshal leaves an uncommon scalar to the host's encoding/json.
+// marshal leaves a float with an exponent to the host's encoding/json.
 func (e *encoder) marshal(v any) {
 	e.spend(costSlowValue)
 	b, err := json.Marshal(v)

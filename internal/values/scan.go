@@ -57,14 +57,14 @@ func (s text) string(i int) (end int, plain bool) {
 	if i = s.plain(i + 1); s.at(i) == '"' {
 		return i + 1, true
 	}
-	for ; s.at(i) >= ' '; i++ {
+	for ; s.at(i) >= ' '; i = s.plain(i + 1) {
 		switch {
 		case s[i] == '"':
 			return i + 1, false
 		case s[i] != '\\':
 		case s.at(i+1) == 'u' && i+6 <= len(s) && strings.Trim(view(s[i+2:i+6]), "0123456789abcdefABCDEF") == "":
 			i += 5
-		case strings.IndexByte(`"\/bfnrt`, s.at(i+1)) >= 0:
+		case strings.IndexByte(escapeLetters, s.at(i+1)) >= 0:
 			i++
 		default:
 			return declined, false
