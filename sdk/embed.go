@@ -15,6 +15,7 @@ import (
 //go:embed go/aggregate.go go/call.go go/codec.go go/doc.go go/exports.go go/guest.go go/handle.go go/json.go go/later.go go/list.go go/map.go go/maphost.go go/maphost_module.go go/migrate.go
 //go:embed go/panic.go go/record.go go/sets.go go/slot.go go/source.go go/state.go go/text.go go/ttl.go go/union.go
 //go:embed go/weirtest/invoke.go go/weirtest/later.go go/weirtest/lists.go go/weirtest/maps.go go/weirtest/weirtest.go
+//go:embed go/internal/hostjson/borrow.go go/internal/hostjson/borrow_other.go go/internal/hostjson/borrow_wasm.s
 //go:embed go/internal/hostjson/codec.go go/internal/hostjson/describe.go go/internal/hostjson/doc.go
 //go:embed go/internal/hostjson/fields.go go/internal/hostjson/host_module.go go/internal/hostjson/host_native.go
 //go:embed go/internal/hostjson/patch.go go/internal/hostjson/runtime.go go/internal/hostjson/tinygo.go

@@ -53,6 +53,15 @@ func TestTypedValues(t *testing.T) {
 			}
 		}
 	})
+	t.Run("output on the stack survives a move of the stack", func(t *testing.T) {
+		const want = `{"A":1,"B":1,"List":[7]} {"A":{},"B":{},"List":[7]} {"P":{"A":1,"B":1,"List":null}} [7] {"a":1,"b":7} {"M":{"7":1}} 2`
+		i := instance(t, m, nil)
+		for range 3 {
+			if out, err := outputsOf(i, 3, "7"); err != nil || strings.Join(out, " ") != want {
+				t.Fatalf("got %s, %v; want %s", out, err, want)
+			}
+		}
+	})
 	t.Run("1 MiB converts with the default fuel", func(t *testing.T) {
 		if out, err := outputsOf(instance(t, m, nil), 2, large); err != nil || out[0] != large {
 			t.Errorf("the reply differs from the request: %v", err)

@@ -68,7 +68,7 @@ func (c *Call) json(v any) ([]byte, bool) {
 	if n := direct.Encode(c.text, p); n >= 0 {
 		return c.text[:n], true
 	}
-	text, err := hostjson.Append(c.text, v)
+	text, err := hostjson.AppendBorrowed(c.text, v)
 	if err != nil {
 		c.fail(err)
 	}

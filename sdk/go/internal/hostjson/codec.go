@@ -74,8 +74,7 @@ func newCodec(t reflect.Type, d *describer) *Codec {
 	if d.whole {
 		return nil
 	}
-	zero := reflect.Zero(t).Interface()
-	c := &Codec{nodes: d.nodes, pointer: unpack(&zero).data == nil}
+	c := &Codec{nodes: d.nodes, pointer: pointerShaped(t)}
 	for _, n := range d.nodes {
 		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap
 		if n.kind == abi.ValueTime {
@@ -214,12 +213,9 @@ func Append(b []byte, v any) ([]byte, error) {
 	return append(b, text...), err
 }
 
-// onHeap makes the compiler allocate what is assigned to it on the heap, where patches may point.
-var onHeap unsafe.Pointer
-
 // encode appends the value at p. entries is as in value_encode, and depth counts enclosing maps.
 func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) ([]byte, bool) {
-	if depth < 0 {
+	if never {
 		onHeap = p
 	}
 	for {

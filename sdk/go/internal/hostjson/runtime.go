@@ -3,6 +3,7 @@
 package hostjson
 
 import (
+	"reflect"
 	"time"
 	"unsafe"
 )
@@ -36,3 +37,15 @@ func localIfUTC() *time.Location {
 type iface struct{ typ, data unsafe.Pointer }
 
 func unpack(v *any) *iface { return (*iface)(unsafe.Pointer(v)) }
+
+// pointerShaped reports whether an interface holds a value of the type itself, not its address.
+func pointerShaped(t reflect.Type) bool {
+	zero := reflect.Zero(t).Interface()
+	return unpack(&zero).data == nil
+}
+
+// "if never { onHeap = p }" makes the compiler allocate *p on the heap, where patches may point.
+var (
+	never  bool
+	onHeap unsafe.Pointer
+)
