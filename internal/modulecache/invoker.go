@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/stacktrace"
@@ -46,6 +47,11 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	}
 	out, err := i.instance.Call(in)
 	if failure, ok := errors.AsType[*wasm.Failure](err); ok {
+		// A guest that cannot unwind explains its trap on standard error.
+		if errors.Is(err, wasm.ErrTrap) && strings.HasPrefix(failure.Stderr, "panic: ") {
+			message, _, _ := strings.Cut(strings.TrimSpace(failure.Stderr), "\n\n")
+			err = fmt.Errorf("%w: %s", wasm.ErrTrap, message)
+		}
 		err = fmt.Errorf("%w%s%s", err, limitHint(err), stacktrace.Suffix(failure.Stderr+failure.Stack)) // for the dead letter
 	}
 	return out, err

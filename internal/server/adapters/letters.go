@@ -215,7 +215,7 @@ func letterTopics(job *functions.Job) map[string]*letterPlace {
 }
 
 // place finds where a guest's failure comes from, in the stack that it gave.
-var place = regexp.MustCompile(`[\w./-]+\.go:\d+`)
+var place = regexp.MustCompile(`[\w./-]+\.(go|rs|ts):\d+`)
 
 type jobLetter struct {
 	jobmanager.Letter
