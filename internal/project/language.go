@@ -25,6 +25,7 @@ type language struct {
 // languages are in order of precedence, for a folder with several markers.
 var languages = []*language{
 	&golang,
+	&rust,
 	&typescript,
 }
 

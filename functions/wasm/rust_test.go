@@ -1,0 +1,79 @@
+//go:build rust
+
+package wasm_test
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/project"
+	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+func rustOrders(t testing.TB) *wasm.Instance {
+	t.Helper()
+	plan := project.LoadForBuild(hostenv.Env{}, "../../sdk/rust/examples/orders", filepath.Join(t.TempDir(), "orders.wasm"))
+	if _, err := plan.Build(t.Context(), os.Environ()); err != nil {
+		t.Fatalf("%#v", err)
+	}
+	module, err := plan.Modules[0].Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return instance(t, load(t, newEngine(t), module, wasm.Limits{}), nil)
+}
+
+// rustOrderBatches returns the input of BenchmarkOrders.
+func rustOrderBatches(records int) []abi.Batch {
+	r := rand.New(rand.NewPCG(1, 1))
+	batches := make([]abi.Batch, 64) // too many for the branch predictor to learn
+	for n := range batches {
+		batches[n].Reset(1_700_000_000_000, 1)
+		for range records {
+			key, items := fmt.Sprintf("c%07d", r.IntN(100_000)), make([]string, 1+r.IntN(4))
+			for i := range items {
+				items[i] = fmt.Sprintf(`{"sku":"sku-%d","qty":%d,"cents":%d}`, r.IntN(9999), 1+r.IntN(5), r.IntN(9999))
+			}
+			state := fmt.Appendf(nil, `{"orders":%d,"cents":%d,"lastOrder":"o-000000001","country":"DE"}`, r.IntN(100), r.IntN(4_000_000))
+			batches[n].Single(0, []byte(key), state, &abi.Message{Kind: abi.KindIngress, Value: fmt.Appendf(nil,
+				`{"id":"o-%09d","customer":%q,"country":"US","time":1790000000000,"gift":%v,"items":[%s]}`, n, key, r.IntN(9) == 0, strings.Join(items, ","))})
+		}
+	}
+	return batches
+}
+
+func TestRustOrdersGiveTheSameBytesAsGo(t *testing.T) {
+	rust := rustOrders(t)
+	reference := instance(t, load(t, newEngine(t), build(t, "../../../internal/tools/bench/guest/orders"), wasm.Limits{}), nil)
+	for _, batch := range rustOrderBatches(4) {
+		want, err := reference.Call(batch.Bytes())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := rust.Call(batch.Bytes()); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("got %q, %v; want %q", got, err, want)
+		}
+	}
+}
+
+func BenchmarkRustOrders(b *testing.B) {
+	const records = 64
+	i, batches := rustOrders(b), rustOrderBatches(records)
+	began, fuel := processor.Time(), int64(0)
+	for n := 0; b.Loop(); n++ {
+		if _, err := i.Call(batches[n%len(batches)].Bytes()); err != nil {
+			b.Fatal(err)
+		}
+		fuel += i.Fuel()
+	}
+	b.ReportMetric(float64(processor.Time()-began)/float64(b.N)/records, "cpu-ns/message")
+	b.ReportMetric(float64(fuel)/float64(b.N)/records, "units/message")
+}

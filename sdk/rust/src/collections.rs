@@ -1,0 +1,201 @@
+//! Map and list state. Their entries stay in the host until they are accessed.
+
+use crate::host::Entry;
+use crate::state::{Kind, Spec};
+use crate::{Codec, Context, Result, State};
+use std::{marker::PhantomData, ops::Range, time::Duration};
+
+/// The key type of a map: `i64`, or a `String` of at most 255 bytes.
+pub trait MapKey: Codec<Value = Self> + Sized {
+    #[doc(hidden)]
+    fn to_key(key: &Self::Ref) -> impl AsRef<[u8]>;
+    #[doc(hidden)]
+    fn from_key(bytes: Vec<u8>) -> Result<Self>;
+}
+
+impl MapKey for String {
+    fn to_key(key: &str) -> impl AsRef<[u8]> {
+        key
+    }
+
+    fn from_key(bytes: Vec<u8>) -> Result<String> {
+        Ok(String::from_utf8(bytes)?)
+    }
+}
+
+// Big-endian with a flipped sign bit, so that byte order equals numeric order.
+impl MapKey for i64 {
+    fn to_key(key: &i64) -> impl AsRef<[u8]> {
+        (key ^ i64::MIN).to_be_bytes()
+    }
+
+    fn from_key(bytes: Vec<u8>) -> Result<i64> {
+        Ok(i64::load(&bytes)?.swap_bytes() ^ i64::MIN)
+    }
+}
+
+/// A sorted map per key. Only the entries that an invocation accesses are read or written.
+pub struct MapState<K, C>(Spec, PhantomData<fn(K) -> C>);
+
+impl<K, C> State for MapState<K, C> {
+    fn spec(&self) -> &Spec {
+        &self.0
+    }
+}
+
+impl<K: MapKey, C: Codec> MapState<K, C> {
+    /// Declares a state. Its name identifies the stored data across upgrades.
+    pub const fn new(name: &'static str) -> Self {
+        Self(Spec::new::<C>(name, Kind::Map(K::NAME)), PhantomData)
+    }
+
+    /// Makes each entry expire this long after it was last set.
+    pub const fn ttl(self, ttl: Duration) -> Self {
+        Self(self.0.expire(ttl, false), PhantomData)
+    }
+
+    /// Makes each entry expire this long after a successful invocation last set or read it.
+    pub const fn idle_ttl(self, ttl: Duration) -> Self {
+        Self(self.0.expire(ttl, true), PhantomData)
+    }
+
+    /// Returns a copy of an entry's value.
+    pub fn get(&self, ctx: &Context, key: &K::Ref) -> Result<Option<C::Value>> {
+        get::<C>(ctx, &self.0, K::to_key(key).as_ref())
+    }
+
+    /// Reports whether the map has an entry for the key.
+    pub fn contains_key(&self, ctx: &Context, key: &K::Ref) -> Result<bool> {
+        Ok(ctx.host.get(ctx.function.index(&self.0)?, K::to_key(key).as_ref())?.is_some())
+    }
+
+    /// Adds or replaces an entry.
+    pub fn insert(&self, ctx: &Context, key: &K::Ref, value: &C::Ref) -> Result<()> {
+        set::<C>(ctx, &self.0, K::to_key(key).as_ref(), value)
+    }
+
+    /// Removes an entry if it exists.
+    pub fn remove(&self, ctx: &Context, key: &K::Ref) -> Result<()> {
+        ctx.host.delete(ctx.function.index(&self.0)?, K::to_key(key).as_ref())
+    }
+
+    /// Removes all entries.
+    pub fn clear(&self, ctx: &Context) -> Result<()> {
+        let map = ctx.function.index(&self.0)?;
+        scan(ctx, &self.0, Vec::new()).try_for_each(|entry| ctx.host.delete(map, &entry?.0))
+    }
+
+    /// Iterates in key order. Changes made during iteration may or may not be seen.
+    pub fn iter(&self, ctx: &Context) -> impl Iterator<Item = Result<(K, C::Value)>> {
+        scan(ctx, &self.0, Vec::new()).map(|entry| self.consume(ctx, entry?))
+    }
+
+    /// Like [`iter`](Self::iter), for the keys in a range such as `"a".."c"` or `&1..&10`.
+    pub fn range(
+        &self,
+        ctx: &Context,
+        keys: Range<&K::Ref>,
+    ) -> impl Iterator<Item = Result<(K, C::Value)>> {
+        let [start, end] = [keys.start, keys.end].map(|key| K::to_key(key).as_ref().to_vec());
+        scan(ctx, &self.0, start)
+            .take_while(move |entry| !matches!(entry, Ok((key, _)) if *key >= end))
+            .map(|entry| self.consume(ctx, entry?))
+    }
+
+    fn consume(&self, ctx: &Context, (key, value): Entry) -> Result<(K, C::Value)> {
+        if self.0.idle {
+            // The host cannot know how much of a page is used, so only a get renews an entry.
+            ctx.host.get(ctx.function.index(&self.0)?, &key)?;
+        }
+        Ok((K::from_key(key)?, self.0.load::<C>(&value)?))
+    }
+}
+
+/// A list per key. Entries are added at the end and removed from the front.
+pub struct ListState<C>(Spec, PhantomData<fn() -> C>);
+
+impl<C> State for ListState<C> {
+    fn spec(&self) -> &Spec {
+        &self.0
+    }
+}
+
+impl<C: Codec> ListState<C> {
+    /// Declares a state. Its name identifies the stored data across upgrades.
+    pub const fn new(name: &'static str) -> Self {
+        Self(Spec::new::<C>(name, Kind::List), PhantomData)
+    }
+
+    /// Makes each entry expire this long after it was added.
+    pub const fn ttl(self, ttl: Duration) -> Self {
+        Self(self.0.expire(ttl, false), PhantomData)
+    }
+
+    /// Adds an entry at the end.
+    pub fn push(&self, ctx: &Context, value: &C::Ref) -> Result<()> {
+        set::<C>(ctx, &self.0, &[], value)
+    }
+
+    /// Returns the number of entries.
+    pub fn len(&self, ctx: &Context) -> Result<usize> {
+        Ok(get::<i64>(ctx, &self.0, &[])?.unwrap_or(0) as usize)
+    }
+
+    /// Reports whether the list has no entries.
+    pub fn is_empty(&self, ctx: &Context) -> Result<bool> {
+        Ok(self.len(ctx)? == 0)
+    }
+
+    /// Returns a copy of the entry at an index. The front is always 0.
+    pub fn get(&self, ctx: &Context, index: usize) -> Result<Option<C::Value>> {
+        get::<C>(ctx, &self.0, i64::to_key(&(index as i64)).as_ref())
+    }
+
+    /// Removes and returns the first entry.
+    pub fn pop_front(&self, ctx: &Context) -> Result<Option<C::Value>> {
+        let first = self.get(ctx, 0)?;
+        if first.is_some() {
+            ctx.host.delete(ctx.function.index(&self.0)?, &[])?;
+        }
+        Ok(first)
+    }
+
+    /// Removes all entries.
+    pub fn clear(&self, ctx: &Context) -> Result<()> {
+        let list = ctx.function.index(&self.0)?;
+        (0..self.len(ctx)?).try_for_each(|_| ctx.host.delete(list, &[]))
+    }
+
+    /// Iterates from the front. Removing entries during iteration makes it skip others.
+    pub fn iter(&self, ctx: &Context) -> impl Iterator<Item = Result<C::Value>> {
+        scan(ctx, &self.0, Vec::new()).map(|entry| self.0.load::<C>(&entry?.1))
+    }
+}
+
+fn get<C: Codec>(ctx: &Context, spec: &Spec, key: &[u8]) -> Result<Option<C::Value>> {
+    ctx.host.get(ctx.function.index(spec)?, key)?.map(|bytes| spec.load::<C>(&bytes)).transpose()
+}
+
+fn set<C: Codec>(ctx: &Context, spec: &Spec, key: &[u8], value: &C::Ref) -> Result<()> {
+    let (map, mut bytes) = (ctx.function.index(spec)?, Vec::with_capacity(128));
+    C::store(value, &mut bytes)
+        .and_then(|()| ctx.host.set(map, key, &bytes))
+        .map_err(|cause| spec.error(cause))
+}
+
+/// Iterates over the entries from a key, one page at a time. It ends after an error.
+fn scan(ctx: &Context, spec: &Spec, from: Vec<u8>) -> impl Iterator<Item = Result<Entry>> {
+    let mut cursor = Some((from, false));
+    let mut page = Vec::new().into_iter();
+    std::iter::from_fn(move || {
+        if page.len() == 0 {
+            let (from, exclusive) = cursor.take()?;
+            match ctx.function.index(spec).and_then(|map| ctx.host.page(map, &from, exclusive)) {
+                Ok(entries) => page = entries.into_iter(),
+                Err(error) => return Some(Err(error)),
+            }
+            cursor = page.as_slice().last().map(|(key, _)| (key.clone(), true));
+        }
+        page.next().map(Ok)
+    })
+}

@@ -1,0 +1,133 @@
+//! Registration of functions, and the description that the host reads.
+
+use crate::state::{Kind, Spec};
+use crate::{Context, Decode, Error, Result, State};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The functions and egresses of a WASM module.
+#[derive(Default)]
+pub struct Module {
+    pub(crate) functions: Vec<Function>,
+    egresses: BTreeSet<String>,
+}
+
+type Handler = Box<dyn Fn(&Context) -> Result<()>>;
+
+/// A registered function type.
+pub struct Function {
+    pub(crate) name: String,
+    pub(crate) handler: Handler,
+    pub(crate) values: Vec<&'static Spec>,
+    /// Maps and lists, which the ABI numbers separately.
+    pub(crate) maps: Vec<&'static Spec>,
+    topics: BTreeSet<String>,
+}
+
+impl Module {
+    /// Registers a handler as the function type `namespace/name`.
+    ///
+    /// # Panics
+    ///
+    /// If the name is malformed or already registered.
+    #[track_caller]
+    pub fn function<T: Decode>(
+        &mut self,
+        name: &str,
+        handler: impl Fn(&Context, T) -> Result<()> + 'static,
+    ) -> &mut Function {
+        assert!(
+            name.split_once('/')
+                .is_some_and(|(namespace, name)| is_name(namespace) && is_name(name)),
+            "function {name:?}: want namespace/name, each of 1 to 255 letters, digits, '.', '_' and '-'"
+        );
+        assert!(self.functions.iter().all(|f| f.name != name), "{name} is already registered");
+        let index = self.functions.len();
+        self.functions.push(Function {
+            name: name.to_owned(),
+            handler: Box::new(move |ctx| {
+                handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)
+            }),
+            values: Vec::new(),
+            maps: Vec::new(),
+            topics: BTreeSet::new(),
+        });
+        &mut self.functions[index]
+    }
+
+    /// Declares an egress. Unless module.yaml configures it, it writes to the topic of that name.
+    pub fn egress(&mut self, id: &str) -> &mut Self {
+        self.egresses.insert(id.to_owned());
+        self
+    }
+
+    /// Returns the JSON description that Weir reads when the module is deployed.
+    pub fn describe(&self) -> String {
+        let topics = BTreeSet::from_iter(self.functions.iter().flat_map(|f| &f.topics));
+        json!({
+            "abi": 1,
+            "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
+            "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
+            "ingresses": topics,
+            "egresses": self.egresses,
+        })
+        .to_string()
+    }
+}
+
+fn is_name(name: &str) -> bool {
+    (1..=255).contains(&name.len())
+        && name.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+}
+
+impl Function {
+    /// Lets the function use a state. Each function has its own data, even if they share a static.
+    ///
+    /// # Panics
+    ///
+    /// If the function already has a state with the same name.
+    #[track_caller]
+    pub fn state(&mut self, state: &'static impl State) -> &mut Self {
+        let spec = state.spec();
+        let unique = self.states().all(|other| other.name != spec.name);
+        assert!(unique, "{} has two states called {:?}", self.name, spec.name);
+        match spec.kind {
+            Kind::Value => self.values.push(spec),
+            Kind::Map(_) | Kind::List => self.maps.push(spec),
+        }
+        self
+    }
+
+    /// Routes a topic's records to the function, unless module.yaml configures the ingresses.
+    pub fn ingress(&mut self, topic: &str) -> &mut Self {
+        self.topics.insert(topic.to_owned());
+        self
+    }
+
+    fn states(&self) -> impl Iterator<Item = &Spec> {
+        self.values.iter().chain(&self.maps).copied()
+    }
+
+    fn describe(&self) -> Value {
+        let states = Value::from_iter(self.states().map(Spec::describe));
+        json!({"type": self.name, "states": states, "ingress": self.topics})
+    }
+
+    /// Returns the ABI index of a state.
+    #[inline(always)]
+    pub(crate) fn index(&self, spec: &Spec) -> Result<usize> {
+        let states = if matches!(spec.kind, Kind::Value) { &self.values } else { &self.maps };
+        match states.iter().position(|&other| std::ptr::eq(other, spec)) {
+            Some(index) => Ok(index),
+            None => self.index_by_value(states, spec),
+        }
+    }
+
+    /// Finds a state that is declared with `const`, and so has no fixed address.
+    #[cold]
+    fn index_by_value(&self, states: &[&Spec], spec: &Spec) -> Result<usize> {
+        states.iter().position(|&other| other == spec).ok_or_else(|| {
+            spec.error(format_args!("{} does not declare it; register it with .state()", self.name))
+        })
+    }
+}

@@ -1,0 +1,100 @@
+//! The harness's inputs and outputs.
+
+use crate::wire::{self, Reader};
+use crate::{Decode, Encode, Payload, Result};
+
+/// A message for [`Harness::deliver`](super::Harness::deliver).
+#[derive(Clone, Debug, Default)]
+pub struct Input {
+    bytes: Vec<u8>,
+    value_type: Vec<u8>,
+    extensions: Vec<u8>,
+}
+
+impl Input {
+    /// Returns a message with a value.
+    pub fn new(value: impl Encode) -> Result<Self> {
+        let mut input = Self { value_type: value.value_type().into(), ..Self::default() };
+        value.encode(&mut input.bytes).map(|()| input)
+    }
+
+    /// Returns a Kafka record with a null value.
+    pub fn tombstone() -> Self {
+        Self::default().extend(wire::TAG_TOMBSTONE, &[])
+    }
+
+    /// Adds a header.
+    pub fn header(self, name: &str, value: impl AsRef<[u8]>) -> Self {
+        let length = u16::try_from(name.len()).expect("a header name has at most 65535 bytes");
+        self.extend(wire::TAG_HEADER, &[&length.to_le_bytes(), name.as_bytes(), value.as_ref()])
+    }
+
+    /// Sets the result of [`Context::source`](crate::Context::source).
+    pub fn source(self, topic: &str, partition: i32, offset: i64) -> Self {
+        self.extend(
+            wire::TAG_COORDINATES,
+            &[&partition.to_le_bytes(), &offset.to_le_bytes(), topic.as_bytes()],
+        )
+    }
+
+    fn extend(mut self, tag: u8, parts: &[&[u8]]) -> Self {
+        wire::push_extension(&mut self.extensions, tag, parts);
+        self
+    }
+
+    pub(super) fn payload(&self) -> Payload<'_> {
+        Payload { bytes: &self.bytes, value_type: &self.value_type, extensions: &self.extensions }
+    }
+}
+
+/// A record or a message that a function produced.
+#[derive(Clone, Debug)]
+pub struct Output {
+    /// The egress ID or the function type.
+    pub target: String,
+    /// The key. A null key is empty.
+    pub key: Vec<u8>,
+    /// The topic, or "" for the egress's default one.
+    pub topic: String,
+    pub(super) content: Input,
+}
+
+impl Output {
+    /// Decodes the value. Use an `Option` to detect a tombstone.
+    pub fn decode<T: Decode>(&self) -> Result<T> {
+        T::decode(&self.content.payload())
+    }
+
+    /// Returns the value of the first header with this name.
+    pub fn header(&self, name: &str) -> Option<&[u8]> {
+        wire::header(&self.content.extensions, name)
+    }
+}
+
+pub struct Op {
+    pub kind: u8,
+    pub delay: i64,
+    pub output: Output,
+}
+
+pub fn decode(ops: &[u8]) -> impl Iterator<Item = Op> {
+    let mut ops = Reader(ops);
+    std::iter::from_fn(move || {
+        let header = ops.header::<{ wire::OP_HEADER }>()?;
+        let mut body = Reader(ops.take(header.u32(0) - wire::OP_HEADER)?);
+        let mut part = |length| body.take(length).map(<[u8]>::to_vec);
+        let target = String::from_utf8(part(header.u16(6))?).ok()?;
+        let (key, bytes) = (part(header.u32(12))?, part(header.u32(16))?);
+        let topic = String::from_utf8(part(header.u16(20))?).ok()?;
+        let mut content =
+            Input { bytes, value_type: part(header.u16(22))?, extensions: part(header.u32(24))? };
+        if header.0[5] & wire::NO_VALUE != 0 {
+            content = content.extend(wire::TAG_TOMBSTONE, &[]);
+        }
+        Some(Op {
+            kind: header.0[4],
+            delay: header.i64(32),
+            output: Output { target, key, topic, content },
+        })
+    })
+}

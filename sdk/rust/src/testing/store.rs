@@ -1,0 +1,144 @@
+//! A simple model of the server's state backend.
+
+use crate::host::{self, Entry, Host};
+use crate::state::{Kind, Slot, Spec};
+use crate::{Function, Level, MapKey, Result};
+use std::cell::{RefCell, RefMut};
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Bound::{Excluded, Included, Unbounded};
+
+const MAX_KEY_BYTES: usize = 255;
+const MAX_VALUE_BYTES: usize = 16 << 20;
+
+#[derive(Clone)]
+pub struct Stored {
+    bytes: Vec<u8>,
+    /// When the TTL started.
+    since: i64,
+}
+
+/// One state. A value has the empty key, and a list has its indices as keys.
+type Entries = BTreeMap<Vec<u8>, Stored>;
+
+/// The states of one address, by name.
+pub type Store = HashMap<&'static str, Entries>;
+
+pub struct Transaction<'a> {
+    function: &'a Function,
+    now: i64,
+    /// Reads renew idle TTLs.
+    renews: bool,
+    store: RefCell<Store>,
+    pub logs: RefCell<Vec<String>>,
+}
+
+impl<'a> Transaction<'a> {
+    pub fn begin(function: &'a Function, store: Option<&Store>, now: i64, renews: bool) -> Self {
+        let store = RefCell::new(store.cloned().unwrap_or_default());
+        let this = Self { function, now, renews, store, logs: RefCell::default() };
+        for spec in function.values.iter().chain(&function.maps) {
+            let mut entries = this.entries(spec);
+            entries.retain(|_, entry| spec.ttl_millis.is_none_or(|ttl| now < entry.since + ttl));
+            if spec.kind == Kind::List {
+                renumber(&mut entries);
+            }
+        }
+        this
+    }
+
+    pub fn values(&self) -> Vec<Option<Vec<u8>>> {
+        self.function.values.iter().map(|spec| self.read(spec, &[])).collect()
+    }
+
+    pub fn commit(&self, slots: &mut [Slot]) -> Store {
+        for (spec, slot) in self.function.values.iter().zip(slots) {
+            slot.commit();
+            match slot.change() {
+                Some(Some(value)) => self.write(spec, Vec::new(), value),
+                Some(None) => self.entries(spec).clear(),
+                None => {}
+            }
+        }
+        self.store.take()
+    }
+
+    fn entries(&self, spec: &Spec) -> RefMut<'_, Entries> {
+        RefMut::map(self.store.borrow_mut(), |store| store.entry(spec.name).or_default())
+    }
+
+    fn read(&self, spec: &Spec, key: &[u8]) -> Option<Vec<u8>> {
+        let mut entries = self.entries(spec);
+        let entry = entries.get_mut(key)?;
+        if spec.idle && self.renews {
+            entry.since = self.now;
+        }
+        Some(entry.bytes.clone())
+    }
+
+    fn write(&self, spec: &Spec, key: Vec<u8>, value: &[u8]) {
+        self.entries(spec).insert(key, Stored { bytes: value.to_vec(), since: self.now });
+    }
+
+    fn map(&self, map: usize, key: &[u8]) -> Result<&Spec> {
+        if key.len() > MAX_KEY_BYTES {
+            return Err(host::error(host::KEY_TOO_LONG));
+        }
+        Ok(self.function.maps[map])
+    }
+}
+
+fn index_key(index: usize) -> Vec<u8> {
+    i64::to_key(&(index as i64)).as_ref().to_vec()
+}
+
+fn renumber(list: &mut Entries) {
+    *list = (0..).map(index_key).zip(std::mem::take(list).into_values()).collect();
+}
+
+impl Host for Transaction<'_> {
+    fn log(&self, level: Level, line: &str) {
+        println!("{level:?}: {line}");
+        self.logs.borrow_mut().push(line.to_owned());
+    }
+
+    fn get(&self, map: usize, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        let spec = self.map(map, key)?;
+        if spec.kind == Kind::List && key.is_empty() {
+            return Ok(Some((self.entries(spec).len() as i64).to_le_bytes().to_vec()));
+        }
+        Ok(self.read(spec, key))
+    }
+
+    fn set(&self, map: usize, key: &[u8], value: &[u8]) -> Result<()> {
+        let spec = self.map(map, key)?;
+        if value.len() > MAX_VALUE_BYTES {
+            return Err(host::error(host::VALUE_TOO_LONG));
+        }
+        let length = self.entries(spec).len();
+        self.write(
+            spec,
+            if spec.kind == Kind::List { index_key(length) } else { key.to_vec() },
+            value,
+        );
+        Ok(())
+    }
+
+    fn delete(&self, map: usize, key: &[u8]) -> Result<()> {
+        let spec = self.map(map, key)?;
+        let mut entries = self.entries(spec);
+        if spec.kind == Kind::List {
+            entries.pop_first();
+            renumber(&mut entries);
+        } else {
+            entries.remove(key);
+        }
+        Ok(())
+    }
+
+    fn page(&self, map: usize, from: &[u8], exclusive: bool) -> Result<Vec<Entry>> {
+        let entries = self.entries(self.map(map, from)?);
+        let start = if exclusive { Excluded(from) } else { Included(from) };
+        let next = entries.range::<[u8], _>((start, Unbounded)).take(1);
+        Ok(next.map(|(key, entry)| (key.clone(), entry.bytes.clone())).collect())
+    }
+}

@@ -1,0 +1,15 @@
+#!/bin/sh
+# Lints and tests the Rust SDK, natively and on the real runtime.
+# Needs cargo with clippy, rustfmt and the target wasm32-unknown-unknown.
+set -eu
+cd "$(dirname "$0")/.."
+# All test projects share one folder, so that serde is compiled once.
+export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/.cache/cargo}"
+
+for crate in sdk/rust sdk/rust/examples/orders; do
+	cargo fmt --manifest-path $crate/Cargo.toml --check
+	cargo clippy --manifest-path $crate/Cargo.toml --quiet --target wasm32-unknown-unknown -- -D warnings
+done
+cargo clippy --manifest-path sdk/rust/Cargo.toml --quiet --all-targets -- -D warnings
+cargo test --manifest-path sdk/rust/Cargo.toml --quiet
+go test -tags rust -count 1 -run '^TestRust' ./cmd/weir ./functions/wasm
