@@ -1,6 +1,7 @@
 package tsbuild_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +22,6 @@ func TestAFailedMessageIsRolledBackAndExplained(t *testing.T) {
 		"unawaited": "RangeError: boom",
 		"hang":      "never settles",
 		"timeout":   "setTimeout is not defined; use ctx.sendAfter",
-		"allocate":  "out of memory",
 	} {
 		o := g.send(t, "test/act", "ok", action, "ok")
 		if o.code != abi.CodeError || !strings.Contains(o.failure, want) {
@@ -70,6 +70,13 @@ func TestInputs(t *testing.T) {
 	g.sendTyped(t, "test/int", "io.statefun.types/int", "\x0d\xff\xff\xff\xff").want(t, "-1")
 	long := strings.Repeat("ä", 100)
 	g.sendTyped(t, "test/string", "io.statefun.types/string", "\x0a\xc8\x01"+long, "").want(t, long, "")
+}
+
+func TestRunningOutOfMemoryEndsTheInstance(t *testing.T) {
+	g := start(t, "test/guest", wasm.Limits{})
+	if _, err := g.Call(g.batch("test/act", "", "allocate").Bytes()); !errors.Is(err, wasm.ErrMemory) {
+		t.Errorf("got %v, want %v", err, wasm.ErrMemory)
+	}
 }
 
 func TestMemoryIsReclaimed(t *testing.T) {

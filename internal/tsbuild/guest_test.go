@@ -85,8 +85,7 @@ func (g *guest) send(t testing.TB, function string, values ...string) outcome {
 	return g.sendTyped(t, function, "", values...)
 }
 
-func (g *guest) sendTyped(t testing.TB, function, valueType string, values ...string) (o outcome) {
-	t.Helper()
+func (g *guest) batch(function, valueType string, values ...string) *abi.Batch {
 	index := slices.IndexFunc(g.functions, func(f functions.FunctionSpec) bool { return f.Type.String() == function })
 	var b abi.Batch
 	b.Reset(1_700_000_000_000, g.seed)
@@ -97,6 +96,12 @@ func (g *guest) sendTyped(t testing.TB, function, valueType string, values ...st
 	for _, value := range values {
 		b.Message(&abi.Message{Kind: abi.KindRequest, Type: []byte(valueType), Value: []byte(value)})
 	}
+	return &b
+}
+
+func (g *guest) sendTyped(t testing.TB, function, valueType string, values ...string) (o outcome) {
+	t.Helper()
+	b := g.batch(function, valueType, values...)
 	out, err := g.Call(b.Bytes())
 	check(t, err)
 	var r abi.Result

@@ -22,6 +22,7 @@ func jsonSamples() []string {
 		`{"id":"o-1","customer":"12345678","gift":false,"items":[{"sku":"a","qty":1},{"sku":"","qty":null}],"ok":true}`,
 		" {\t\"a\" : [ ] ,\r\n\"b\" : { } , \"\" : [ 1 , 2,3,4,5 ] } ",
 		`[0,-0,-0.0,0.1,12.50,-3,2147483648,999999999999999,9007199254740993,0.1234567890123,1e2,1E-7,1e999]`,
+		`[0.000001,-0.0000015,19.99,999999999.999999,1234567890.5,0.30000000000000004,-1.05]`,
 		`{"a":1,"a":2,"__proto__":{"toJSON":1}}`, `{"b":1,"2":2,"1":3}`, `{"b":1,"4000000000":2}`,
 		`[{"abc":1},{"axc":2},{"long-key-a-1":1},{"long-key-b-1":2}]`,
 		`{"a":"\"\\\n\u0000\ud83d\ude00\ud800","\u0061":"ä€😀","ä":1}`, "[\"\xff\",\"\xed\xa0\x80\"]", "\"\xed\xa0\x80\"",
@@ -58,6 +59,12 @@ func FuzzJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		compareJSON(t, g, text[:min(len(text), 600)]) // longer texts can nest deeper than the stack allows
 	})
+}
+
+func TestOneMiBOfJSONFitsTheDefaultFuel(t *testing.T) {
+	const item = `{"sku":"ä","qty":1,"price":1.5},`
+	large := "[" + strings.Repeat(item, 1<<20/len(item)) + "0]"
+	start(t, "test/guest", wasm.Limits{}).send(t, "test/echo", large).want(t, large)
 }
 
 func TestOrdersExample(t *testing.T) {

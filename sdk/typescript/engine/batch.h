@@ -105,7 +105,6 @@ NATIVE(host_set) {
     REQUIRE_CALL();
     if (!encode(ctx, JS_VALUE_GET_INT(argv[1]), argv[2])) return JS_EXCEPTION;
     Version v = {js_malloc(ctx, scratch.length + SLACK), scratch.length, true};
-    if (!v.data) return JS_EXCEPTION;
     copy_words(v.data, scratch.data, v.length);
     replace_version(&states[state_index(argv[0])].pending, v);
     return JS_UNDEFINED;

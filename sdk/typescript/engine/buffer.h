@@ -1,4 +1,4 @@
-// Byte buffers.
+// Memory allocation and byte buffers.
 
 typedef uint8_t u8;
 typedef uint32_t u32;
@@ -14,12 +14,21 @@ typedef struct {
 
 static inline u32 pad8(u32 n) { return (n + 7) & ~7u; }
 
-// allocate traps if memory is exhausted, which the host reports as the memory limit.
-static u8 *allocate(u32 size) {
-    u8 *p = malloc(size + SLACK);
+// All allocations trap if memory is exhausted. The host then reports the memory limit and replaces
+// the instance. With an exception instead, a leak would fail every later message.
+static void *allocated(void *p) {
     if (!p) abort();
     return p;
 }
+
+static u8 *allocate(u32 size) { return allocated(malloc(size + SLACK)); }
+
+static void *engine_calloc(void *opaque, size_t count, size_t size) { return allocated(calloc(count, size)); }
+static void *engine_malloc(void *opaque, size_t size) { return allocated(malloc(size)); }
+static void *engine_realloc(void *opaque, void *p, size_t size) { return allocated(realloc(p, size)); }
+static size_t engine_size(const void *p) { return malloc_usable_size((void *)p); }
+
+static const JSMallocFunctions allocator = {engine_calloc, engine_malloc, js_def_free, engine_realloc, engine_size};
 
 // Stores through this type keep the compiler from turning a loop into memory.copy.
 typedef volatile u64 __attribute__((aligned(1))) Word;
@@ -40,7 +49,7 @@ static no_inline void grow_scratch(u32 n) {
     u64 need = (u64)scratch.length + n;
     if (need > 1 << 30) abort();
     scratch.capacity = need + need / 4;
-    if (!(scratch.data = realloc(scratch.data, scratch.capacity + SLACK))) abort();
+    scratch.data = allocated(realloc(scratch.data, scratch.capacity + SLACK));
 }
 
 // reserve returns room for n more bytes in scratch. The caller advances scratch.length.

@@ -5,6 +5,7 @@
 
 #include "quickjs.c"
 
+#include <malloc.h>
 #include <wasi/api.h>
 
 #define EXPORT(name) __attribute__((export_name(#name)))
@@ -119,7 +120,7 @@ __attribute__((constructor)) static void start(void) {
     u8 *program = load_program(), *at = program;
     Span files = next_part(&at), lines = next_part(&at), polyfills = next_part(&at), bundle = next_part(&at);
 
-    JSRuntime *rt = JS_NewRuntime();
+    JSRuntime *rt = JS_NewRuntime2(&allocator, NULL);
     JS_SetMaxStackSize(rt, STACK_BYTES - (64 << 10));
     JS_SetHostPromiseRejectionTracker(rt, track_rejection, NULL);
     JSContext *ctx = context = JS_NewContext(rt);

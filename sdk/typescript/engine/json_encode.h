@@ -12,11 +12,25 @@ static no_inline bool append_and_free(JSContext *ctx, JSValue text) {
     return ok;
 }
 
+// write_unicode writes a string that is not plain ASCII. QuickJS quotes those that need escapes.
+static no_inline bool write_unicode(JSContext *ctx, JSString *s) {
+    u8 *start = reserve(s->len * 3u + 2), *to = start;
+    *to++ = '"';
+    for (int i = 0; i < s->len;) {
+        u32 c = string_getc(s, &i);
+        if (c < ' ' || c == '"' || c == '\\' || is_surrogate(c)) {
+            return append_and_free(ctx, JS_ToQuotedString(ctx, JS_MKPTR(JS_TAG_STRING, s)));
+        }
+        to += utf8_encode(to, c);
+    }
+    *to++ = '"';
+    scratch.length += to - start;
+    return true;
+}
+
 ALWAYS_INLINE bool write_string(JSContext *ctx, JSString *s) {
     u32 n = s->len;
-    if (s->is_wide_char || plain_length(str8(s), n) < n) {
-        return append_and_free(ctx, JS_ToQuotedString(ctx, JS_MKPTR(JS_TAG_STRING, s)));
-    }
+    if (s->is_wide_char || plain_length(str8(s), n) < n) return write_unicode(ctx, s);
     u8 *to = reserve(n + 2);
     copy_words(to + 1, str8(s), n);
     to[0] = to[n + 1] = '"';
@@ -27,6 +41,18 @@ ALWAYS_INLINE bool write_string(JSContext *ctx, JSString *s) {
 static inline bool write_integer(int64_t n) {
     u32 length = i64toa((char *)reserve(24), n);
     scratch.length += length;
+    return true;
+}
+
+// write_decimal writes a non-integer such as a price, if it has at most 9 digits before the point
+// and 6 after it. No two decimals of 15 digits round to the same double, so the text is the shortest.
+static bool write_decimal(double d) {
+    double millionths = rint(fabs(d) * 1e6);
+    if (!(millionths < 1e15) || millionths / 1e6 != fabs(d)) return false;
+    if (d < 0) append_byte('-');
+    write_integer((int64_t)millionths / 1000000);
+    append_byte('.');
+    for (u32 rest = (int64_t)millionths % 1000000; rest; rest = rest % 100000 * 10) append_byte('0' + rest / 100000);
     return true;
 }
 
@@ -46,6 +72,7 @@ ALWAYS_INLINE bool write_value(JSContext *ctx, JSValueConst value, int depth) {
     case JS_TAG_FLOAT64: {
         double d = JS_VALUE_GET_FLOAT64(value);
         if (is_safe_integer(d)) return write_integer(d);
+        if (write_decimal(d)) return true;
         return isfinite(d) ? append_and_free(ctx, JS_ToString(ctx, value)) : write_literal("null");
     }
     default: return false;

@@ -84,7 +84,7 @@ NATIVE(host_map_page) {
     } while (n <= MAP_SHORT);
     if (n < 0) return map_status(ctx, n);
 
-    JSValue page = checked(JS_NewArray(ctx));
+    JSValue page = JS_NewArray(ctx);
     Span to = {scratch.data + from, scratch.length - from};
     for (u8 *end = p + n; p < end;) {
         Span key = {p + 8, get_u32(p)}, value = {key.data + key.length, get_u32(p + 4)};

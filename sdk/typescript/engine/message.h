@@ -15,13 +15,7 @@ static bool next_extension(u8 tag, Span *found) {
 
 static bool is_tombstone(void) { return call.message->value == 0 && next_extension(TAG_TOMBSTONE, &(Span){0}); }
 
-// checked traps if a conversion ran out of memory, for results that cannot fail otherwise.
-static JSValue checked(JSValue value) {
-    if (JS_IsException(value)) abort();
-    return value;
-}
-
-static JSValue text_at(JSContext *ctx, u8 *p, u32 n) { return checked(decode_text(ctx, p, n, false)); }
+static JSValue text_at(JSContext *ctx, u8 *p, u32 n) { return decode_text(ctx, p, n, false); }
 
 NATIVE(host_input) {
     REQUIRE_CALL();
@@ -78,11 +72,11 @@ NATIVE(host_source) {
 
 NATIVE(host_headers) {
     REQUIRE_CALL();
-    JSValue headers = checked(JS_NewArray(ctx));
+    JSValue headers = JS_NewArray(ctx);
     for (Span s = {0}; next_extension(TAG_HEADER, &s);) {
         u32 name = get_u16(s.data);
-        JSValue pair[] = {text_at(ctx, s.data + 2, name), checked(decode(ctx, FORMAT_BYTES, s.data + 2 + name, s.length - 2 - name))};
-        if (add_fast_array_element(ctx, JS_VALUE_GET_OBJ(headers), checked(JS_NewArrayFrom(ctx, 2, pair)), 0) < 0) abort();
+        JSValue pair[] = {text_at(ctx, s.data + 2, name), decode(ctx, FORMAT_BYTES, s.data + 2 + name, s.length - 2 - name)};
+        add_fast_array_element(ctx, JS_VALUE_GET_OBJ(headers), JS_NewArrayFrom(ctx, 2, pair), 0);
     }
     return headers;
 }

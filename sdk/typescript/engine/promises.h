@@ -57,7 +57,7 @@ enum { CODE_ERROR = 1, MAX_FAILURE_BYTES = 4096 };
 static no_inline int take_exception(JSContext *ctx) {
     JSValue error = JS_GetException(ctx), explain = JS_GetPropertyStr(ctx, bridge, "explain");
     JSValue failure = JS_Call(ctx, explain, JS_UNDEFINED, 1, &error);
-    // explain is missing if the bundle does not parse, and fails if memory is exhausted.
+    // explain is missing if the bundle does not parse, and fails if a getter of the error throws.
     bool explained = !JS_IsException(failure);
     int code = explained ? JS_VALUE_GET_INT(JS_GetPropertyStr(ctx, failure, "code")) : CODE_ERROR;
     JSValue text = explained ? JS_GetPropertyStr(ctx, failure, "text") : JS_ToString(ctx, error);

@@ -17,7 +17,7 @@ export interface FunctionOptions<T> {
   egresses?: readonly string[];
 }
 
-/** Fails an invocation without retries, because the message itself is wrong. */
+/** The error of an invocation whose message does not match the input codec. */
 export class InvalidMessageError extends Error {
   override name = "InvalidMessageError";
 }

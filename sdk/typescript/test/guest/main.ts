@@ -34,6 +34,7 @@ weir.handle("test/act", { input: weir.string, states: [count] }, async (ctx, act
 
 weir.handle("test/int", { input: weir.int, states: [] }, (ctx, n) => ctx.reply(n));
 weir.handle("test/string", { input: weir.string, states: [] }, (ctx, text) => ctx.reply(text));
+weir.handle("test/echo", { input: weir.json<object>(), states: [] }, (ctx, value) => ctx.reply(value));
 
 // exact also distinguishes the numbers that JSON.stringify does not.
 const exact = (value: unknown) => JSON.stringify(value, (_, v: unknown) => (typeof v === "number" ? `${v} ${1 / v}` : v));
