@@ -218,7 +218,7 @@ func (i *Instance) SetTime(ms int64, seed uint64) {
 }
 
 // Call hands a batch to the guest and returns its result, a view of guest memory that holds until the next Call or
-// Close. When the guest says that its output buffer is too small, the buffer is doubled and the batch handed over again,
+// Close. When the guest says that its output buffer is too small, the buffer is enlarged and the batch handed over again,
 // on the same fuel. An error other than ErrInput ends the instance.
 func (i *Instance) Call(in []byte) ([]byte, error) {
 	if i.dead != nil {
@@ -258,7 +258,10 @@ func (i *Instance) Call(in []byte) ([]byte, error) {
 		if i.out.Size >= MaxOutputBytes {
 			return nil, i.broken(fmt.Sprintf("the result is above %d bytes", MaxOutputBytes))
 		}
-		if err := i.buffer("weir_out", &i.out, i.out.Size*2); err != nil {
+		// Every replay costs fuel, so guess that the output is as large as the input. The guess is
+		// limited to a small part of the memory.
+		guess := min(len(in), int(i.limits.Memory/32))
+		if err := i.buffer("weir_out", &i.out, enough(i.out.Size*2, guess)); err != nil {
 			return nil, err
 		}
 	}

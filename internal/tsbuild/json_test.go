@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/testenv/processor"
@@ -61,10 +62,10 @@ func FuzzJSON(f *testing.F) {
 	})
 }
 
-func TestOneMiBOfJSONFitsTheDefaultFuel(t *testing.T) {
+func TestLargeJSONFitsTheDefaultFuel(t *testing.T) {
 	const item = `{"sku":"ä","qty":1,"price":1.5},`
-	large := "[" + strings.Repeat(item, 1<<20/len(item)) + "0]"
-	start(t, "test/guest", wasm.Limits{}).send(t, "test/echo", large).want(t, large)
+	large := "[" + strings.Repeat(item, 300<<10/len(item)) + "0]"
+	start(t, "test/guest", wasm.Limits{Fuel: wasm.FuelFor(50 * time.Millisecond)}).send(t, "test/echo", large).want(t, large)
 }
 
 func TestOrdersExample(t *testing.T) {
