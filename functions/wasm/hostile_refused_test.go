@@ -98,7 +98,7 @@ func bombs() []refusal {
 		bomb("very many elements", plain().add(tables, unhex("70 00 01")).add(elements, append(append(unhex("00 41 00 0b"), size(65_537)...), make([]byte, 65_537)...)), "byte", "elements: 65537, the limit is 65536"),
 		bomb("deep nesting", plain().fn(void, "", times(5000, "block void")+times(5000, "end")), "function 5, byte", "nesting: 4001, the limit is 4000"),
 		bomb("nesting in many functions", plain().nested(10, 3900), "function", "sum of squared nesting depths"),
-		bomb("huge data", plain().add(datas, append([]byte{1}, text(strings.Repeat("x", wasm.MaxModuleBytes))...)), "", "bytes: 10485982, the limit is 10485760"),
+		bomb("huge data", plain().add(datas, append([]byte{1}, text(strings.Repeat("x", wasm.MaxModuleBytes))...)), "", "bytes: 33554654, the limit is 33554432"),
 		bomb("two memories", plain().add(memories, []byte{0, 1}), "byte", "memories: 2, the limit is 1"),
 		bomb("a memory that would be a large file", posing(), "memory", "needs 268435456 bytes to start, but the limit per instance is 67108864"),
 		bomb("two tables", plain().add(tables, unhex("70 00 01")).add(tables, unhex("70 00 01")), "byte", "tables: 2, the limit is 1"),

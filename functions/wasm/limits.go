@@ -11,8 +11,8 @@ import (
 // code that a stranger's bytes reach. A standard-Go guest with json, fmt, regexp and text/template stays below half of
 // each; the figures stand in docs/sandbox.md.
 const (
-	// MaxModuleBytes bounds an upload: a standard-Go guest with json and fmt has 3.3 MB, one with net/http 14 MB.
-	MaxModuleBytes = 10 << 20
+	// MaxModuleBytes bounds an upload: a Go guest with json and fmt has 3.3 MB, one with gRPC stubs 20 MB.
+	MaxModuleBytes = 32 << 20
 
 	maxTypes     = 10_000
 	maxParams    = 256 // C has at most 127; wazero copies them for every block of the type
