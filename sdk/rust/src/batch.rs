@@ -8,8 +8,6 @@ pub const VERSION: usize = 1;
 
 /// A dead letter carries the failure's text in a header, so its length is limited.
 const MAX_FAILURE_BYTES: usize = 4096;
-const CODE_ERROR: usize = 1;
-const CODE_VALUE: usize = 3;
 
 /// The negative results of `weir_batch`.
 #[derive(Debug, PartialEq)]
@@ -135,7 +133,7 @@ fn write_failure(out: &mut Vec<u8>, error: &Error) -> (usize, usize) {
         (0..=text.len().min(MAX_FAILURE_BYTES)).rfind(|&i| text.is_char_boundary(i)).unwrap_or(0);
     out.extend_from_slice(&text.as_bytes()[..length]);
     wire::pad(out);
-    (if error.is_retryable() { CODE_ERROR } else { CODE_VALUE }, length)
+    (error.code().into(), length)
 }
 
 fn load_group<'a>(ctx: &mut Context<'a>, group: &Header<24>, body: &mut Reader<'a>) -> Option<()> {

@@ -49,7 +49,7 @@ impl<'a> Payload<'a> {
 
 /// A type that a function can receive.
 pub trait Decode: Sized {
-    /// Converts a message. An error rejects the message without a retry.
+    /// Converts a message. An error fails the invocation.
     fn decode(payload: &Payload) -> Result<Self>;
 }
 

@@ -72,7 +72,7 @@ impl<'a> Context<'a> {
         self.key
     }
 
-    /// Returns the key as text, or an error that rejects the message if it is not UTF-8.
+    /// Returns the key as text, or an error if it is not UTF-8.
     pub fn key_str(&self) -> Result<&'a str> {
         from_utf8(self.key).map_err(|_| Error::invalid("the key is not UTF-8"))
     }

@@ -1,5 +1,8 @@
 use std::fmt;
 
+const CODE_ERROR: u16 = 1;
+const CODE_VALUE: u16 = 3;
+
 /// The result of a function, and of the SDK's methods.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -8,25 +11,25 @@ pub struct Error(Box<Failure>);
 
 struct Failure {
     message: String,
-    retryable: bool,
+    code: u16,
 }
 
 impl Error {
     /// Returns an error that Weir retries before it dead-letters the message.
     #[cold]
     pub fn new(message: impl fmt::Display) -> Self {
-        Self(Box::new(Failure { message: message.to_string(), retryable: true }))
+        Self(Box::new(Failure { message: message.to_string(), code: CODE_ERROR }))
     }
 
-    /// Returns an error that rejects the message without a retry.
+    /// Returns an error for a message that cannot be decoded.
     #[cold]
-    pub fn invalid(message: impl fmt::Display) -> Self {
-        Self(Box::new(Failure { message: message.to_string(), retryable: false }))
+    pub(crate) fn invalid(message: impl fmt::Display) -> Self {
+        Self(Box::new(Failure { message: message.to_string(), code: CODE_VALUE }))
     }
 
-    /// Reports whether Weir retries the message.
-    pub fn is_retryable(&self) -> bool {
-        self.0.retryable
+    /// Returns the failure code: 3 if the message could not be decoded, and otherwise 1.
+    pub fn code(&self) -> u16 {
+        self.0.code
     }
 }
 

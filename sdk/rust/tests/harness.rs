@@ -57,7 +57,7 @@ fn statefun_wrappers_are_decoded() -> Result<()> {
     assert_eq!(negate("io.statefun.types/long", b"\x09\x07\0\0\0\0\0\0\0")?, -7);
     assert_eq!(negate("io.statefun.types/long", b"")?, 0);
     assert_eq!(negate("io.statefun.types/int", b"\x0d\xff\xff\xff\xff")?, 1);
-    assert!(!negate("io.statefun.types/int", b"7").unwrap_err().is_retryable());
+    assert_eq!(negate("io.statefun.types/int", b"7").unwrap_err().code(), 3);
     let text = [&b"\x0a\xc8\x01count"[..], &[b' '; 195]].concat();
     assert_eq!(
         h.invoke("test/script", "k", Typed("io.statefun.types/string", text))?.reply::<i64>()?,
