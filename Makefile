@@ -48,6 +48,14 @@ test: ## every test that needs no server
 	overlay=$$(go run ./internal/tools/plant) && \
 		go test -timeout $(TESTTIMEOUT) -tags planted -overlay $$overlay -run '^TestEverySeedThatFoundABug' ./runtime/internal/sim
 
+.PHONY: test-rust test-typescript typescript-engine
+test-rust: ## tests and clippy of the Rust SDK; needs Rust with the wasm32-unknown-unknown target
+	sh tools/test-rust.sh
+test-typescript: ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 20.19 or later
+	bash tools/test-typescript.sh
+typescript-engine: ## rebuild the embedded QuickJS engine; the script lists what it needs
+	bash tools/build-typescript-engine.sh
+
 .PHONY: check
 check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticcheck and API compatibility
 
@@ -132,7 +140,7 @@ bench-sweep: build ## how cost grows with keys, values, batches, partitions, fun
 	go run ./internal/tools/bench -weir bin/weir -sweep $(BENCHFLAGS)
 
 .PHONY: bench-peers
-bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/benchmarks.md; PEERFLAGS='-only flink -records 2000000 -write=false'
+bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun and Restate: bench/peers.json and docs/benchmarks.md; PEERFLAGS='-json all' runs only the JSON workloads; PEERFLAGS='-only flink -records 2000000 -write=false'
 	go run ./internal/tools/bench/peers -weir bin/weir $(PEERFLAGS)
 
 .PHONY: release

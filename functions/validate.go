@@ -312,7 +312,7 @@ func checkTopic(f *findings, path, topic string) {
 	err := checkName(topic)
 	switch {
 	case topic == "." || topic == "..":
-		err = fmt.Errorf("Kafka does not allow this name")
+		err = fmt.Errorf("the name is not allowed in Kafka")
 	case len(topic) > maxTopicBytes:
 		err = fmt.Errorf("it has %d bytes; Kafka's limit is %d", len(topic), maxTopicBytes)
 	}

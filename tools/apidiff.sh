@@ -24,10 +24,11 @@ if ! "$apidiff" -m -incompatible "$baseline" "$module" >"$dir/all" 2>"$dir/log";
 	cat "$dir/log" >&2
 	exit 1
 fi
-# A type that moved to an internal package and stayed as an alias is source compatible, but apidiff
-# reports it. Drop the changes whose two sides differ only in such a package's name.
-sed -E "s#$module/([a-z]+/)*internal/[a-z/]+\.##g" "$dir/all" |
-	sed '/: changed from \(.*\) to \1$/d' >"$dir/changes"
+# apidiff reports two changes that break no caller. One is a type that moved to an internal package
+# and stayed as an alias: both sides are then equal without package names. The other is a change in
+# cmd/weir, which cannot be imported.
+sed -E "\\#/internal/#s#$module/[a-z/]+\\.##g" "$dir/all" |
+	sed -e '/: changed from \(.*\) to \1$/d' -e '\#^- \./cmd/weir\.#d' >"$dir/changes"
 if [ -s "$dir/changes" ]; then
 	echo "apidiff: incompatible changes since $release:" >&2
 	cat "$dir/changes" >&2

@@ -114,9 +114,6 @@ func (u tenant) openTransaction(t *testing.T) {
 }
 
 func (u tenant) epochWrap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("32,000 epoch bumps take minutes")
-	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = kmsg.StringPtr("blue-wrap-lane"), 60_000
 	bump := func() *kmsg.InitProducerIDResponse {

@@ -61,7 +61,7 @@ var table = []row{
 		"internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
 	{"internal/apiclient", []string{"deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
-	{"internal/project", []string{"deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/usererr", "internal/yamlfile"}},
+	{"internal/project", []string{"deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
 	{"sdk", nil},
@@ -80,6 +80,7 @@ var table = []row{
 	{"internal/short", nil},
 	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
+	{"internal/tsbuild", []string{"sdk/typescript"}},
 	{"internal/values", []string{"sdk/abi"}},
 	{"internal/cgroup", nil},
 	{"internal/recordtext", nil},

@@ -94,7 +94,9 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	p.joined++
 	end := p.network.Join(fmt.Sprintf("taskmanager-%d", p.joined))
 	t := taskmanager.New(end, taskmanager.Config{
-		Storage: &mount{w.disk, host}, Log: p.log(), Ingress: host.ingress, Egress: host.egress, Link: p.link, LittleBytes: w.plan.little,
+		Storage: &mount{w.disk, host}, Log: p.log(), Ingress: host.ingress, Egress: host.egress,
+		//lint:ignore SA1019 these fields exist for this package
+		Link: p.link, LittleBytes: w.plan.little,
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 			return w.custody.open(end.Name(), r), nil
 		},

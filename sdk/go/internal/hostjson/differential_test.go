@@ -26,7 +26,8 @@ type scalars struct {
 	QF   float64 `json:"qf,string,omitempty"`
 	Raw  []byte  `json:"raw"`
 	Skip int     `json:"-"`
-	Dash int     `json:"-,"`
+	//lint:ignore SA5008 encoding/json names this field "-"
+	Dash int `json:"-,"`
 	Ks   int
 	KS   int
 	Ä    string `json:",omitempty"`

@@ -46,6 +46,7 @@ func pointerShaped(t reflect.Type) bool {
 
 // "if never { onHeap = p }" makes the compiler allocate *p on the heap, where patches may point.
 var (
-	never  bool
+	never bool
+	//lint:ignore U1000 only the assignment matters
 	onHeap unsafe.Pointer
 )
