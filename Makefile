@@ -77,7 +77,7 @@ race: ## the same tests under the race detector
 
 .PHONY: race-short
 race-short: ## the runtime and the routers under the race detector, without the simulation
-	CGO_ENABLED=1 go test -race -short -timeout $(TESTTIMEOUT) $$(go list ./runtime/... ./router/... | grep -v -e /sim -e /etcd)
+	CGO_ENABLED=1 go test -race -timeout $(TESTTIMEOUT) $$(go list ./runtime/... ./router/... | grep -v -e /sim -e /etcd)
 
 .PHONY: ci-full
 ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for releases and for protocol or format changes

@@ -11,8 +11,8 @@ const MaxSetValue = 255
 // numberSet is the size of a set whose key and value are numbers.
 const numberSet = 24
 
-// Sets buffers MapSet calls so that a guest can make them in one host call, map_set_all. The
-// package comment describes the layout.
+// Sets buffers MapSet calls so that a guest can make them in one host call, map_set_all.
+// docs/abi.md describes the layout.
 type Sets struct {
 	at    int
 	limit int // 0: it takes none
