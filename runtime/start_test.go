@@ -56,6 +56,7 @@ func startSlowly(t *testing.T, delay time.Duration) (*runtimetest.Cluster, func(
 	}
 	c.Start()
 	c.Ready()
+	time.Sleep(2 * time.Second) // a TaskManager that registered after the deployment would cause a rebalance
 	return c, func() *functions.Job {
 		job := c.Job("job", "v1", 2, "t/counter")
 		job.Checkpoints.Interval = time.Hour
