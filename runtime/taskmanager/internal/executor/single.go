@@ -17,11 +17,6 @@ import (
 // This file has the fast paths for the most common group: one message, one state and at most one
 // effect. See abi.Single.
 
-// untyped reports, without a scan, that a message certainly has no type extension.
-func untyped(m *functions.Message) bool {
-	return len(m.Ext) == 0 || functions.OnlyExt(m.Ext, functions.TagCoordinates)
-}
-
 // encodeSingles encodes the leading groups of function f that have one message and one stored
 // state, and returns their number.
 func (x *Executor) encodeSingles(b *invocation, f *plan.Function, groups []batch.Group, entries []statestore.Entry) int {
@@ -35,9 +30,7 @@ func (x *Executor) encodeSingles(b *invocation, f *plan.Function, groups []batch
 			return i
 		}
 		m, state := b.First(g), &entries[i*len(f.Reads)]
-		if single.Type = nil; !untyped(m) {
-			single.Type = functions.Ext(m.Ext, functions.TagType)
-		}
+		single.Type = functions.Ext(m.Ext, functions.TagType)
 		if !state.Present || len(single.Type) > math.MaxUint16 {
 			return i
 		}

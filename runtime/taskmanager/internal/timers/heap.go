@@ -18,10 +18,6 @@ const (
 	// longRun is the size in bytes at which a run is closed, because runs are copied as they grow
 	// and shrink.
 	longRun = 16 << 10
-	// soonAlarms is the number of alarms decoded from their runs at once.
-	soonAlarms = 32
-	// taggedBytes is the size of a taggedAlarm.
-	taggedBytes = 16
 )
 
 // levelBytes is the maximum size of a run at each level. Longer runs are never merged, which limits
@@ -42,15 +38,6 @@ type groupAlarms struct {
 	count  int                      // number of alarms
 	bytes  int                      // size of names and runs
 	number uint64                   // last number given to a message without a token
-	// soon holds the next tagged alarms, decoded, with the earliest last. Groups take turns, so
-	// decoding one alarm at a time would miss the CPU cache each time (BenchmarkDelayed).
-	soon []taggedAlarm
-	sink int // keeps the compiler from removing the loads in warmRuns
-}
-
-type taggedAlarm struct {
-	due int64
-	tag [tagBytes]byte
 }
 
 // alarmHeap is a binary min-heap. Slots are only swapped, so those past its length hold reusable
@@ -84,17 +71,13 @@ type lastAlarm struct {
 
 // first returns the earliest due time, or Never.
 func (g *groupAlarms) first() int64 {
-	due := int64(Never)
-	if len(g.heap) > 0 {
-		due = g.heap[0].due
+	if len(g.heap) == 0 {
+		return Never
 	}
-	if n := len(g.soon); n > 0 {
-		due = min(due, g.soon[n-1].due)
-	}
-	return due
+	return g.heap[0].due
 }
 
-func (g *groupAlarms) size() int { return cap(g.heap)*alarmBytes + cap(g.soon)*taggedBytes + g.bytes }
+func (g *groupAlarms) size() int { return cap(g.heap)*alarmBytes + g.bytes }
 
 func (g *groupAlarms) add(due int64, name []byte) {
 	g.count++
@@ -113,54 +96,13 @@ func (g *groupAlarms) add(due int64, name []byte) {
 
 // next removes the earliest alarm and appends its name to names.
 func (g *groupAlarms) next(names []byte) []byte {
-	if len(g.soon) == 0 {
-		g.takeSoon()
-	}
 	g.count--
-	if last := len(g.soon) - 1; last >= 0 && g.soon[last].due == g.first() { // tokens win ties
-		names = append(names, g.soon[last].tag[:]...)
-		g.soon = g.soon[:last]
-	} else {
-		names = append(names, g.heap[0].name...)
-		g.drop(&g.heap)
-	}
+	names = append(names, g.heap[0].name...)
+	g.drop(&g.heap)
 	if cap(g.heap) > max(4*len(g.heap), minRuns) { // unused capacity would count as state
 		g.heap = append(alarmHeap(nil), g.heap...)
 	}
 	return names
-}
-
-// takeSoon refills soon up to the first untagged alarm. Small groups do not use soon.
-func (g *groupAlarms) takeSoon() {
-	if g.count <= soonAlarms {
-		g.soon = nil
-		return
-	}
-	if len(g.heap[0].name) != tagBytes {
-		return
-	}
-	g.sink += warmRuns(g.heap[:min(len(g.heap), soonAlarms/2)])
-	g.soon = slices.Grow(g.soon, soonAlarms)
-	for len(g.soon) < soonAlarms && len(g.heap[0].name) == tagBytes {
-		g.soon = append(g.soon, taggedAlarm{g.heap[0].due, [tagBytes]byte(g.heap[0].name)})
-		g.drop(&g.heap)
-	}
-	slices.Reverse(g.soon)
-}
-
-// warmRuns touches the start of several runs so that their cache misses overlap. Sequential misses
-// take 20% of the time to fire a timer (BenchmarkDelayed).
-func warmRuns(runs []alarm) (sum int) {
-	const likelyBytes = 16 // the next few alarms may reach into the next cache line
-	for _, r := range runs {
-		sum += int(r.read)
-	}
-	for _, r := range runs {
-		if rest := r.others[r.read:]; len(rest) > 0 {
-			sum += int(r.name[0]) + int(rest[0]) + int(rest[min(len(rest)-1, likelyBytes)])
-		}
-	}
-	return sum
 }
 
 // push begins a run.

@@ -60,7 +60,6 @@ type Index struct {
 	limit  int    // count above which pruning starts
 	hand   int    // groups left to prune; 0 if no pass is in progress
 	names  []byte // backs the names returned by Next
-	sink   int    // keeps the compiler from removing the loads in warm
 
 	encoded []byte // backs the entries returned by Schedule and Cancel
 	lookup  lookup
@@ -169,20 +168,7 @@ func (a *Index) Next(now int64, room []Alarm) (taken []Alarm) {
 		a.change(at, g, func() { a.names = g.next(a.names) })
 		taken = append(taken, Alarm{a.from + functions.KeyGroup(at), due, a.names[name:]})
 	}
-	a.warm(taken)
 	return taken
-}
-
-// warm loads the next alarm of each affected group into the CPU cache.
-func (a *Index) warm(taken []Alarm) {
-	var room [Burst]alarm
-	next := room[:0]
-	for i := range taken {
-		if g := a.groups[taken[i].Group-a.from]; len(g.soon) == 0 && len(g.heap) > 0 {
-			next = append(next, g.heap[0])
-		}
-	}
-	a.sink += warmRuns(next)
 }
 
 // Wait shortens an idle task's sleep so that it wakes for the earliest alarm.
