@@ -25,6 +25,9 @@ func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 	} else {
 		file, err = checkpoint.FoldFiles(ctx, storage, c.Name, c.Bases, c.Deltas, 0, groups, now)
 	}
+	if ctx.Err() != nil {
+		return // the attempt is ending, which is not a failure of the compaction
+	}
 	if err != nil {
 		answer.Error = err.Error()
 	}
