@@ -33,6 +33,10 @@ type Job struct {
 	// It is fixed when the job is created.
 	KafkaPrefix string `json:"kafkaPrefix,omitempty"`
 
+	Services []Service         `json:"services,omitempty"`
+	HTTP     HTTPSettings      `json:"http,omitzero"`
+	Config   map[string]string `json:"config,omitempty"` // settings that functions read
+
 	Warnings []Problem `json:"-"` // what ParseJob took, but its author should know
 	source   *source   // of a parsed job: the places of its parts
 }
@@ -184,6 +188,8 @@ type Description struct {
 	Functions []FunctionSpec `json:"functions"`
 	Ingresses []string       `json:"ingresses,omitempty"` // topics, each with targets in FunctionSpec.Ingress
 	Egresses  []string       `json:"egresses,omitempty"`
+	Services  []string       `json:"services,omitempty"`
+	Config    []ConfigSpec   `json:"config,omitempty"`
 	Features  []string       `json:"features,omitempty"` // optional parts of the ABI that the module requires
 	Notes     []string       `json:"notes,omitempty"`    // advice from the SDK, which weir build prints
 }
@@ -193,6 +199,8 @@ type FunctionSpec struct {
 	Type    TypeName    `json:"type"`
 	States  []StateSpec `json:"states,omitempty"`  // the order is that of prefetched states in the ABI, and that of maps, which are counted apart
 	Ingress []string    `json:"ingress,omitempty"` // topics it wants, when no module.yaml says
+	// Handlers are its named handlers, which share States.
+	Handlers []HandlerSpec `json:"handlers,omitempty"`
 	// Moves names those of States whose value any message moves to another one of them; one of KindMigrate does nothing else.
 	Moves []string `json:"moves,omitempty"`
 }

@@ -18,7 +18,7 @@ const (
 	kindKafkaEgress  = "io.statefun.kafka.v1/egress"
 )
 
-var kinds = []string{kindJob, kindModule, kindSchedule, kindKafkaIngress, kindKafkaEgress}
+var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress}
 
 // refusedKinds are StateFun's kinds that Weir does not run, and what to do instead.
 var refusedKinds = map[string]string{
@@ -97,6 +97,8 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		return 1
 	case kindModule:
 		p.module(p.value(spec.node, fmt.Sprintf("modules[%d]", len(p.job.Modules)), spec.at).object())
+	case kindService:
+		p.service(p.value(spec.node, fmt.Sprintf("services[%d]", len(p.job.Services)), spec.at).object())
 	case kindSchedule:
 		p.schedule(p.value(spec.node, fmt.Sprintf("schedules[%d]", len(p.job.Schedules)), spec.at).object())
 	case kindKafkaIngress:

@@ -51,6 +51,8 @@ func (p *parsing) parseJobSpec(o *object) {
 	state := o.field("state").object()
 	j.State.Backend = state.field("backend").text("")
 	state.done()
+	j.HTTP = p.httpSettings(o.field("http").object())
+	j.Config = p.config(o.field("config").object())
 	j.Restart = p.restart(o.field("restart").object())
 	j.Placement = p.placement(o.field("placement").object())
 	o.done()

@@ -55,6 +55,9 @@ func (j *Job) Bind(descriptions []*Description) error {
 
 func (j *Job) check(f *findings) {
 	j.checkSettings(f)
+	j.checkHTTP(f)
+	j.checkConfig(f)
+	j.checkServices(f)
 	j.checkRestart(f)
 	j.checkPlacement(f)
 	if len(j.Modules) == 0 {

@@ -70,7 +70,9 @@ func (j *Job) checkDescription(f *findings, i int, owners map[TypeName]int) {
 		}
 		owners[spec.Type] = i
 		checkStates(f, path, spec)
+		checkHandlers(f, path, spec)
 	}
+	j.checkRequirements(f, path, m)
 	for _, topic := range m.Description.Ingresses {
 		checkTopic(f, path, topic)
 	}

@@ -136,6 +136,11 @@ type Call struct {
 	Ext         []byte // more extensions of the message, such as headers
 	Alone       bool   // no other message is in its guest call: the answer's Fuel is exact
 	Redrive     bool   // the call is a dead letter that is tried again
+
+	Handler  string // a named handler, or empty for the default one
+	ReadOnly bool   // the method is GET or HEAD, so Handler must be read-only
+	Query    string // as sent, without the "?"
+	Header   []byte // request headers with lower-case names; see functions.HTTPHeaders
 }
 
 // Answer is what a call gets back after the commit point of its effects.
@@ -151,6 +156,10 @@ type Answer struct {
 	Redriven int `json:",omitempty"`
 	// Problem is set instead of Body when the invocation failed or could not be accepted.
 	Problem *Problem
+	// Header holds the lower-case names and the values of the headers that the function set.
+	Header [][2]string `json:",omitempty"`
+	// Held is set in a stored answer whose request still waits for this token.
+	Held []byte `json:",omitempty"`
 }
 
 // Problem is an error as RFC 9457 tells it.

@@ -90,7 +90,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 		return unavailable("shutting-down", "the server is shutting down", "the call may still take effect; retry with the same Idempotency-Key")
 	}
 	return response{status: http.StatusGatewayTimeout, problem: refuse(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
-		fmt.Sprintf("no checkpoint was committed within %v; check weir jobs and checkpoints.interval. The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
+		fmt.Sprintf("no checkpoint was committed within %v, or the function still holds the reply; check weir jobs and checkpoints.interval. The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
 }
 
 func unavailable(kind, title, detail string) response {
@@ -106,20 +106,20 @@ func (r *response) headers(set func(name, value string)) {
 	if r.answer.Fuel > 0 {
 		set("Weir-Fuel", strconv.FormatInt(r.answer.Fuel, 10))
 	}
-	switch {
-	case r.problem != nil:
-		set("Content-Type", "application/problem+json")
-	case len(r.answer.Body) > 0:
-		set("Content-Type", "application/octet-stream")
+	if r.problem == nil {
+		r.replyHeaders(set)
+		if r.async && r.status == http.StatusAccepted {
+			set("Preference-Applied", "respond-async")
+		}
+		return
 	}
+	set("Content-Type", "application/problem+json")
 	switch {
 	case r.status == http.StatusMethodNotAllowed:
 		set("Allow", http.MethodPost)
-	case r.problem != nil && r.problem.Type == "job-at-rest": // until somebody starts it
+	case r.problem.Type == "job-at-rest": // until somebody starts it
 	case r.status == http.StatusServiceUnavailable || r.status == http.StatusTooManyRequests:
 		set("Retry-After", retryAfterSeconds)
-	case r.async:
-		set("Preference-Applied", "respond-async")
 	}
 }
 

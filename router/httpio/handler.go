@@ -53,9 +53,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		return
 	}
 	_ = connection.SetReadDeadline(time.Time{}) // one that passed would count as the end of the client, and of its call
-	writeTo(w, h.gate.serve(incoming.Context(), &request{
+	r := request{
 		method:      incoming.Method,
 		path:        cmp.Or(incoming.URL.RawPath, incoming.URL.EscapedPath()), // as sent
+		query:       incoming.URL.RawQuery,
 		host:        incoming.Host,
 		origin:      incoming.Header.Get("Origin"),
 		site:        incoming.Header.Get("Sec-Fetch-Site"),
@@ -65,11 +66,13 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		traceparent: incoming.Header.Get(functions.HeaderTraceparent),
 		tracestate:  strings.Join(incoming.Header.Values(functions.HeaderTracestate), ","),
 		body:        body,
-	}))
+	}
+	r.addHeaders(incoming.Header)
+	writeTo(w, h.gate.serve(incoming.Context(), &r))
 }
 
 func writeTo(w http.ResponseWriter, r response) {
-	r.headers(w.Header().Set)
+	r.headers(w.Header().Add)
 	w.WriteHeader(r.status)
 	w.Write(r.body()) // the client is gone when it fails, and the call is committed: nothing is left to do
 }

@@ -24,6 +24,8 @@ const (
 type request struct {
 	method      string
 	path        string // as sent: percent-encoded, without query
+	query       string
+	header      []byte // see addHeader
 	host        string
 	origin      string
 	site        string // Sec-Fetch-Site, where there is an origin
@@ -41,9 +43,10 @@ func (r *request) call() (router.Call, *router.Problem) {
 	if problem != nil {
 		return call, problem
 	}
-	if r.method != http.MethodPost {
+	call.ReadOnly = call.Handler != "" && (r.method == http.MethodGet || r.method == http.MethodHead)
+	if r.method != http.MethodPost && !call.ReadOnly {
 		return call, refuse(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
-			"use POST to invoke a function, or GET /v1/jobs/{job}/state/{namespace}/{name}/{key} to read its state")
+			"use POST to invoke a function, GET with the name of a read-only handler, or GET /v1/jobs/{job}/state/{namespace}/{name}/{key} to read its state")
 	}
 	if len(r.idempotency) > 0 {
 		call.Idempotency = r.idempotency[0]
@@ -52,7 +55,8 @@ func (r *request) call() (router.Call, *router.Problem) {
 				fmt.Sprintf("send the header once, with 1 to %d visible ASCII characters", maxIdempotencyBytes))
 		}
 	}
-	call.Async = prefers(r.prefer, "respond-async")
+	call.Query, call.Header = r.query, r.header
+	call.Async = prefers(r.prefer, "respond-async") && !call.ReadOnly
 	call.Alone = prefers(r.prefer, "exact-fuel")
 	call.ContentType = r.contentType
 	call.Body = r.body
@@ -69,7 +73,8 @@ func visible(s string) bool {
 	return s != ""
 }
 
-// parsePath reads /in/{namespace}/{name}/{key} or /n/{tenant}/in/{namespace}/{name}/{key}, every part percent-encoded.
+// parsePath reads /in/{namespace}/{name}/{key} or /n/{tenant}/in/{namespace}/{name}/{key}, with an
+// optional /{handler}. All parts but the handler are percent-encoded.
 func parsePath(path string) (router.Call, *router.Problem) {
 	call := router.Call{Namespace: defaultTenant}
 	rest := path
@@ -87,7 +92,8 @@ func parsePath(path string) (router.Call, *router.Problem) {
 	}
 	namespace, rest, _ := strings.Cut(rest, "/")
 	name, key, found := strings.Cut(rest, "/")
-	if !found || strings.Contains(key, "/") {
+	key, handler, named := strings.Cut(key, "/")
+	if call.Handler = handler; !found || named && (!visible(handler) || strings.Contains(handler, "/")) {
 		return call, notFound(path)
 	}
 	parts := [3]string{namespace, name, key}
@@ -116,7 +122,7 @@ func parsePath(path string) (router.Call, *router.Problem) {
 
 func notFound(path string) *router.Problem {
 	return refuse(http.StatusNotFound, "not-found", "no such path",
-		fmt.Sprintf("%.512q is not /in/{namespace}/{name}/{key}; encode a / within a segment as %%2F", path))
+		fmt.Sprintf("%.512q is not /in/{namespace}/{name}/{key}[/{handler}]; encode a / within a segment as %%2F", path))
 }
 
 func refuse(status int, kind, title, detail string) *router.Problem {

@@ -189,11 +189,15 @@ func (s *Server) handle(calls context.Context, ctx *fasthttp.RequestCtx) {
 	r := request{
 		method:      string(ctx.Method()),
 		path:        string(ctx.URI().PathOriginal()),
+		query:       string(ctx.URI().QueryString()),
 		host:        string(ctx.Host()),
 		origin:      string(header.Peek("Origin")),
 		prefer:      string(header.Peek("Prefer")),
 		contentType: string(header.ContentType()),
 		body:        ctx.PostBody(),
+	}
+	for name, value := range header.All() {
+		r.addHeader(name, value)
 	}
 	if r.origin != "" {
 		r.site = string(header.Peek("Sec-Fetch-Site"))
@@ -228,7 +232,7 @@ func names(headers []byte, name string) bool {
 
 func write(to *fasthttp.Response, r response) {
 	to.SetStatusCode(r.status)
-	r.headers(to.Header.Set)
+	r.headers(to.Header.Add)
 	to.SetBodyRaw(r.body())
 }
 

@@ -27,6 +27,8 @@ type Config struct {
 	Ingress func(*IngressRequest) (router.Ingress, error)
 	Egress  func(*EgressRequest) (router.Egress, error)
 	Modules func(context.Context, *functions.Module) (Module, error)
+	// CallService sends functions' calls to HTTP services. If it is nil, they fail.
+	CallService router.CallService
 	// Reach waits until a Kafka cluster responds. If ctx ends first, it returns the cause. If Reach
 	// is nil, every cluster counts as reachable.
 	Reach func(ctx context.Context, cluster functions.Cluster) error

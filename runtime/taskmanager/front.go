@@ -36,7 +36,12 @@ type waiter struct {
 	gateway *gateway
 	peer    string // empty for a call that is here
 	tell    func(router.Answer)
+	expires time.Time // set if the client is in another process, which does not report that it left
 }
+
+// sweepWaiters is the number of calls between two removals of expired waiters. A reply that is held
+// and never completed leaves one behind.
+const sweepWaiters = 1 << 14
 
 func newFront(endpoint *wire.Endpoint) *front {
 	// A late answer of another TaskManager to this one's life before must find nobody.
@@ -133,7 +138,10 @@ func (f *front) disown(g *gateway) {
 func (f *front) wait(who waiter) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.next++
+	if f.next++; f.next%sweepWaiters == 0 {
+		now := time.Now()
+		maps.DeleteFunc(f.waiters, func(_ uint64, w waiter) bool { return !w.expires.IsZero() && now.After(w.expires) })
+	}
 	f.waiters[f.next] = who
 	return f.next
 }
@@ -215,6 +223,12 @@ func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (c
 func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router.Answer {
 	var refused router.Answer
 	id, runs := g.callee(call.Type)
+	p := g.plan.Load()
+	if runs {
+		if refused := checkHandler(&p.Functions[id], call); refused != nil {
+			return refused
+		}
+	}
 	switch over := g.tenant.Exhausted(time.Now().UnixMilli()); {
 	case over != "":
 		refused = refusal(http.StatusTooManyRequests, "quota-used-up", "the namespace has exceeded its quota",
@@ -230,7 +244,7 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	case len(call.Idempotency) > keyed.MaxIdempotencyBytes:
 		refused = refusal(http.StatusBadRequest, "bad-idempotency-key", "malformed Idempotency-Key",
 			fmt.Sprintf("the Idempotency-Key has %d bytes; the limit is %d", len(call.Idempotency), keyed.MaxIdempotencyBytes))
-	case !g.enqueue(callMessage(call, id, correlation)):
+	case !g.enqueue(addRequest(callMessage(call, id, correlation), p, call)):
 		refused = recovering()
 	default:
 		return nil
@@ -252,7 +266,7 @@ func (f *front) serve(g *gateway, c *wire.Call, reply func(*wire.Reply) bool) {
 		tell(recovering())
 		return
 	}
-	correlation := f.wait(waiter{gateway: g, tell: tell})
+	correlation := f.wait(waiter{gateway: g, tell: tell, expires: time.Now().Add(keyed.ConnectionTTL)})
 	if refused := f.enter(g, c.Call(), correlation); refused != nil {
 		f.answer(correlation, *refused)
 	}

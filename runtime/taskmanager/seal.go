@@ -25,9 +25,9 @@ const (
 func (t *task) requestCheckpoint() {
 	level := unchanged
 	switch {
-	case t.output.HasReplies() && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
+	case (t.output.HasReplies() || t.calls.AwaitsCommit()) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
 		level = callerWaits
-	case t.output.AwaitsCommit():
+	case t.output.AwaitsCommit() || t.calls.AwaitsCommit():
 		level = outputWaits
 	case t.scope.Dirty:
 		level = stateChanged

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -201,9 +202,13 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	t.state = keyed.New(t.scope, state.Backend)
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
 	t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
+	t.calls = outbound.New(outbound.Config{
+		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
+		Account: t.account, Send: s.config.CallService, Wake: wake,
+	})
 	t.executor = executor.New(executor.Config{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
-		Timers: t.timers, Output: t.output, Account: t.account, Meter: t.meter, Tracer: t.tracer,
+		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,
 		Seed: s.seed, LocalTasks: len(s.deploy.Tasks), GuestLog: w.guestLog(id),
 	})
 	t.ingress = ingress.New(ingress.Config{

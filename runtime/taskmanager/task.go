@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -36,8 +37,7 @@ type task struct {
 	wake     chan struct{}       // capacity 1; signalled by inbox, commands and the ingresses
 	inbox    *wire.Inbox[[]byte] // frames from other tasks
 	commands *wire.Inbox[command]
-	frames   [][]byte  // spare buffer of inbox
-	taken    []command // spare buffer of commands
+	spareBuffers
 
 	ingress    *ingress.Reader
 	queue      *queue.Queue
@@ -48,6 +48,7 @@ type task struct {
 	state      *keyed.Store
 	broadcast  *keyed.Broadcaster
 	output     *output.Buffer
+	calls      *outbound.Dispatcher
 	inspector  *inspect.Server
 	history    *inspect.History
 	account    *quota.Account
@@ -63,6 +64,12 @@ type task struct {
 	requested      urgency            // of the checkpoint requested for the open epoch
 	stopped        bool               // the final barrier has passed
 	broken         bool               // the loop failed, so the state may be inconsistent
+}
+
+// spareBuffers alternate with the buffers of a task's inboxes.
+type spareBuffers struct {
+	frames [][]byte
+	taken  []command
 }
 
 // command is a request from another goroutine. At most one field is set; an empty command only
@@ -87,6 +94,7 @@ func (t *task) run(ctx context.Context) error {
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
 	t.yielder.resume(0)
 	defer t.yielder.close()
+	defer t.calls.Close()
 	began := time.Now()
 	for ctx.Err() == nil {
 		t.scope.Worked = false
@@ -165,7 +173,7 @@ func (t *task) turn() error {
 	t.exchange.GrantCredit()
 	t.scope.Worked = t.queue.Spill() || t.scope.Worked
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
-	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes()))
+	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes() + t.calls.Bytes()))
 	t.meter.Publish()
 	if !t.scope.Worked { // otherwise the next turn does
 		t.requestCheckpoint()
@@ -230,6 +238,9 @@ func (t *task) process() error {
 	if err := t.checkSpillLimit(); err != nil || t.blocked() {
 		return err
 	}
+	if err := t.calls.Turn(); err != nil {
+		return err
+	}
 	t.executor.Reset()
 	if err := t.sendDue(); err != nil {
 		return err
@@ -283,6 +294,8 @@ func (t *task) serveControl(messages []functions.Message) error {
 		var err error
 		if m := &messages[i]; m.Kind == functions.KindChange {
 			err = t.broadcast.Receive(m)
+		} else if m.Kind == functions.KindRequest {
+			served, err = true, t.serveReadOnly(m)
 		} else {
 			served, err = true, t.inspector.Serve(m)
 		}

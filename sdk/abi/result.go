@@ -107,7 +107,8 @@ func checkOps(out []byte, at, ops, done int) error {
 		last = message
 		switch OpKind(h[4]) {
 		case Send, Egress, Later, Cancel:
-		case Reply:
+		case Complete, Request:
+		case Reply, Respond, Hold:
 			if replied == message {
 				return &Error{true, faultReply, at + 4}
 			}

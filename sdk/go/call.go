@@ -120,7 +120,7 @@ func (c *Call) Headers() iter.Seq2[string, []byte] {
 				return
 			}
 			if tag == abi.TagHeader {
-				if k, value, ok := abi.SplitHeader(v); ok && !yield(view(k), value) {
+				if k, value, ok := abi.SplitHeader(v); ok && !isPseudoHeader(c, k) && !yield(view(k), value) {
 					return
 				}
 			}
@@ -179,13 +179,16 @@ func (c *Call) ReplyString(s string) error { return c.replyValue(bytesOf(s)) }
 // ReplyBytes is like Reply for bytes. It copies value.
 func (c *Call) ReplyBytes(value []byte) error { return c.replyValue(value) }
 
-// ReplyJSON is like Reply but encodes v as JSON. An encoding error fails the invocation.
+// ReplyJSON is like Reply but sends v as application/json. An encoding error fails the invocation.
 func (c *Call) ReplyJSON(v any) error {
 	text, ok := c.json(v)
 	if !ok {
 		return c.err
 	}
-	return c.replyValue(text)
+	if c.Origin() != FromRequest {
+		return c.replyValue(text)
+	}
+	return reply(c, &abi.Op{Kind: abi.Reply, Value: text, Ext: bytesOf(jsonContentType)})
 }
 
 func (c *Call) replyValue(value []byte) error {

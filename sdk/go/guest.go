@@ -188,13 +188,7 @@ func (c *Call) settle() (code int) {
 }
 
 // refuse ends an invocation that failed.
-func (c *Call) refuse(err error) {
-	code := uint16(abi.CodeError)
-	if _, ok := err.(*valueError); ok {
-		code = abi.CodeValue
-	}
-	c.abandon(code, err.Error())
-}
+func (c *Call) refuse(err error) { c.abandon(failureCode(err), err.Error()) }
 
 // abandon undoes the running invocation.
 func (c *Call) abandon(code uint16, text string) {
@@ -203,7 +197,7 @@ func (c *Call) abandon(code uint16, text string) {
 			s.rollback()
 		}
 	}
-	c.err = nil
+	c.err, text = nil, explainNetwork(c, text)
 	c.pass.Fail(code, text[:min(len(text), maxFailureText)])
 }
 

@@ -22,6 +22,9 @@ type registry struct {
 	ingresses []ingress
 	egresses  []string
 
+	services, config []byte // JSON elements of the description
+	features         []string
+
 	notes []string // for weir build
 
 	migrations []migration
@@ -37,6 +40,8 @@ type function struct {
 	states []int                             // indices into registry.states, in the order of the ABI
 	maps   []int                             // likewise those of maps, which the ABI counts apart
 	moves  []int                             // those of states that call moves to others
+
+	handlers []namedHandler
 }
 
 type declared struct {
@@ -65,6 +70,9 @@ func (stateless) position() int { return -1 }
 
 // Handle registers fn as the function type name, which has the form "namespace/name". Call it from
 // init. It panics if the name is malformed or already registered.
+//
+// A name like "shop/order#cancel" registers a named handler. All handlers of a function type share
+// its state. Messages reach one by the same name, and requests at /in/shop/order/{key}/cancel.
 //
 // If states is empty, the function may use every state that the module declares, and all value
 // states are loaded for each of its keys. In a module with several functions, list the states that
@@ -127,21 +135,24 @@ func adaptString(handle func(*Call, string) error) func(*Call, []byte) error {
 }
 
 func (r *registry) handle(name string, handle func(*Call, []byte) error, states []Declared) {
-	if fault := checkTypeName(name); fault != "" {
+	functionType, handler, named := strings.Cut(name, "#")
+	fault := checkTypeName(functionType)
+	if named && fault == "" {
+		fault = checkTypeName("handler/" + handler)
+		r.require(abi.FeatureHTTP)
+	}
+	if fault != "" {
 		panic("weir: Handle(" + quoted(name) + "): " + fault)
 	}
-	f := &function{name: name, handle: handle, chosen: len(states) > 0}
+	f := r.function(functionType)
+	f.add(handler, handle)
+	f.chosen = f.chosen && len(states) > 0
+	known := f.all()
 	for _, s := range states {
-		if p := s.position(); p >= 0 {
+		if p := s.position(); p >= 0 && !slices.Contains(known, p) {
 			f.use(r, p)
 		}
 	}
-	for _, other := range r.functions {
-		if other.name == name {
-			panic("weir: Handle(" + quoted(name) + "): the function is already registered")
-		}
-	}
-	r.functions = append(r.functions, f)
 }
 
 // use gives the function a state of r.
@@ -213,11 +224,12 @@ func (r *registry) has(name string) bool {
 // describe is the JSON document of weir_describe, in the form of functions.Description.
 func (r *registry) describe() []byte {
 	b := append([]byte(`{"abi":`), strconv.Itoa(abi.Version)...)
+	b = appendList(appendList(b, "services", r.services), "config", r.config)
 	b = append(b, `,"sdk":"`+sdkName+`","functions":[`...)
 	for i, f := range r.functions {
 		b = comma(b, i)
 		b = appendQuoted(append(b, `{"type":`...), f.name)
-		b = append(b, `,"states":[`...)
+		b = append(f.describeHandlers(b), `,"states":[`...)
 		for j, s := range f.all() {
 			b = appendQuoted(append(comma(b, j), `{"name":`...), r.states[s].name)
 			b = r.states[s].describe(b)
@@ -249,10 +261,17 @@ func (r *registry) describe() []byte {
 		b = appendQuoted(comma(b, i), id)
 	}
 	if hostjson.Available() {
-		b = append(b, `],"features":["`+abi.FeatureValues+`"],"notes":[`...)
+		r.require(abi.FeatureValues)
+		b = append(b, `],"notes":[`...)
 		for i, note := range r.notes {
 			b = appendQuoted(comma(b, i), note)
 		}
+	}
+	for i, feature := range r.features {
+		if i == 0 {
+			b = append(b, `],"features":[`...)
+		}
+		b = appendQuoted(comma(b, i), feature)
 	}
 	return append(b, `]}`...)
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/weir-run/weir/router"
 )
@@ -22,6 +23,8 @@ type (
 		Idempotency string `json:"idempotency,omitempty"`
 		Alone       bool   `json:"alone,omitempty"`
 		Redrive     bool   `json:"redrive,omitempty"`
+		ReadOnly    bool   `json:"readOnly,omitempty"`
+		Async       bool   `json:"async,omitempty"`
 		// Parts are the body and the extensions, as they are.
 		Parts map[string][]byte `json:"-"`
 	}
@@ -34,40 +37,60 @@ type (
 		Redriven int               `json:"redriven,omitempty"`
 		Replayed bool              `json:"replayed,omitempty"`
 		Problem  *router.Problem   `json:"problem,omitempty"`
+		Header   [][2]string       `json:"header,omitempty"`
 		Parts    map[string][]byte `json:"-"`
 	}
 )
 
 // Names of Parts.
 const (
-	partBody = "body"
-	partExt  = "ext"
+	partBody   = "body"
+	partExt    = "ext"
+	partQuery  = "query"
+	partHeader = "header"
 )
+
+// handlerSeparator appends a handler to Call.Type. A release without named handlers then refuses the
+// call; it would ignore a new field and invoke the default handler.
+const handlerSeparator = "#"
 
 // NewCall is a call as it travels.
 func NewCall(call *router.Call, id uint64, replyTo string) *Call {
-	return &Call{
+	c := &Call{
 		ID: id, ReplyTo: replyTo, Namespace: call.Namespace, Type: call.Type, Key: call.Key, ContentType: call.ContentType,
 		Idempotency: call.Idempotency, Alone: call.Alone, Redrive: call.Redrive, Parts: parts(call.Body, call.Ext),
+		ReadOnly: call.ReadOnly, Async: call.Async,
 	}
+	if call.Handler != "" {
+		c.Type += handlerSeparator + call.Handler
+	}
+	if call.Query != "" {
+		c.Parts[partQuery] = []byte(call.Query)
+	}
+	if len(call.Header) > 0 {
+		c.Parts[partHeader] = call.Header
+	}
+	return c
 }
 
-// Call is what NewCall was given, but for Async, which is the caller's own affair.
+// Call is what NewCall was given.
 func (c *Call) Call() *router.Call {
+	function, handler, _ := strings.Cut(c.Type, handlerSeparator)
 	return &router.Call{
-		Namespace: c.Namespace, Type: c.Type, Key: c.Key, ContentType: c.ContentType, Idempotency: c.Idempotency, Alone: c.Alone, Redrive: c.Redrive,
+		Namespace: c.Namespace, Type: function, Key: c.Key, ContentType: c.ContentType, Idempotency: c.Idempotency, Alone: c.Alone, Redrive: c.Redrive,
 		Body: c.Parts[partBody], Ext: c.Parts[partExt],
+		Handler: handler, ReadOnly: c.ReadOnly, Async: c.Async, Query: string(c.Parts[partQuery]), Header: c.Parts[partHeader],
 	}
 }
 
 // NewReply is the answer to a call as it travels.
 func NewReply(id uint64, answer *router.Answer) *Reply {
-	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Parts: parts(answer.Body, nil)}
+	return &Reply{ID: id, Status: answer.Status, Epoch: answer.Epoch, Fuel: answer.Fuel, Redriven: answer.Redriven, Replayed: answer.Replayed, Problem: answer.Problem, Header: answer.Header, Parts: parts(answer.Body, nil)}
 }
 
 // Answer is what NewReply was given.
 func (r *Reply) Answer() router.Answer {
-	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Body: r.Parts[partBody]}
+	return router.Answer{Status: r.Status, Epoch: r.Epoch, Fuel: r.Fuel, Redriven: r.Redriven, Replayed: r.Replayed, Problem: r.Problem, Header: r.Header, Body: r.Parts[partBody]}
 }
 
 // parts leaves out what is empty.
@@ -93,8 +116,8 @@ func Await(ctx context.Context, call *router.Call, send func(tell func(router.An
 	id := send(func(a router.Answer) { answered <- a })
 	select {
 	case answer := <-answered:
-		if call.Async && answer.Problem == nil {
-			answer.Status, answer.Body = http.StatusAccepted, nil
+		if call.Async && answer.Problem == nil && answer.Status < http.StatusMultipleChoices {
+			answer.Status, answer.Body, answer.Header = http.StatusAccepted, nil, nil
 		}
 		return answer, nil
 	case <-ctx.Done():

@@ -2,6 +2,7 @@ package weirtest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -54,11 +55,14 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 		f := Failure{m.function, m.key, code, string(text)}
 		h.failures = append(h.failures, f)
 		if m.root != nil {
-			m.root.Failure = &f
+			m.root.Failure, m.root.Status = &f, cmp.Or(abi.TerminalStatus(code), 500)
 		}
 		if code == abi.CodePanic {
 			h.t.Fatalf("weirtest: %v", &f)
 		}
+	}
+	if h.applyReadOnly(m, &h.functions[index], r) {
+		return
 	}
 	h.maps.broadcast()
 	var s abi.StateWrite
@@ -84,10 +88,8 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 			h.cancel(m, string(op.Topic))
 		case abi.Egress:
 			h.records = append(h.records, record(&op))
-		case abi.Reply:
-			if m.root != nil {
-				m.root.Replied, m.root.Value = true, Value{op.Value}
-			}
+		case abi.Reply, abi.Respond, abi.Hold, abi.Complete, abi.Request:
+			h.applyHTTP(m, &op)
 		}
 	}
 }
@@ -104,14 +106,14 @@ func (h *Harness) use(m *message, index int) {
 
 func (h *Harness) send(m *message, op *abi.Op) {
 	h.t.Helper()
-	target := string(op.Target)
+	target, ext := h.route(string(op.Target), abi.KindSend, op.Ext)
 	h.sent = append(h.sent, sent(m, op))
 	if h.index(target) < 0 || h.held[target] {
 		return
 	}
 	h.queue = append(h.queue, message{target, string(op.Key), abi.Message{
 		Kind: abi.KindSend, Time: m.abi.Time, Type: op.Type, SenderType: []byte(m.function), SenderKey: []byte(m.key),
-		Value: op.Value, Ext: op.Ext,
+		Value: op.Value, Ext: ext,
 	}, nil})
 }
 

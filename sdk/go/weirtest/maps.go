@@ -141,6 +141,9 @@ func (m *maps) expire(at *mapped, key string) {
 
 // MapGet is that of abi.Maps, as are the others.
 func (m *maps) MapGet(_, index int, key, out []byte) int {
+	if index == abi.ConfigMap {
+		return m.harness.setting(string(key), out)
+	}
 	entries := m.of(index)
 	value, ok := entries[string(key)]
 	switch at := m.at[index]; {

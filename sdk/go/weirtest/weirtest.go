@@ -54,6 +54,7 @@ type Harness struct {
 	sent      []Sent
 	failures  []Failure
 	logs      []string
+	web       web
 }
 
 type description struct {
@@ -61,6 +62,8 @@ type description struct {
 	States  []declared `json:"states"`
 	Ingress []string   `json:"ingress"`
 	Moves   []string   `json:"moves"`
+
+	Handlers []struct{ Name, Access string } `json:"handlers"`
 }
 
 type declared struct {
@@ -127,11 +130,14 @@ func New(t testing.TB) *Harness {
 	})
 	h.maps.harness = h
 	h.guest.ServeMaps(&h.maps)
-	var all struct{ Functions []description }
+	var all struct {
+		Functions []description
+		Config    []setting
+	}
 	if err := json.Unmarshal(h.guest.Describe(), &all); err != nil {
 		t.Fatalf("weirtest: description: %v", err)
 	}
-	h.functions = all.Functions
+	h.functions, h.web.settings = all.Functions, all.Config
 	return h
 }
 
@@ -150,6 +156,7 @@ func (h *Harness) Hold(functions ...string) {
 }
 
 // Invoke calls a function as an HTTP request would, and then delivers all resulting messages.
+// function may include a handler and a query, as in "shop/order#get?full=1".
 func (h *Harness) Invoke(function, key string, value any, headers ...Header) *Outcome {
 	h.t.Helper()
 	return h.call(function, key, abi.KindRequest, "", value, appendHeaders(nil, headers))
@@ -214,10 +221,11 @@ func (h *Harness) deliverRecord(topic, key string, value any, ext []byte) *Outco
 
 func (h *Harness) call(function, key string, kind uint8, valueType string, value any, ext []byte) *Outcome {
 	h.t.Helper()
+	function, ext = h.route(function, kind, ext)
 	if h.index(function) < 0 {
 		h.t.Fatalf("weirtest: no function %q is registered", function)
 	}
-	out := &Outcome{}
+	out := &Outcome{Status: 204}
 	h.queue = append(h.queue, message{function, key, abi.Message{
 		Kind: kind, Time: h.now.UnixMilli(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
 	}, out})
@@ -384,6 +392,10 @@ type Outcome struct {
 	Replied bool
 	Failure *Failure // nil when the invocation succeeded
 	Value
+
+	Status  int      // as an HTTP client sees it; 0 while Held
+	Headers []Header // of the response, with lower-case names
+	Held    bool     // the function holds the reply; completing it updates this Outcome
 }
 
 // Err returns the failure as an error, or nil if the invocation succeeded.

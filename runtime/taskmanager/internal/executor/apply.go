@@ -112,10 +112,10 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 		}
 		at = b.Next[at]
 	}
-	_, text, failed := b.result.Failure()
+	code, text, failed := b.result.Failure()
 	if !failed {
 		return nil
 	}
 	x.leave(b, b.Next[at])
-	return x.fail(&b.Messages[at], string(text))
+	return x.failWithCode(&b.Messages[at], code, string(text))
 }

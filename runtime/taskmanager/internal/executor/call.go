@@ -127,6 +127,11 @@ func (x *Executor) refuse(b *invocation, cause string) error {
 
 // fail parks a failed message for a retry, or dead-letters it after its last attempt.
 func (x *Executor) fail(m *functions.Message, cause string) error {
+	return x.failAttempt(m, cause, false)
+}
+
+// failAttempt is fail, but a terminal failure is the last attempt whatever the retry policy.
+func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool) error {
 	x.scope.Stats.Failures.Add(1)
 	x.meter.Failed(m.Target)
 	x.tracer.Failed(m, cause)
@@ -137,7 +142,7 @@ func (x *Executor) fail(m *functions.Message, cause string) error {
 		return nil
 	}
 	m.Attempts++
-	if int(m.Attempts) < function.Retry.Attempts {
+	if !terminal && int(m.Attempts) < function.Retry.Attempts {
 		wait := function.Retry.Backoff << (m.Attempts - 1)
 		if wait > function.Retry.MaxBackoff || wait <= 0 {
 			wait = function.Retry.MaxBackoff

@@ -1,12 +1,14 @@
 package executor
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -54,7 +56,7 @@ func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
 	for r.Ops() > 0 {
 		e := extend(&a.effects)
 		r.NextOp(&e.Op)
-		if err := a.checkOp(e); err != nil {
+		if err := a.checkOp(function, e); err != nil {
 			return b.Nth(g, e.Message), err
 		}
 	}
@@ -80,7 +82,7 @@ func (a *applier) checkStates(b *invocation, g *batch.Group) error {
 	return fmt.Errorf("the states of this key would total %d bytes; the limit is %d, not counting maps and lists", after, maxStateBytes)
 }
 
-func (a *applier) checkOp(op *effect) error {
+func (a *applier) checkOp(caller *plan.Function, op *effect) error {
 	switch op.Kind {
 	case abi.Send:
 		return a.checkSend(op)
@@ -93,15 +95,18 @@ func (a *applier) checkOp(op *effect) error {
 		return checkToken(op.Topic)
 	case abi.Egress:
 		return a.checkRecord(op)
-	case abi.Reply:
-		if len(op.Value) > maxSentBytes {
-			return fmt.Errorf("reply of %d bytes is larger than the limit of %d", len(op.Value), maxSentBytes)
-		}
+	case abi.Reply, abi.Respond, abi.Hold, abi.Complete:
+		return checkResponse(&op.Op)
+	case abi.Request:
+		return outbound.Check(a.scope.Plan.Job, caller, &op.Op)
 	}
 	return nil
 }
 
 func (a *applier) checkSend(op *effect) error {
+	if op.handler = nil; bytes.IndexByte(op.Target, '#') >= 0 {
+		op.Target, op.handler, _ = bytes.Cut(op.Target, []byte("#"))
+	}
 	if last := &a.targets; last.function == nil || string(last.function.NameBytes) != string(op.Target) {
 		id, known := a.scope.Plan.IDs[string(op.Target)]
 		if !known {
@@ -118,6 +123,9 @@ func (a *applier) checkSend(op *effect) error {
 	}
 	if len(op.Ext) > 0 && len(functions.Ext(op.Ext, functions.TagType)) > math.MaxUint16 {
 		return fmt.Errorf("send to %s: %s", op.Target, longType)
+	}
+	if op.handler != nil {
+		return a.targets.function.CheckReceiver(op.handler)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package executor
 
 import (
 	"encoding/binary"
-	"net/http"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -10,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -25,6 +25,7 @@ type applier struct {
 	exchange *exchange.Exchange
 	timers   *timers.Index
 	output   *output.Buffer
+	calls    *outbound.Dispatcher
 	tracer   *monitor.Tracer
 
 	writes  []statestore.Entry // state writes of the current call
@@ -38,8 +39,9 @@ type applier struct {
 // effect is a validated op with its resolved target.
 type effect struct {
 	abi.Op
-	target uint16       // of Send and Later
-	egress *plan.Egress // of Egress
+	target  uint16       // of Send and Later
+	handler []byte       // of Send and Later; nil for the default handler
+	egress  *plan.Egress // of Egress
 }
 
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
@@ -57,8 +59,8 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 				Target: op.target, Sender: g.Target, Kind: functions.KindSend, Time: m.Time,
 				Key: op.Key, SenderKey: m.Key, Value: op.Value,
 			}
-			if len(op.Ext)+len(op.Type) > 0 {
-				a.ext = appendSentExt(a.ext[:0], &op.Op)
+			if len(op.Ext)+len(op.Type)+len(op.handler) > 0 {
+				a.ext = appendSentExt(a.ext[:0], op)
 				out.Ext = a.ext
 			}
 			if a.tracer != nil {
@@ -79,10 +81,16 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 				a.tracer.Emitted(m, egress.Delivery, &a.record, a.scope.Plan.Clusters[egress.Cluster].Egress)
 			}
 			a.output.Emit(egress.Cluster, egress.Delivery, &a.record)
-		case abi.Reply:
+		case abi.Request:
+			a.writes = append(a.writes, a.calls.Add(m, &op.Op))
+		case abi.Complete:
+			if err := a.complete(m, &op.Op); err != nil {
+				return answered, err
+			}
+		case abi.Reply, abi.Respond, abi.Hold:
 			if m.Kind == functions.KindRequest {
 				answered |= 1 << at
-				if err := a.answer(m, router.Answer{Status: http.StatusOK, Body: append([]byte(nil), op.Value...), Fuel: a.fuel}); err != nil {
+				if err := a.respond(m, &op.Op); err != nil {
 					return answered, err
 				}
 			}
@@ -147,7 +155,10 @@ func recordTime(ext []byte, now int64) int64 {
 
 // appendSentExt appends the extensions that a guest may set on a message. It skips the platform's
 // own, which a guest may have copied from its input.
-func appendSentExt(ext []byte, op *abi.Op) []byte {
+func appendSentExt(ext []byte, op *effect) []byte {
+	if op.handler != nil {
+		ext = abi.AppendHeader(ext, abi.HeaderHandler, op.handler)
+	}
 	for tag, value := range functions.Exts(op.Ext) {
 		if tag == functions.TagType || tag == functions.TagHeader || tag == functions.TagCoordinates {
 			ext = functions.AppendExt(ext, tag, value)

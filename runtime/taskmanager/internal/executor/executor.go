@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -38,6 +39,7 @@ type Config struct {
 	Exchange  *exchange.Exchange
 	Timers    *timers.Index
 	Output    *output.Buffer
+	Calls     *outbound.Dispatcher
 	Account   *quota.Account
 	Meter     *monitor.Meter  // optional
 	Tracer    *monitor.Tracer // optional
@@ -82,7 +84,7 @@ func New(c Config) *Executor {
 		output: c.Output, meter: c.Meter, tracer: c.Tracer,
 		batches: make([]invocation, modules), baseSeed: c.Seed,
 	}
-	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, tracer: c.Tracer}
+	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
 	x.maps = Maps{scope: c.Scope, state: c.State, seed: c.Seed, staged: &x.applier.writes}
 	x.runner = runner{
 		scope: c.Scope, account: c.Account, maps: &x.maps, log: c.GuestLog,
@@ -170,7 +172,8 @@ func (x *Executor) Flush() error {
 }
 
 // RunQueued fills the batches from the queue until one is full, and runs them. It returns the state
-// reads and broadcast changes that it dequeued, which the caller must handle before Recycle.
+// reads, read-only requests and broadcast changes that it dequeued, which the caller must handle
+// before Recycle.
 func (x *Executor) RunQueued() (control []functions.Message, err error) {
 	if err := x.prefetch(); err != nil {
 		return nil, err
@@ -231,7 +234,7 @@ func (x *Executor) collect() error {
 		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
 			x.scope.Expose()
 		}
-		if m.Kind == functions.KindRead || m.Kind == functions.KindChange {
+		if m.Kind == functions.KindRead || m.Kind == functions.KindChange || isReadOnly(&m) {
 			x.control = append(x.control, m)
 			x.scope.Worked = true
 			continue
@@ -286,6 +289,11 @@ func (x *Executor) deduplicate(b *invocation, m *functions.Message) (bool, error
 	}
 	if keyed.Redriven(m) && answer.Problem != nil {
 		return false, nil // the redrive of a failed request runs again
+	}
+	if answer.Held != nil && waits(m) {
+		if held, err := x.state.Hold(m, answer.Held, nil); held || err != nil {
+			return true, err
+		}
 	}
 	answer.Replayed = true
 	x.output.Reply(m, answer)

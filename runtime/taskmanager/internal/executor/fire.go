@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
@@ -31,6 +32,12 @@ func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
 			return false, fmt.Errorf("key group %d: %w", e.Group, err)
 		}
 		if d.Due != alarms[f.Alarm].Due {
+			continue
+		}
+		if outbound.IsCall(&d) {
+			if err := x.applier.calls.Due(e); err != nil {
+				return false, err
+			}
 			continue
 		}
 		if d.Due != last {
@@ -68,7 +75,7 @@ func (x *Executor) timerBatch(d *timers.Delayed) *invocation {
 		return nil
 	}
 	module := x.scope.Plan.Functions[m.Target].Module
-	if module < 0 {
+	if module < 0 || len(m.Ext) > 0 && x.scope.Plan.Functions[m.Target].Rejects(m) != "" {
 		return nil // collect fails such messages
 	}
 	return &x.batches[module]

@@ -201,8 +201,23 @@ func (m *Maps) readAll(entries []statestore.Entry) bool {
 	return err == nil
 }
 
+// setting is MapGet for a value of the job's config.
+func (m *Maps) setting(name, out []byte) int {
+	value, ok := m.scope.Plan.Job.Config[string(name)]
+	if !ok {
+		return abi.MapAbsent
+	}
+	if len(value) <= len(out) {
+		copy(out, value)
+	}
+	return len(value)
+}
+
 // MapGet reads an entry.
 func (m *Maps) MapGet(group, index int, key, out []byte) int {
+	if index == abi.ConfigMap {
+		return m.setting(key, out)
+	}
 	s, ok := m.find(group, index)
 	if !ok {
 		return abi.MapUnknown

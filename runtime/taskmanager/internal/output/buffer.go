@@ -97,11 +97,25 @@ const replyOverhead = 512
 // Reply holds the response to m until the open epoch commits, so that no client sees effects that a
 // crash could roll back.
 func (o *Buffer) Reply(m *functions.Message, answer router.Answer) {
-	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
+	if r, ok := ReplyFor(m, answer); ok {
 		o.Sample(m.Time)
-		o.replies = append(o.replies, Reply{Correlation: binary.LittleEndian.Uint64(c), Answer: answer})
-		o.replyBytes += len(answer.Body) + replyOverhead
+		o.ReplyAtCommit(r)
 	}
+}
+
+// ReplyFor addresses a response to the caller of m. It returns false if m has none.
+func ReplyFor(m *functions.Message, answer router.Answer) (Reply, bool) {
+	c := functions.Ext(m.Ext, functions.TagCorrelation)
+	if len(c) != 8 {
+		return Reply{}, false
+	}
+	return Reply{Correlation: binary.LittleEndian.Uint64(c), Answer: answer}, true
+}
+
+// ReplyAtCommit is like Reply for a response that is already addressed.
+func (o *Buffer) ReplyAtCommit(r Reply) {
+	o.replies = append(o.replies, r)
+	o.replyBytes += len(r.Answer.Body) + replyOverhead
 }
 
 // ReplyNow sends a response that depends only on committed state.

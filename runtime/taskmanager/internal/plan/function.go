@@ -25,6 +25,7 @@ type Function struct {
 
 	Retry      functions.Retry
 	DeadLetter string
+	handlers   []functions.HandlerSpec
 	migrates   bool // accepts messages of KindMigrate
 }
 
@@ -48,14 +49,20 @@ func (f *Function) Rejects(m *functions.Message) string {
 		return NoModule
 	case m.Kind == functions.KindMigrate && !f.migrates: // the module might treat it as a call
 		return "the job's current version has no migration for this function"
+	case m.Kind != functions.KindIngress && len(m.Ext) > 0:
+		return f.rejectsHandler(m.Ext)
 	}
 	return ""
 }
+
+// Migrates reports whether the function migrates states before each invocation.
+func (f *Function) Migrates() bool { return f.migrates }
 
 func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions.Dictionary) error {
 	if module.Description == nil {
 		return fmt.Errorf("module %s has no description", module.File)
 	}
+	p.HasCollections = p.HasCollections || len(module.Description.Config) > 0 // settings are read like a map
 	for index, spec := range module.Description.Functions {
 		id, known := dictionary.FunctionID(spec.Type)
 		if !known {
@@ -63,6 +70,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		}
 		f := &p.Functions[id]
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
+		f.handlers = spec.Handlers
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}

@@ -1,0 +1,114 @@
+package functions
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Extensions of HTTP requests and service calls.
+const (
+	TagReadOnly Tag = 40 // KindRequest, empty: the handler is read-only
+	TagAsync    Tag = 41 // KindRequest, empty: the client does not wait for a held response
+	TagCall     Tag = 42 // a delayed message that stands for a service call: PendingCall as JSON
+)
+
+// HTTPSettings is the http section of a job.
+type HTTPSettings struct {
+	// RequestHeaders lists the request headers that functions can read, in lower case.
+	RequestHeaders []string `json:"requestHeaders,omitempty"`
+	// CallsDisabled makes every service call fail without sending a request.
+	CallsDisabled bool `json:"callsDisabled,omitempty"`
+}
+
+// HandlerSpec is a named handler of a function type.
+type HandlerSpec struct {
+	Name   string `json:"name"`
+	Access string `json:"access"` // write, read or internal
+}
+
+func (p *parsing) httpSettings(o *object) (s HTTPSettings) {
+	for _, name := range o.field("requestHeaders").texts() {
+		s.RequestHeaders = append(s.RequestHeaders, strings.ToLower(name))
+	}
+	if calls := o.field("calls"); calls.present() {
+		enabled, ok := calls.boolean()
+		if !ok {
+			calls.problem("", "calls must be true or false")
+		}
+		s.CallsDisabled = !enabled
+	}
+	o.done()
+	return s
+}
+
+func (j *Job) checkHTTP(f *findings) {
+	tooMany(f, "http.requestHeaders", len(j.HTTP.RequestHeaders))
+	for i, name := range j.HTTP.RequestHeaders {
+		path := fmt.Sprintf("http.requestHeaders[%d]", i)
+		switch err := CheckHeader(name, ""); {
+		case err != nil:
+			f.add(path, "", "%v", err)
+		case name != strings.ToLower(name) || strings.Contains(name, "*"):
+			f.add(path, "", "%q must be the full name of a header, in lower case", name)
+		case name == "authorization":
+			f.add(path, "pass the caller's identity in another header", "functions cannot read Authorization, because it carries credentials for Weir")
+		}
+	}
+}
+
+func checkHandlers(f *findings, path string, spec *FunctionSpec) {
+	if len(spec.Handlers) > maxParts {
+		f.add(path, "", "function %s has %d handlers; the limit is %d", spec.Type, len(spec.Handlers), maxParts)
+		return
+	}
+	for i, h := range spec.Handlers {
+		if err := checkName(h.Name); err != nil {
+			f.add(path, "", "handler %q of function %s: %v", h.Name, spec.Type, err)
+		}
+		if slices.ContainsFunc(spec.Handlers[:i], func(other HandlerSpec) bool { return other.Name == h.Name }) {
+			f.add(path, "register it once", "handler %q of function %s is registered twice", h.Name, spec.Type)
+		}
+		oneOf(f, path+".access", h.Access, "write", "read", "internal")
+	}
+}
+
+// ConnectionHeader reports whether a lower-case header name describes a connection or the framing
+// of a message. Functions can neither read nor set these headers.
+func ConnectionHeader(name string) bool {
+	switch name {
+	case "connection", "content-length", "expect", "host", "keep-alive", "proxy-authorization",
+		"proxy-connection", "te", "trailer", "transfer-encoding", "upgrade":
+		return true
+	}
+	return false
+}
+
+// CheckHeader validates an HTTP header that a job sets. The error never contains the value.
+func CheckHeader(name, value string) error {
+	separator := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }
+	control := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
+	switch {
+	case name == "" || len(name) > maxNameBytes || strings.ContainsFunc(name, separator):
+		return fmt.Errorf("%.64q is not a valid header name", name)
+	case ConnectionHeader(strings.ToLower(name)):
+		return fmt.Errorf("header %s is managed by Weir", name)
+	case strings.ContainsFunc(value, control) || !utf8.ValidString(value):
+		return fmt.Errorf("the value of header %s has a control character or is not UTF-8", name)
+	}
+	return nil
+}
+
+// HTTPHeaders iterates over the headers among extensions, except for pseudo-headers.
+func HTTPHeaders(ext []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for tag, v := range Exts(ext) {
+			name, value, ok := SplitHeader(v)
+			if tag == TagHeader && ok && (len(name) == 0 || name[0] != ':') && !yield(name, value) {
+				return
+			}
+		}
+	}
+}

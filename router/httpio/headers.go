@@ -1,0 +1,57 @@
+package httpio
+
+import (
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// usualHeaderBytes fits the headers of most API clients in one allocation.
+const usualHeaderBytes = 256
+
+// addHeader records a request header for router.Call.Header.
+func (r *request) addHeader(name, value []byte) {
+	lower := append(make([]byte, 0, 64), name...)
+	for i, c := range lower {
+		if 'A' <= c && c <= 'Z' {
+			lower[i] += 'a' - 'A'
+		}
+	}
+	if len(name) > maxHeaderBytes || functions.ConnectionHeader(string(lower)) || string(lower) == "authorization" {
+		return
+	}
+	if r.header == nil {
+		r.header = make([]byte, 0, usualHeaderBytes)
+	}
+	r.header = functions.AppendHeader(r.header, lower, value)
+}
+
+func (r *request) addHeaders(header http.Header) {
+	for name, values := range header {
+		for _, value := range values {
+			r.addHeader([]byte(name), []byte(value))
+		}
+	}
+}
+
+// replyHeaders adds the headers of a function's response. Functions share their origin with the
+// control API, so the sandbox policy keeps a page that a function returns from calling that API.
+func (r *response) replyHeaders(add func(name, value string)) {
+	contentType := ""
+	for _, h := range r.answer.Header {
+		if h[0] == "content-type" {
+			contentType = h[1]
+		} else {
+			add(h[0], h[1])
+		}
+	}
+	if contentType != "" && contentType != "application/json" {
+		add("Content-Security-Policy", "sandbox")
+	}
+	if contentType == "" && len(r.answer.Body) > 0 {
+		contentType = "application/octet-stream"
+	}
+	if contentType != "" {
+		add("Content-Type", contentType)
+	}
+}

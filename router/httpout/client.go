@@ -1,0 +1,149 @@
+// Package httpout sends functions' calls to the services that their job declares.
+//
+// It adds the secret headers and confines each request to the service's base URL: it follows no
+// redirects and uses no proxy. Retries and durability are the runtime's responsibility.
+package httpout
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
+
+const (
+	maxHeaderBytes = 64 << 10
+	maxIdleConns   = 1024 // per namespace
+	idleTimeout    = 30 * time.Second
+	// connectTimeout ends a dial or a handshake, which can outlive the request that started it.
+	connectTimeout = 30 * time.Second
+)
+
+// Client is safe for concurrent use. Set its fields before the first call.
+type Client struct {
+	// Secrets resolves the references in a service's header value. It is called for each request,
+	// so a rotated secret takes effect without a restart.
+	Secrets func(value string) (string, error)
+	// Dial opens a connection for a job in a namespace. If it is nil, all destinations are allowed.
+	// Namespaces never share a connection.
+	Dial func(ctx context.Context, namespace, network, address string) (net.Conn, error)
+
+	mu    sync.Mutex
+	pools map[string]*http.Transport // by namespace
+}
+
+// Call implements router.CallService.
+func (c *Client) Call(ctx context.Context, r *router.ServiceRequest) (router.ServiceResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Service.Timeout)
+	defer cancel()
+	response, err := c.send(ctx, r)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("timed out after %v", r.Service.Timeout)
+	}
+	return response, err
+}
+
+// Headers returns a service's own headers with their secrets resolved.
+func (c *Client) Headers(s *functions.Service) (http.Header, error) {
+	header := http.Header{}
+	for name, reference := range s.Headers {
+		value, err := c.Secrets(reference)
+		if err != nil {
+			return nil, fmt.Errorf("header %s: %w", name, err)
+		}
+		if err := functions.CheckHeader(name, value); err != nil {
+			return nil, err
+		}
+		header.Set(name, value)
+	}
+	return header, nil
+}
+
+func (c *Client) send(ctx context.Context, r *router.ServiceRequest) (none router.ServiceResponse, err error) {
+	url, err := r.Service.Resolve(r.Path)
+	if err != nil {
+		return none, fmt.Errorf("%w (%w)", err, router.ErrPermanent)
+	}
+	request, err := http.NewRequestWithContext(ctx, r.Method, url, bytes.NewReader(r.Body))
+	if err != nil {
+		return none, fmt.Errorf("%w (%w)", err, router.ErrPermanent)
+	}
+	secret, err := c.Headers(r.Service)
+	if err != nil {
+		return none, err
+	}
+	for _, h := range r.Header {
+		request.Header.Add(h[0], h[1])
+	}
+	maps.Copy(request.Header, secret)
+	request.Header.Set("Idempotency-Key", r.IdempotencyKey)
+	if request.UserAgent() == "" {
+		request.Header.Set("User-Agent", "weir")
+	}
+	response, err := c.pool(r.Namespace).RoundTrip(request)
+	if err != nil {
+		return none, err
+	}
+	defer response.Body.Close() // read-only
+	return read(response, secret)
+}
+
+// read omits response headers that may carry credentials: cookies, and echoes of secret headers.
+func read(response *http.Response, secret http.Header) (router.ServiceResponse, error) {
+	result := router.ServiceResponse{Status: response.StatusCode}
+	if result.Status < http.StatusOK { // the body of a 101 is the connection, which has no timeout
+		return result, fmt.Errorf("unexpected status %d (%w)", result.Status, router.ErrPermanent)
+	}
+	for _, name := range slices.Sorted(maps.Keys(response.Header)) {
+		lower := strings.ToLower(name)
+		for _, value := range response.Header[name] {
+			if functions.CheckHeader(name, "") == nil && lower != "set-cookie" && (secret[name] == nil || lower == "content-type") {
+				result.Header = append(result.Header, [2]string{lower, value})
+			}
+		}
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, router.MaxServiceBody+1))
+	switch {
+	case err != nil:
+		return result, fmt.Errorf("read the response: %w", err)
+	case len(body) > router.MaxServiceBody:
+		return result, fmt.Errorf("the response is larger than %d bytes (%w)", router.MaxServiceBody, router.ErrPermanent)
+	}
+	result.Body = body
+	return result, nil
+}
+
+func (c *Client) pool(namespace string) *http.Transport {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.pools == nil {
+		c.pools = map[string]*http.Transport{}
+	}
+	if c.pools[namespace] == nil {
+		c.pools[namespace] = &http.Transport{
+			ForceAttemptHTTP2: true, MaxResponseHeaderBytes: maxHeaderBytes, TLSHandshakeTimeout: connectTimeout,
+			MaxIdleConns: maxIdleConns, MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout,
+			HTTP2: &http.HTTP2Config{SendPingTimeout: idleTimeout},
+			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+				defer cancel()
+				if c.Dial == nil {
+					return new(net.Dialer).DialContext(ctx, network, address)
+				}
+				return c.Dial(ctx, namespace, network, address)
+			},
+		}
+	}
+	return c.pools[namespace]
+}

@@ -1,0 +1,289 @@
+// Package outbound makes a task's durable calls to HTTP services.
+//
+// A pending call is stored as a delayed message from an address to itself, so it is checkpointed,
+// restored and rescaled like a timer. Its token is the Idempotency-Key, and its due time is that of
+// the next attempt. Unlike a timer, the entry remains when its alarm fires. It is deleted in the
+// epoch that queues the result, so the function gets exactly one result however often the request
+// was sent.
+package outbound
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// PendingLimit is the size of pending calls at which a task pauses its ingresses.
+	PendingLimit = 32 << 20
+	// ticketBytes estimates the memory of a pending call in addition to its state entry.
+	ticketBytes = 256
+)
+
+// Config connects a Dispatcher to the other components of its task.
+type Config struct {
+	Scope   *scope.Scope
+	State   statestore.Backend
+	Timers  *timers.Index
+	Queue   *queue.Queue
+	Output  *output.Buffer
+	Account *quota.Account
+	Send    router.CallService // if nil, every call fails
+	Wake    chan struct{}      // the task's wake channel
+}
+
+// Dispatcher sends one task's calls. It belongs to the task's goroutine, except for Committed.
+type Dispatcher struct {
+	Config
+	tickets     map[string]*ticket // by entry key
+	uncommitted []*ticket          // in order of creation
+	lines       []*line
+	bytes       int
+
+	committed atomic.Uint64 // the last committed trigger
+	awaited   atomic.Bool   // a call waits for a commit
+	results   *wire.Inbox[result]
+	ctx       context.Context // of the requests; nil until the first one
+	cancel    context.CancelFunc
+	requests  sync.WaitGroup
+}
+
+// ticket tracks a pending call. The request itself stays in the state until it is sent.
+type ticket struct {
+	key     string
+	group   functions.KeyGroup
+	due     int64
+	size    int
+	line    *line
+	created uint64 // the last trigger sealed before the call was made
+	backoff bool   // it waits for the alarm of a retry
+}
+
+// line holds the calls to one service that are ready to be sent.
+type line struct {
+	service  string
+	ready    []*ticket
+	inFlight int
+}
+
+type result struct {
+	ticket   *ticket
+	response router.ServiceResponse
+	err      error
+}
+
+// New returns a Dispatcher without calls. Restored calls arrive through Due.
+func New(c Config) *Dispatcher {
+	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, results: wire.NewInbox[result](c.Wake)}
+}
+
+// Pending returns the number of calls without a result. After a restore, it omits calls whose retry
+// is not yet due.
+func (d *Dispatcher) Pending() int { return len(d.tickets) }
+
+// Bytes returns the size of the calls that Pending counts.
+func (d *Dispatcher) Bytes() int { return d.bytes }
+
+// AwaitsCommit reports whether a call was made in the open epoch.
+func (d *Dispatcher) AwaitsCommit() bool {
+	return len(d.uncommitted) > 0 && d.uncommitted[len(d.uncommitted)-1].created == d.Scope.Trigger
+}
+
+// Add registers the call that the invocation of m made with op, which has passed Check. The caller
+// must write the returned entry to the state.
+func (d *Dispatcher) Add(m *functions.Message, op *abi.Op) statestore.Entry {
+	c := newCall(m, op, rand.Text(), d.Scope.Now)
+	entry := d.Timers.Schedule(d.Scope.GroupOf(m.Key), c.encode())
+	t := d.track(&entry, c)
+	t.created = d.Scope.Trigger
+	d.uncommitted = append(d.uncommitted, t)
+	d.awaited.Store(true)
+	d.Account.Charge(quota.EgressBytes, int64(len(op.Key)+len(op.Value)))
+	return entry
+}
+
+// Due handles the alarm of a call's entry. An entry without a ticket was restored, so it is committed.
+func (d *Dispatcher) Due(e *statestore.Entry) error {
+	t := d.tickets[string(e.Key)]
+	if t == nil {
+		c, err := decodeCall(e)
+		if err != nil {
+			return err
+		}
+		t = d.track(e, c)
+	} else if !t.backoff {
+		return nil
+	}
+	t.backoff = false
+	t.line.ready = append(t.line.ready, t)
+	d.Scope.Worked = true
+	return nil
+}
+
+func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
+	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
+	d.tickets[t.key] = t
+	d.bytes += t.size
+	return t
+}
+
+func (d *Dispatcher) forget(t *ticket) {
+	delete(d.tickets, t.key)
+	d.bytes -= t.size
+}
+
+func (d *Dispatcher) lineOf(service string) *line {
+	for _, l := range d.lines {
+		if l.service == service {
+			return l
+		}
+	}
+	d.lines = append(d.lines, &line{service: service})
+	return d.lines[len(d.lines)-1]
+}
+
+// Committed releases the calls made before a trigger. Any goroutine may call it.
+func (d *Dispatcher) Committed(trigger uint64) {
+	d.committed.Store(trigger)
+	if d.awaited.Load() {
+		select {
+		case d.Wake <- struct{}{}:
+		default: // the task is awake
+		}
+	}
+}
+
+// Turn handles finished attempts and starts new ones, unless the queue has no room for results.
+func (d *Dispatcher) Turn() error {
+	if len(d.tickets) == 0 {
+		return nil
+	}
+	for _, r := range d.results.Take(nil) {
+		r.ticket.line.inFlight--
+		if err := d.finish(&r); err != nil {
+			return err
+		}
+	}
+	for len(d.uncommitted) > 0 && d.uncommitted[0].created < d.committed.Load() {
+		t := shift(&d.uncommitted)
+		t.line.ready = append(t.line.ready, t)
+	}
+	d.awaited.Store(len(d.uncommitted) > 0)
+	for _, l := range d.lines {
+		service := d.Scope.Plan.Job.Service(l.service)
+		for len(l.ready) > 0 && l.inFlight < d.share(service) && !d.Queue.Congested() {
+			if err := d.start(shift(&l.ready), service); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func shift(tickets *[]*ticket) *ticket {
+	first := (*tickets)[0]
+	(*tickets)[0], *tickets = nil, (*tickets)[1:]
+	return first
+}
+
+// share returns this task's part of a service's concurrency limit, which is at least 1.
+func (d *Dispatcher) share(s *functions.Service) int {
+	if s == nil {
+		return 1
+	}
+	return max((s.Concurrency+d.Scope.ID)/d.Scope.Tasks, 1)
+}
+
+// load reads a ticket's call. If the entry is gone, it forgets the ticket and returns nil.
+func (d *Dispatcher) load(t *ticket) (*call, error) {
+	entries := []statestore.Entry{t.entry()}
+	if err := d.State.Read(d.Scope.Now, entries); err != nil {
+		return nil, err
+	}
+	c, err := decodeCall(&entries[0])
+	if c == nil {
+		d.forget(t)
+	}
+	return c, err
+}
+
+func (t *ticket) entry() statestore.Entry {
+	key := []byte(t.key)
+	return statestore.Entry{Group: t.group, State: functions.DelayedState, Hash: functions.Hash(key), Key: key}
+}
+
+func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
+	job := d.Scope.Plan.Job
+	switch {
+	case service == nil:
+		return d.finish(&result{ticket: t, err: fmt.Errorf("the job no longer declares this service (%w)", router.ErrPermanent)})
+	case job.HTTP.CallsDisabled || d.Send == nil:
+		return d.finish(&result{ticket: t, err: fmt.Errorf("service calls are turned off for this job (%w)", router.ErrPermanent)})
+	}
+	c, err := d.load(t)
+	if c == nil {
+		return err
+	}
+	if d.ctx == nil {
+		d.ctx, d.cancel = context.WithCancel(context.Background())
+	}
+	request := c.request(job.Namespace, service)
+	t.line.inFlight++
+	d.requests.Go(func() {
+		response, err := d.Send(d.ctx, request)
+		d.results.Put(result{t, response, err})
+	})
+	return nil
+}
+
+// finish schedules a retry, or replaces the call with a message that carries its result.
+func (d *Dispatcher) finish(r *result) error {
+	t := r.ticket
+	c, err := d.load(t)
+	if c == nil {
+		return err
+	}
+	d.Scope.Worked = true
+	d.Scope.Changed()
+	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), d.Scope.Now)
+	if c.LastError != "" {
+		d.Output.LogFailure("service call failed", "service", c.Service, "key", output.Truncate(string(c.timer.Message.Key)),
+			"attempts", c.Attempts, "retrying", retry, "cause", c.LastError)
+	}
+	if !retry {
+		d.forget(t)
+		d.Queue.Append(c.resultMessage(&r.response))
+		return d.State.Write([]statestore.Entry{t.entry()})
+	}
+	t.due, t.backoff = d.Scope.Now+max(wait.Milliseconds(), 1), true
+	c.timer.Due = t.due
+	defer d.Timers.Recycle()
+	return d.State.Write([]statestore.Entry{d.Timers.Schedule(t.group, c.encode())})
+}
+
+// Close cancels the requests in flight. It restores the alarms of their calls, because the next
+// attempt may adopt the timer index instead of rebuilding it.
+func (d *Dispatcher) Close() {
+	if d.cancel != nil {
+		d.cancel()
+	}
+	d.requests.Wait()
+	for _, t := range d.tickets {
+		if !t.backoff {
+			d.Timers.Requeue([]timers.Alarm{{Group: t.group, Due: t.due, Name: []byte(t.key)}})
+		}
+	}
+}

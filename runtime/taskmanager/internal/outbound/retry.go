@@ -1,0 +1,62 @@
+package outbound
+
+import (
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+)
+
+// maxRetryAfter limits how long a service can postpone a call.
+const maxRetryAfter = 24 * time.Hour
+
+// record counts an attempt, sets LastError if it failed, and decides whether and when to retry.
+// service is nil if the job no longer declares it.
+func (c *call) record(r *result, service *functions.Service, now int64) (wait time.Duration, retry bool) {
+	c.Attempts++
+	switch {
+	case r.err != nil:
+		c.LastError = output.Truncate(r.err.Error())
+	case service != nil && slices.Contains(service.RetryOn, r.response.Status):
+		c.LastError = "status " + strconv.Itoa(r.response.Status)
+	default:
+		c.LastError = ""
+		return 0, false
+	}
+	if service == nil || c.Attempts >= service.Retry.Attempts || errors.Is(r.err, router.ErrPermanent) {
+		return 0, false
+	}
+	return max(backoff(service.Retry, c.Attempts), retryAfter(r.response.Header, time.UnixMilli(now))), true
+}
+
+// backoff doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.
+func backoff(policy functions.Retry, attempts int) time.Duration {
+	wait := policy.Backoff
+	for ; attempts > 1 && wait < policy.MaxBackoff; attempts-- {
+		wait *= 2
+	}
+	wait = min(wait, policy.MaxBackoff)
+	return wait - rand.N(wait/5+1)
+}
+
+// retryAfter returns the delay in a Retry-After header, given in seconds or as a date, or 0.
+func retryAfter(header [][2]string, now time.Time) time.Duration {
+	for _, h := range header {
+		if h[0] != "retry-after" {
+			continue
+		}
+		if seconds, err := strconv.ParseUint(h[1], 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+			return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+		}
+		if date, err := http.ParseTime(h[1]); err == nil {
+			return min(max(date.Sub(now), 0), maxRetryAfter)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,46 @@
+package plan
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Access returns the access level of a named handler, or "" if the function has no such handler.
+func (f *Function) Access(handler string) string {
+	for _, h := range f.handlers {
+		if h.Name == handler {
+			return h.Access
+		}
+	}
+	return ""
+}
+
+// PublicHandlers returns the names of the handlers that accept HTTP requests.
+func (f *Function) PublicHandlers() (names []string) {
+	for _, h := range f.handlers {
+		if h.Access != abi.AccessInternal {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// CheckReceiver returns an error unless a named handler accepts messages and service responses.
+func (f *Function) CheckReceiver(handler []byte) error {
+	switch f.Access(string(handler)) {
+	case "":
+		return fmt.Errorf("%s has no handler %.255q", f.Name, handler)
+	case abi.AccessRead:
+		return fmt.Errorf("handler %s of %s is read-only and accepts only HTTP requests", handler, f.Name)
+	}
+	return nil
+}
+
+// rejectsHandler keeps a message for a handler of an earlier version away from the default handler.
+func (f *Function) rejectsHandler(ext []byte) string {
+	if handler := abi.PseudoHeader(ext, abi.HeaderHandler); handler != nil && f.Access(string(handler)) == "" {
+		return fmt.Sprintf("the job's current version has no handler %.255q for this function", handler)
+	}
+	return ""
+}

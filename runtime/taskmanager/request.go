@@ -1,0 +1,57 @@
+package taskmanager
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// checkHandler returns the refusal for a request that names no public handler, or nil.
+func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
+	switch access := f.Access(call.Handler); {
+	case call.Handler == "" || access == abi.AccessRead:
+	case access != abi.AccessWrite:
+		return new(refusal(http.StatusNotFound, "not-found", "no such handler",
+			fmt.Sprintf("%s has no handler %.255q for requests; it has %v. If this is part of the key, encode / as %%2F", f.Name, call.Handler, f.PublicHandlers())))
+	case call.ReadOnly:
+		return new(refusal(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
+			fmt.Sprintf("handler %s of %s is not read-only; use POST", call.Handler, f.Name)))
+	}
+	return nil
+}
+
+// addRequest adds a request's handler, query and allowed headers to its message.
+func addRequest(m *functions.Message, p *plan.Plan, call *router.Call) *functions.Message {
+	if call.Handler != "" {
+		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderHandler, call.Handler)
+		if p.Functions[m.Target].Access(call.Handler) == abi.AccessRead {
+			m.Ext = functions.AppendExt(m.Ext, functions.TagReadOnly, nil)
+		}
+	}
+	if call.Query != "" {
+		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderQuery, call.Query)
+	}
+	if call.Async {
+		m.Ext = functions.AppendExt(m.Ext, functions.TagAsync, nil)
+	}
+	for name, value := range functions.HTTPHeaders(call.Header) {
+		if slices.Contains(p.Job.HTTP.RequestHeaders, string(name)) {
+			m.Ext = functions.AppendHeader(m.Ext, name, value)
+		}
+	}
+	return m
+}
+
+// serveReadOnly runs a request for a read-only handler.
+func (t *task) serveReadOnly(m *functions.Message) error {
+	answer, err := t.executor.RunReadOnly(m)
+	if err == nil {
+		t.inspector.RespondToRead(m, answer)
+	}
+	return err
+}

@@ -1,0 +1,184 @@
+package weirtest
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/weir-run/weir/sdk/abi"
+	weir "github.com/weir-run/weir/sdk/go"
+)
+
+// web holds the settings, held replies and pending service calls of a Harness.
+type web struct {
+	settings []setting
+	config   map[string]string
+	holds    []hold
+	calls    []*ServiceCall
+}
+
+type setting struct {
+	Name     string
+	Optional bool
+}
+
+type hold struct {
+	address weir.Address
+	token   string
+	outcome *Outcome
+}
+
+// SetConfig sets a value of the config section in module.yaml.
+func (h *Harness) SetConfig(name, value string) {
+	if h.web.config == nil {
+		h.web.config = map[string]string{}
+	}
+	h.web.config[name] = value
+}
+
+func (h *Harness) setting(name string, out []byte) int {
+	if value, ok := h.web.config[name]; ok {
+		copy(out, value)
+		return len(value)
+	}
+	if slices.Contains(h.web.settings, setting{Name: name}) {
+		h.t.Fatalf("weirtest: setting %q is required; set it with SetConfig", name)
+	}
+	return abi.MapAbsent
+}
+
+// ServiceCall is a call to a service that waits for its result.
+type ServiceCall struct {
+	From                       weir.Address
+	Service, Method, Path, Tag string
+	Headers                    []Header // with lower-case names
+	Value
+
+	harness *Harness
+	handler string
+}
+
+// Calls returns the service calls that have no result yet, oldest first.
+func (h *Harness) Calls() []*ServiceCall { return slices.Clone(h.web.calls) }
+
+// Respond delivers the service's final response, and then all resulting messages.
+func (c *ServiceCall) Respond(status int, body any, headers ...Header) *Outcome {
+	c.harness.t.Helper()
+	return c.finish(status, body, headers)
+}
+
+// Fail delivers the result of a call whose attempts all went unanswered.
+func (c *ServiceCall) Fail(cause string) *Outcome {
+	c.harness.t.Helper()
+	return c.finish(0, nil, []Header{{abi.HeaderError, cause}})
+}
+
+func (c *ServiceCall) finish(status int, body any, headers []Header) *Outcome {
+	h := c.harness
+	h.t.Helper()
+	at := slices.Index(h.web.calls, c)
+	if at < 0 {
+		h.t.Fatalf("weirtest: the call %s %s already has a result", c.Method, c.Path)
+	}
+	h.web.calls = slices.Delete(h.web.calls, at, at+1)
+	ext := appendHeaders(nil, []Header{{abi.HeaderStatus, strconv.Itoa(status)}, {abi.HeaderTag, c.Tag}})
+	for _, header := range headers {
+		ext = abi.AppendHeader(ext, strings.ToLower(header.Name), header.Value)
+	}
+	return h.call(c.From.Type+"#"+c.handler, c.From.Key, abi.KindSend, "", body, ext)
+}
+
+// route splits a target such as "shop/order#get?full=1", and adds its handler and query to ext. It
+// fails the test if the handler does not accept that kind of message.
+func (h *Harness) route(target string, kind uint8, ext []byte) (function string, _ []byte) {
+	h.t.Helper()
+	target, query, _ := strings.Cut(target, "?")
+	function, handler, named := strings.Cut(target, "#")
+	if query != "" {
+		ext = abi.AppendHeader(ext, abi.HeaderQuery, query)
+	}
+	if !named || h.index(function) < 0 {
+		return function, ext
+	}
+	switch access := h.access(function, handler); {
+	case access == "":
+		h.t.Fatalf("weirtest: %s has no handler %q", function, handler)
+	case access == abi.AccessInternal && kind == abi.KindRequest:
+		h.t.Fatalf("weirtest: %s is internal and accepts no requests", target)
+	case access == abi.AccessRead && kind != abi.KindRequest:
+		h.t.Fatalf("weirtest: %s is read-only and accepts only requests", target)
+	}
+	return function, abi.AppendHeader(ext, abi.HeaderHandler, handler)
+}
+
+func (h *Harness) access(function, handler string) string {
+	for _, other := range h.functions[h.index(function)].Handlers {
+		if other.Name == handler {
+			return other.Access
+		}
+	}
+	return ""
+}
+
+// applyReadOnly applies the result of a read-only handler, and reports whether m was for one.
+func (h *Harness) applyReadOnly(m *message, f *description, r *abi.Result) bool {
+	h.t.Helper()
+	handler := string(abi.PseudoHeader(m.abi.Ext, abi.HeaderHandler))
+	if h.access(m.function, handler) != abi.AccessRead {
+		return false
+	}
+	renews := slices.ContainsFunc(f.States, func(s declared) bool { return s.mapped() && s.Expires.After == "use" })
+	effects := r.NextState(new(abi.StateWrite)) && len(f.Moves) == 0 || len(h.maps.undone) > 0 && !renews || len(h.maps.asked) > 0
+	h.maps.undo()
+	for op := new(abi.Op); r.NextOp(op); {
+		effects = effects || op.Kind != abi.Reply && op.Kind != abi.Respond
+		m.root.respond(op)
+	}
+	if effects {
+		h.t.Fatalf("weirtest: %s#%s is read-only, but has effects other than its response", m.function, handler)
+	}
+	return true
+}
+
+// applyHTTP applies an op that responds to a request or calls a service.
+func (h *Harness) applyHTTP(m *message, op *abi.Op) {
+	h.t.Helper()
+	from := weir.Address{Type: m.function, Key: m.key}
+	switch {
+	case op.Kind == abi.Request:
+		h.route(m.function+"#"+string(op.Topic), abi.KindSend, nil)
+		h.web.calls = append(h.web.calls, &ServiceCall{
+			From: from, Service: string(op.Target), Method: string(op.Type), Path: string(op.Key), Value: Value{op.Value},
+			Tag: string(abi.PseudoHeader(op.Ext, abi.HeaderTag)), Headers: httpHeaders(op), harness: h, handler: string(op.Topic),
+		})
+	case op.Kind == abi.Complete:
+		h.web.holds = slices.DeleteFunc(h.web.holds, func(held hold) bool {
+			if held.address == from && held.token == string(op.Topic) {
+				held.outcome.respond(op)
+			}
+			return !held.outcome.Held
+		})
+	case m.root == nil:
+	case op.Kind != abi.Hold:
+		m.root.respond(op)
+	case m.abi.Kind == abi.KindRequest:
+		m.root.Held, m.root.Status = true, 0
+		h.web.holds = append(h.web.holds, hold{from, string(op.Topic), m.root})
+	}
+}
+
+func (o *Outcome) respond(op *abi.Op) {
+	o.Replied, o.Held, o.Status, o.Headers, o.Value = true, false, 200, httpHeaders(op), Value{op.Value}
+	if status, err := strconv.Atoi(string(abi.PseudoHeader(op.Ext, abi.HeaderStatus))); err == nil {
+		o.Status = status
+	}
+}
+
+func httpHeaders(op *abi.Op) (headers []Header) {
+	for _, h := range record(op).Headers {
+		if !strings.HasPrefix(h.Name, ":") {
+			headers = append(headers, Header{strings.ToLower(h.Name), h.Value})
+		}
+	}
+	return headers
+}
