@@ -28,6 +28,7 @@ type Job struct {
 	Modules     []Module    `json:"modules"`
 	Ingresses   []Ingress   `json:"ingresses"`
 	Schedules   []Schedule  `json:"schedules,omitempty"`
+	Webhooks    []Webhook   `json:"webhooks,omitempty"`
 	Egresses    []Egress    `json:"egresses"`
 	// KafkaPrefix starts the topics, groups and transactional IDs that Weir names for this job.
 	// It is fixed when the job is created.
@@ -103,7 +104,7 @@ type Retry struct {
 	MaxBackoff time.Duration `json:"maxBackoff"` // 10s
 }
 
-// Ingress is one Kafka ingress (kind io.statefun.kafka.v1/ingress, StateFun's fields and ours).
+// Ingress reads Kafka topics (kind io.statefun.kafka.v1/ingress), files or Redis streams.
 type Ingress struct {
 	ID      string         `json:"id"`
 	Cluster Cluster        `json:"cluster"`
@@ -114,6 +115,10 @@ type Ingress struct {
 	Invalid Invalid        `json:"invalid"`
 	// ExplicitID is set if the user chose an ID that equals the name of the only topic.
 	ExplicitID bool `json:"explicitId,omitempty"`
+
+	File     *FileSource  `json:"file,omitempty"`
+	Redis    *RedisSource `json:"redis,omitempty"`
+	Registry *Registry    `json:"schemaRegistry,omitempty"`
 }
 
 // DerivedID reports whether the ID was taken from the topic name, as FromDescription does.
@@ -129,6 +134,7 @@ type IngressTopic struct {
 	Targets   []TypeName `json:"targets"`
 	KeyHeader string     `json:"keyHeader,omitempty"` // the key comes from this header, not from the record key
 	Create    int        `json:"create,omitempty"`    // partitions: create the topic when it does not exist; 0 does not
+	Decoding
 }
 
 // Start is where an ingress begins when no checkpoint says so.
@@ -161,6 +167,8 @@ type Invalid struct {
 	Oversize   InvalidPolicy `json:"oversize"`
 	DeadLetter string        `json:"deadLetter"` // topic; "<job>-dead-letters"
 	MaxBytes   int           `json:"maxBytes"`   // key, value and headers of one record; 1 MiB
+	// Malformed applies if a format or an expression fails. Empty means InvalidDeadLetter.
+	Malformed InvalidPolicy `json:"malformed,omitempty"`
 }
 
 // InvalidDeliver hands a tombstone on to the function as an empty value.
@@ -179,6 +187,7 @@ type Egress struct {
 	// AnyTopic lets functions write to any existing topic except Weir's own. It is set if
 	// module.yaml has neither topic nor topics.
 	AnyTopic bool `json:"anyTopic,omitempty"`
+	Encoding
 }
 
 // Description is what a module says of itself (the JSON document that weir_describe returns).

@@ -14,11 +14,14 @@ const (
 	kindJob          = "weir.v1/job"
 	kindModule       = "weir.v1/module"
 	kindSchedule     = "weir.v1/schedule"
+	kindFile         = "weir.v1/file"
+	kindRedis        = "weir.v1/redis-streams"
+	kindWebhook      = "weir.v1/webhook"
 	kindKafkaIngress = "io.statefun.kafka.v1/ingress"
 	kindKafkaEgress  = "io.statefun.kafka.v1/egress"
 )
 
-var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress}
+var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress, kindFile, kindRedis, kindWebhook}
 
 // refusedKinds are StateFun's kinds that Weir does not run, and what to do instead.
 var refusedKinds = map[string]string{
@@ -60,6 +63,7 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 		return nil, p.found.err()
 	}
 	p.job.fillNames()
+	p.job.fillDeadLetterClusters()
 	p.job.Warnings = p.warnings
 	p.job.check(&p.found)
 	if err := p.found.err(); err != nil {
@@ -103,6 +107,12 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		p.schedule(p.value(spec.node, fmt.Sprintf("schedules[%d]", len(p.job.Schedules)), spec.at).object())
 	case kindKafkaIngress:
 		p.kafkaIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
+	case kindFile:
+		p.fileIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
+	case kindRedis:
+		p.redisIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
+	case kindWebhook:
+		p.webhook(p.value(spec.node, fmt.Sprintf("webhooks[%d]", len(p.job.Webhooks)), spec.at).object())
 	case kindKafkaEgress:
 		p.kafkaEgress(p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object())
 	default:

@@ -71,7 +71,7 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"unknown kind": {"weir.v1/module", "weir.v1/modul", `5:7: unknown kind "weir.v1/modul"
   did you mean "weir.v1/module"?`},
 		"missing kind": {"kind: weir.v1/module", "spek: 1", `5:1: kind is missing
-  use one of weir.v1/job, weir.v1/module, weir.v1/schedule, io.statefun.kafka.v1/ingress, io.statefun.kafka.v1/egress`},
+  use one of weir.v1/job, weir.v1/module, weir.v1/schedule`},
 		"kinesis": {"io.statefun.kafka.v1/egress", "io.statefun.kinesis.v1/egress", `16:7: kind io.statefun.kinesis.v1/egress is a StateFun kind that Weir does not support
   use kind io.statefun.kafka.v1/egress`},
 		"remote function": {"io.statefun.kafka.v1/egress", "io.statefun.endpoints.v2/http", `16:7: kind io.statefun.endpoints.v2/http is a StateFun kind that Weir does not support

@@ -49,11 +49,18 @@ func (p *parsing) kafkaIngress(o *object) {
 	if bounded := o.field("bounded"); bounded.present() {
 		in.Bounded = bound(bounded.object())
 	}
+	p.addIngress(o, in)
+}
+
+// addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
+func (p *parsing) addIngress(o *object, in Ingress) {
+	in.Registry = p.registry(o.field("schemaRegistry"))
 	invalid := o.field("invalid").object()
 	in.Invalid = Invalid{
 		NoKey:      InvalidPolicy(invalid.field("noKey").text(string(InvalidDeadLetter))),
 		Tombstone:  InvalidPolicy(invalid.field("tombstone").text(string(InvalidDeadLetter))),
 		Oversize:   InvalidPolicy(invalid.field("oversize").text(string(InvalidDeadLetter))),
+		Malformed:  InvalidPolicy(invalid.field("malformed").text("")),
 		DeadLetter: invalid.field("deadLetter").text(""),
 		MaxBytes:   int(invalid.field("maxBytes").size(defaultMaxRecordBytes)),
 	}
@@ -64,12 +71,19 @@ func (p *parsing) kafkaIngress(o *object) {
 }
 
 func (p *parsing) ingressTopic(o *object) IngressTopic {
+	t := p.routing(o)
+	t.Topic, t.Pattern = o.field("topic").text(""), o.field("pattern").text("")
+	t.Create = partitions(o.field("create"))
+	o.done()
+	return t
+}
+
+// routing reads the fields that topics, files and streams share.
+func (p *parsing) routing(o *object) IngressTopic {
 	t := IngressTopic{
-		Topic:     o.field("topic").text(""),
-		Pattern:   o.field("pattern").text(""),
 		ValueType: o.field("valueType").text(""),
 		KeyHeader: o.field("keyHeader").text(""),
-		Create:    partitions(o.field("create")),
+		Decoding:  decoding(o),
 	}
 	targets := o.field("targets")
 	for _, element := range targets.list() {
@@ -87,7 +101,6 @@ func (p *parsing) ingressTopic(o *object) IngressTopic {
 	if !targets.present() {
 		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")
 	}
-	o.done()
 	return t
 }
 
@@ -212,6 +225,7 @@ func (p *parsing) kafkaEgress(o *object) {
 	millis := semantic.field("transactionTimeoutMillis").integer(int(timeout / time.Millisecond))
 	out.TxnTimeout = semantic.field("transactionTimeout").duration(time.Duration(millis) * time.Millisecond)
 	semantic.done()
+	out.Encoding = p.encoding(o)
 	out.Topic = o.field("topic").text("")
 	out.Topics = o.field("topics").texts()
 	out.Create = partitions(o.field("create"))

@@ -76,6 +76,7 @@ func (j *Job) check(f *findings) {
 		j.checkIngress(f, path, &j.Ingresses[i])
 	}
 	j.checkSchedules(f, seen)
+	j.checkWebhooks(f, seen)
 	clear(seen)
 	for i := range j.Egresses {
 		path := fmt.Sprintf("egresses[%d]", i)
@@ -185,6 +186,7 @@ func checkRetry(f *findings, path string, r Retry) {
 func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 	checkID(f, path+".id", "ingress", in.ID)
 	checkCluster(f, path+".cluster", &in.Cluster)
+	checkSource(f, path, in)
 	if in.Group == "" || len(in.Group) > maxNameBytes {
 		f.add(path+".group", "", "consumerGroupId has %d bytes; it must have 1 to %d", len(in.Group), maxNameBytes)
 	}
@@ -213,6 +215,7 @@ func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 	t, at := &in.Topics[i], fmt.Sprintf("%s.topics[%d]", path, i)
 	switch {
+	case !in.Kafka(): // see checkSource
 	case t.Topic != "" && t.Pattern != "":
 		f.add(at+".pattern", "keep one of the two", "topic and pattern are both set")
 	case t.Topic == "" && t.Pattern == "":
@@ -285,6 +288,7 @@ func checkEgress(f *findings, path string, out *Egress) {
 	if !slices.Contains(out.Topics, out.Topic) {
 		f.add(path+".topics", "add it to topics", "topics does not include the default topic %q", out.Topic)
 	}
+	checkEncoding(f, path, out)
 	within(f, path+".create", int64(out.Create), 0, maxPartitions)
 	oneOf(f, path+".compression", out.Compression, compressions...)
 	if out.TxnTimeout < time.Second || out.TxnTimeout > maxTxnTimeout {

@@ -151,6 +151,9 @@ func (j *Job) checkTargets(f *findings, owners map[TypeName]int, names []string)
 			f.add(path, didYouMean(target.String(), names), "no module has function %s", target)
 		}
 	}
+	for i := range j.Webhooks {
+		check(fmt.Sprintf("webhooks[%d].target", i), j.Webhooks[i].Target)
+	}
 	for i := range j.Schedules {
 		check(fmt.Sprintf("schedules[%d].target", i), j.Schedules[i].Target)
 	}

@@ -54,6 +54,10 @@ type Fetch struct {
 	Records   []Record
 	Next      Position
 	HighWater int64
+
+	// Records that are invalid, or that a filter dropped, are not in Records.
+	Rejected                []Rejected
+	Filtered, FilteredBytes int
 }
 
 // Ingress reads one ingress for one task. Run is called once, from a goroutine of the task manager; Poll and Positions

@@ -29,6 +29,8 @@ type Config struct {
 	Modules func(context.Context, *functions.Module) (Module, error)
 	// CallService sends functions' calls to HTTP services. If it is nil, they fail.
 	CallService router.CallService
+	// Encoder loads the schemas of an egress. It is required for egresses that have a format.
+	Encoder func(context.Context, *functions.Job, *functions.Egress) (router.Encoder, error)
 	// Reach waits until a Kafka cluster responds. If ctx ends first, it returns the cause. If Reach
 	// is nil, every cluster counts as reachable.
 	Reach func(ctx context.Context, cluster functions.Cluster) error

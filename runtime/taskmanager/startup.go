@@ -118,6 +118,22 @@ func (s *startup) openEgresses(ctx context.Context) error {
 		c.Egress = egress
 		s.group.Go(func() error { return s.worker.report(egress.Run(ctx)) })
 	}
+	return s.openEncoders(ctx)
+}
+
+func (s *startup) openEncoders(ctx context.Context) (err error) {
+	for i := range s.plan.Job.Egresses {
+		spec := &s.plan.Job.Egresses[i]
+		if spec.Format == "" {
+			continue
+		}
+		if s.config.Encoder == nil {
+			return plan.Fatal(fmt.Errorf("egress %s has a format, but this TaskManager has no encoders", spec.ID))
+		}
+		if s.plan.Egresses[spec.ID].Encoder, err = s.config.Encoder(ctx, s.plan.Job, spec); err != nil {
+			return fmt.Errorf("open egress %s: %w", spec.ID, err)
+		}
+	}
 	return nil
 }
 

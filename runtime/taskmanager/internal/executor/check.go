@@ -152,6 +152,16 @@ func (a *applier) checkRecord(op *effect) error {
 		return fmt.Errorf("egress %q: record timestamp of %d ms is outside the years 1970 to 2261", op.Target, at)
 	}
 	fillRecord(op.egress, &a.record, &op.Op)
+	if encode := op.egress.Encoder; encode != nil {
+		plain = false // every record must come this way
+		if !op.NoValue {
+			value, err := encode(a.record.Topic, op.Value)
+			if err != nil {
+				return fmt.Errorf("egress %q, topic %q: %w", op.Target, a.record.Topic, err)
+			}
+			op.Value, a.record.Value = value, value
+		}
+	}
 	if err := a.scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&a.record); err != nil {
 		return fmt.Errorf("egress %q, topic %q: %w", op.Target, a.record.Topic, err)
 	}

@@ -114,6 +114,9 @@ func (rd *Reader) poll(in *Source) error {
 	}
 	rd.scope.Worked = true
 	rd.scope.Changed()
+	if err := rd.rejectAll(in, fetch); err != nil {
+		return err
+	}
 	direct := rd.queue.Bytes() == 0
 	if direct {
 		rd.executor.Reset()

@@ -15,6 +15,7 @@ type Egress struct {
 	Cluster  int
 	Delivery functions.Delivery
 	Topic    []byte
+	Encoder  router.Encoder // set by the worker if the egress has a format
 
 	topics      map[string]bool // the declared topics
 	anyTopic    bool            // other topics are allowed too, except deadLetters

@@ -111,5 +111,10 @@ func (p *Plan) HandOver(next *Plan) error {
 		}
 		next.Clusters[i] = p.Clusters[i]
 	}
+	for id, e := range p.Egresses {
+		if successor := next.Egresses[id]; successor != nil {
+			successor.Encoder = e.Encoder
+		}
+	}
 	return nil
 }

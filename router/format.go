@@ -1,0 +1,35 @@
+package router
+
+import "strings"
+
+// Rejected is a record that an ingress could not decode. It is unchanged, for the dead letter.
+type Rejected struct {
+	Record
+	Cause string
+	NoKey bool // the policy invalid.noKey applies instead of invalid.malformed
+	Final bool // no change to the job's format or expressions can make the record valid
+}
+
+// Headers of the dead letter of an invalid record. A redrive needs them to decode it again.
+const (
+	LetterIngress   = "weir-ingress"
+	LetterTimestamp = "weir-timestamp" // of the record, in Unix milliseconds
+)
+
+// Encoder converts a value that a function writes to the format of a topic. It is safe for
+// concurrent use and does no I/O.
+type Encoder func(topic, value []byte) ([]byte, error)
+
+// WebhookPrefix starts the Type of a call to a webhook, followed by "job/id", and the idempotency
+// key of the call that delivers its event. Neither a function type nor a client's Idempotency-Key
+// can contain a tab.
+const WebhookPrefix = "webhook\t"
+
+// Webhook returns the job and the ID of the webhook that the call addresses, if any.
+func (c *Call) Webhook() (job, id string, ok bool) {
+	name, ok := strings.CutPrefix(c.Type, WebhookPrefix)
+	if !ok {
+		return "", "", false
+	}
+	return strings.Cut(name, "/")
+}
