@@ -107,13 +107,16 @@ func (a *API) sweep(ctx context.Context) {
 	}
 }
 
-// used are the digests that any version of any job names.
+// used are the digests that any savepoint or any version of any job names.
 func (a *API) used(ctx context.Context) (map[string]bool, error) {
 	jobs, err := a.controller.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	keep := map[string]bool{}
+	keep, err := a.savepointModules(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for i := range jobs {
 		versions, err := a.controller.Versions(ctx, jobs[i].Name)
 		if err != nil {

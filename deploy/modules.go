@@ -56,8 +56,9 @@ type Modules struct {
 	shared  checkpoint.Storage // nil: this process alone has the modules
 	also    SweepMade          // nil: nothing is made of modules
 
-	mu        sync.Mutex // guards described, and files from being swept while they are renewed
-	described map[string]*functions.Description
+	mu          sync.Mutex // guards the maps, and files from being swept while they are renewed
+	described   map[string]*functions.Description
+	unusedSince map[string]time.Time // see ModuleCollector
 }
 
 // Uploaded is the answer to an upload.
@@ -82,7 +83,7 @@ func OpenModules(dir string, prepare Prepare) (*Modules, error) {
 			return nil, fmt.Errorf("sweep module store: %w", err)
 		}
 	}
-	return &Modules{dir: dir, prepare: prepare, described: map[string]*functions.Description{}}, nil
+	return &Modules{dir: dir, prepare: prepare, described: map[string]*functions.Description{}, unusedSince: map[string]time.Time{}}, nil
 }
 
 // Share keeps every module in storage too, where the processes of a cluster find it; the directory is then what this one has of
@@ -252,6 +253,7 @@ func (m *Modules) renew(digest string) *functions.Description {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	delete(m.unusedSince, digest)
 	now := time.Now()
 	_ = os.Chtimes(m.path(digest), now, now) // of a module that is not here, Get says so
 	return m.described[digest]
@@ -261,6 +263,7 @@ func (m *Modules) remember(digest string, d *functions.Description) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.described[digest] = d
+	delete(m.unusedSince, digest)
 }
 
 // Sweep removes modules that keep does not hold and that were stored before the given time; a deployment whose job is not

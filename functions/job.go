@@ -33,6 +33,10 @@ type Job struct {
 	// KafkaPrefix starts the topics, groups and transactional IDs that Weir names for this job.
 	// It is fixed when the job is created.
 	KafkaPrefix string `json:"kafkaPrefix,omitempty"`
+	// Autoscale, if set, makes Parallelism only the initial value.
+	Autoscale *Autoscale `json:"autoscale,omitempty"`
+	// After lists bounded jobs that must finish before this job first starts.
+	After []string `json:"after,omitempty"`
 
 	Services []Service         `json:"services,omitempty"`
 	HTTP     HTTPSettings      `json:"http,omitzero"`

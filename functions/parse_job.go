@@ -44,6 +44,7 @@ func (p *parsing) parseJobSpec(o *object) {
 			j.Parallelism = DefaultParallelism
 		}
 	}
+	j.Autoscale, j.After = parseAutoscale(o.field("autoscale")), o.field("after").texts()
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").text("")
 	j.Delivery = Delivery(o.field("delivery").text(string(ExactlyOnce)))

@@ -58,6 +58,8 @@ func (j *Job) check(f *findings) {
 	j.checkHTTP(f)
 	j.checkConfig(f)
 	j.checkServices(f)
+	j.checkAutoscale(f)
+	j.checkAfter(f)
 	j.checkRestart(f)
 	j.checkPlacement(f)
 	if len(j.Modules) == 0 {

@@ -161,7 +161,7 @@ func checkOutcome(verb string, job *jobmanager.JobView) error {
 		}
 		return usererr.New(what, "weir jobs "+job.Name+" shows its recent events", "see "+see(restDocs))
 	}
-	if wanted == jobmanager.Running && job.Waiting != "" {
+	if wanted == jobmanager.Running && (job.Waiting != "" || job.State == jobmanager.Sleeping) {
 		return nil // it goes on by itself, and is told
 	}
 	return pending(verb, job)

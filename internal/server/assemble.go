@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/datadir"
@@ -56,12 +57,16 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Log: w.Log,
+		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
 	return &Node{
 		Run: func(ctx context.Context) error {
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runRoles(ctx, jobs, resources, tasks, space) })
+			group.Go(func() error {
+				return deploy.ModuleCollector{Modules: cache.Store(), InUse: jobs.ModulesInUse, Log: w.Log}.Run(ctx)
+			})
 			if w.Dev {
 				group.Go(func() error { return cache.Run(ctx) })
 			}

@@ -134,9 +134,11 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Log: l.Log,
+		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,
 	})
+	others = append(others, deploy.ModuleCollector{Modules: l.member.cache.Store(), InUse: jobs.ModulesInUse, Log: l.Log})
 	api, err := l.serve(jobs)
 	if err != nil {
 		return err

@@ -103,6 +103,9 @@ func (i *Ingress) Run(ctx context.Context) error {
 // Ready has a token when a run is due.
 func (i *Ingress) Ready() <-chan struct{} { return i.ready }
 
+// Due returns the time of the next run, including jitter, or zero if there is none.
+func (i *Ingress) Due() time.Time { return i.due }
+
 // Poll returns the runs that are due, in order.
 func (i *Ingress) Poll(limit int) *router.Fetch {
 	now := time.Now()

@@ -37,6 +37,7 @@ type calls struct {
 
 type waitingCall struct {
 	attempt wire.Attempt
+	held    *heldCall // nil once the call has been sent
 	bytes   int
 	since   time.Time
 	tell    func(router.Answer)
@@ -122,7 +123,7 @@ func (c *calls) lapse(now time.Time) bool {
 
 // end tells all that wait for an attempt that it has ended.
 func (c *calls) end(attempt wire.Attempt) {
-	c.giveUp(func(w *waitingCall) bool { return w.attempt == attempt }, recovering())
+	c.giveUp(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
 }
 
 // giveUp answers some of those that wait.
@@ -170,6 +171,7 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 // attemptEnded tells who waits for an answer of the attempt that none will come.
 func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
 	h.route.Store(nil)
+	h.graph.Store(nil)
 	h.questions.end()
 	h.env.calls.end(attempt)
 }
@@ -177,9 +179,10 @@ func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
 // Dispatch answers calls with next. What that turns away because no task runs the function is told as it is: a TaskManager does not know the
 // functions of a job that has not begun here, nor that somebody has to start one.
 func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch {
+	next = waking(m, next)
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
 		answer, err := next(ctx, call)
-		if p := answer.Problem; err != nil || p == nil || p.Type != "job-not-running" && p.Type != "function-not-running" {
+		if err != nil || !foundNoTask(answer.Problem) {
 			return answer, err
 		}
 		if !m.env.jobs.loaded() {

@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -30,10 +31,10 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 		}
 		defer release()
 	}
-	if err := options.outdated(current); err != nil {
+	if err := cmp.Or(options.outdated(current), m.env.jobs.checkUpstream(job, current)); err != nil {
 		return DeployedView{}, err
 	}
-	if job, err = withKafkaPrefix(sized(job, current), current, m.env.config.KafkaPrefix); err != nil {
+	if job, err = withKafkaPrefix(sized(job, current, options.scales != 0), current, m.env.config.KafkaPrefix); err != nil {
 		return DeployedView{}, err
 	}
 	plan, err := m.deployer.plan(ctx, job, current, &options)
@@ -92,6 +93,9 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 			return err
 		}
 		if j.life.Phase() != lifecycle.Idle || j.store.record.Desired != lifecycle.WantRunning || j.store.record.Current != view.Version {
+			return nil
+		}
+		if j.life.State() == Sleeping || j.life.Blocked() {
 			return nil
 		}
 		view.Unchanged, view.Restarted, view.Checkpoint, j.status.lastError = false, true, 0, ""

@@ -113,6 +113,9 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
+	if h.holds.Load() {
+		return h.hold(call, tell)
+	}
 	r := h.route.Load()
 	if r == nil {
 		tell(h.turnAway(call.Type))
@@ -124,14 +127,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
 		return 0
 	}
-	c := wire.NewCall(call, id, d.env.endpoint.Name())
-	c.Attempt = r.attempt
-	if !d.env.endpoint.TrySend(r.place(call.Key), c) {
-		d.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
-	}
-	if h.route.Load() != r { // the attempt may have ended before put
-		d.env.calls.answer(id, recovering())
-	}
+	h.forward(r, id, call)
 	return id
 }
 

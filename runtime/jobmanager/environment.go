@@ -24,6 +24,9 @@ type environment struct {
 	instruments *instruments       // nil without a Meter
 	probes      singleflight.Group // Kafka probes, by cluster key
 
+	// scale is Manager.Scale, for the autoscalers.
+	scale func(ctx context.Context, job string, parallelism int, options DeployOptions) (DeployedView, error)
+
 	registry   *registry.Registry
 	jobs       *directory
 	quotas     *quotas

@@ -35,6 +35,9 @@ type jobHandle struct {
 	latest    atomic.Pointer[checkpoint.Manifest]
 	offered   atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
 	writing   atomic.Pointer[manifestWrite] // nil unless a manifest is being written
+	holds     atomic.Bool                   // requests must wake the job and wait for it
+	outcome   atomic.Pointer[outcome]
+	graph     atomic.Pointer[graphSamples]
 	questions questions
 	ledger    ledger
 }

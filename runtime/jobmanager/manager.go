@@ -37,6 +37,9 @@ type Config struct {
 	// Forget removes a deleted job's state from external backends, by UID. It is retried, and must
 	// be idempotent.
 	Forget func(ctx context.Context, job string) error
+	// AwaitInput blocks until an ingress of a sleeping job has records after the given positions. An
+	// error also wakes the job. If it is nil, jobs with ingresses never sleep.
+	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
 	// Dispatch delivers redriven dead letters. The default is Manager.Call.
 	Dispatch router.Dispatch
 	// Letters reads a job's dead letters, the latest last.
@@ -70,6 +73,8 @@ type Letter struct {
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.
 type Manager struct {
+	graphs
+	moduleRefs
 	env        *environment
 	dispatcher dispatcher
 	deployer   deployer
@@ -82,8 +87,12 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	config.Inline = cmp.Or(config.Inline, checkpoint.InlineBytes)
 	if config.Dispatch == nil {
 		config.Dispatch = m.Call
+	} else {
+		config.Dispatch = waking(m, config.Dispatch)
 	}
 	m.env = newEnvironment(endpoint, config)
+	m.graphs, m.moduleRefs = graphs{m.env.jobs}, moduleRefs{m.env}
+	m.env.scale = m.Scale
 	m.dispatcher.env, m.deployer.env = m.env, m.env
 	if config.Meter != nil {
 		m.env.instruments = newInstruments(m.env.jobs, &m.dispatcher.stale, config.Meter)

@@ -23,7 +23,7 @@ const retryDelay = 5 * time.Second
 // the log.
 //
 // One goroutine owns the master and its components. A component refers only to those listed before
-// it, never to the master.
+// it, and to the master only as a driver.
 type master struct {
 	env    *environment
 	handle *jobHandle
@@ -42,6 +42,8 @@ type master struct {
 	saver    *saver
 	outages  *outageTracker
 	status   *jobStatus
+	sleeper  *sleeper
+	upstream *upstreamGate
 	takeover *takeover // nil unless one is in progress
 }
 
@@ -67,7 +69,11 @@ func newMaster(env *environment, r *registry.Record, inherited bool) *master {
 		saver:  &saver{env: env, handle: h, store: store, life: life, epochs: epochs, events: events},
 		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
 	}
-	return h.master
+	j := h.master
+	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
+	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
+	h.holds.Store(r.Sleep != nil) // until the log has been read
+	return j
 }
 
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
@@ -76,6 +82,7 @@ func (j *master) run(ctx context.Context) error {
 	defer j.alarm.timer.Stop()
 	defer close(j.handle.over)
 	defer j.handle.lookups.Close()
+	defer j.sleeper.close()
 	defer func() { j.handle.attemptEnded(j.store.attempt) }()
 	defer j.saver.close()
 	j.handle.history.Persist(ctx, &j.env.background)
@@ -116,6 +123,8 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	j.tasks.releaseSlots()
 	j.events.flush(ctx, j.status.waitingFor)
 	j.handle.rests.Store(j.status.stoppedProblem())
+	j.sleeper.endTurn(ctx)
+	j.upstream.endTurn()
 }
 
 func (j *master) tick(ctx context.Context) error {

@@ -76,6 +76,7 @@ func (j *master) resume(ctx context.Context) error {
 	defer release()
 	r := *j.store.record
 	r.Desired, r.Refused, r.Diverting, r.Discard = lifecycle.WantRunning, nil, j.store.diverting, false
+	r.Exhausted, r.Sleep = false, nil
 	r.Reinstate()
 	if err := j.save(ctx, &r); err != nil {
 		return err
@@ -93,10 +94,13 @@ func (j *master) resume(ctx context.Context) error {
 // endings maps a desired state to the kind of the event that announces it.
 var endings = map[lifecycle.Desired]string{lifecycle.WantFinished: "stopping", lifecycle.WantSuspended: "pausing", lifecycle.WantCanceled: "canceling"}
 
-// end stops, pauses or cancels the job.
-func (j *master) end(ctx context.Context, to lifecycle.Desired, why string) error {
-	r := *j.store.record
+// end stops, pauses or cancels the job, at a user's request or because its input is exhausted.
+func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) error {
+	r, why := *j.store.record, "requested by a user"
 	r.Desired = to
+	if exhausted {
+		r.Exhausted, why = true, "all ingresses have reached their end, and no messages are pending"
+	}
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
@@ -113,7 +117,7 @@ func (j *master) finishIdle(ctx context.Context) error {
 	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {
 		return nil // already ending; a new attempt detects the end again
 	}
-	return j.end(ctx, lifecycle.WantFinished, "all ingresses have reached their end, and no messages are pending")
+	return j.end(ctx, lifecycle.WantFinished, true)
 }
 
 // discard writes the job's tombstone and removes its files. It appends a manifest first: a replaced

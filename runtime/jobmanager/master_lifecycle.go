@@ -36,6 +36,7 @@ func (j *master) facts() lifecycle.Facts {
 		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil,
 		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
 		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
+		Asleep: j.sleeper.asleep(), Blocked: j.upstream.blocked(),
 	}
 	if m := j.store.manifest; m != nil {
 		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, owes(m)
@@ -60,6 +61,8 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 		return j.fire(ctx, lifecycle.FinalRecorded)
 	case lifecycle.RecordStop:
 		return j.recordStop(ctx)
+	case lifecycle.RecordSleep:
+		return j.sleeper.record(ctx)
 	case lifecycle.RecordRefusal:
 		return j.recordRefusal(ctx)
 	case lifecycle.CheckUnsent:
@@ -132,6 +135,8 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	case lifecycle.ReportRunning:
 		j.status.lastError = ""
 		j.events.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
+	case lifecycle.ReportBlocked:
+		j.upstream.report()
 	case lifecycle.ReportDrained:
 		j.events.note(eventlog.Drained, "the JobManager is shutting down; the next one will resume the job")
 	default:

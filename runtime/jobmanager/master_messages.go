@@ -126,6 +126,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	actions := j.epochs.commit(ctx, e, started)
 	j.notify(ctx, lifecycle.CheckpointCommitted)
 	j.rollout.committed()
+	j.sleeper.committed(e)
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}

@@ -22,7 +22,7 @@ var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .02
 func Metrics() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
-		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished or suspended.",
+		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished, suspended or sleeping.",
 			Attributes: append(job[:1:1], string(telemetry.State)), Known: "Flink's runningState and others"},
 		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},

@@ -33,14 +33,18 @@ func (p *plan) current(r *registry.Record) bool {
 }
 
 // sized is a job with its parallelism: one that does not say keeps what it has, also when that comes from a scale.
-func sized(job *functions.Job, current *registry.Record) *functions.Job {
-	if job.Parallelism > 0 {
+// So does an existing job with autoscale, within its range.
+func sized(job *functions.Job, current *registry.Record, scaling bool) *functions.Job {
+	if job.Parallelism > 0 && (job.Autoscale == nil || current == nil || scaling) {
 		return job
 	}
 	sized := *job
 	sized.Parallelism = functions.DefaultParallelism
 	if current != nil {
 		sized.Parallelism = current.Version(current.Current).Job.Parallelism
+	}
+	if job.Autoscale != nil {
+		sized.Parallelism = job.Autoscale.Clamp(sized.Parallelism)
 	}
 	return &sized
 }
@@ -82,6 +86,9 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	case current != nil:
 		running := current.Version(current.Current)
 		p.next.Number = current.Latest() + 1
+		if options.automatic {
+			p.next.ScaledFrom = running.Deployed()
+		}
 		p.view.Version, p.view.Previous = p.next.Number, running.Number
 		if running.Job.Parallelism != job.Parallelism {
 			p.view.TasksBefore = running.Job.Parallelism
@@ -154,7 +161,7 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 func rollbackTarget(r *registry.Record) (*registry.Version, error) {
 	at := -1
 	for i := range r.Versions {
-		if v := &r.Versions[i]; v.Number < r.Current && !v.TakenBack {
+		if v := &r.Versions[i]; v.Deployed() < r.Version(r.Current).Deployed() && (at < 0 || v.Deployed() >= r.Versions[at].Deployed()) && !v.TakenBack {
 			at = i
 		}
 	}

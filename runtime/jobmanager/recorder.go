@@ -61,7 +61,12 @@ func (r *recorder) topicsDeleted(topics []string) {
 
 // stopped records that the job has stopped, with the totals of its last attempt.
 func (r *recorder) stopped() {
-	r.note(string(r.life.State()), fmt.Sprintf("checkpoint %d is the last", r.store.manifest.Number))
+	r.noteResult(string(r.life.State()), fmt.Sprintf("checkpoint %d is the last", r.store.manifest.Number))
+}
+
+// noteResult records an event with the totals of the attempt that has just ended.
+func (r *recorder) noteResult(kind, detail string) {
+	r.note(kind, detail)
 	r.pending[len(r.pending)-1].Result, r.tasks.result = r.tasks.result, nil
 }
 

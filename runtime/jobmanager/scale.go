@@ -28,6 +28,10 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "invalid parallelism", fmt.Sprintf(
 			"job %s has %d key groups, so its parallelism must be from 1 to %d; nothing was changed", name, job.KeyGroups, job.KeyGroups))
 	}
+	if a := job.Autoscale; a != nil && a.Clamp(parallelism) != parallelism {
+		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "invalid parallelism", fmt.Sprintf(
+			"job %s autoscales from %d to %d tasks; change autoscale in module.yaml and deploy it; nothing was changed", name, a.Clamp(1), a.Max))
+	}
 	job.Parallelism = parallelism
 	view, err := m.Deploy(ctx, &job, options)
 	if err == nil && options.DryRun && !view.Unchanged {

@@ -38,7 +38,7 @@ func (p *progress) stall() string {
 		delays = ": " + strings.Join(p.delays, "; ")
 	}
 	switch {
-	case lifecycle.Stopped(p.state) || p.state == Reconciling:
+	case lifecycle.Stopped(p.state) || p.state == Reconciling || p.state == Sleeping:
 		return ""
 	case p.outage != "":
 		return p.outage

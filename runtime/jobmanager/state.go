@@ -120,7 +120,7 @@ func (h *jobHandle) knownState(ctx context.Context, q wire.Query) (view StateVie
 	defer cancel()
 	for limited.Err() == nil {
 		latest := h.latest.Load()
-		if latest == nil || len(latest.Snapshots) == 0 || h.route.Load() == nil {
+		if latest == nil || len(latest.Snapshots) == 0 || h.route.Load() == nil || h.holds.Load() {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
@@ -185,6 +185,10 @@ func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx con
 // the master, as calls do, which may be waiting for its storage.
 func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, of *route, err error) {
 	r := h.route.Load()
+	if h.holds.Load() {
+		h.wake("its state was requested")
+		r = nil
+	}
 	if r == nil {
 		rests, err := ask(ctx, h, func(j *master) (*router.Problem, error) { return j.status.stoppedProblem(), nil })
 		if rests != nil {

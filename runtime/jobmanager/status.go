@@ -29,6 +29,8 @@ type jobStatus struct {
 	fatal      string // why the job will not be restarted
 	restarts   int
 
+	upstreamStuck bool // a job that this one waits for will not finish by itself
+
 	stats   *wire.Stats // as of the previous view, for the rates
 	statsAt time.Time
 	rates   [2]float64 // in and out, per second
@@ -95,6 +97,9 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
 	p := &progress{
 		state: s.life.State(), lastError: s.lastError, waitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), outage: s.outages.cause(),
 		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
+	}
+	if s.life.Blocked() && !s.upstreamStuck {
+		p.waitingFor = ""
 	}
 	c := s.epochs.coordinator
 	if c == nil {

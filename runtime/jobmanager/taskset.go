@@ -28,6 +28,8 @@ type taskSet struct {
 	since    time.Time        // when the tasks started
 	restored *RestoredView
 	result   *Result // totals of the TaskManagers that finished
+
+	finalLoad []wire.TaskLoad // edge counts of their tasks
 }
 
 // requestSlots asks for one slot per task, and reports whether the ResourceManager is connected.
@@ -37,7 +39,7 @@ func (t *taskSet) requestSlots() bool {
 	for _, place := range t.placeOf {
 		request.Before = append(request.Before, place.Endpoint)
 	}
-	t.slotsOf = t.store.attempt
+	t.slotsOf, t.finalLoad = t.store.attempt, nil
 	return t.env.askResources(request)
 }
 
@@ -129,6 +131,11 @@ func (t *taskSet) finish(from string, stats *wire.Stats) bool {
 	}
 	if !t.finished[from] {
 		t.result = addStats(t.result, stats)
+		if stats != nil && stats.Load != nil {
+			for _, task := range stats.Load.Tasks {
+				t.finalLoad = append(t.finalLoad, wire.TaskLoad{Edges: task.Edges})
+			}
+		}
 	}
 	t.finished[from] = true
 	return len(t.finished) >= len(t.workers)

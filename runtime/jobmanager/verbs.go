@@ -46,7 +46,7 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 // Stop takes a final checkpoint, publishes all output and stops the job.
 func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
 	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantFinished, "requested by a user")
+		return j.end(ctx, lifecycle.WantFinished, false)
 	}); err != nil {
 		return view, err
 	}
@@ -56,7 +56,7 @@ func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
 // Cancel ends a job without a final checkpoint; what is committed is still published.
 func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
 	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantCanceled, "requested by a user")
+		return j.end(ctx, lifecycle.WantCanceled, false)
 	}); err != nil {
 		return view, err
 	}
@@ -66,7 +66,7 @@ func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
 // Pause takes a final checkpoint, stops the tasks and releases their slots.
 func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantSuspended, "requested by a user")
+		return j.end(ctx, lifecycle.WantSuspended, false)
 	}); err != nil {
 		return view, err
 	}
@@ -103,7 +103,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 // Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
-		if !j.life.Inactive() || j.life.State() == Running || j.takeover != nil {
+		if !j.life.Inactive() || j.life.State() == Running || j.life.State() == Sleeping || j.takeover != nil {
 			return refusal(http.StatusConflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
 		}
 		if j.saver.saving != nil {

@@ -24,6 +24,7 @@ const (
 	Failed      = lifecycle.Failed
 	Finished    = lifecycle.Finished
 	Suspended   = lifecycle.Suspended
+	Sleeping    = lifecycle.Sleeping
 )
 
 // JobView is a job as the API shows it.
@@ -165,6 +166,8 @@ type DeployOptions struct {
 	AllowNonRestoredState bool
 	// scales is the version whose document this is but for its parallelism; 0: it is a document of its own.
 	scales int
+	// automatic is set if the autoscaler requests the change.
+	automatic bool
 }
 
 // DeadLetterView is one message that failed for good, as its dead-letter topic holds it.

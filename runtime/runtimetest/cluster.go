@@ -120,6 +120,13 @@ func (c *Cluster) Start() {
 	}
 	jobs := jobmanager.Config{
 		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Reach: c.Reach, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
+		AwaitInput: func(ctx context.Context, _ *functions.Job, in *functions.Ingress, positions []router.Position) error {
+			source, err := c.Broker.Ingress(&taskmanager.IngressRequest{Spec: in, Tasks: 1, Positions: positions})
+			if err != nil {
+				return err
+			}
+			return router.AwaitRecord(ctx, source)
+		},
 		Check: func(_ context.Context, job *functions.Job) ([]string, error) {
 			if c.Check != nil {
 				c.Check(job)

@@ -99,7 +99,9 @@ func (w *worker) reportFinished() {
 	w.gateway.ending.Store(w.epochs.Final) // set before reading unsent, so that the last acknowledgement is not missed
 	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && !w.finished {
 		w.finished = true
-		w.send(&wire.Finished{Attempt: w.attempt, Stats: w.stats()})
+		stats := w.stats()
+		stats.Load = w.load("")
+		w.send(&wire.Finished{Attempt: w.attempt, Stats: stats})
 	}
 }
 

@@ -62,6 +62,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
 		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
+		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),
 		Queued:     t.exchange.Capture(),

@@ -203,6 +203,9 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		history:  inspect.NewHistory(max(w.epochs.Last.Number, s.deploy.Manifest.Number)),
 		account:  quota.NewAccount(w.gateway.tenant),
 	}
+	if job.Autoscale != nil {
+		t.scope.Load.TrackGroups(id, job.Parallelism, job.KeyGroups)
+	}
 	t.meter = monitor.NewMeter(w.manager.instruments, t.scope)
 	t.tracer = monitor.NewTracer(s.config.Tracing, t.scope)
 	limits := queue.NewLimits(s.config.Spill.Memory, s.config.Spill.Disk)

@@ -11,7 +11,9 @@ import (
 func (w *worker) query(q *wire.Query) {
 	answer := &wire.Answer{Attempt: w.attempt, ID: q.ID}
 	if q.Stats {
-		answer.Stats = w.stats()
+		if answer.Stats = w.stats(); q.Load != nil {
+			answer.Stats.Load = w.load(q.Load.Calls)
+		}
 	}
 	if q.LogsFrom > 0 {
 		answer.Logs = w.logs.from(q.LogsFrom)

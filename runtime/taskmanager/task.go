@@ -89,6 +89,7 @@ type command struct {
 func (t *task) run(ctx context.Context) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	t.scope.Load.Clock.Resume()
 	t.meter.Start(ctx)
 	t.tracer.Start(ctx)
 	defer func() { t.account.Close(time.Now().UnixMilli()) }()
@@ -111,13 +112,13 @@ func (t *task) run(ctx context.Context) error {
 			continue
 		}
 		timer.Reset(t.account.Wait(t.wait()))
-		t.meter.Pause(t.hasRoom())
+		t.scope.Load.Clock.Pause(t.hasRoom())
 		select {
 		case <-t.wake:
 		case <-timer.C:
 		case <-ctx.Done():
 		}
-		t.meter.Resume()
+		t.scope.Load.Clock.Resume()
 		t.yielder.resume(0)
 	}
 	return nil
@@ -175,6 +176,7 @@ func (t *task) turn() error {
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
 	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes() + t.calls.Bytes()))
 	t.meter.Publish()
+	t.scope.Load.Publish()
 	if !t.scope.Worked { // otherwise the next turn does
 		t.requestCheckpoint()
 	}
@@ -191,6 +193,7 @@ func (t *task) runCommands() {
 		case c.message != nil:
 			t.account.Charge(quota.IngressBytes, int64(len(c.message.Key)+len(c.message.Value)))
 			t.queue.Append(c.message)
+			t.countCall(c.message)
 		case c.acked != nil:
 			t.output.Acknowledge(c.acked)
 		case c.upcoming != nil:

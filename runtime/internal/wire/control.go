@@ -136,6 +136,7 @@ type (
 		Migrate  [][]byte           `json:"migrate,omitempty"` // keys in the key group of Key whose states Function is to move first
 		Letters  []Letter           `json:"letters,omitempty"` // what became of these when they were redriven
 		Stats    bool               `json:"stats,omitempty"`
+		Load     *LoadQuery         `json:"load,omitempty"`     // with Stats
 		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line wanted, from 1
 	}
 )
@@ -223,6 +224,8 @@ type (
 		// Unresolved names an ingress whose start or end offsets are missing from File, and could
 		// differ if a recovery resolved them again.
 		Unresolved string `json:"unresolved,omitempty"`
+		// Quiet is set only for a job that scales to zero.
+		Quiet *Quiet `json:"quiet,omitempty"`
 		// DeletedTopics is as in Stats.
 		DeletedTopics []string `json:"deletedTopics,omitempty"`
 		// Inline holds File and Delta when they are small: the manifest is to hold them.
@@ -327,6 +330,8 @@ type Stats struct {
 	P99Millis   float64 `json:"p99Millis"` // arrival to commit
 	Lanes       []Lane  `json:"lanes"`
 	Tenant      Usage   `json:"tenant"`
+	// Load is present if the query asked for it, and in Finished.
+	Load *Load `json:"load,omitempty"`
 	// Delays lists what currently slows the ingresses and egresses, such as a broker quota.
 	Delays []string `json:"delays,omitempty"`
 	// DeletedTopics lists the topics of a pattern that were deleted while this attempt read them.

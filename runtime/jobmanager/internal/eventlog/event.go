@@ -25,8 +25,10 @@ const (
 
 // Event kinds. An event that only reports a new job state has the state's name as its kind.
 const (
-	Deployed         = "deployed" // a version
-	Scaled           = "scaled"   // a version that differs in its parallelism only
+	Deployed         = "deployed"  // a version
+	Scaled           = "scaled"    // a version that differs in its parallelism only
+	Autoscale        = "autoscale" // a decision of the autoscaler
+	Waking           = "waking"
 	RolledBack       = "rolled-back"
 	TakenBack        = "taken-back" // a version that did not run
 	Resumed          = "resumed"

@@ -14,6 +14,8 @@ type Facts struct {
 	Unpublished  bool // it lists outboxes
 	OtherVersion bool // its version is not the record's current one
 
+	Asleep     bool // the job has scaled to zero, and nothing has woken it
+	Blocked    bool // the job has never run, and an upstream job is not complete
 	Publishing bool // the running attempt has unpublished outboxes
 	Unresolved bool // start offsets are not in a checkpoint yet
 	Takeover   bool // tasks of a previous leader are being collected or adopted
@@ -30,6 +32,7 @@ const (
 	Discard Event = "Discard" // cancel and drop unpublished output
 	Resume  Event = "Resume"
 	Restart Event = "Restart" // also for a new version or a move
+	Sleep   Event = "Sleep"   // scale to zero; only while Steady
 	Drain   Event = "Drain"   // the JobManager is shutting down
 )
 
@@ -57,6 +60,7 @@ const (
 	UnsentFound     Event = "UnsentFound"
 	NothingUnsent   Event = "NothingUnsent"
 	StopRecorded    Event = "StopRecorded"
+	SleepRecorded   Event = "SleepRecorded"
 	Deleted         Event = "Deleted"
 )
 
@@ -84,6 +88,7 @@ const (
 	RecordAttempt    Action = "RecordAttempt"    // AttemptRecorded
 	RecordFinal      Action = "RecordFinal"      // FinalRecorded
 	RecordStop       Action = "RecordStop"       // StopRecorded
+	RecordSleep      Action = "RecordSleep"      // SleepRecorded or Resume
 	RecordRefusal    Action = "RecordRefusal"    // RefusalRecorded
 	CheckUnsent      Action = "CheckUnsent"      // UnsentFound or NothingUnsent
 	RevertDeployment Action = "RevertDeployment" // Reverted, GaveUp or Deleted
@@ -108,5 +113,6 @@ const (
 	ConsultStrategy Action = "ConsultStrategy" // RestartScheduled or GaveUp
 	GiveUp          Action = "GiveUp"          // GaveUp
 	ReportRunning   Action = "ReportRunning"
+	ReportBlocked   Action = "ReportBlocked"
 	ReportDrained   Action = "ReportDrained"
 )

@@ -13,6 +13,7 @@ const (
 	thenSettle          // stop, after another attempt if output is pending
 	thenStop            // stop; no output is pending
 	thenSuspend         // suspend because of a refused record
+	thenSleep           // scale to zero
 	thenFail
 	thenExit // leave the job to the next JobManager
 )
@@ -52,6 +53,9 @@ func (m *Machine) Steady() bool {
 	return m.phase == Active && !m.Finishing() && !m.flushing && !m.draining
 }
 
+// Blocked reports whether the job is waiting for upstream jobs.
+func (m *Machine) Blocked() bool { return m.phase == Idle && m.state == Created }
+
 // Finishing reports whether a final checkpoint is in progress.
 func (m *Machine) Finishing() bool { return m.afterFinal != none }
 
@@ -76,16 +80,18 @@ func (m *Machine) Step(e Event, f Facts) []Action {
 		if m.state == Failed { // the failure may have left a write in doubt
 			return []Action{ReadLog}
 		}
-		return begin(f)
+		return m.begin(f)
 	case Restart:
 		return m.restart(f)
+	case Sleep:
+		return m.finish(thenSleep)
 	case Drain:
 		return m.drain(f)
 	case LogRead, DelayElapsed, AttemptRecorded, SlotsGranted, SlotsRefused, TasksRestored,
 		TakeoverRecorded, TakeoverFailed, TasksAdopted, CheckpointCommitted:
 		return m.starting(e, f)
 	case OutputPublished, FinalPublished, FinalRecorded, TasksHalted, AttemptReleased,
-		UnsentFound, NothingUnsent, StopRecorded, Deleted:
+		UnsentFound, NothingUnsent, StopRecorded, SleepRecorded, Deleted:
 		return m.ending(e, f)
 	}
 	return m.failing(e, f)
@@ -168,11 +174,13 @@ func (m *Machine) ending(e Event, f Facts) []Action {
 	case AttemptReleased:
 		return m.released(f)
 	case UnsentFound:
-		return begin(f)
+		return m.begin(f)
 	case NothingUnsent:
 		return []Action{RecordStop}
 	case StopRecorded:
 		m.phase, m.state = Idle, stoppedState[f.Desired]
+	case SleepRecorded:
+		m.state = Sleeping
 	case Deleted:
 		m.done = true
 	}
@@ -267,7 +275,7 @@ func (m *Machine) restart(f Facts) []Action {
 	if f.Takeover {
 		return m.abandonTakeover()
 	}
-	return begin(f)
+	return m.begin(f)
 }
 
 // drain ends the attempt without changing the desired state. No other attempt follows.
@@ -346,12 +354,12 @@ func (m *Machine) released(f Facts) []Action {
 }
 
 func (m *Machine) follow(next intent, f Facts) []Action {
-	if next == thenRestart || next == thenRecover {
+	if next == thenRestart || next == thenRecover || next == thenSleep {
 		m.state = Restarting
 	}
 	switch next {
 	case thenBegin, thenRestart:
-		return begin(f)
+		return m.begin(f)
 	case thenConverge, thenRecover:
 		return m.converge(f)
 	case thenBackOff:
@@ -362,6 +370,8 @@ func (m *Machine) follow(next intent, f Facts) []Action {
 		return []Action{RecordStop}
 	case thenSuspend:
 		return []Action{RecordRefusal}
+	case thenSleep:
+		return []Action{RecordSleep}
 	case thenFail:
 		return []Action{GiveUp}
 	case thenExit:
@@ -371,9 +381,18 @@ func (m *Machine) follow(next intent, f Facts) []Action {
 	return nil
 }
 
-func begin(f Facts) []Action {
-	if !f.LogKnown {
+func (m *Machine) begin(f Facts) []Action {
+	if m.state == Sleeping {
+		m.state = Restarting
+	}
+	switch {
+	case !f.LogKnown:
 		return []Action{ReadLog}
+	case f.Blocked && f.Desired != WantRunning: // it must not read the incomplete input
+		return []Action{RecordStop}
+	case f.Blocked:
+		m.phase, m.state = Idle, Created
+		return []Action{ReportBlocked}
 	}
 	return []Action{RecordAttempt}
 }
@@ -382,6 +401,9 @@ func begin(f Facts) []Action {
 // end cleanly gets another attempt, to take a final checkpoint or to publish its output.
 func (m *Machine) converge(f Facts) []Action {
 	switch {
+	case f.Asleep && f.Desired == WantRunning:
+		m.phase, m.state = Idle, Sleeping
+		return nil
 	case !f.LogKnown || f.Desired == WantRunning:
 	case f.Refused && f.Desired == WantSuspended: // an attempt would hit the same record
 		m.phase, m.state = Idle, Suspended
@@ -389,7 +411,7 @@ func (m *Machine) converge(f Facts) []Action {
 	case f.Empty, f.Final, f.Desired == WantCanceled && (f.Discard || !f.Unpublished):
 		return []Action{RecordStop}
 	}
-	return begin(f)
+	return m.begin(f)
 }
 
 // settle stops a job without tasks at its last checkpoint. Unlike a pause or a cancel, a stop also

@@ -14,6 +14,7 @@ const (
 	Failed      JobState = "failed"
 	Finished    JobState = "finished"
 	Suspended   JobState = "suspended"
+	Sleeping    JobState = "sleeping" // scaled to zero; Flink has no such state
 )
 
 // Stopped reports whether a job in state s runs again only if a user starts it.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -31,6 +32,8 @@ type Record struct {
 	Diverting []wire.Refused    `json:"diverting,omitempty"` // records that the next attempt sends to the dead-letter topic
 	Discard   bool              `json:"discard,omitempty"`   // a cancel drops unpublished output
 	Discarded []eventlog.Event  `json:"discarded,omitempty"` // output dropped so far
+	Exhausted bool              `json:"exhausted,omitempty"` // the job stops because its bounded input has ended
+	Sleep     *Sleep            `json:"sleep,omitempty"`
 
 	fresh bool // the job's first record, not yet written
 }
@@ -40,7 +43,12 @@ type Version struct {
 	wire.Version
 	CreatedAt time.Time `json:"createdAt"`
 	TakenBack bool      `json:"takenBack,omitempty"` // reverted; never a rollback target
+	// ScaledFrom is set if the autoscaler created this version. It is the user's version that it copies.
+	ScaledFrom int `json:"scaledFrom,omitempty"`
 }
+
+// Deployed returns the number under which a user deployed this version's code and settings.
+func (v *Version) Deployed() int { return cmp.Or(v.ScaledFrom, v.Number) }
 
 // Origin describes the savepoint that a job was started from.
 type Origin struct {
@@ -106,12 +114,12 @@ func (r *Record) Latest() int {
 	return number
 }
 
-// add appends a version. To make room it evicts reverted versions first and then the oldest, but
-// never the current one, which runs again if the new one cannot.
+// add appends a version. To make room it evicts reverted and autoscaled versions first and then
+// the oldest, but never the current one, which runs again if the new one cannot.
 func (r *Record) add(next *Version) {
 	versions := slices.Clone(r.Versions)
 	for len(versions) >= keptVersions {
-		at := slices.IndexFunc(versions, func(v Version) bool { return v.TakenBack && v.Number != r.Current })
+		at := slices.IndexFunc(versions, func(v Version) bool { return (v.TakenBack || v.ScaledFrom != 0) && v.Number != r.Current })
 		if at < 0 {
 			at = slices.IndexFunc(versions, func(v Version) bool { return v.Number != r.Current })
 		}
@@ -130,6 +138,7 @@ func (r *Record) Activate(next *Version) {
 		r.Version(next.Number).Offsets = next.Offsets
 	}
 	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false
+	r.Exhausted, r.Sleep = false, nil
 }
 
 // Revert undoes the activation of a version that could not run; before is the earlier record. The
@@ -146,7 +155,7 @@ func (r *Record) Revert(before *Record) {
 		r.Versions = append(r.Versions, failed)
 	}
 	r.Versions[len(r.Versions)-1].Dictionary = names
-	r.Current, r.Desired, r.Discard = before.Current, before.Desired, before.Discard
+	r.Current, r.Desired, r.Discard, r.Exhausted = before.Current, before.Desired, before.Discard, before.Exhausted
 }
 
 // Repair returns an error if the current version is missing, and substitutes the latest so that the

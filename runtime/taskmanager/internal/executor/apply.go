@@ -17,6 +17,7 @@ const manyEffects = 16 * batch.MaxMessages
 func (x *Executor) apply(module int, b *invocation, res response) error {
 	x.applier.fuel = res.fuel / int64(b.Len)
 	x.tracer.SetFuel(x.applier.fuel)
+	x.scope.Load.Called(&b.Batch, res.fuel)
 	if x.meter != nil {
 		x.meter.Called(module, &b.Batch, res.fuel)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -66,6 +67,7 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 			if a.tracer != nil {
 				out.Ext = a.tracer.Sent(m, out.Ext)
 			}
+			a.scope.Load.Sent(load.Function(g.Target), load.Function(op.target), 1)
 			if op.Kind == abi.Later {
 				a.delay(&out, &op.Op)
 				continue
@@ -75,6 +77,7 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 			a.cancelDelayed(g.Target, m.Key, op.Topic)
 		case abi.Egress:
 			egress := op.egress
+			a.scope.Load.Sent(load.Function(g.Target), load.Egress(egress.Index), 1)
 			fillRecord(egress, &a.record, &op.Op)
 			a.record.Time = recordTime(op.Ext, a.scope.Now)
 			if a.tracer != nil {

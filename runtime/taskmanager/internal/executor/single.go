@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/sdk/abi"
@@ -94,8 +95,10 @@ func (a *applier) applySingles(b *invocation, run []abi.Single, from int) {
 	switch run[0].Kind() {
 	case abi.Egress:
 		a.emitAll(run)
+		a.scope.Load.Sent(load.Function(groups[0].Target), load.Egress(a.targets.egress.Index), len(run))
 	case abi.Send:
 		a.sendAll(b, run, groups)
+		a.scope.Load.Sent(load.Function(groups[0].Target), load.Function(a.targets.id), len(run))
 	}
 }
 

@@ -8,6 +8,7 @@ package ingress
 import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
@@ -65,6 +66,7 @@ func New(c Config) *Reader {
 // Source is one task's share of an ingress, or a schedule.
 type Source struct {
 	spec        *functions.Ingress
+	node        wire.Node
 	Ingress     router.Ingress
 	routes      []plan.Route                         // by topic of spec
 	consumed    map[router.Partition]router.Position // position after the last record read
@@ -83,6 +85,7 @@ type Source struct {
 func (rd *Reader) add(in Source) {
 	in.routes = rd.scope.Plan.Routes(in.spec)
 	in.consumed, in.lag = map[router.Partition]router.Position{}, map[router.Partition]int64{}
+	in.node = nodeOf(rd.scope.Plan.Job, in.spec.ID)
 	rd.Sources = append(rd.Sources, in)
 }
 
@@ -140,6 +143,7 @@ func (rd *Reader) poll(in *Source) error {
 	rd.scope.Stats.In.Add(uint64(len(fetch.Records)))
 	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
+	rd.countFetch(in, fetch)
 	rd.meter.Fetched(in.spec.ID, in.lag, fetch)
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 )
 
 // Worker lists the sources of one attempt's metrics.
@@ -101,7 +102,7 @@ func (i *Instruments) observe(o metric.Observer) {
 
 func (i *Instruments) observeTask(o metric.Observer, m *Meter) {
 	now := time.Now()
-	shown, times := m.read(), m.clock.read(now)
+	shown, times := m.read(), m.scope.Load.Clock.Read(now)
 	job, number := telemetry.Job.String(m.scope.Job), telemetry.Task.Int(m.scope.ID)
 	for name, v := range map[string]uint64{
 		"numRecordsIn": m.scope.Stats.In.Load(), "numRecordsOut": m.scope.Stats.Out.Load(), "numRecordsSkipped": m.scope.Stats.Skipped.Load(),
@@ -109,13 +110,13 @@ func (i *Instruments) observeTask(o metric.Observer, m *Meter) {
 	} {
 		i.count(o, "weir.task."+name, int64(v), job, number)
 	}
-	for kind, names := range [activityN][2]string{
-		busy:          {"weir.task.accumulateBusyTimeMs", "weir.task.busyTimeMsPerSecond"},
-		backpressured: {"weir.task.accumulateBackPressuredTimeMs", "weir.task.backPressuredTimeMsPerSecond"},
-		idle:          {"weir.task.accumulateIdleTimeMs", "weir.task.idleTimeMsPerSecond"},
+	for kind, names := range [load.Activities][2]string{
+		load.Busy:          {"weir.task.accumulateBusyTimeMs", "weir.task.busyTimeMsPerSecond"},
+		load.Backpressured: {"weir.task.accumulateBackPressuredTimeMs", "weir.task.backPressuredTimeMsPerSecond"},
+		load.Idle:          {"weir.task.accumulateIdleTimeMs", "weir.task.idleTimeMsPerSecond"},
 	} {
-		i.count(o, names[0], times[kind].total.Milliseconds(), job, number)
-		i.gauge(o, names[1], times[kind].perSecond, job, number)
+		i.count(o, names[0], times[kind].Total.Milliseconds(), job, number)
+		i.gauge(o, names[1], times[kind].PerSecond, job, number)
 	}
 	i.gauge(o, "weir.task.held", float64(m.scope.Stats.Held.Load()), job, number)
 	i.gauge(o, "weir.task.state.size", float64(m.scope.Stats.StateBytes.Load()), job, number)

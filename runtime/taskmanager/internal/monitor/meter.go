@@ -7,7 +7,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
@@ -32,7 +31,6 @@ type Meter struct {
 	rates   []rate                     // by function ID
 	mixed   int                        // number of batches with several functions
 	size    func(messages int)
-	clock   clock
 
 	mu    sync.Mutex // guards shown
 	shown counts
@@ -77,26 +75,6 @@ func (m *Meter) Start(ctx context.Context) {
 	}
 	attributes := []metric.RecordOption{metric.WithAttributes(telemetry.Job.String(m.scope.Job), telemetry.Task.Int(m.scope.ID))}
 	m.size = func(messages int) { m.batchSize.Record(ctx, float64(messages), attributes...) }
-	m.clock.start(time.Now())
-}
-
-// Pause records that the task is waiting: for input if hasRoom is set, otherwise under
-// backpressure.
-func (m *Meter) Pause(hasRoom bool) {
-	switch {
-	case m == nil:
-	case hasRoom:
-		m.clock.turn(idle, time.Now())
-	default:
-		m.clock.turn(backpressured, time.Now())
-	}
-}
-
-// Resume records that the task is busy again.
-func (m *Meter) Resume() {
-	if m != nil {
-		m.clock.turn(busy, time.Now())
-	}
 }
 
 // Called records a guest call and its fuel. m must not be nil.

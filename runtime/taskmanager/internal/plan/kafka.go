@@ -12,6 +12,7 @@ import (
 // Egress is a destination that functions address by ID.
 type Egress struct {
 	ID       string
+	Index    uint16 // in Job.Egresses
 	Cluster  int
 	Delivery functions.Delivery
 	Topic    []byte
@@ -40,7 +41,7 @@ func (c *Cluster) LaneID(task int) string { return c.lanePrefix + strconv.Itoa(t
 func (p *Plan) linkEgresses(job *functions.Job) {
 	for i := range job.Egresses {
 		e := &job.Egresses[i]
-		target := &Egress{ID: e.ID, Cluster: p.ClusterIndex(e.Cluster), Delivery: e.Delivery, Topic: []byte(e.Topic), topics: map[string]bool{}}
+		target := &Egress{ID: e.ID, Index: uint16(i), Cluster: p.ClusterIndex(e.Cluster), Delivery: e.Delivery, Topic: []byte(e.Topic), topics: map[string]bool{}}
 		for _, topic := range e.Topics {
 			target.topics[topic] = true
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -32,6 +33,7 @@ type Scope struct {
 	Exposed uint64 // see Expose
 
 	Stats Stats
+	Load  load.Recorder
 }
 
 // Stats are written by the task and may be read by any goroutine.

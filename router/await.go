@@ -1,0 +1,28 @@
+package router
+
+import (
+	"cmp"
+	"context"
+)
+
+// AwaitRecord runs an ingress until it has a record, and then stops it without committing anything.
+// It returns an error if the ingress fails or ctx ends first.
+func AwaitRecord(ctx context.Context, in Ingress) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- in.Run(ctx) }()
+	for {
+		for fetch := in.Poll(1); fetch != nil; fetch = in.Poll(1) {
+			if len(fetch.Records) > 0 {
+				cancel()
+				return <-ended
+			}
+		}
+		select {
+		case <-in.Ready():
+		case err := <-ended:
+			return cmp.Or(err, ctx.Err())
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"sort"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+)
+
+// maxSampleInterval is the time between load samples, unless a short coolDown or idleAfter needs
+// more of them.
+const maxSampleInterval = 10 * time.Second
+
+// autoscaler samples the load of a running job, rescales it, and asks it to sleep when it is idle.
+// It has its own goroutine, because it waits for the master.
+type autoscaler struct {
+	handle *jobHandle
+
+	spec      functions.Autoscale
+	policy    *autoscale.Policy
+	last      *autoscale.Sample
+	idleSince time.Time
+}
+
+// run returns when ctx ends.
+func (a *autoscaler) run(ctx context.Context) {
+	for {
+		if spec := a.handle.owned.Load().job.Autoscale; spec != nil && spec.WithDefaults() != a.spec {
+			a.spec, a.policy = spec.WithDefaults(), autoscale.NewPolicy(spec)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(max(min(a.spec.CoolDown, a.spec.IdleAfter), time.Second)/4, maxSampleInterval)):
+			a.observe(ctx)
+		}
+	}
+}
+
+func (a *autoscaler) observe(ctx context.Context) {
+	job := a.handle.owned.Load().job
+	if job.Autoscale == nil || job.Autoscale.WithDefaults() != a.spec {
+		return
+	}
+	before, now := a.last, a.handle.sample(ctx, wire.CallsDirect)
+	if a.last = now; !now.IdleSince(before) {
+		a.idleSince = time.Now()
+	}
+	if !now.Follows(before) {
+		return
+	}
+	w := now.Since(before, job.KeyGroups)
+	switch d := a.policy.Decide(w, a.limit(*job)); {
+	case d.Tasks != w.Tasks:
+		a.rescale(ctx, w.Tasks, d)
+	case d.Reason != "":
+		a.note("parallelism stays %d: %s", w.Tasks, d.Reason)
+	case job.ScalesToZero() && time.Since(a.idleSince) >= a.spec.IdleAfter:
+		a.trySleep(ctx)
+	}
+}
+
+// limit returns the highest parallelism that the job's settings and its namespace's quota allow.
+func (a *autoscaler) limit(job functions.Job) autoscale.Limit {
+	allowed := sort.Search(a.spec.Max, func(i int) bool {
+		job.Parallelism = i + 1
+		_, err := a.handle.env.quotas.check(job.Name, useOf(&job, true))
+		return err != nil
+	})
+	if allowed < a.spec.Max {
+		return autoscale.Limit{Tasks: allowed, Name: "the quota of namespace " + job.Namespace}
+	}
+	return autoscale.Limit{Tasks: allowed, Name: "autoscale.max"}
+}
+
+// rescale carries out a decision. If the cluster lacks slots, it halves the step until it fits.
+func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision) {
+	a.note("parallelism %d to %d: %s", from, d.Tasks, d.Reason)
+	var err error
+	for step := d.Tasks - from; step != 0; step /= 2 {
+		if _, err = a.handle.env.scale(ctx, a.handle.name, from+step, DeployOptions{automatic: true}); !isProblem(err, "no-slots") {
+			break
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		a.note("cannot rescale; retrying after %v: %v", a.spec.CoolDown, err)
+	}
+	a.last = a.handle.sample(ctx, "")
+	a.policy.Rescaled(time.Now())
+}
+
+// trySleep routes all calls through the JobManager, which holds them, and then confirms that none
+// is in progress. So the final checkpoint interrupts no call.
+func (a *autoscaler) trySleep(ctx context.Context) {
+	if ready, _ := ask(ctx, a.handle, func(j *master) (bool, error) { return j.sleeper.prepare(), nil }); !ready {
+		return
+	}
+	idle := a.handle.sample(ctx, wire.CallsViaJobManager).IdleSince(a.last)
+	a.handle.post(func(ctx context.Context, j *master) error { return j.sleeper.confirm(ctx, idle) })
+}
+
+func (a *autoscaler) note(format string, args ...any) {
+	detail := fmt.Sprintf(format, args...)
+	a.handle.post(func(_ context.Context, j *master) error {
+		j.events.note(eventlog.Autoscale, detail)
+		return nil
+	})
+}
+
+// sample returns the load of all tasks, or nil if they are not running or do not all respond.
+func (h *jobHandle) sample(ctx context.Context, calls wire.CallRouting) *autoscale.Sample {
+	r := h.route.Load()
+	if r == nil {
+		return nil
+	}
+	answers := h.query(ctx, func(wire.Attempt, string) wire.Query {
+		return wire.Query{Stats: true, Load: &wire.LoadQuery{Calls: calls}}
+	})
+	if h.route.Load() != r {
+		return nil
+	}
+	return autoscale.NewSample(time.Now(), len(r.places), answers)
+}

@@ -1,0 +1,95 @@
+package jobmanager
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// heldCall is a call that waits for an autoscaled job to wake or to finish rescaling.
+type heldCall struct {
+	job  *jobHandle
+	call router.Call
+}
+
+// hold keeps a call until the job runs, and wakes the job. It has the contract of dispatcher.take.
+func (h *jobHandle) hold(call *router.Call, tell func(router.Answer)) (id uint64) {
+	c := *call // a deep copy, because a caller that times out reuses its buffers
+	c.Key, c.Body, c.Ext, c.Header = bytes.Clone(c.Key), bytes.Clone(c.Body), bytes.Clone(c.Ext), bytes.Clone(c.Header)
+	for _, text := range []*string{&c.Namespace, &c.Type, &c.ContentType, &c.Idempotency, &c.Handler, &c.Query} {
+		*text = strings.Clone(*text)
+	}
+	id, ok := h.env.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), tell: tell})
+	if !ok {
+		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
+	}
+	h.wake("function " + c.Type + " was called")
+	return id
+}
+
+// releaseCalls sends the job's held calls to its tasks, or rejects them if it is not running.
+func (h *jobHandle) releaseCalls() {
+	r, calls := h.route.Load(), h.env.calls
+	held := calls.release(h, r)
+	for _, id := range slices.Sorted(maps.Keys(held)) {
+		if w := held[id]; r == nil || time.Since(w.since) >= lapseAfter {
+			calls.answer(id, h.turnAway(w.held.call.Type))
+		} else {
+			h.forward(r, id, &w.held.call)
+		}
+	}
+}
+
+// release returns a job's held calls by ID, and assigns them to the attempt of r, which may be nil.
+func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := map[uint64]waitingCall{}
+	for id, w := range c.waiting {
+		if w.held != nil && w.held.job == h {
+			held[id] = *w
+			if w.held = nil; r != nil {
+				w.attempt = r.attempt
+			}
+		}
+	}
+	return held
+}
+
+// forward sends a registered call to its task.
+func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
+	c := wire.NewCall(call, id, h.env.endpoint.Name())
+	c.Attempt = r.attempt
+	if !h.env.endpoint.TrySend(r.place(call.Key), c) {
+		h.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
+	}
+	if h.route.Load() != r { // the attempt may have ended before the call was registered
+		h.env.calls.answer(id, recovering())
+	}
+}
+
+// waking passes calls to next. If next has no task for an autoscaled job, m takes the call.
+func waking(m *Manager, next router.Dispatch) router.Dispatch {
+	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
+		answer, err := next(ctx, call)
+		if err == nil && foundNoTask(answer.Problem) {
+			if h := m.env.jobs.owner(call); h != nil && h.owned.Load().job.Autoscale != nil {
+				return m.Call(ctx, call)
+			}
+		}
+		return answer, err
+	}
+}
+
+// foundNoTask reports whether a call was rejected, without effect, because no task runs its
+// function.
+func foundNoTask(p *router.Problem) bool {
+	return p != nil && (p.Type == "job-not-running" || p.Type == "function-not-running")
+}

@@ -1,0 +1,86 @@
+package jobmanager
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
+)
+
+type (
+	// GraphView is the dataflow of a job. It may have cycles.
+	GraphView = graph.GraphView
+	// GraphNode is a source, a processing stage or an egress.
+	GraphNode = graph.GraphNode
+	// GraphEdge is a declared or observed connection between nodes.
+	GraphEdge = graph.GraphEdge
+	// GraphTask is how one task spent its time.
+	GraphTask = graph.GraphTask
+)
+
+const (
+	// graphWindow is how long a measurement is reused, so that many clients cost as much as one.
+	graphWindow = time.Second
+	// maxGraphWindow is the age above which a sample is too old to be the base of a rate.
+	maxGraphWindow = 30 * time.Second
+	// firstGraphWindow is how long a request measures if there is no recent sample.
+	firstGraphWindow = 250 * time.Millisecond
+)
+
+// graphs is the part of the Manager's API that serves job graphs.
+type graphs struct{ jobs *directory }
+
+// graphSamples are the two latest samples of one attempt.
+type graphSamples struct{ before, now *autoscale.Sample }
+
+// Graph returns a job's nodes and edges with their current load. For a job that has stopped or is
+// sleeping, it returns the counts of the last attempt.
+func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
+	h := g.jobs.get(name)
+	if h == nil {
+		return GraphView{}, unknownJob(name)
+	}
+	samples := h.measure(ctx)
+	return ask(ctx, h, func(j *master) (GraphView, error) {
+		var now, before []wire.TaskLoad
+		switch m := j.store.manifest; {
+		case m == nil || m.Version != j.store.record.Current: // the counts refer to other nodes
+		case samples != nil && samples.now.Attempt == j.store.attempt:
+			now, before = samples.now.Load.Tasks, samples.before.Load.Tasks
+		case m.Final:
+			now = j.tasks.finalLoad
+		}
+		view := graph.Build(&j.store.version().Version, now, before)
+		if now != nil {
+			view.Attempt = j.store.attempt.Attempt
+		}
+		return view, nil
+	})
+}
+
+// measure returns recent samples, or nil if the tasks are not running or do not respond.
+func (h *jobHandle) measure(ctx context.Context) *graphSamples {
+	r, last, next := h.route.Load(), h.graph.Load(), &graphSamples{}
+	switch {
+	case r == nil:
+		return nil
+	case last == nil || last.now.Attempt != r.attempt || time.Since(last.now.At) > maxGraphWindow:
+		next.before = h.sample(ctx, "")
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(firstGraphWindow):
+		}
+	case time.Since(last.now.At) < graphWindow:
+		return last
+	default:
+		next.before = last.now
+	}
+	if next.now = h.sample(ctx, ""); !next.now.Follows(next.before) {
+		return nil
+	}
+	h.graph.Store(next)
+	return next
+}

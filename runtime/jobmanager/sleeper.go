@@ -1,0 +1,210 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+const (
+	// wakeLead is how long before a timer or schedule a job wakes, so that it has time to restore.
+	wakeLead = 2 * time.Second
+	// clockCheck limits one wait for that time, because timers ignore changes of the wall clock.
+	clockCheck = time.Minute
+)
+
+// driver is the part of the master that components use to start and end attempts.
+type driver interface {
+	fire(context.Context, lifecycle.Event) error
+	step(context.Context, coordinator.Event) error
+	save(context.Context, *registry.Record) error
+}
+
+// sleeper scales a job to zero and wakes it. It belongs to the master's goroutine.
+//
+// Sleeping is a restart with a pause between the final checkpoint and the next attempt, so it has
+// the same exactly-once guarantee. The desired state stays "running". The record notes the sleep
+// only after that checkpoint, so a crash at any earlier point leaves the job awake.
+type sleeper struct {
+	handle  *jobHandle
+	store   *jobStore
+	life    *lifecycle.Machine
+	events  *recorder
+	status  *jobStatus
+	rollout *rollout
+	saver   *saver
+	driver  driver
+
+	quiet     *wire.Quiet // of the last checkpoint; nil if that had pending work
+	preparing bool        // between prepare and confirm
+	requested bool        // a request is waiting for the job to run
+
+	autoscaler, watcher routine
+}
+
+// routine is a goroutine that runs while a condition holds.
+type routine struct{ cancel context.CancelFunc }
+
+func (r *routine) start(ctx context.Context, env *environment, run func(context.Context)) {
+	ctx, r.cancel = context.WithCancel(ctx)
+	env.background.Go(func() error { run(ctx); return nil })
+}
+
+func (r *routine) stop() {
+	if r.cancel != nil {
+		r.cancel()
+		r.cancel = nil
+	}
+}
+
+// asleep reports whether the record's sleep is still in effect. Any later attempt ends it.
+func (s *sleeper) asleep() bool {
+	sleep, m := s.store.record.Sleep, s.store.manifest
+	return sleep != nil && m != nil && m.Final && m.Attempt == sleep.Attempt && !s.requested
+}
+
+// committed notes whether a checkpoint holds pending work.
+func (s *sleeper) committed(e *coordinator.Epoch) {
+	s.quiet = &wire.Quiet{}
+	for _, ack := range e.Acks {
+		if ack.Quiet == nil {
+			s.quiet = nil
+			return
+		}
+		s.quiet.Add(ack.Quiet)
+	}
+}
+
+// nothingDue reports whether the job has no work now or in the next few seconds.
+func (s *sleeper) nothingDue() bool {
+	return !s.requested && s.quiet != nil && (s.quiet.Due == 0 || time.Until(time.UnixMilli(s.quiet.Due)) > 2*wakeLead)
+}
+
+// undisturbed reports whether the job may sleep, is healthy, and is not being changed.
+func (s *sleeper) undisturbed() bool {
+	job := &s.store.version().Job
+	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.config.AwaitInput != nil) &&
+		s.life.Steady() && s.life.State() == Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
+		s.rollout.change == nil && s.rollout.warming == nil && s.saver.saving == nil
+}
+
+// prepare starts holding calls if the job can sleep, and reports whether confirm must follow.
+func (s *sleeper) prepare() bool {
+	s.preparing = s.undisturbed() && s.nothingDue()
+	if s.quiet == nil && s.undisturbed() { // the work may have ended without causing a checkpoint
+		s.handle.inbox.Put(func(ctx context.Context) error { return s.driver.step(ctx, coordinator.Wanted{}) })
+	}
+	return s.preparing
+}
+
+// confirm starts the final checkpoint if the tasks are still idle.
+func (s *sleeper) confirm(ctx context.Context, idle bool) error {
+	s.preparing = false
+	if !idle || !s.undisturbed() || !s.nothingDue() {
+		return nil
+	}
+	return s.driver.fire(ctx, lifecycle.Sleep)
+}
+
+// record stores the sleep after the tasks have halted, unless work has arrived meanwhile.
+func (s *sleeper) record(ctx context.Context) error {
+	if !s.nothingDue() {
+		s.events.note(eventlog.Waking, "work arrived during the final checkpoint")
+		return s.driver.fire(ctx, lifecycle.Resume)
+	}
+	r := *s.store.record
+	r.Sleep = &registry.Sleep{Attempt: s.store.attempt.Attempt, Quiet: *s.quiet}
+	if err := s.driver.save(ctx, &r); err != nil {
+		return err
+	}
+	detail := fmt.Sprintf("idle for %v", s.store.version().Job.Autoscale.WithDefaults().IdleAfter)
+	if r.Sleep.Due != 0 {
+		detail += "; the next timer or schedule is due at " + time.UnixMilli(r.Sleep.Due).UTC().Format(time.RFC3339)
+	}
+	s.events.noteResult(string(Sleeping), detail)
+	return s.driver.fire(ctx, lifecycle.SleepRecorded)
+}
+
+// wake starts a sleeping job. One that is going to sleep starts again instead.
+func (s *sleeper) wake(ctx context.Context, why string) error {
+	s.requested = true
+	if s.life.State() != Sleeping {
+		return nil
+	}
+	s.events.note(eventlog.Waking, why)
+	return s.driver.fire(ctx, lifecycle.Resume)
+}
+
+// endTurn makes the goroutines and the held calls follow the job's state.
+func (s *sleeper) endTurn(ctx context.Context) {
+	h, job, state := s.handle, s.handle.owned.Load().job, s.life.State()
+	if job.Autoscale == nil || s.life.Phase() == lifecycle.Idle {
+		s.autoscaler.stop()
+		s.preparing = false
+	} else if s.autoscaler.cancel == nil {
+		s.autoscaler.start(ctx, h.env, (&autoscaler{handle: h}).run)
+	}
+	if sleep := s.store.record.Sleep; state != Sleeping || sleep == nil {
+		s.watcher.stop()
+	} else if s.watcher.cancel == nil {
+		s.watcher.start(ctx, h.env, func(ctx context.Context) { h.watch(ctx, job, sleep) })
+	}
+	serving := state == Running && s.life.Steady() && !s.preparing
+	expected := state == Sleeping || s.life.Phase() != lifecycle.Idle && (s.preparing || s.status.lastError == "")
+	holds := job.Autoscale != nil && !serving && expected
+	if h.holds.Store(holds); !holds && s.requested {
+		s.requested = false
+		h.releaseCalls()
+	}
+}
+
+// close runs when the master exits.
+func (s *sleeper) close() {
+	s.autoscaler.stop()
+	s.watcher.stop()
+	s.handle.holds.Store(false)
+	s.handle.releaseCalls()
+}
+
+// wake asks the master to run the job. Any goroutine may call it.
+func (h *jobHandle) wake(why string) {
+	h.post(func(ctx context.Context, j *master) error { return j.sleeper.wake(ctx, why) })
+}
+
+// watch wakes a sleeping job when it has input or a timer is due, unless ctx ends first.
+func (h *jobHandle) watch(ctx context.Context, job *functions.Job, sleep *registry.Sleep) {
+	for i := range job.Ingresses {
+		in, await := &job.Ingresses[i], h.env.config.AwaitInput
+		if in.Bounded != nil || await == nil { // a bounded ingress ended before the job slept
+			continue
+		}
+		h.env.background.Go(func() error {
+			switch err := await(ctx, job, in, sleep.PositionsOf(in.ID)); {
+			case ctx.Err() != nil:
+			case err != nil: // running tasks report the problem and recover from it
+				h.wake(fmt.Sprintf("cannot watch ingress %s: %v", in.ID, err))
+			default:
+				h.wake("ingress " + in.ID + " has new records")
+			}
+			return nil
+		})
+	}
+	if sleep.Due == 0 {
+		return
+	}
+	for at := time.UnixMilli(sleep.Due).Add(-wakeLead); time.Now().Before(at); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(time.Until(at), clockCheck)):
+		}
+	}
+	h.wake("a timer or schedule is due")
+}
