@@ -181,7 +181,7 @@ func TestWhatIsNotACallIsRefusedWithAProblem(t *testing.T) {
 			{"POST", "/in/example/counter", "3", nil, 404, "not-found"},
 			{"POST", "/in/example/counter/", "3", nil, 400, "bad-key"},
 			{"POST", "/in///", "3", nil, 404, "no-such-function"},
-			{"POST", "/in/example/counter/a/b", "3", nil, 404, "not-found"},
+			{"POST", "/in/example/counter/a/b/c", "3", nil, 404, "not-found"},
 			{"POST", "/n/in/example/counter/a", "3", nil, 404, "not-found"},
 			{"POST", "/n//in/example/counter/a", "3", nil, 404, "not-found"},
 			{"POST", "/in/example/co%20unter/a", "3", nil, 404, "no-such-function"},

@@ -123,6 +123,11 @@ pub trait Encode {
     fn value_type(&self) -> &str {
         ""
     }
+
+    /// Reports whether the value is `application/json` as an HTTP body.
+    fn is_json(&self) -> bool {
+        false
+    }
 }
 
 macro_rules! encode_as {
@@ -156,17 +161,29 @@ impl<T: Encode + ?Sized> Encode for &T {
     fn value_type(&self) -> &str {
         (**self).value_type()
     }
+
+    fn is_json(&self) -> bool {
+        (**self).is_json()
+    }
 }
 
 impl<T: Serialize> Encode for Json<T> {
     fn encode(&self, out: &mut Vec<u8>) -> Result<()> {
         Ok(json::append(out, &self.0)?)
     }
+
+    fn is_json(&self) -> bool {
+        true
+    }
 }
 
 impl<T: Encode> Encode for Typed<'_, T> {
     fn encode(&self, out: &mut Vec<u8>) -> Result<()> {
         self.1.encode(out)
+    }
+
+    fn is_json(&self) -> bool {
+        self.1.is_json()
     }
 
     fn value_type(&self) -> &str {

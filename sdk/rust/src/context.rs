@@ -119,7 +119,9 @@ impl<'a> Context<'a> {
 
     /// Returns the names and values of the message's headers, in order.
     pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        let is_record = self.source().is_some();
         wire::headers(self.payload().extensions)
+            .filter(move |(name, _)| is_record || !name.starts_with(b":"))
     }
 
     /// Returns the value of the first header with this name.

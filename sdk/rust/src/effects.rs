@@ -28,21 +28,21 @@ pub struct Output {
 }
 
 #[derive(Default)]
-struct Op<'a> {
-    kind: u8,
-    flags: u8,
-    target: &'a str,
-    key: &'a [u8],
+pub struct Op<'a> {
+    pub kind: u8,
+    pub flags: u8,
+    pub target: &'a str,
+    pub key: &'a [u8],
     /// A record's topic, or a timer's token.
-    topic: &'a str,
-    extensions: &'a [u8],
-    delay: i64,
+    pub topic: &'a str,
+    pub extensions: &'a [u8],
+    pub delay: i64,
 }
 
 impl Op<'_> {
     /// Appends the op, or nothing if it fails.
     #[inline(always)]
-    fn emit(self, ctx: &Context, value: impl Encode) -> Result<()> {
+    pub fn emit(self, ctx: &Context, value: impl Encode) -> Result<()> {
         let value_type = value.value_type();
         if self.target.len().max(self.topic.len()).max(value_type.len()) > MAX_NAME {
             return Err(Error::new(NAME_TOO_LONG));
@@ -73,6 +73,17 @@ impl Op<'_> {
         *ops += 1;
         Ok(())
     }
+
+    /// Like `emit`, for the invocation's one reply.
+    #[inline(always)]
+    pub fn emit_reply(self, ctx: &Context, value: impl Encode) -> Result<()> {
+        if ctx.output.borrow().replied {
+            return Err(Error::new("the invocation has already replied"));
+        }
+        self.emit(ctx, value)?;
+        ctx.output.borrow_mut().replied = true;
+        Ok(())
+    }
 }
 
 impl<'a> Context<'a> {
@@ -85,12 +96,8 @@ impl<'a> Context<'a> {
     /// Sets the HTTP response, which is discarded if the message is not a request. A second reply
     /// is an error.
     pub fn reply(&self, value: impl Encode) -> Result<()> {
-        if self.output.borrow().replied {
-            return Err(Error::new("the invocation has already replied"));
-        }
-        Op { kind: wire::REPLY, ..Op::default() }.emit(self, value)?;
-        self.output.borrow_mut().replied = true;
-        Ok(())
+        let extensions = if value.is_json() { wire::JSON_CONTENT_TYPE } else { &[] };
+        Op { kind: wire::REPLY, extensions, ..Op::default() }.emit_reply(self, value)
     }
 
     /// Starts a message that is delayed by more than 0 and at most 10 years, and survives restarts.

@@ -2,6 +2,8 @@ use std::fmt;
 
 const CODE_ERROR: u16 = 1;
 const CODE_VALUE: u16 = 3;
+/// The first of the codes for the HTTP statuses 400 to 499.
+const CODE_TERMINAL: u16 = 100;
 
 /// The result of a function, and of the SDK's methods.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -21,13 +23,36 @@ impl Error {
         Self(Box::new(Failure { message: message.to_string(), code: CODE_ERROR }))
     }
 
+    /// Returns an error that is not retried. An HTTP client gets the status and the message; any
+    /// other message becomes a dead letter at once.
+    ///
+    /// # Panics
+    ///
+    /// Unless the status is 400 to 499.
+    #[cold]
+    #[track_caller]
+    pub fn terminal(status: u16, message: impl fmt::Display) -> Self {
+        assert!((400..500).contains(&status), "status {status} is not between 400 and 499");
+        Self(Box::new(Failure { message: message.to_string(), code: CODE_TERMINAL + status - 400 }))
+    }
+
+    /// Returns the status that an HTTP client gets for this error.
+    pub fn status(&self) -> u16 {
+        match self.0.code {
+            CODE_VALUE => 400,
+            code @ CODE_TERMINAL.. => code - CODE_TERMINAL + 400,
+            _ => 500,
+        }
+    }
+
     /// Returns an error for a message that cannot be decoded.
     #[cold]
     pub(crate) fn invalid(message: impl fmt::Display) -> Self {
         Self(Box::new(Failure { message: message.to_string(), code: CODE_VALUE }))
     }
 
-    /// Returns the failure code: 3 if the message could not be decoded, and otherwise 1.
+    /// Returns the failure code: 3 if the message could not be decoded, 100 to 199 for a terminal
+    /// error, and otherwise 1.
     pub fn code(&self) -> u16 {
         self.0.code
     }

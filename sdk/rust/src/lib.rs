@@ -40,8 +40,10 @@ mod error;
 #[doc(hidden)]
 pub mod guest;
 mod host;
+mod http;
 mod json;
 mod module;
+mod named;
 mod state;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
@@ -52,6 +54,7 @@ pub use collections::{ListState, MapKey, MapState};
 pub use context::{Address, Context, Level, Source};
 pub use effects::{Delayed, Record};
 pub use error::{Error, Result};
+pub use http::{Call, CallResult, Response};
 pub use module::{Function, Module};
 pub use state::{State, ValueState};
 

@@ -1,23 +1,29 @@
 //! Registration of functions, and the description that the host reads.
 
+use crate::named::{Settings, no_default};
 use crate::state::{Kind, Spec};
 use crate::{Context, Decode, Error, Result, State};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The functions and egresses of a WASM module.
 #[derive(Default)]
 pub struct Module {
     pub(crate) functions: Vec<Function>,
     egresses: BTreeSet<String>,
+    pub(crate) services: BTreeSet<String>,
+    pub(crate) settings: Settings,
 }
 
-type Handler = Box<dyn Fn(&Context) -> Result<()>>;
+pub type Handler = Box<dyn Fn(&Context) -> Result<()>>;
 
 /// A registered function type.
 pub struct Function {
     pub(crate) name: String,
     pub(crate) handler: Handler,
+    /// The access level of each handler, by name.
+    pub(crate) access: BTreeMap<String, &'static str>,
+    pub(crate) settings: Settings,
     pub(crate) values: Vec<&'static Spec>,
     /// Maps and lists, which the ABI numbers separately.
     pub(crate) maps: Vec<&'static Spec>,
@@ -26,6 +32,9 @@ pub struct Function {
 
 impl Module {
     /// Registers a handler as the function type `namespace/name`.
+    ///
+    /// A name like `shop/order#cancel` registers a named handler. All handlers of a function type
+    /// share its states, so declare each state once.
     ///
     /// # Panics
     ///
@@ -36,18 +45,32 @@ impl Module {
         name: &str,
         handler: impl Fn(&Context, T) -> Result<()> + 'static,
     ) -> &mut Function {
+        let (function, named) = name.split_once('#').unwrap_or((name, ""));
         assert!(
-            name.split_once('/')
-                .is_some_and(|(namespace, name)| is_name(namespace) && is_name(name)),
+            function
+                .split_once('/')
+                .is_some_and(|(namespace, name)| is_name(namespace) && is_name(name))
+                && (function == name || is_name(named)),
             "function {name:?}: want namespace/name, each of 1 to 255 letters, digits, '.', '_' and '-'"
         );
-        assert!(self.functions.iter().all(|f| f.name != name), "{name} is already registered");
+        let function = self.find_or_add(function);
+        assert!(!function.access.contains_key(named), "{name} is already registered");
+        function.add(
+            named,
+            Box::new(move |ctx| handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)),
+        )
+    }
+
+    fn find_or_add(&mut self, name: &str) -> &mut Function {
+        if let Some(index) = self.functions.iter().position(|f| f.name == name) {
+            return &mut self.functions[index];
+        }
         let index = self.functions.len();
         self.functions.push(Function {
             name: name.to_owned(),
-            handler: Box::new(move |ctx| {
-                handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)
-            }),
+            handler: Box::new(no_default),
+            access: BTreeMap::new(),
+            settings: self.settings.clone(),
             values: Vec::new(),
             maps: Vec::new(),
             topics: BTreeSet::new(),
@@ -64,13 +87,13 @@ impl Module {
     /// Returns the JSON description that Weir reads when the module is deployed.
     pub fn describe(&self) -> String {
         let topics = BTreeSet::from_iter(self.functions.iter().flat_map(|f| &f.topics));
-        json!({
+        self.describe_http(json!({
             "abi": 1,
             "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
             "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
             "ingresses": topics,
             "egresses": self.egresses,
-        })
+        }))
         .to_string()
     }
 }

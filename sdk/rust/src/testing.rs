@@ -3,9 +3,11 @@
 //! The harness keeps state in memory, delivers messages, and has a clock that the test advances.
 //! It does not retry failures, or enforce the limits on fuel, memory and total state size.
 
+mod http;
 mod ops;
 mod store;
 
+pub use http::ServiceCall;
 pub use ops::{Input, Output};
 
 use crate::context::{Message, system_time};
@@ -31,6 +33,7 @@ pub struct Harness {
     stores: HashMap<Address, Store>,
     /// Ordered by due time, and then by creation.
     timers: VecDeque<Timer>,
+    http: http::Http,
 }
 
 struct Delivery {
@@ -55,6 +58,10 @@ pub struct Outcome {
     pub sent: Vec<Output>,
     /// The log lines.
     pub logs: Vec<String>,
+    /// The calls to services, in order.
+    pub calls: Vec<ServiceCall>,
+    /// The responses to held requests, in order.
+    pub completed: Vec<Output>,
     reply: Option<Output>,
 }
 
@@ -76,6 +83,7 @@ impl Harness {
             invocations: 0,
             stores: HashMap::new(),
             timers: VecDeque::new(),
+            http: http::Http::default(),
         }
     }
 
@@ -86,6 +94,8 @@ impl Harness {
 
     /// Invokes a function, and then delivers the messages that it causes. An invocation that fails
     /// is rolled back; the others still run, and the first error is returned.
+    ///
+    /// The function may include a handler and a query, as in `shop/order#get?full=1`.
     pub fn invoke(
         &mut self,
         function: &str,
@@ -147,10 +157,11 @@ impl Harness {
 
     fn step(
         &mut self,
-        delivery: Delivery,
+        mut delivery: Delivery,
         queue: &mut VecDeque<Delivery>,
         outcome: &mut Outcome,
     ) -> Result<()> {
+        let read_only = self.route(&mut delivery)?;
         let Delivery { from, to, time, input } = delivery;
         let is_request = from.0.is_empty();
         if !is_request && self.module.functions.iter().all(|f| f.name != to.0) {
@@ -167,9 +178,13 @@ impl Harness {
         let message =
             Message { time, seed, payload, sender_type: from.0.as_bytes(), sender_key: &from.1 };
         let call = |ctx: &Context| (ctx.function.handler)(ctx).map(|()| ctx.output.take().bytes);
-        for Op { kind, delay, output } in
-            ops::decode(&self.transact(&to, Some(message), &mut outcome.logs, call)?)
-        {
+        let before = read_only.then(|| self.stores.get(&to).cloned().unwrap_or_default());
+        let ops = self.transact(&to, Some(message), &mut outcome.logs, call)?;
+        if let Some(before) = before {
+            let changed = self.stores.insert(to.clone(), before).is_some_and(|after| after.written);
+            http::check_read_only(&ops, changed)?;
+        }
+        for Op { kind, delay, output } in ops::decode(&ops) {
             if matches!(kind, wire::LATER | wire::CANCEL) && !output.topic.is_empty() {
                 self.timers
                     .retain(|timer| timer.token != output.topic || timer.delivery.from != to);
@@ -182,7 +197,10 @@ impl Harness {
             };
             match kind {
                 wire::EGRESS => outcome.records.push(output),
-                wire::REPLY if is_request => outcome.reply = Some(output),
+                wire::REPLY | wire::RESPOND if is_request => outcome.reply = Some(output),
+                wire::HOLD if is_request => self.http.hold(&to, output),
+                wire::COMPLETE => outcome.completed.extend(self.http.complete(&to, output)),
+                wire::REQUEST => outcome.calls.push(http::call(&to, output)),
                 wire::SEND => queue.push_back(send(output)),
                 wire::LATER => {
                     let (due, token) = (self.now + delay, output.topic.clone());
@@ -205,8 +223,9 @@ impl Harness {
     ) -> Result<T> {
         let function = self.module.functions.iter().find(|f| f.name == address.0);
         let function = function.ok_or_else(|| format!("{} is not registered", address.0))?;
-        let transaction =
+        let mut transaction =
             Transaction::begin(function, self.stores.get(address), self.now, message.is_some());
+        transaction.config = Some(&self.http.config);
         let values = transaction.values();
         let mut ctx = Context::new(function, &transaction, self.now);
         (ctx.key, ctx.message) = (&address.1, message.unwrap_or_default());

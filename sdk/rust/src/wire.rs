@@ -5,6 +5,10 @@ pub const EGRESS: u8 = 2;
 pub const REPLY: u8 = 3;
 pub const LATER: u8 = 4;
 pub const CANCEL: u8 = 5;
+pub const RESPOND: u8 = 18;
+pub const HOLD: u8 = 19;
+pub const COMPLETE: u8 = 20;
+pub const REQUEST: u8 = 21;
 
 pub const NO_KEY: u8 = 1;
 pub const NO_VALUE: u8 = 2;
@@ -15,6 +19,11 @@ pub const TAG_TOMBSTONE: u8 = 11;
 pub const TAG_TIMESTAMP: u8 = 12;
 
 pub const OP_HEADER: usize = 40;
+
+/// The index under which `map_get` reads the job's settings.
+pub const CONFIG_MAP: usize = 0xFFFF;
+/// The encoded header `content-type: application/json`.
+pub const JSON_CONTENT_TYPE: &[u8] = b"\x02\0\0\0\x1e\0\0\0\x0c\0content-typeapplication/json";
 
 /// A cursor whose methods return `None` if the input is too short.
 pub struct Reader<'a>(pub &'a [u8]);
@@ -108,6 +117,12 @@ pub fn headers(bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
 
 pub fn header<'a>(bytes: &'a [u8], name: &str) -> Option<&'a [u8]> {
     headers(bytes).find(|(key, _)| *key == name.as_bytes()).map(|(_, value)| value)
+}
+
+/// Returns one of Weir's own headers. It ignores those of an input record, so that a Kafka producer
+/// cannot forge a service response.
+pub fn pseudo_header<'a>(bytes: &'a [u8], name: &str) -> Option<&'a [u8]> {
+    header(bytes, name).filter(|_| extensions(bytes, TAG_COORDINATES).next().is_none())
 }
 
 /// Appends three parts with one capacity check.

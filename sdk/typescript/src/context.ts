@@ -1,6 +1,7 @@
 import { duration } from "./duration.ts";
 import { Effect, Format } from "./host.ts";
 import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
+import { httpDetails, isJson, pseudoHeader, queryValue, responseDetails, type ResponseOptions } from "./http.ts";
 
 export interface SendOptions {
   /** The name of the value's type, which the receiver sees as ctx.valueType. */
@@ -82,7 +83,18 @@ export class Context {
 
   /** All headers of the message, in order. */
   get headers(): Header[] {
-    return this.host.headers();
+    const all = this.host.headers();
+    return this.host.kind() === 1 || this.source ? all : all.filter(([name]) => !name.startsWith(":"));
+  }
+
+  /** The request's query string as it was sent, without the "?". */
+  get rawQuery(): string {
+    return pseudoHeader(this.host, ":query") ?? "";
+  }
+
+  /** Returns the first value of a query parameter. */
+  query(name: string): string | undefined {
+    return queryValue(this.rawQuery, name);
   }
 
   /** Returns the first header with that name, as text. */
@@ -113,16 +125,28 @@ export class Context {
     this.host.effect(Effect.Egress, egress, key, value, options && recordDetails(options));
   }
 
-  /** Answers the HTTP request, if there is one. A second reply throws. */
-  reply(value: Payload): void {
-    this.host.effect(Effect.Reply, "", "", value, undefined);
+  /** Answers the HTTP request, if there is one. Objects are application/json. A second reply is an error. */
+  reply(value: Payload, options?: ResponseOptions): void {
+    if (options) return this.host.effect(Effect.Respond, "", "", value, responseDetails("", value, options));
+    const typed = typeof value !== "number" && this.host.kind() === 2 && isJson(value);
+    this.host.effect(Effect.Reply, "", "", value, typed ? httpDetails("", "", value) : undefined);
+  }
+
+  /** Instead of replying, keeps the HTTP request waiting until this function and key call complete. */
+  hold(token: string): void {
+    this.host.effect(Effect.Hold, "", "", "", [checkToken(token, "reply"), "", 0, undefined]);
+  }
+
+  /** Answers the requests that this function and key hold under the token, if there are any. */
+  complete(token: string, value: Payload, options?: ResponseOptions): void {
+    this.host.effect(Effect.Complete, "", "", value, responseDetails(checkToken(token, "reply"), value, options));
   }
 }
 
-function checkToken(token: string): string {
+function checkToken(token: string, kind = "timer"): string {
   // A UTF-16 code unit takes at most 3 bytes.
   if (!token || (token.length > 85 && new TextEncoder().encode(token).length > 255)) {
-    throw new RangeError("a timer token must have 1 to 255 bytes");
+    throw new RangeError(`a ${kind} token must have 1 to 255 bytes`);
   }
   return token;
 }

@@ -37,7 +37,14 @@ export enum Effect {
   Reply,
   Later,
   Cancel,
+  Respond = 18,
+  Hold,
+  Complete,
+  Request,
 }
+
+/** The slot under which mapGet reads the job's settings. */
+export const configMap = 0xffff;
 
 /** The rarely used parts of an effect. Header names and values alternate. */
 export type Details = [

@@ -1,6 +1,7 @@
 import type { Input } from "./codec.ts";
 import { Context } from "./context.ts";
 import type { Host } from "./host.ts";
+import { pseudoHeader, TerminalError } from "./http.ts";
 import { declaredStates, type State, ValueState } from "./state.ts";
 
 /** Handles one message. It may be async, but there is no I/O or timer to wait for. */
@@ -22,13 +23,30 @@ export class InvalidMessageError extends Error {
   override name = "InvalidMessageError";
 }
 
+type Access = "write" | "read" | "internal";
+type Bound = (typed: boolean) => void | Promise<void>;
+
 /** A registered function. */
 export class Definition {
+  /** By name. The default handler's is "". */
+  readonly handlers = new Map<string, { access: Access; input: Input<unknown>; handler: Handler<unknown> }>();
+
   constructor(
     readonly type: string,
-    readonly options: FunctionOptions<unknown>,
-    private readonly handler: Handler<unknown>,
+    public options: FunctionOptions<unknown>,
   ) {}
+
+  /** Adds the states, ingresses and egresses of another handler. */
+  merge(more: FunctionOptions<unknown>): void {
+    const { states, ingresses = [], egresses = [] } = this.options;
+    this.options = {
+      ...more,
+      ...this.options,
+      states: states && more.states && [...states, ...more.states],
+      ingresses: [...ingresses, ...(more.ingresses ?? [])],
+      egresses: [...egresses, ...(more.egresses ?? [])],
+    };
+  }
 
   /** Returns the function's states in slot order. States may be declared after the function. */
   layout(): { values: State[]; collections: State[] } {
@@ -52,10 +70,20 @@ export class Definition {
   }
 
   /** Returns a function that handles the host's current message. */
-  bind(host: Host): (typed: boolean) => void | Promise<void> {
+  bind(host: Host): Bound {
+    const bound = new Map(Array.from(this.handlers.keys(), (name) => [name, this.bindHandler(host, name)]));
+    if (bound.size === 1 && bound.has("")) return bound.get("")!;
+    return (typed) => {
+      const handler = bound.get(pseudoHeader(host, ":handler") ?? "");
+      if (!handler) throw new TerminalError(404, `${this.type} has no default handler; name one`);
+      return handler(typed);
+    };
+  }
+
+  private bindHandler(host: Host, name: string): Bound {
     const ctx = this.context(host);
-    const { handler } = this;
-    const { read } = this.options.input;
+    const { handler, input } = this.handlers.get(name)!;
+    const { read } = input;
     return (typed) => {
       let message;
       try {
@@ -70,14 +98,26 @@ export class Definition {
 
 export const definitions = new Map<string, Definition>();
 
-/** Registers the function type "namespace/name". Call it at the top level. */
+/**
+ * Registers the function type "namespace/name". Call it at the top level. A name like "shop/order#cancel"
+ * registers a named handler. All handlers of a function type share its state.
+ */
 export function handle<T>(type: string, options: FunctionOptions<T>, handler: Handler<T>): void {
-  if (!/^[\w.-]{1,255}\/[\w.-]{1,255}$/.test(type)) {
+  register(type, "write", options, handler);
+}
+
+export function register<T>(type: string, access: Access, options: FunctionOptions<T>, handler: Handler<T>): void {
+  if (!/^[\w.-]{1,255}\/[\w.-]{1,255}(#[\w.-]{1,255})?$/.test(type)) {
     throw new TypeError(`function type "${type}" must be namespace/name, using letters, digits, ".", "_" and "-"`);
   }
   if (typeof options?.input?.read !== "function" || typeof handler !== "function") {
     throw new TypeError(`${type} needs an input and a handler: weir.handle(type, { input: weir.json() }, handler)`);
   }
-  if (definitions.has(type)) throw new Error(`function ${type} is registered twice`);
-  definitions.set(type, new Definition(type, options, handler as Handler<unknown>));
+  const [base = "", name = ""] = type.split("#");
+  if (!name && access !== "write") throw new TypeError(`${type} needs a handler name, as in "${type}#name"`);
+  const definition = definitions.get(base) ?? new Definition(base, options);
+  if (definition.handlers.has(name)) throw new Error(`function ${type} is registered twice`);
+  if (definitions.has(base)) definition.merge(options);
+  definition.handlers.set(name, { access, input: options.input, handler: handler as Handler<unknown> });
+  definitions.set(base, definition);
 }

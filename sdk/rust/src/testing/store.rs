@@ -20,8 +20,13 @@ pub struct Stored {
 /// One state. A value has the empty key, and a list has its indices as keys.
 type Entries = BTreeMap<Vec<u8>, Stored>;
 
-/// The states of one address, by name.
-pub type Store = HashMap<&'static str, Entries>;
+/// The states of one address.
+#[derive(Clone, Default)]
+pub struct Store {
+    states: HashMap<&'static str, Entries>,
+    /// The last transaction set or deleted something.
+    pub written: bool,
+}
 
 pub struct Transaction<'a> {
     function: &'a Function,
@@ -29,13 +34,14 @@ pub struct Transaction<'a> {
     /// Reads renew idle TTLs.
     renews: bool,
     store: RefCell<Store>,
+    pub config: Option<&'a HashMap<String, String>>,
     pub logs: RefCell<Vec<String>>,
 }
 
 impl<'a> Transaction<'a> {
     pub fn begin(function: &'a Function, store: Option<&Store>, now: i64, renews: bool) -> Self {
-        let store = RefCell::new(store.cloned().unwrap_or_default());
-        let this = Self { function, now, renews, store, logs: RefCell::default() };
+        let store = RefCell::new(Store { written: false, ..store.cloned().unwrap_or_default() });
+        let this = Self { function, now, renews, store, config: None, logs: RefCell::default() };
         for spec in function.values.iter().chain(&function.maps) {
             let mut entries = this.entries(spec);
             entries.retain(|_, entry| spec.ttl_millis.is_none_or(|ttl| now < entry.since + ttl));
@@ -53,6 +59,7 @@ impl<'a> Transaction<'a> {
     pub fn commit(&self, slots: &mut [Slot]) -> Store {
         for (spec, slot) in self.function.values.iter().zip(slots) {
             slot.commit();
+            self.store.borrow_mut().written |= slot.change().is_some();
             match slot.change() {
                 Some(Some(value)) => self.write(spec, Vec::new(), value),
                 Some(None) => self.entries(spec).clear(),
@@ -63,7 +70,7 @@ impl<'a> Transaction<'a> {
     }
 
     fn entries(&self, spec: &Spec) -> RefMut<'_, Entries> {
-        RefMut::map(self.store.borrow_mut(), |store| store.entry(spec.name).or_default())
+        RefMut::map(self.store.borrow_mut(), |store| store.states.entry(spec.name).or_default())
     }
 
     fn read(&self, spec: &Spec, key: &[u8]) -> Option<Vec<u8>> {
@@ -102,6 +109,10 @@ impl Host for Transaction<'_> {
     }
 
     fn get(&self, map: usize, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        if map == crate::wire::CONFIG_MAP {
+            let name = std::str::from_utf8(key)?;
+            return Ok(self.config.and_then(|config| config.get(name)).map(|v| v.clone().into()));
+        }
         let spec = self.map(map, key)?;
         if spec.kind == Kind::List && key.is_empty() {
             return Ok(Some((self.entries(spec).len() as i64).to_le_bytes().to_vec()));
@@ -110,6 +121,7 @@ impl Host for Transaction<'_> {
     }
 
     fn set(&self, map: usize, key: &[u8], value: &[u8]) -> Result<()> {
+        self.store.borrow_mut().written = true;
         let spec = self.map(map, key)?;
         if value.len() > MAX_VALUE_BYTES {
             return Err(host::error(host::VALUE_TOO_LONG));
@@ -124,6 +136,7 @@ impl Host for Transaction<'_> {
     }
 
     fn delete(&self, map: usize, key: &[u8]) -> Result<()> {
+        self.store.borrow_mut().written = true;
         let spec = self.map(map, key)?;
         let mut entries = self.entries(spec);
         if spec.kind == Kind::List {

@@ -4,10 +4,11 @@ import { Effect, type Header, type Key, type Payload, type Source } from "../hos
 import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
+import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
 import { type Entry, Table } from "./table.ts";
 
-export type { Body };
+export type { Body, Reply, ServiceCall };
 
 export interface MessageOptions {
   headers?: Record<string, Key>;
@@ -47,6 +48,8 @@ export class Harness {
   private readonly queue: Message[] = [];
   private timers: Timer[] = [];
   private busy = false;
+  private readonly config = new Map<string, string>();
+  private readonly exchanges = new Exchanges((message) => this.deliver(message));
 
   constructor({ now = Date.UTC(2026, 0, 1) }: { now?: number } = {}) {
     this.time = now;
@@ -57,8 +60,21 @@ export class Harness {
     return this.time;
   }
 
-  /** Sends a request, delivers all messages that result from it, and returns the reply. */
-  async invoke(type: string, key: Key, value: Payload, options?: MessageOptions): Promise<Body | undefined> {
+  /** Sets a value of the config section in module.yaml. */
+  setConfig(name: string, value: string): void {
+    this.config.set(name, value);
+  }
+
+  /** Returns the service calls that have no result yet, oldest first. */
+  calls(): ServiceCall[] {
+    return [...this.exchanges.calls];
+  }
+
+  /**
+   * Sends a request, delivers all messages that result from it, and returns the reply. The type may include
+   * a handler and a query, as in "shop/order#get?full=1".
+   */
+  async invoke(type: string, key: Key, value: Payload, options?: MessageOptions): Promise<Reply | undefined> {
     return this.deliver(this.message(type, key, value, options));
   }
 
@@ -104,7 +120,7 @@ export class Harness {
     return { type, key: encodeKey(key), value: encodePayload(value), eventTime, valueType, headers };
   }
 
-  private async deliver(first: Message): Promise<Body | undefined> {
+  private async deliver(first: Message): Promise<Reply | undefined> {
     if (this.busy) throw new Error("the harness is still running another call; await it first");
     this.busy = true;
     try {
@@ -122,10 +138,12 @@ export class Harness {
     }
   }
 
-  private async run(message: Message): Promise<Body | undefined> {
+  private async run(addressed: Message): Promise<Reply | undefined> {
+    const message = route(addressed);
     const invocation = this.begin(message);
     await definition(message.type).bind(invocation)(Boolean(message.valueType));
-    this.commit(invocation);
+    if (!message.readOnly) this.commit(invocation);
+    else if (invocation.wrote || invocation.effects.length > 0) throw new Error("a read-only handler can only respond");
     return invocation.reply;
   }
 
@@ -133,17 +151,19 @@ export class Harness {
     const { values, collections } = definition(message.type).layout();
     const stored = this.stored.get(addressOf(message));
     const open = (state: State) => new Table(state, stored?.get(state) ?? [], this.time);
-    return new Invocation(message, this.time, values.map(open), collections.map(open));
+    return new Invocation(message, this.time, values.map(open), collections.map(open), this.config);
   }
 
-  private commit({ message, values, collections, effects }: Invocation): void {
+  private commit({ message, values, collections, effects, reply }: Invocation): void {
     for (const { kind, target } of effects) {
-      if (kind === Effect.Send || kind === Effect.Later) definition(target); // throws if it is unknown
+      if (kind === Effect.Send || kind === Effect.Later) definition(target.split("#")[0]!); // throws if unknown
     }
     for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
     const tables = [...values, ...collections];
     this.stored.set(addressOf(message), new Map(tables.map((table) => [table.state, table.sorted()])));
-    for (const effect of effects) this.apply(message, effect);
+    for (const effect of effects) {
+      if (!this.exchanges.apply(message, effect, reply)) this.apply(message, effect);
+    }
   }
 
   private apply(cause: Message, effect: PendingEffect): void {

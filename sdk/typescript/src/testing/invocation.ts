@@ -1,6 +1,7 @@
-import { Effect } from "../host.ts";
+import { configMap, Effect } from "../host.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
-import { Body, decode, encode, encodeKey, encodePayload } from "./formats.ts";
+import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
+import { fill, Reply } from "./http.ts";
 import { entryId, type Table } from "./table.ts";
 
 export interface Message {
@@ -29,13 +30,16 @@ export interface PendingEffect {
 /** The host of one invocation. It collects changes for the harness to commit. */
 export class Invocation implements Host {
   readonly effects: PendingEffect[] = [];
-  reply?: Body;
+  reply?: Reply;
+  /** Whether the invocation has set or deleted any state. */
+  wrote = false;
 
   constructor(
     readonly message: Message,
     private readonly time: number,
     readonly values: Table[],
     readonly collections: Table[],
+    private readonly config: ReadonlyMap<string, string>,
   ) {}
 
   input(format: Format) {
@@ -54,16 +58,17 @@ export class Invocation implements Host {
   tombstone = () => this.message.value === null;
 
   effect(kind: Effect, target: string, key: Key, payload: Payload, details: Details = ["", "", 0, undefined]) {
-    if (kind === Effect.Reply) {
-      if (this.reply) throw new Error("the invocation has already replied");
-      this.reply = new Body(encodePayload(payload));
-      return;
-    }
     const value = kind === Effect.Egress && payload === null ? null : encodePayload(payload);
     const [topicOrToken, valueType, delay, timestamp = this.time, ...parts] = details;
     const headers: Header[] = [];
     for (let i = 0; i < parts.length; i += 2) headers.push([parts[i] as string, encodeKey(parts[i + 1]!)]);
-    this.effects.push({ kind, target, key: encodeKey(key), value, topicOrToken, valueType, delay, timestamp, headers });
+    const effect = { kind, target, key: encodeKey(key), value, topicOrToken, valueType, delay, timestamp, headers };
+    if (kind === Effect.Reply || kind === Effect.Respond || kind === Effect.Hold) {
+      if (this.reply) throw new Error("the invocation has already replied");
+      this.reply = new Reply();
+      if (kind !== Effect.Hold) return fill(this.reply, effect);
+    }
+    this.effects.push(effect);
   }
 
   get(slot: number, format: Format) {
@@ -72,23 +77,28 @@ export class Invocation implements Host {
   }
 
   set(slot: number, format: Format, value: unknown) {
+    this.wrote = true;
     this.values[slot]!.set("", encode(format, value));
   }
 
   clear(slot: number) {
+    this.wrote = true;
     this.values[slot]!.delete("");
   }
 
   mapGet(slot: number, key: EntryKey, format: Format) {
+    if (slot === configMap) return this.config.get(key as string);
     const data = this.collections[slot]!.get(key);
     return data && decode(format, data);
   }
 
   mapSet(slot: number, key: EntryKey, format: Format, value: unknown) {
+    this.wrote = true;
     this.collections[slot]!.set(key, encode(format, value));
   }
 
   mapDelete(slot: number, key: EntryKey) {
+    this.wrote = true;
     this.collections[slot]!.delete(key);
   }
 

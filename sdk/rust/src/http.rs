@@ -1,0 +1,214 @@
+//! HTTP responses, service calls and settings.
+
+use crate::effects::Op;
+use crate::{Context, Decode, Encode, Error, Payload, Result, json, wire};
+use serde::Deserialize;
+use std::str::from_utf8;
+
+/// The headers of a response or a request, as extensions.
+#[derive(Default)]
+struct Headers {
+    extensions: Vec<u8>,
+    has_content_type: bool,
+    invalid: bool,
+}
+
+impl Headers {
+    fn push(&mut self, name: &str, value: &str) {
+        let parts = [&(name.len() as u16).to_le_bytes(), name.as_bytes(), value.as_bytes()];
+        wire::push_extension(&mut self.extensions, wire::TAG_HEADER, &parts);
+    }
+
+    fn add(&mut self, name: &str, value: &str) {
+        self.invalid |= name.len() > 255 || name.starts_with(':');
+        self.has_content_type |= name.eq_ignore_ascii_case("content-type");
+        self.push(&name.to_ascii_lowercase(), value);
+    }
+
+    fn finish(mut self, body: &impl Encode) -> Result<Vec<u8>> {
+        if self.invalid {
+            return Err(Error::new("a header name starts with ':' or is longer than 255 bytes"));
+        }
+        if body.is_json() && !self.has_content_type {
+            self.extensions.extend_from_slice(wire::JSON_CONTENT_TYPE);
+        }
+        Ok(self.extensions)
+    }
+}
+
+impl<'a> Context<'a> {
+    /// Starts a reply with a status of 200 to 599. The invocation's effects are committed whatever
+    /// the status; to discard them, return [`Error::terminal`].
+    pub fn respond(&self, status: u16) -> Response<'_, 'a> {
+        let mut headers = Headers::default();
+        headers.push(":status", itoa::Buffer::new().format(status));
+        Response { ctx: self, token: None, headers }
+    }
+
+    /// Keeps the HTTP request waiting until an invocation of the same address calls
+    /// [`complete`](Self::complete) with the token. It replaces the reply.
+    pub fn hold(&self, token: &str) -> Result<()> {
+        Op { kind: wire::HOLD, topic: check_token(token)?, ..Op::default() }.emit_reply(self, ())
+    }
+
+    /// Starts the response to the requests that this address holds under the token, if any.
+    pub fn complete<'c>(&'c self, token: &'c str, status: u16) -> Response<'c, 'a> {
+        Response { token: Some(token), ..self.respond(status) }
+    }
+
+    /// Returns the request's query string as it was sent, without the `?`.
+    pub fn raw_query(&self) -> &'a [u8] {
+        wire::pseudo_header(self.payload().extensions, ":query").unwrap_or_default()
+    }
+
+    /// Returns the first value of a query parameter.
+    pub fn query(&self, name: &str) -> Option<String> {
+        self.raw_query().split(|&b| b == b'&').find_map(|pair| {
+            let mut parts = pair.splitn(2, |&b| b == b'=');
+            (unescape(parts.next()?) == name).then(|| unescape(parts.next().unwrap_or_default()))
+        })
+    }
+
+    /// Returns a setting that the module declares with [`Module::config`](crate::Module::config) or
+    /// [`Module::config_or`](crate::Module::config_or).
+    pub fn config(&self, name: &str) -> Result<String> {
+        let settings = self.function.settings.borrow();
+        let default = settings.get(name).ok_or_else(|| {
+            format!("setting {name:?} is not declared; register it with module.config()")
+        })?;
+        match self.host.get(wire::CONFIG_MAP, name.as_bytes())? {
+            Some(value) => Ok(String::from_utf8(value)?),
+            None => Ok(default.clone().ok_or_else(|| format!("setting {name:?} is not set"))?),
+        }
+    }
+
+    /// Starts a call to a service in module.yaml. The percent-encoded path and query are appended
+    /// to the service's URL.
+    pub fn call<'c>(&'c self, service: &'c str, method: &'c str, path: &'c str) -> Call<'c, 'a> {
+        Call { ctx: self, service, method, path, headers: Headers::default() }
+    }
+}
+
+fn check_token(token: &str) -> Result<&str> {
+    match token.len() {
+        1..=255 => Ok(token),
+        _ => Err(Error::new("the token of a held reply must have 1 to 255 bytes")),
+    }
+}
+
+/// Decodes a query component and keeps malformed escapes, as browsers do.
+fn unescape(mut text: &[u8]) -> String {
+    let mut out = Vec::new();
+    while let [first, rest @ ..] = text {
+        let digit = |i: usize| char::from(*rest.get(i)?).to_digit(16);
+        let (byte, skip) = match (first, digit(0), digit(1)) {
+            (b'%', Some(high), Some(low)) => ((high * 16 + low) as u8, 2),
+            (b'+', ..) => (b' ', 0),
+            _ => (*first, 0),
+        };
+        out.push(byte);
+        text = &rest[skip..];
+    }
+    String::from_utf8_lossy(&out).into_owned()
+}
+
+/// Builds an HTTP response. See [`Context::respond`].
+#[must_use = "call send to set the response"]
+pub struct Response<'c, 'a> {
+    ctx: &'c Context<'a>,
+    token: Option<&'c str>,
+    headers: Headers,
+}
+
+impl Response<'_, '_> {
+    /// Adds a header. Names may repeat.
+    pub fn header(mut self, name: &str, value: &str) -> Self {
+        self.headers.add(name, value);
+        self
+    }
+
+    /// Sets the response. The default type of a [`Json`](crate::Json) body is `application/json`.
+    pub fn send(self, body: impl Encode) -> Result<()> {
+        let extensions = &self.headers.finish(&body)?;
+        let op = Op { kind: wire::RESPOND, extensions, ..Op::default() };
+        match self.token.map(check_token).transpose()? {
+            Some(topic) => Op { kind: wire::COMPLETE, topic, ..op }.emit(self.ctx, body),
+            None => op.emit_reply(self.ctx, body),
+        }
+    }
+}
+
+/// Builds a service call. See [`Context::call`].
+#[must_use = "call send to make the call"]
+pub struct Call<'c, 'a> {
+    ctx: &'c Context<'a>,
+    service: &'c str,
+    method: &'c str,
+    path: &'c str,
+    headers: Headers,
+}
+
+impl Call<'_, '_> {
+    /// Adds a header. Names may repeat.
+    pub fn header(mut self, name: &str, value: &str) -> Self {
+        self.headers.add(name, value);
+        self
+    }
+
+    /// Sets a text that is returned with the result. The service does not see it.
+    pub fn tag(mut self, tag: &str) -> Self {
+        self.headers.push(":tag", tag);
+        self
+    }
+
+    /// Sends the request after the invocation commits. The service may receive it more than once,
+    /// always with the same `Idempotency-Key`. The named handler of the current address receives
+    /// exactly one [`CallResult`].
+    pub fn send(self, body: impl Encode, handler: &str) -> Result<()> {
+        let extensions = &self.headers.finish(&body)?;
+        let (target, key) = (self.service, self.path.as_bytes());
+        Op { kind: wire::REQUEST, target, key, topic: handler, extensions, ..Op::default() }
+            .emit(self.ctx, crate::Typed(self.method, body))
+    }
+}
+
+/// The outcome of a service call. [`Context::header`] returns the response's headers by their
+/// lower-case names.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct CallResult {
+    /// The status of the last attempt, or 0 if it got no response.
+    pub status: u16,
+    /// The response's body.
+    pub body: Vec<u8>,
+    /// See [`Call::tag`].
+    pub tag: String,
+    /// Why Weir gave up, if it did. The service may still have carried out the request.
+    pub error: Option<String>,
+}
+
+impl CallResult {
+    /// Reports whether the service returned a complete response with a 2xx status.
+    pub fn is_ok(&self) -> bool {
+        self.error.is_none() && self.status / 100 == 2
+    }
+
+    /// Parses the body as JSON.
+    pub fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T> {
+        json::parse(&self.body).map_err(Error::invalid)
+    }
+}
+
+impl Decode for CallResult {
+    fn decode(payload: &Payload) -> Result<Self> {
+        let header = |name| wire::pseudo_header(payload.extensions, name);
+        let text = |name| header(name).map(|value| String::from_utf8_lossy(value).into_owned());
+        let status = header(":status").ok_or("the message is not the result of a service call")?;
+        Ok(Self {
+            status: from_utf8(status)?.parse()?,
+            body: payload.bytes.to_vec(),
+            tag: text(":tag").unwrap_or_default(),
+            error: text(":error"),
+        })
+    }
+}

@@ -1,0 +1,38 @@
+//! Runs the guest of the HTTP conformance scenario in the harness.
+
+include!("../../../cmd/weir/testdata/http/lib.rs");
+
+use weir::testing::{Harness, Input};
+
+#[test]
+fn handlers_share_state() -> Result<()> {
+    let mut h = Harness::new(register);
+    h.set_config("greeting", "hi");
+    h.invoke("test/api#add", "k", r#"{"n":2}"#)?;
+    for (name, body, status) in [
+        ("#add", r#"{"n":-1}"#, 409),
+        ("#add", "{", 400),
+        ("#start", "", 404),
+        ("", "", 404),
+        ("#cheat", "", 500),
+    ] {
+        assert_eq!(h.invoke(&format!("test/api{name}"), "k", body).unwrap_err().status(), status);
+    }
+    let read = h.invoke("test/api#get?name=a+b", "k", ())?;
+    assert_eq!(read.reply::<String>()?, "hi a b! 2");
+    assert_eq!(read.response().unwrap().status(), 203);
+    Ok(())
+}
+
+#[test]
+fn results_complete_held_replies() -> Result<()> {
+    let mut h = Harness::new(register);
+    let first = h.invoke("test/api#fetch", "k", "/a")?.calls.remove(0);
+    let second = h.invoke("test/api#fetch", "k", "/b")?.calls.remove(0);
+    assert_eq!((&*first.method, &*first.path), ("PUT", "/a"));
+    assert_eq!(h.fail(second, "down")?.completed[0].decode::<String>()?, "false 0  down");
+    let done = h.respond_with(first, 200, Input::new("ok")?.header("x-mock", "m"))?.completed;
+    assert_eq!((done.len(), done[0].status()), (1, 201));
+    assert_eq!(done[0].decode::<String>()?, "true 200 m ok");
+    Ok(())
+}

@@ -1,0 +1,85 @@
+// The services and settings that module.yaml provides.
+import type { Input, Schema } from "./codec.ts";
+import type { Context } from "./context.ts";
+import { configMap, Effect, Format, type Payload } from "./host.ts";
+import { httpDetails, type HttpHeaders, pseudoHeader } from "./http.ts";
+
+export interface ServiceRequest {
+  /** The default is POST. */
+  method?: "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE";
+  /** The percent-encoded path and query, which are appended to the service's URL. */
+  path?: string;
+  headers?: HttpHeaders;
+  body?: Payload;
+  /** The handler of the calling function that receives the result. See weir.handleResult. */
+  handler: string;
+  /** Returned with the result, to tell calls apart. The service does not see it. */
+  tag?: string;
+}
+
+export interface Service {
+  /**
+   * Sends a request after the invocation commits. The service may receive it more than once, always
+   * with the same Idempotency-Key. The current address receives exactly one result.
+   */
+  call(ctx: Context, request: ServiceRequest): void;
+}
+
+/** The outcome of a service call. ctx.header returns the response's headers by their lower-case names. */
+export interface CallResult {
+  /** Whether the service returned a complete response with a 2xx status. */
+  ok: boolean;
+  /** The status of the last attempt, or 0 if it got no response. */
+  status: number;
+  /** Why Weir gave up, if it did. The service may still have carried out the request. */
+  error: string | undefined;
+  tag: string;
+  body: Uint8Array;
+  text(): string;
+  json<T = unknown>(schema?: Schema<T>): T;
+}
+
+export interface Setting {
+  /** Returns the value in the running version of the job. */
+  get(ctx: Context): string;
+}
+
+export const declaredServices: string[] = [];
+export const declaredSettings: { name: string; optional: boolean }[] = [];
+
+/** Declares that the module calls the service with this ID in module.yaml. Call it at the top level. */
+export function service(id: string): Service {
+  declaredServices.push(id);
+  return {
+    call(ctx, { method = "POST", path = "", headers, body = "", handler, tag }) {
+      const details = httpDetails(handler, method, body, headers);
+      if (tag) details.push(":tag", tag);
+      ctx.host.effect(Effect.Request, id, path, body, details);
+    },
+  };
+}
+
+/** Declares a value of module.yaml's config section, at the top level. Without a fallback, it is required. */
+export function config(name: string, fallback?: string): Setting {
+  declaredSettings.push({ name, optional: fallback !== undefined });
+  return {
+    get(ctx) {
+      const value = (ctx.host.mapGet(configMap, name, Format.String) as string | undefined) ?? fallback;
+      if (value === undefined) throw new Error(`setting "${name}" is not set`);
+      return value;
+    },
+  };
+}
+
+export const callResult: Input<CallResult> = {
+  read(host) {
+    const status = Number(pseudoHeader(host, ":status"));
+    if (Number.isNaN(status)) throw new TypeError("the message is not the result of a service call");
+    const error = pseudoHeader(host, ":error");
+    const body = host.input(Format.Bytes) as Uint8Array;
+    const text = () => new TextDecoder().decode(body);
+    const json = <T>(schema?: Schema<T>) => (schema ? schema.parse(JSON.parse(text())) : (JSON.parse(text()) as T));
+    const ok = error === undefined && status >= 200 && status < 300;
+    return { ok, status, error, tag: pseudoHeader(host, ":tag") ?? "", body, text, json };
+  },
+};

@@ -1,0 +1,106 @@
+// Named handlers, held replies and service calls in the harness.
+import { Effect, type Header, type Payload } from "../host.ts";
+import { TerminalError } from "../http.ts";
+import { definitions } from "../registry.ts";
+import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
+import type { Message, PendingEffect } from "./invocation.ts";
+
+/** An HTTP response. A held one has status 0, and is updated when the function completes it. */
+export class Reply extends Body {
+  status = 0;
+  /** By lower-case name. */
+  headers: Record<string, string> = {};
+
+  constructor() {
+    super(new Uint8Array());
+  }
+
+  get held(): boolean {
+    return this.status === 0;
+  }
+}
+
+/** A call to a service that waits for its result. */
+export interface ServiceCall {
+  service: string;
+  method: string;
+  path: string;
+  /** By lower-case name. */
+  headers: Record<string, string>;
+  body: Body;
+  tag: string;
+  /** Delivers the service's final response, and then all resulting messages. */
+  respond(status: number, body?: Payload, headers?: Record<string, string>): Promise<void>;
+  /** Delivers the result of a call whose attempts all went unanswered. */
+  fail(cause: string): Promise<void>;
+}
+
+function headersOf(effect: PendingEffect): Record<string, string> {
+  return Object.fromEntries(effect.headers.map(([name, value]) => [name, text(value)]));
+}
+
+export function fill(reply: Reply, effect: PendingEffect): void {
+  const { ":status": status = "200", ...headers } = headersOf(effect);
+  Object.assign(reply, { status: Number(status), headers, bytes: effect.value });
+}
+
+/** Moves the handler and query of a type like "shop/order#get?full=1" into the message's headers. */
+export function route(message: Message): Message & { readOnly: boolean } {
+  const [, type = "", handler, query] = /^([^#?]*)(?:#([^?]*))?(?:\?(.*))?$/s.exec(message.type)!;
+  const access = definitions.get(type)?.handlers.get(handler ?? "")?.access;
+  const headers = [...(message.headers ?? [])];
+  if (query) headers.push([":query", encodeKey(query)]);
+  if (handler !== undefined) {
+    if (!access || message.source || access === (message.sender ? "read" : "internal")) {
+      throw new TerminalError(404, `${type} has no handler "${handler}" for this message`);
+    }
+    headers.push([":handler", encodeKey(handler)]);
+  }
+  return { ...message, type, headers, readOnly: access === "read" };
+}
+
+/** Tracks held replies and pending calls. */
+export class Exchanges {
+  readonly calls = new Set<ServiceCall>();
+  private readonly held = new Map<string, Reply[]>();
+
+  constructor(private readonly deliver: (message: Message) => Promise<unknown>) {}
+
+  /** Applies an HTTP effect, and reports whether it was one. */
+  apply(cause: Message, effect: PendingEffect, reply: Reply | undefined): boolean {
+    const token = JSON.stringify([cause.type, sortable(cause.key), effect.topicOrToken]);
+    const waiting = this.held.get(token) ?? [];
+    if (effect.kind === Effect.Hold) {
+      this.held.set(token, [...waiting, reply!]);
+    } else if (effect.kind === Effect.Complete) {
+      for (const other of waiting) fill(other, effect);
+      this.held.delete(token);
+    } else if (effect.kind === Effect.Request) {
+      this.addCall(cause, effect);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  private addCall({ type, key, eventTime }: Message, effect: PendingEffect): void {
+    const { ":tag": tag = "", ...headers } = headersOf(effect);
+    const result = { type: `${type}#${effect.topicOrToken}`, key, eventTime, sender: { type, key: text(key) } };
+    const call: ServiceCall = {
+      service: effect.target,
+      method: effect.valueType,
+      path: text(effect.key),
+      headers,
+      body: new Body(effect.value!),
+      tag,
+      respond: async (status, body = "", more = {}) => {
+        if (!this.calls.delete(call)) throw new Error(`the call to ${call.service} already has a result`);
+        const all = Object.entries({ ...more, ":status": String(status), ":tag": tag });
+        const encoded = all.map(([name, value]): Header => [name.toLowerCase(), encodeKey(value)]);
+        await this.deliver({ ...result, value: encodePayload(body), headers: encoded });
+      },
+      fail: (cause) => call.respond(0, "", { ":error": cause }),
+    };
+    this.calls.add(call);
+  }
+}
