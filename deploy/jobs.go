@@ -169,6 +169,10 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 	}
 	for i := range job.Modules {
 		m := &job.Modules[i]
+		if m.Remote() {
+			m.DescribeRemote()
+			continue
+		}
 		if m.Digest == "" && validDigest(m.File) {
 			m.Digest = m.File // module.yaml has no other place for it
 		}

@@ -52,7 +52,7 @@ func (t TypeName) MarshalText() ([]byte, error) { return []byte(t.String()), nil
 
 // UnmarshalText reads what MarshalText writes.
 func (t *TypeName) UnmarshalText(b []byte) error {
-	parsed, err := ParseTypeName(string(b))
+	parsed, err := parsePattern(string(b))
 	*t = parsed
 	return err
 }

@@ -42,6 +42,8 @@ type Job struct {
 	HTTP     HTTPSettings      `json:"http,omitzero"`
 	Config   map[string]string `json:"config,omitempty"` // settings that functions read
 
+	Playground Playground `json:"-"` // for weir dev
+
 	Warnings []Problem `json:"-"` // what ParseJob took, but its author should know
 	source   *source   // of a parsed job: the places of its parts
 }
@@ -99,6 +101,8 @@ type Module struct {
 	DeadLetter  string           `json:"deadLetter"` // topic; "<job>-dead-letters"
 	Description *Description     `json:"description,omitempty"`
 	Overrides   map[string]Retry `json:"overrides,omitempty"` // retry policy per function type
+	// Endpoints makes this a module of remote functions, whose File is "namespace/*".
+	Endpoints []Endpoint `json:"endpoints,omitempty"`
 }
 
 // Retry is what happens to an invocation that failed, before its message goes to the dead-letter topic.

@@ -21,16 +21,12 @@ const (
 	kindKafkaEgress  = "io.statefun.kafka.v1/egress"
 )
 
-var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress, kindFile, kindRedis, kindWebhook}
+var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress, kindFile, kindRedis, kindWebhook, kindEndpoint}
 
 // refusedKinds are StateFun's kinds that Weir does not run, and what to do instead.
 var refusedKinds = map[string]string{
-	"io.statefun.endpoints.v1/http":     "compile the function to WASM and declare it with kind " + kindModule,
-	"io.statefun.endpoints.v2/http":     "compile the function to WASM and declare it with kind " + kindModule,
-	"io.statefun.kinesis.v1/ingress":    "copy the stream to Kafka and use kind " + kindKafkaIngress,
-	"io.statefun.kinesis.v1/egress":     "use kind " + kindKafkaEgress,
-	"io.statefun.playground.v1/ingress": "remove it; every function accepts POST /in/{namespace}/{name}/{key}",
-	"io.statefun.playground.v1/egress":  "use kind " + kindKafkaEgress + " with address embedded",
+	"io.statefun.kinesis.v1/ingress": "copy the stream to Kafka and use kind " + kindKafkaIngress,
+	"io.statefun.kinesis.v1/egress":  "use kind " + kindKafkaEgress,
 }
 
 // parsing is one run of ParseJob.
@@ -39,6 +35,9 @@ type parsing struct {
 	found    findings
 	warnings []Problem
 	job      *Job
+
+	endpoints    []Endpoint
+	defaultStart string // of ingresses
 }
 
 // ParseJob reads module.yaml: documents with a kind and a spec, in StateFun's format and with Weir's own kinds. Every
@@ -52,6 +51,7 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 	if bad, ok := errors.AsType[*yamlfile.Error](err); ok {
 		p.found.addAt(placeOf(bad.Position), "", bad.Hint, "%s", bad.Message)
 	}
+	p.defaultStart = defaultStart(documents)
 	var jobDocuments int
 	for _, d := range documents {
 		jobDocuments += p.document(d)
@@ -62,6 +62,7 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 	if len(p.found.problems) > 0 {
 		return nil, p.found.err()
 	}
+	p.job.addEndpoints(p.endpoints)
 	p.job.fillNames()
 	p.job.fillDeadLetterClusters()
 	p.job.Warnings = p.warnings
@@ -83,8 +84,7 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		return 0
 	}
 	if _, legacy := root.fields["version"]; legacy {
-		p.found.addAt(root.fields["version"].at, "", "write one document per part, each with kind and spec, as StateFun 3.1 and later do",
-			"the single-document format of StateFun 3.0 is not supported")
+		p.legacyDocument(root)
 		return 0
 	}
 	kindValue := root.field("kind")
@@ -113,6 +113,12 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		p.redisIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
 	case kindWebhook:
 		p.webhook(p.value(spec.node, fmt.Sprintf("webhooks[%d]", len(p.job.Webhooks)), spec.at).object())
+	case kindEndpoint, kindEndpointV1:
+		p.endpoint(kind, p.value(spec.node, fmt.Sprintf("endpoints[%d]", len(p.endpoints)), spec.at).object())
+	case kindPlaygroundIngress:
+		p.playgroundIngress(spec)
+	case kindPlaygroundEgress:
+		p.playgroundEgress(spec)
 	case kindKafkaEgress:
 		p.kafkaEgress(p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object())
 	default:

@@ -74,10 +74,9 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
   use one of weir.v1/job, weir.v1/module, weir.v1/schedule`},
 		"kinesis": {"io.statefun.kafka.v1/egress", "io.statefun.kinesis.v1/egress", `16:7: kind io.statefun.kinesis.v1/egress is a StateFun kind that Weir does not support
   use kind io.statefun.kafka.v1/egress`},
-		"remote function": {"io.statefun.kafka.v1/egress", "io.statefun.endpoints.v2/http", `16:7: kind io.statefun.endpoints.v2/http is a StateFun kind that Weir does not support
-  compile the function to WASM and declare it with kind weir.v1/module`},
-		"format of StateFun 3.0": {"kind: weir.v1/module", "version: \"3.0\"", `5:1: the single-document format of StateFun 3.0 is not supported
-  write one document per part, each with kind and spec, as StateFun 3.1 and later do`},
+		"remote function": {"io.statefun.kafka.v1/egress", "io.statefun.endpoints.v2/http", `17:7: functions is missing`},
+		"format of StateFun 2": {"kind: weir.v1/module", "version: \"2.0\"", `5:10: only version 3.0 of StateFun's single-document format is supported
+  write one document per part, each with kind and spec`},
 		"text for a number":     {"parallelism: 2", "parallelism: two", `3:39: parallelism: "two" is not a whole number`},
 		"list for text":         {"name: ad-billing", "name: [a]", `3:14: name must be a single value, but is a list`},
 		"boolean for text":      {"name: ad-billing", "name: yes, namespace: true", "3:30: namespace must be text, but is true\n  put it in quotes"},

@@ -44,7 +44,7 @@ func (p *parsing) kafkaIngress(o *object) {
 		topics.problem("list at least one, such as - {topic: clicks, targets: [ads/impression]}", "topics is missing")
 	}
 	in.Start = p.start(o.field("startupPosition").object())
-	fallback(&properties.reset, earliest)
+	fallback(&properties.reset, p.defaultStart)
 	in.Start.Reset = o.field("autoOffsetResetPosition").text(properties.reset)
 	if bounded := o.field("bounded"); bounded.present() {
 		in.Bounded = bound(bounded.object())
@@ -117,7 +117,7 @@ func partitions(v value) int {
 
 func (p *parsing) start(o *object) Start {
 	kind := o.field("type")
-	s := Start{Type: kind.text(earliest)}
+	s := Start{Type: kind.text(p.defaultStart)}
 	at, offsets := moment(o, "startupPosition", kind), o.field("offsets")
 	switch s.Type {
 	case "date", atTimestamp:

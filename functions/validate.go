@@ -42,9 +42,9 @@ func (j *Job) Validate() error {
 	return f.err()
 }
 
-// Bind gives every module its description, in the order of Modules, and validates the job with them.
+// Bind gives every WASM module its description, in the order of Modules, and validates the job with them.
 func (j *Job) Bind(descriptions []*Description) error {
-	if len(descriptions) != len(j.Modules) {
+	if len(descriptions) > len(j.Modules) || slices.ContainsFunc(j.Modules[len(descriptions):], func(m Module) bool { return !m.Remote() }) {
 		return fmt.Errorf("bind job %s: %d descriptions for %d modules", j.Name, len(descriptions), len(j.Modules))
 	}
 	for i, d := range descriptions {
@@ -150,6 +150,10 @@ func (j *Job) checkRestart(f *findings) {
 
 func (j *Job) checkModule(f *findings, i int) {
 	m, path := &j.Modules[i], fmt.Sprintf("modules[%d]", i)
+	if m.Remote() {
+		j.checkRemoteModule(f, path, m)
+		return
+	}
 	if m.File == "" {
 		f.add(path+".file", "set the path of the .wasm file", "the module has no file")
 	}

@@ -26,7 +26,9 @@ func (j *Job) checkDescriptions(f *findings) {
 			complete = false
 			continue
 		}
-		j.checkDescription(f, i, owners)
+		if !j.Modules[i].Remote() {
+			j.checkDescription(f, i, owners)
+		}
 	}
 	if len(owners) > maxFunctions {
 		f.add("modules", "split the job", "the modules have %d function types; the limit is %d", len(owners), maxFunctions)
@@ -147,7 +149,7 @@ func checkMap(f *findings, path string, spec *FunctionSpec, state *StateSpec) {
 
 func (j *Job) checkTargets(f *findings, owners map[TypeName]int, names []string) {
 	check := func(path string, target TypeName) {
-		if _, known := owners[target]; !known {
+		if _, known := owners[target]; !known && j.EndpointFor(target) == nil {
 			f.add(path, didYouMean(target.String(), names), "no module has function %s", target)
 		}
 	}

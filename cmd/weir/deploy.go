@@ -216,6 +216,11 @@ func deployedRows(t *table, d *deployed) {
 	for i := range d.Modules {
 		t.row("module", fmt.Sprintf("%s  %s  %s", shortDigest(d.Modules[i].Digest), d.job.Modules[i].File, typesOf(d.Modules[i].Description)))
 	}
+	if d.job != nil {
+		for _, e := range d.job.Endpoints() {
+			t.row("endpoint", e.Functions.String()+"  "+e.URL)
+		}
+	}
 	if len(d.Checked) > 0 {
 		t.row("checked", strings.Join(d.Checked, ", "))
 	}

@@ -173,8 +173,12 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 			w.Ignore(p.Modules[i].File)
 		}
 	}
+	name := project.DocumentName
+	if len(p.Modules) > 0 {
+		name = p.Modules[0].Name()
+	}
 	var all []project.Built
-	err = d.withProgress("compiling "+p.Modules[0].Name(), func() error {
+	err = d.withProgress("compiling "+name, func() error {
 		all, err = p.Build(ctx, d.environ)
 		return err
 	})
@@ -183,7 +187,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	}
 	compiled := time.Now()
 	var done deployed
-	err = d.withProgress("preparing "+p.Modules[0].Name(), func() error {
+	err = d.withProgress("preparing "+name, func() error {
 		done, err = deployPlan(ctx, d.api, p, &jobmanager.DeployOptions{}, true)
 		return err
 	})

@@ -29,6 +29,9 @@ is read from standard input. If the job is starting or recovering, the command r
 				return usererr.Usagef("%v", err)
 			}
 			in.Function, in.Key = function, args[1]
+			if _, err := functions.ParseTypeName(in.ValueType); err != nil && in.ValueType != "" {
+				return usererr.Usagef("--type: %v", err)
+			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			if len(args) == 3 {
@@ -53,6 +56,7 @@ is read from standard input. If the job is starting or recovering, the command r
 	}
 	cmd.Flags().StringVar(&in.Tenant, "tenant", "", "namespace of the job, if it is not the default one")
 	cmd.Flags().StringVar(&in.IdempotencyKey, "idempotency-key", "", "run calls with the same idempotency key only once")
+	cmd.Flags().StringVar(&in.ValueType, "type", "", "value type of BODY for a remote function, such as example/GreetRequest")
 	cmd.Flags().BoolVar(&in.Async, "async", false, "return when the call is durable, without waiting for the reply")
 	cmd.Flags().BoolVarP(&in.ExactFuel, "verbose", "v", false, "also print the commit epoch and the fuel used")
 	acceptKeys(cmd)

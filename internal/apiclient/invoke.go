@@ -19,6 +19,7 @@ type Invocation struct {
 	Function       functions.TypeName
 	Key            string
 	Body           []byte
+	ValueType      string // for a remote function
 	Tenant         string
 	IdempotencyKey string
 	Async          bool
@@ -62,6 +63,9 @@ func (c *Client) invokeOnce(ctx context.Context, in *Invocation) (Reply, error) 
 	header := http.Header{}
 	if in.IdempotencyKey != "" {
 		header.Set("Idempotency-Key", in.IdempotencyKey)
+	}
+	if in.ValueType != "" {
+		header.Set("Content-Type", "application/vnd."+in.ValueType)
 	}
 	var preferences []string
 	if in.Async {

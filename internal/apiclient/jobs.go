@@ -91,7 +91,7 @@ func (c *Client) JobOf(ctx context.Context, named string, function functions.Typ
 	}
 	var found, known []string
 	err := c.EachJob(ctx, func(job string, types []string) {
-		if slices.Contains(types, function.String()) {
+		if slices.Contains(types, function.String()) || slices.Contains(types, function.AnyName().String()) {
 			found = append(found, job)
 		}
 		known = append(known, types...)
@@ -115,11 +115,8 @@ func (c *Client) JobOf(ctx context.Context, named string, function functions.Typ
 func FunctionTypes(job *functions.Job) []string {
 	var names []string
 	for _, m := range job.Modules {
-		if m.Description == nil {
-			continue
-		}
-		for _, f := range m.Description.Functions {
-			names = append(names, f.Type.String())
+		for _, t := range m.Types() {
+			names = append(names, t.String())
 		}
 	}
 	return names

@@ -86,6 +86,9 @@ func readKeys(spec *functions.TLS) ([]tls.Certificate, error) {
 		return keyInPKCS12(cert, spec.KeystorePassword)
 	}
 	key, err := readFile(spec.Key)
+	if err == nil {
+		key, err = decryptKey(key, spec.KeyPassword)
+	}
 	if err != nil {
 		return nil, err
 	}

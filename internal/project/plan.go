@@ -168,6 +168,9 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 		p.Warnings = append(p.Warnings, job.Warnings[i].Error())
 	}
 	for _, m := range job.Modules {
+		if m.Remote() {
+			continue
+		}
 		file := m.File
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(folder, file)
@@ -228,7 +231,7 @@ func (p *Plan) Bind(digests []string, descriptions []*functions.Description, clu
 		}
 		job.Modules[0].File = p.Modules[0].Name()
 	}
-	for i := range job.Modules {
+	for i := range digests {
 		job.Modules[i].Digest = digests[i]
 	}
 	return job, job.Bind(slices.Clone(descriptions))

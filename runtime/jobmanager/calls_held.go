@@ -67,7 +67,8 @@ func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
 func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
 	c := wire.NewCall(call, id, h.env.endpoint.Name())
 	c.Attempt = r.attempt
-	if !h.env.endpoint.TrySend(r.place(call.Key), c) {
+	_, key := h.owned.Load().job.StoredAddress(call.Type, call.Key)
+	if !h.env.endpoint.TrySend(r.place(key), c) {
 		h.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
 	if h.route.Load() != r { // the attempt may have ended before the call was registered

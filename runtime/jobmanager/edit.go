@@ -30,6 +30,9 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if h == nil {
 		return StateView{}, unknownJob(name)
 	}
+	if h.isRemote(function) {
+		return editRemoteState(ctx, m, name, function, key, edit)
+	}
 	spec, err := h.spec(function)
 	if err != nil {
 		return StateView{}, err

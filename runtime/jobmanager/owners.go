@@ -164,5 +164,12 @@ func (d *directory) owner(call *router.Call) *jobHandle {
 		}
 		d.owners.known.Store(known)
 	}
-	return known.jobs[ownedFunction{call.Namespace, call.Type}]
+	if h := known.jobs[ownedFunction{call.Namespace, call.Type}]; h != nil {
+		return h
+	}
+	h := known.jobs[ownedFunction{call.Namespace, functions.WildcardOf(call.Type)}]
+	if t, err := functions.ParseTypeName(call.Type); h == nil || err != nil || !h.isRemote(t) {
+		return nil
+	}
+	return h
 }

@@ -183,11 +183,8 @@ func rollbackTarget(r *registry.Record) (*registry.Version, error) {
 func functionNames(job *functions.Job) []string {
 	var names []string
 	for i := range job.Modules {
-		if job.Modules[i].Description == nil {
-			continue
-		}
-		for _, f := range job.Modules[i].Description.Functions {
-			names = append(names, f.Type.String())
+		for _, t := range job.Modules[i].Types() {
+			names = append(names, t.String())
 		}
 	}
 	return names
@@ -207,7 +204,7 @@ func sameButModules(a, b *functions.Job) bool {
 		for i := range j.Modules {
 			letters[j.Modules[i].DeadLetter] = true
 		}
-		j.Modules = nil
+		j.Modules = slices.DeleteFunc(slices.Clone(j.Modules), func(m functions.Module) bool { return !m.Remote() }) // connections last an attempt
 		body, err := json.Marshal(struct {
 			Job     functions.Job
 			Letters map[string]bool

@@ -35,6 +35,9 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	if h == nil {
 		return StateView{}, unknownJob(name)
 	}
+	if h.isRemote(function) {
+		return readRemoteState(ctx, m, name, function, key, read)
+	}
 	spec, err := h.spec(function)
 	if err != nil {
 		return StateView{}, err
@@ -63,6 +66,7 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	}
 	own := func(v StateValue) bool { return v.Present && (read.State != "" || !functions.Shared(v.Type)) } // every key has the others
 	if !slices.ContainsFunc(view.States, own) {
+		function, key := functions.UserAddress(function, []byte(key))
 		return StateView{}, refusal(http.StatusNotFound, "unknown-key", "there is no state for this key",
 			fmt.Sprintf("%s has no %s for key %q, as of checkpoint %d", function, what, key, view.Checkpoint))
 	}
@@ -262,6 +266,9 @@ func (q *questions) end() {
 // spec is what the current version says of a function. Any goroutine may ask.
 func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, error) {
 	job := h.owned.Load().job
+	if job.EndpointFor(function) != nil {
+		function = function.AnyName()
+	}
 	for i := range job.Modules {
 		for _, f := range job.Modules[i].Description.Functions {
 			if f.Type == function {

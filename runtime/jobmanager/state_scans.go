@@ -41,6 +41,9 @@ func readKeys(ctx context.Context, jobs *directory, name string, function functi
 	if err != nil {
 		return nil, nil, err
 	}
+	if spec.Type != function {
+		return c.RemoteKeys(function, spec.States, r), c.release, nil
+	}
 	return c.Keys(function, spec.States, r), c.release, nil
 }
 

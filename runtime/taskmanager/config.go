@@ -31,6 +31,8 @@ type Config struct {
 	CallService router.CallService
 	// Encoder loads the schemas of an egress. It is required for egresses that have a format.
 	Encoder func(context.Context, *functions.Job, *functions.Egress) (router.Encoder, error)
+	// Endpoint opens a connection pool for one task. It is required for jobs with remote functions.
+	Endpoint func(namespace string, e *functions.Endpoint) (EndpointClient, error)
 	// Reach waits until a Kafka cluster responds. If ctx ends first, it returns the cause. If Reach
 	// is nil, every cluster counts as reachable.
 	Reach func(ctx context.Context, cluster functions.Cluster) error

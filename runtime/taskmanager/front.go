@@ -55,8 +55,8 @@ func (f *front) expect(uid string, job *functions.Job) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range job.Modules {
-		for _, spec := range job.Modules[i].Description.Functions {
-			f.known[ownerKey(job.Namespace, spec.Type.String())] = uid
+		for _, t := range job.Modules[i].Types() {
+			f.known[ownerKey(job.Namespace, t.String())] = uid
 		}
 	}
 }
@@ -73,9 +73,9 @@ func (f *front) open(g *gateway, p *plan.Plan) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.disown(g)
-	for i := range p.Functions {
-		if p.Functions[i].Module >= 0 {
-			key := ownerKey(p.Job.Namespace, p.Functions[i].Name.String())
+	for i := range p.Job.Modules {
+		for _, t := range p.Job.Modules[i].Types() {
+			key := ownerKey(p.Job.Namespace, t.String())
 			f.owners[key], f.known[key] = g, g.attempt.Job
 		}
 	}
@@ -163,11 +163,7 @@ func (f *front) answer(id uint64, answer router.Answer) {
 }
 
 func (f *front) dispatch(ctx context.Context, call *router.Call) (router.Answer, error) {
-	f.mu.Lock()
-	key := ownerKey(call.Namespace, call.Type)
-	g := f.owners[key]
-	_, known := f.known[key]
-	f.mu.Unlock()
+	g, known := f.lookup(call)
 	if g == nil && f.leader != nil {
 		return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return f.pass(call, tell) }, f.forget)
 	}
@@ -200,7 +196,8 @@ func (f *front) pass(call *router.Call, tell func(router.Answer)) uint64 {
 // take brings a call to the task that owns its address, here or in another TaskManager, and has tell called once, unless the
 // correlation that it returns is forgotten before.
 func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (correlation uint64) {
-	elsewhere := g.remoteOwner(call.Key)
+	_, key := g.storedAddress(call.Type, call.Key)
+	elsewhere := g.remoteOwner(key)
 	correlation = f.wait(waiter{gateway: g, peer: elsewhere, tell: tell})
 	if elsewhere != "" {
 		c := wire.NewCall(call, correlation, f.endpoint.Name())
@@ -222,6 +219,7 @@ func (f *front) take(g *gateway, call *router.Call, tell func(router.Answer)) (c
 // enter puts a call into the mailbox of its task, or says why not.
 func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router.Answer {
 	var refused router.Answer
+	call = g.storedCall(call)
 	id, runs := g.callee(call.Type)
 	p := g.plan.Load()
 	if runs {

@@ -82,8 +82,9 @@ func (g *gateway) queryLetters(q *wire.Query, answer *wire.Answer) {
 	left := 0
 	for i := range q.Letters {
 		l := &q.Letters[i]
-		id, known := g.functionID(l.Function.String())
-		if !known || g.owner(l.Key) == nil {
+		function, key := g.storedAddress(l.Function.String(), l.Key)
+		id, known := g.functionID(function)
+		if !known || g.owner(key) == nil {
 			continue
 		}
 		left++
@@ -100,7 +101,7 @@ func (g *gateway) queryLetters(q *wire.Query, answer *wire.Answer) {
 				g.send(answer)
 			}
 		}})
-		m := readMessage(id, l.Key, correlation)
+		m := readMessage(id, key, correlation)
 		m.Ext = functions.AppendExt(m.Ext, functions.TagIdempotency, []byte(l.Idempotency))
 		g.enqueue(m)
 	}

@@ -25,6 +25,7 @@ func (w *worker) delays() (causes []string) {
 		add(c.Egress)
 	}
 	for _, t := range w.tasks {
+		add(t.executor.Remote)
 		for i := range t.ingress.Sources {
 			add(t.ingress.Sources[i].Ingress)
 		}

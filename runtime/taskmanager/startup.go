@@ -175,6 +175,9 @@ func (s *startup) makeTasks(ctx context.Context) error {
 		if err := t.executor.Start(); err != nil {
 			return err
 		}
+		if err := t.executor.OpenRemote(s.config.Endpoint, t.wake); err != nil {
+			return err
+		}
 	}
 	for _, t := range w.tasks {
 		for to, inbox := range inboxes {

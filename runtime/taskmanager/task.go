@@ -96,6 +96,7 @@ func (t *task) run(ctx context.Context) error {
 	t.yielder.resume(0)
 	defer t.yielder.close()
 	defer t.calls.Close()
+	defer t.executor.Remote.Close()
 	began := time.Now()
 	for ctx.Err() == nil {
 		t.scope.Worked = false
@@ -130,6 +131,7 @@ func (t *task) wait() time.Duration {
 		return idleWait
 	}
 	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
+	wait = t.executor.Remote.Wait(wait)
 	switch {
 	case t.takesMessages():
 		wait = t.timers.Wait(t.scope.Now, wait)
@@ -257,7 +259,7 @@ func (t *task) process() error {
 		return err
 	}
 	t.executor.Recycle()
-	return nil
+	return t.executor.Remote.Turn()
 }
 
 // sendDue sends due delayed messages, earliest first, while there is room. The batches must be

@@ -70,6 +70,9 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 			}
 		}
 	}
+	if err := a.checkEndpoints(job); err != nil {
+		return nil, err
+	}
 	if err := a.checkServices(job); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,8 @@ type KeyReader struct {
 	specs    []functions.StateSpec
 	columns  map[uint16]int // index in specs by state ID
 	first    functions.KeyGroup
+
+	remotePrefix string // starts the stored keys of a remote function, and is not shown
 }
 
 // Keys returns a reader for the keys in r of a function with the given states.
@@ -93,14 +95,15 @@ func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
 			}
 			continue
 		}
-		if string(e.Key) > last {
-			last = string(e.Key)
+		key, own := bytes.CutPrefix(e.Key, []byte(k.remotePrefix))
+		if own && string(key) > last {
+			last = string(key)
 		}
 		column, wanted := k.columns[e.State]
 		if !wanted || !bytes.HasPrefix(e.Key, prefix) || k.After != "" && e.Group == k.first && string(e.Key) <= k.After {
 			continue
 		}
-		r := row{key: string(e.Key), column: column}
+		r := row{key: string(key), column: column}
 		if k.Values {
 			r.value = bytes.Clone(e.Value)
 		}
@@ -124,6 +127,10 @@ func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
 			continue
 		}
 		v := &found[len(found)-1]
+		if k.remotePrefix != "" {
+			v.States = readableRemote(r.value)
+			continue
+		}
 		if v.States == nil {
 			v.States = map[string]any{}
 		}

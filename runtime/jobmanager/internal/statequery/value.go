@@ -35,6 +35,8 @@ func readable(kind string, b []byte) any {
 	switch {
 	case (kind == "int64" || functions.Aggregated(kind)) && len(b) == 8:
 		return int64(binary.LittleEndian.Uint64(b))
+	case kind == functions.RemoteStateType:
+		return readableRemote(b)
 	case kind == "string":
 		return string(b)
 	case kind == "json" && json.Valid(b):

@@ -45,6 +45,8 @@ func (x *Executor) callModule(i int) error {
 	b := &x.batches[i]
 	var err error
 	switch {
+	case x.Remote != nil && x.scope.Plan.Job.Modules[i].Remote():
+		return x.callRemote(b)
 	case b.Isolated:
 		x.leaveAll(b)
 	case x.meter.WantsSplit(&b.Batch):
@@ -150,16 +152,17 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
+	name, key := functions.UserAddress(function.Name, m.Key)
 	if m.Kind == functions.KindRequest {
-		answer := failureAnswer(function.Name.String(), m.Attempts, cause)
+		answer := failureAnswer(name.String(), m.Attempts, cause)
 		answer.Fuel = x.applier.fuel
 		if err := x.applier.answer(m, answer); err != nil {
 			return err
 		}
 	}
 	letter := output.Letter{
-		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: m.Key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
-		Function: function.Name.String(), Address: string(m.Key), Attempts: int(m.Attempts),
+		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
+		Function: name.String(), Address: string(key), Attempts: int(m.Attempts),
 		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {

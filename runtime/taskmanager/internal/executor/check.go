@@ -107,6 +107,9 @@ func (a *applier) checkSend(op *effect) error {
 	if op.handler = nil; bytes.IndexByte(op.Target, '#') >= 0 {
 		op.Target, op.handler, _ = bytes.Cut(op.Target, []byte("#"))
 	}
+	if a.scope.Plan.HasRemote {
+		a.addressRemote(op)
+	}
 	if last := &a.targets; last.function == nil || string(last.function.NameBytes) != string(op.Target) {
 		id, known := a.scope.Plan.IDs[string(op.Target)]
 		if !known {

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
@@ -51,6 +52,8 @@ type Config struct {
 
 // Executor builds one batch per module and runs it. It belongs to the task's goroutine.
 type Executor struct {
+	Remote *remote.Dispatcher // nil unless the job has endpoints
+
 	scope     *scope.Scope
 	state     *keyed.Store
 	broadcast *keyed.Broadcaster
@@ -116,6 +119,7 @@ func (x *Executor) Switch(next *Instances) {
 func (x *Executor) Release() {
 	x.runner.closeInstances()
 	clear(x.batches)
+	x.Remote.Shrink()
 	x.timerBytes, x.fired = nil, nil
 	x.applier.writes, x.applier.effects, x.applier.ext = nil, nil, nil
 	x.maps.shrink()

@@ -129,7 +129,11 @@ func (x *Executor) convert(m *functions.Message, to *abi.Message) {
 	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, x.sequence, nil
 	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
 	if m.Sender != functions.NoSender {
-		to.SenderType = x.scope.Plan.Functions[m.Sender].NameBytes
+		sender := &x.scope.Plan.Functions[m.Sender]
+		if to.SenderType = sender.NameBytes; sender.Remote() {
+			name, key := functions.UserAddress(sender.Name, m.SenderKey)
+			to.SenderType, to.SenderKey = []byte(name.String()), key
+		}
 	}
 }
 

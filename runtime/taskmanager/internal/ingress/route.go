@@ -20,7 +20,7 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 	route := &in.routes[fetch.Topic]
 	in.origin = appendOrigin(in.origin[:0], route, &fetch.Partition)
 	module := -1 // the target's module, if the fast path applies
-	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 {
+	if direct && !in.skipOverlap && route.KeyHeader == "" && len(route.Targets) == 1 && route.RemoteNames == nil {
 		module = rd.scope.Plan.Functions[route.Targets[0]].Module
 		in.origins = repeat(in.origins, in.origin, min(len(fetch.Records), batch.MaxMessages))
 	}
@@ -101,8 +101,13 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	}
 	hash := functions.Hash(key)
 	owner := functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
-	for _, target := range route.Targets {
+	for i, target := range route.Targets {
 		message.Target = target
+		if route.RemoteNames != nil {
+			message.Key = route.Key(i, key)
+			hash = functions.Hash(message.Key)
+			owner = functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
+		}
 		switch {
 		case owner != rd.scope.ID:
 			rd.exchange.Send(owner, &message)

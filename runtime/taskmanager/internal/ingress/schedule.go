@@ -16,10 +16,11 @@ func (rd *Reader) AddSchedule(s *functions.Schedule, spec *functions.Ingress, so
 // overlaps reports whether an earlier run is still queued or parked. It scans the queue, which is
 // small whenever sources are polled.
 func (rd *Reader) overlaps(in *Source, record *router.Record) bool {
-	if containsRun(in, record.Key, rd.queue.Chunks()) {
+	key := in.routes[0].Key(0, record.Key)
+	if containsRun(in, key, rd.queue.Chunks()) {
 		return true
 	}
-	return containsRun(in, record.Key, rd.queue.Parked(in.routes[0].Targets[0], record.Key))
+	return containsRun(in, key, rd.queue.Parked(in.routes[0].Targets[0], key))
 }
 
 func containsRun(in *Source, key []byte, queued [][]byte) bool {

@@ -89,6 +89,17 @@ func (m *Meter) Called(module int, b *batch.Batch, spent int64) {
 	m.attribute(b, spent)
 }
 
+// CalledRemote records a successful call of a remote function.
+func (m *Meter) CalledRemote(target uint16, messages int) {
+	if m == nil {
+		return
+	}
+	m.counted.batches++
+	m.size(messages)
+	m.fit(m.scope.Plan)
+	m.counted.functions[target].messages += uint64(messages)
+}
+
 // fit sizes the counters for a plan.
 func (m *Meter) fit(p *plan.Plan) {
 	if m.counted.plan == p {

@@ -106,6 +106,8 @@ type Route struct {
 	Targets   []uint16
 	TypeExt   []byte // the value type as an extension
 	KeyHeader string
+
+	RemoteNames map[int]string // names of the remote functions, by index in Targets
 }
 
 // Routes returns a Route for each topic of an ingress.
@@ -117,7 +119,7 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 			r.TypeExt = functions.AppendExt(nil, functions.TagType, []byte(topic.ValueType))
 		}
 		for _, target := range topic.Targets {
-			r.Targets = append(r.Targets, p.IDs[target.String()])
+			p.addTarget(&r, target)
 		}
 		routes = append(routes, r)
 	}

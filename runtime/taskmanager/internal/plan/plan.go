@@ -45,6 +45,7 @@ type Plan struct {
 	HasCollections    bool     // some function has a Collection
 	shared            []uint16 // broadcast states and operator lists
 	HasOperatorLists  bool
+	HasRemote         bool // the job has endpoints
 }
 
 // ErrFatal marks an error that a restart cannot fix. The job fails whatever its restart strategy.
@@ -69,6 +70,12 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 		c.lanePrefix = v.Job.KafkaPrefix + "weir-" + uid + "-" + c.Key + "-"
 	}
 	for i := range v.Job.Modules {
+		if v.Job.Modules[i].Remote() {
+			if err := p.linkRemote(i, &v.Dictionary); err != nil {
+				return p, err
+			}
+			continue
+		}
 		module, err := load(ctx, &v.Job.Modules[i])
 		if err != nil {
 			return p, fmt.Errorf("load module %s: %w", v.Job.Modules[i].File, err)

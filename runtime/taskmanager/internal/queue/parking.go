@@ -16,6 +16,7 @@ type parking struct {
 	due     int64             // earliest retry; 0 if there is none
 	next    int64             // earliest time of the next scan
 	bytes   int               // size of all messages, plus blockedBytes per address
+	holder  Holder            // may be nil
 }
 
 // blockedBytes is the overhead of a parked address. It matters if many addresses hold one short
@@ -44,6 +45,9 @@ func (q *Queue) ParkedBytes() int { return q.parked.bytes }
 func (q *Queue) Parked(function uint16, key []byte) [][]byte {
 	address := q.parked.blocked[string(addressKey(nil, &functions.Message{Target: function, Key: key}))]
 	if address == nil {
+		if h := q.parked.holder; h != nil {
+			return [][]byte{h.Held(function, key)}
+		}
 		return nil
 	}
 	return address.queue.chunks
@@ -52,6 +56,9 @@ func (q *Queue) Parked(function uint16, key []byte) [][]byte {
 // capture returns the parked messages in order.
 func (r *parking) capture() []Part {
 	var captured []Part
+	if r.holder != nil {
+		captured = r.holder.Capture()
+	}
 	for _, address := range r.order {
 		captured = AppendRuns(captured, address.queue.chunks)
 	}

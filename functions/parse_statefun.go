@@ -1,0 +1,116 @@
+package functions
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/internal/yamlfile"
+)
+
+const (
+	kindEndpoint          = "io.statefun.endpoints.v2/http"
+	kindEndpointV1        = "io.statefun.endpoints.v1/http"
+	kindPlaygroundIngress = "io.statefun.playground.v1/ingress"
+	kindPlaygroundEgress  = "io.statefun.playground.v1/egress"
+)
+
+// legacyKinds maps the component types of StateFun 3.0 to document kinds.
+var legacyKinds = map[string]string{
+	"http":                        kindEndpointV1,
+	"io.statefun.kafka/ingress":   kindKafkaIngress,
+	"io.statefun.kafka/egress":    kindKafkaEgress,
+	"io.statefun.kinesis/ingress": "io.statefun.kinesis.v1/ingress",
+	"io.statefun.kinesis/egress":  "io.statefun.kinesis.v1/egress",
+}
+
+// defaultStart returns the start position of ingresses that set none. A file without any Weir
+// document was written for StateFun, and keeps StateFun's default.
+func defaultStart(documents []*yamlfile.Node) string {
+	isWeirKind := func(f yamlfile.Field) bool {
+		return f.Key == "kind" && f.Value != nil && strings.HasPrefix(f.Value.Text, "weir.")
+	}
+	for _, d := range documents {
+		if d != nil && slices.ContainsFunc(d.Fields, isWeirKind) {
+			return earliest
+		}
+	}
+	return latest
+}
+
+// legacyDocument reads the single-root layout of StateFun 3.0.
+func (p *parsing) legacyDocument(root *object) {
+	if version := root.field("version"); version.text("") != "3.0" {
+		version.problem("write one document per part, each with kind and spec", "only version 3.0 of StateFun's single-document format is supported")
+		return
+	}
+	module := root.field("module").object()
+	module.field("meta") // StateFun ignores it too
+	spec := module.field("spec").object()
+	for _, section := range [][3]string{{"endpoints", "endpoint", "kind"}, {"ingresses", "ingress", "type"}, {"egresses", "egress", "type"}} {
+		for _, element := range spec.field(section[0]).list() {
+			wrapper := element.object()
+			p.legacyComponent(wrapper.field(section[1]).object(), section[2])
+			wrapper.done()
+		}
+	}
+	spec.done()
+	module.done()
+	root.done()
+}
+
+// legacyComponent reads a component as the equivalent document, keeping its source positions.
+func (p *parsing) legacyComponent(o *object, kindField string) {
+	meta, spec := o.field("meta").object(), o.field("spec").object()
+	written, id := meta.field(kindField), meta.field("id")
+	meta.done()
+	o.done()
+	kind, known := legacyKinds[written.text("")]
+	switch {
+	case !known:
+		written.problem(didYouMean(written.text(""), slices.Sorted(maps.Keys(legacyKinds))), "unknown meta.%s %q", kindField, written.text(""))
+		return
+	case spec.kind() != yamlfile.Mapping:
+		spec.problem("", "the component has no spec")
+		return
+	}
+	kindNode, specNode := *written.node, *spec.node
+	kindNode.Text = kind
+	if id.present() && kind != kindEndpointV1 {
+		specNode.Fields = append(slices.Clip(specNode.Fields), yamlfile.Field{Position: id.node.Position, Key: "id", Value: id.node})
+	}
+	p.document(&yamlfile.Node{Position: o.node.Position, Kind: yamlfile.Mapping, Fields: []yamlfile.Field{
+		{Position: kindNode.Position, Key: "kind", Value: &kindNode},
+		{Position: specNode.Position, Key: "spec", Value: &specNode},
+	}})
+}
+
+func (p *parsing) playgroundIngress(spec value) {
+	o := p.value(spec.node, "playground", spec.at).object()
+	p.playgroundPort(o, &p.job.Playground.IngressPort, "use POST /in/{namespace}/{name}/{key}")
+	o.done()
+}
+
+// playgroundEgress declares a Kafka egress to the server's own cluster.
+func (p *parsing) playgroundEgress(spec value) {
+	o := p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object()
+	p.playgroundPort(o, &p.job.Playground.EgressPort, "read its topics with weir consume")
+	out := Egress{
+		ID: PlaygroundEgress, Cluster: Cluster{Address: EmbeddedCluster}, Topics: o.field("topics").texts(),
+		Create: 1, Compression: defaultCompression, TxnTimeout: defaultTxnTimeout,
+	}
+	o.done()
+	out.fillTopics()
+	p.job.Egresses = append(p.job.Egresses, out)
+}
+
+func (p *parsing) playgroundPort(o *object, port *int, alternative string) {
+	v := o.field("port")
+	if *port != 0 {
+		v.problem("remove one of the two documents", "this playground kind is declared twice")
+	}
+	*port = v.integer(0)
+	within(&p.found, v.path, int64(*port), 1, 1<<16-1)
+	p.warn(v, "only weir dev opens playground port %d; on a server, %s", *port, alternative)
+}

@@ -1,0 +1,43 @@
+package plan
+
+import "github.com/weir-run/weir/functions"
+
+// Remote reports whether f stands for the remote functions of a namespace.
+func (f *Function) Remote() bool { return f.Name.Name == functions.Wildcard }
+
+// linkRemote links a module of endpoints, which has nothing to load.
+func (p *Plan) linkRemote(i int, dictionary *functions.Dictionary) error {
+	module := &p.Job.Modules[i]
+	p.Modules, p.HasRemote = append(p.Modules, remoteModule{}), true
+	if err := p.linkModule(i, module, dictionary); err != nil {
+		return err
+	}
+	p.Expiring = append(p.Expiring, p.Functions[p.IDs[module.File]].States...)
+	return nil
+}
+
+// remoteModule has no instances.
+type remoteModule struct{}
+
+func (remoteModule) NewInvoker(func(int, []byte)) (Invoker, error) { return nil, nil }
+func (remoteModule) Close()                                        {}
+
+// addTarget adds a WASM or remote function to a route.
+func (p *Plan) addTarget(r *Route, target functions.TypeName) {
+	if p.Job.EndpointFor(target) != nil {
+		if r.RemoteNames == nil {
+			r.RemoteNames = map[int]string{}
+		}
+		r.RemoteNames[len(r.Targets)], target = target.Name, target.AnyName()
+	}
+	r.Targets = append(r.Targets, p.IDs[target.String()])
+}
+
+// Key returns the stored key of a record for the route's ith target.
+func (r *Route) Key(i int, key []byte) []byte {
+	name, remote := r.RemoteNames[i]
+	if !remote {
+		return key
+	}
+	return functions.AppendRemoteKey(make([]byte, 0, len(name)+1+len(key)), name, key)
+}

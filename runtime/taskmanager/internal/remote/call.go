@@ -1,0 +1,251 @@
+package remote
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/statestore"
+)
+
+// batchBytes closes a batch. Many HTTP servers accept at most 1 MiB by default.
+const batchBytes = 512 << 10
+
+// call is one request. Its worker sets response and err, and reads only request and the function's
+// name.
+type call struct {
+	address *address
+	worker  chan *call
+	count   int             // number of messages, from the start of the address's pending ones
+	schema  statefun.Schema // the states in the request
+	state   []byte          // the stored state that the request was built from
+	expires int64           // of that state
+	sent    int64           // Unix milliseconds
+	stale   bool            // an operator has changed the state since
+	// lastSuccess is the function's health.lastSuccess at the start of the call.
+	lastSuccess int64
+
+	request, response []byte
+	err               error
+}
+
+// pick reserves connections for ready addresses, taking turns between functions.
+func (d *Dispatcher) pick() {
+	d.starting = d.starting[:0]
+	for skipped := 0; skipped < len(d.waiting) && len(d.starting) < callsPerTurn; {
+		f := d.waiting[0]
+		d.waiting = slices.Delete(d.waiting, 0, 1)
+		if skipped++; f.endpoint.hasRoom() && f.health.admit(d.Scope.Steady) {
+			d.starting = append(d.starting, f.ready[0])
+			f.ready[0], f.ready = nil, f.ready[1:]
+			f.endpoint.calls++
+			skipped = 0
+		}
+		if len(f.ready) > 0 {
+			d.waiting = append(d.waiting, f)
+		}
+	}
+}
+
+func (d *Dispatcher) startCalls() error {
+	if d.pick(); len(d.starting) == 0 {
+		return nil
+	}
+	defer clear(d.starting)
+	d.Scope.Worked = true
+	d.Scope.Stats.Warm.Store(true)
+	d.entries = d.entries[:0]
+	for _, a := range d.starting {
+		d.entries = append(d.entries, d.entry(a))
+	}
+	if err := d.State.Read(d.Scope.Now, d.entries); err != nil {
+		return err
+	}
+	var refused []*call // handled last, because a state write invalidates the entries
+	for i, a := range d.starting {
+		f := a.function
+		f.endpoint.calls-- // the reservation
+		if err := d.selectBatch(a); err != nil {
+			return err
+		}
+		if len(d.messages) == 0 || !f.endpoint.hasRoom() {
+			d.schedule(a)
+			continue
+		}
+		c := &call{
+			address: a, count: len(d.messages), schema: f.schema, lastSuccess: f.health.lastSuccess,
+			state: bytes.Clone(d.entries[i].Value), expires: d.entries[i].Expires, sent: d.Scope.Now,
+		}
+		if c.err = d.encode(c); c.err != nil {
+			refused = append(refused, c)
+			continue
+		}
+		f.endpoint.start(c)
+	}
+	for _, c := range refused {
+		if err := d.fail(c, c.err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// selectBatch sets d.messages to an address's next batch. It drops repeated requests, whose
+// original may have been in flight when they arrived. A request with an Idempotency-Key therefore
+// always starts a batch.
+func (d *Dispatcher) selectBatch(a *address) error {
+	spec := a.function.endpoint.spec
+	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
+	d.messages = d.messages[:0]
+	for rest := a.pending; len(rest) > 0 && len(d.messages) < limit; {
+		n := len(d.messages)
+		d.messages = append(d.messages, nextMessage(&rest))
+		m := &d.messages[n]
+		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil
+		if room -= m.Size(); n > 0 && (keyed || room < 0) {
+			d.messages = d.messages[:n]
+			break
+		}
+		if !keyed {
+			continue
+		}
+		switch duplicate, err := d.Host.Duplicate(m); {
+		case err != nil:
+			return err
+		case duplicate:
+			d.consume(a, d.messages)
+			d.messages = d.messages[:0]
+		}
+	}
+	return nil
+}
+
+// nextMessage removes the first of the messages that Add has encoded.
+func nextMessage(pending *[]byte) (m functions.Message) {
+	n, err := functions.ParseMessage(*pending, &m)
+	if err != nil {
+		panic(fmt.Sprintf("remote: decode a pending message: %v", err))
+	}
+	*pending = (*pending)[n:]
+	return m
+}
+
+// encode builds the request for d.messages.
+func (d *Dispatcher) encode(c *call) error {
+	f := c.address.function
+	d.request.Reset(d.protocolAddress(f.target, c.address.key))
+	if err := d.values.Decode(c.state, c.sent); err != nil {
+		return err
+	}
+	if err := d.values.AddTo(&d.request, c.schema); err != nil {
+		return err
+	}
+	for i := range d.messages {
+		m := &d.messages[i]
+		argument := statefun.TypedValue{Type: functions.Ext(m.Ext, functions.TagType), Present: true, Bytes: m.Value}
+		if len(argument.Type) == 0 {
+			argument.Type = []byte(statefun.BytesType)
+		}
+		d.request.Invocation(d.protocolAddress(m.Sender, m.SenderKey), argument)
+	}
+	if size, limit := d.request.Len(), f.endpoint.spec.MaxBytes; size > limit {
+		return fmt.Errorf("the request of %d bytes is larger than payload_max_bytes (%d)", size, limit)
+	}
+	c.request = d.request.Bytes()
+	return nil
+}
+
+func (d *Dispatcher) protocolAddress(function uint16, key []byte) statefun.Address {
+	if function == functions.NoSender {
+		return statefun.Address{}
+	}
+	f := &d.Scope.Plan.Functions[function]
+	slash := len(f.Name.Namespace)
+	a := statefun.Address{Namespace: f.NameBytes[:slash], Name: f.NameBytes[slash+1:], ID: key}
+	if f.Remote() {
+		a.Name, a.ID = functions.SplitRemoteKey(key)
+	}
+	return a
+}
+
+func (d *Dispatcher) completeCalls() error {
+	if d.done = d.completed.Take(d.done); len(d.done) == 0 {
+		return nil
+	}
+	defer clear(d.done)
+	d.Scope.Worked = true
+	d.entries = d.entries[:0]
+	for _, c := range d.done {
+		c.address.function.endpoint.finish(c)
+		d.entries = append(d.entries, d.entry(c.address))
+	}
+	if err := d.State.Read(d.Scope.Now, d.entries); err != nil {
+		return err
+	}
+	for i, c := range d.done {
+		expired := !d.entries[i].Present && c.expires != 0 && c.expires <= d.Scope.Now
+		c.stale = !expired && !bytes.Equal(c.state, d.entries[i].Value)
+	}
+	for i, c := range d.done {
+		if err := d.complete(c, d.entries[i:i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete applies a response, entirely or not at all. write locates the address's state.
+func (d *Dispatcher) complete(c *call, write []statestore.Entry) error {
+	a, f := c.address, c.address.function
+	if err := d.validate(c); err != nil {
+		return d.fail(c, err)
+	}
+	f.health.responded()
+	if d.response.Incomplete || c.stale {
+		d.schedule(a)
+		return nil
+	}
+	f.health.lastSuccess = d.Scope.Steady
+	f.endpoint.failure.Store(nil)
+	write[0].Value, write[0].Present, write[0].Expires = d.stored, len(d.stored) > 0, d.values.Expires()
+	if bytes.Equal(d.stored, c.state) {
+		write = nil
+	}
+	d.messages = d.messages[:0]
+	for rest := a.pending; len(d.messages) < c.count; {
+		d.messages = append(d.messages, nextMessage(&rest))
+	}
+	if err := d.Host.Apply(d.messages, write); err != nil {
+		return err
+	}
+	d.consume(a, d.messages)
+	d.schedule(a)
+	return nil
+}
+
+// validate decodes a response into d.response. It registers missing states, or else computes the
+// new state in d.values and d.stored.
+func (d *Dispatcher) validate(c *call) (err error) {
+	if c.err != nil {
+		return c.err
+	}
+	if err := d.response.Decode(c.response); err != nil {
+		return fmt.Errorf("malformed response: %w", err)
+	}
+	if d.response.Incomplete {
+		c.address.function.schema, err = c.schema.Register(d.response.Missing)
+		return err
+	}
+	if err := d.values.Decode(c.state, c.sent); err != nil {
+		return err
+	}
+	if err := d.values.Apply(c.schema, d.response.Mutations, d.Scope.Now); err != nil {
+		return err
+	}
+	if d.stored = d.values.Append(d.stored[:0]); len(d.stored) > statestore.MaxValueBytes {
+		return fmt.Errorf("the states of this key would total %d bytes; the limit is %d", len(d.stored), statestore.MaxValueBytes)
+	}
+	return d.Host.Check(c.address.function.target, d.response.Ops)
+}

@@ -1,0 +1,289 @@
+// Package remote invokes StateFun remote functions without blocking their task.
+//
+// A Dispatcher keeps each address's messages until a response to them has been applied. It sends
+// them in batches, one at a time per address. A call changes nothing while it is in flight, and
+// snapshots store its messages as if they were still queued. So checkpoints never wait for an
+// endpoint, and recovery simply repeats the calls.
+//
+// An address is always in exactly one place: its function's ready list, a call in flight, or the
+// retry heap.
+package remote
+
+import (
+	"container/heap"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// messageCost is what a message counts towards queue.ParkedLimit in addition to its size. It
+	// limits a task's backlog, which every snapshot contains, to about 30,000 messages.
+	messageCost = 1 << 10
+	// flightBytes is the size of an endpoint's requests in flight at which no more are started.
+	flightBytes = 64 << 20
+	// callsPerTurn limits the calls that one turn starts, so that barriers do not wait long.
+	callsPerTurn = 256
+)
+
+// Host carries out the results of calls.
+type Host interface {
+	// Duplicate reports whether a request repeats an Idempotency-Key, and if so responds to it.
+	Duplicate(m *functions.Message) (bool, error)
+	// Check validates the effects of a call to a function, and keeps them for Apply.
+	Check(function uint16, ops []abi.Op) error
+	// Apply carries out the checked effects of a call with these messages, and its state writes.
+	Apply(messages []functions.Message, writes []statestore.Entry) error
+	// Retrying reports a failure after which m runs again.
+	Retrying(m *functions.Message, cause string)
+	// DeadLetter gives up on m.
+	DeadLetter(m *functions.Message, cause string) error
+}
+
+// Config connects a Dispatcher to its task.
+type Config struct {
+	Scope *scope.Scope
+	State *keyed.Store
+	Queue *queue.Queue
+	Host  Host
+	Open  func(namespace string, e *functions.Endpoint) (Client, error)
+	Wake  chan struct{} // signalled when a call completes
+}
+
+// Dispatcher runs the remote functions of one task, and belongs to that task's goroutine. Turn,
+// Wait, Delay and Close may be called on a nil Dispatcher.
+type Dispatcher struct {
+	Config
+	endpoints map[functions.TypeName]*endpoint // never changes
+	functions map[name]*function
+	addresses map[name]*address
+	waiting   []*function // those with ready addresses
+	retries   retryHeap
+	completed *wire.Inbox[*call]
+
+	// Scratch buffers.
+	done     []*call
+	starting []*address
+	entries  []statestore.Entry
+	messages []functions.Message
+	request  statefun.Request
+	response statefun.Response
+	values   statefun.Values
+	stored   []byte
+}
+
+// name is a function's name or an address's stored key, with the ID of its namespace's wildcard.
+type name struct {
+	target uint16
+	text   string
+}
+
+// function is a remote function type.
+type function struct {
+	name
+	endpoint  *endpoint
+	schema    statefun.Schema
+	ready     []*address
+	addresses int
+	health    health
+}
+
+// address holds the unprocessed messages of one key.
+type address struct {
+	function *function
+	key      []byte
+	pending  []byte // encoded messages; append-only, because snapshots share them
+	retry    retryState
+}
+
+// New returns a Dispatcher, or nil if the job has no endpoints.
+func New(c Config) (*Dispatcher, error) {
+	job := c.Scope.Plan.Job
+	if !c.Scope.Plan.HasRemote {
+		return nil, nil
+	}
+	if c.Open == nil {
+		return nil, errors.New("this TaskManager cannot call remote functions")
+	}
+	d := &Dispatcher{
+		Config: c, completed: wire.NewInbox[*call](c.Wake),
+		endpoints: map[functions.TypeName]*endpoint{}, functions: map[name]*function{}, addresses: map[name]*address{},
+	}
+	for _, spec := range job.Endpoints() {
+		client, err := c.Open(job.Namespace, spec)
+		if err != nil {
+			d.Close()
+			return nil, fmt.Errorf("open endpoint %s: %w", spec.Functions, err)
+		}
+		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed, busy: map[chan *call]bool{}}
+	}
+	c.Queue.SetHolder(d)
+	return d, nil
+}
+
+// Close abandons the calls in flight and waits for their goroutines.
+func (d *Dispatcher) Close() {
+	if d == nil {
+		return
+	}
+	for _, e := range d.endpoints {
+		e.close()
+	}
+}
+
+// Add copies a message for a remote function.
+func (d *Dispatcher) Add(m *functions.Message) error {
+	a := d.addresses[name{m.Target, string(m.Key)}]
+	idle := a == nil
+	if idle {
+		if len(m.Key) > keyed.MaxKeyBytes || !utf8.Valid(m.Key) { // the SDKs cannot decode other IDs
+			return d.Host.DeadLetter(m, fmt.Sprintf("the key of a remote function must be UTF-8, and have at most %d bytes with the function's name", keyed.MaxKeyBytes))
+		}
+		f := d.functionOf(m)
+		if f == nil {
+			return d.Host.DeadLetter(m, "no endpoint in the job's current version has this function")
+		}
+		a = &address{function: f, key: slices.Clone(m.Key)}
+		d.addresses[name{m.Target, string(m.Key)}] = a
+		f.addresses++
+	}
+	a.pending = functions.AppendMessage(a.pending, m)
+	d.Queue.AddHeld(m.Size() + messageCost)
+	if idle {
+		d.schedule(a)
+	}
+	return nil
+}
+
+func (d *Dispatcher) functionOf(m *functions.Message) *function {
+	text, _ := functions.SplitRemoteKey(m.Key)
+	if f := d.functions[name{m.Target, string(text)}]; f != nil {
+		return f
+	}
+	t, _ := functions.UserAddress(d.Scope.Plan.Functions[m.Target].Name, m.Key)
+	spec := d.Scope.Plan.Job.EndpointFor(t)
+	if spec == nil {
+		return nil
+	}
+	f := &function{name: name{m.Target, t.Name}, endpoint: d.endpoints[spec.Functions]}
+	d.functions[f.name] = f
+	return f
+}
+
+// consume removes the first messages of an address.
+func (d *Dispatcher) consume(a *address, messages []functions.Message) {
+	for i := range messages {
+		size := messages[i].Size()
+		a.pending = a.pending[size:]
+		d.Queue.AddHeld(-size - messageCost)
+	}
+	a.retry.progress(len(messages))
+	d.Scope.Changed()
+}
+
+// schedule makes an address ready for its next call, or drops it if it has no messages left.
+func (d *Dispatcher) schedule(a *address) {
+	f := a.function
+	if len(a.pending) == 0 {
+		delete(d.addresses, name{f.target, string(a.key)})
+		if f.addresses--; f.addresses == 0 && len(f.schema) == 0 { // senders can make up names
+			delete(d.functions, f.name)
+		}
+		return
+	}
+	if len(f.ready) == 0 {
+		d.waiting = append(d.waiting, f)
+	}
+	f.ready = append(f.ready, a)
+}
+
+// Capture implements queue.Holder.
+func (d *Dispatcher) Capture() []queue.Part {
+	parts := make([]queue.Part, 0, len(d.addresses))
+	for _, a := range d.addresses {
+		parts = append(parts, queue.Part{Run: slices.Clip(a.pending)})
+	}
+	return parts
+}
+
+// Held implements queue.Holder.
+func (d *Dispatcher) Held(function uint16, key []byte) []byte {
+	if a := d.addresses[name{function, string(key)}]; a != nil {
+		return a.pending
+	}
+	return nil
+}
+
+// Turn applies the completed calls and starts new ones.
+func (d *Dispatcher) Turn() error {
+	if d == nil {
+		return nil
+	}
+	if err := d.completeCalls(); err != nil {
+		return err
+	}
+	for len(d.retries) > 0 && d.retries[0].retry.due <= d.Scope.Steady {
+		d.schedule(heap.Pop(&d.retries).(*address))
+	}
+	return d.startCalls()
+}
+
+// Wait shortens an idle task's sleep so that it wakes for the next retry or probe.
+func (d *Dispatcher) Wait(wait time.Duration) time.Duration {
+	if d == nil {
+		return wait
+	}
+	until := func(due int64) { wait = min(wait, time.Duration(max(due-d.Scope.Steady, 0))*time.Millisecond) }
+	if len(d.retries) > 0 {
+		until(d.retries[0].retry.due)
+	}
+	for _, f := range d.waiting {
+		if f.endpoint.hasRoom() {
+			until(f.health.nextProbe)
+		}
+	}
+	return wait
+}
+
+// Delay returns the error of an endpoint whose last call failed, or "". Any goroutine may call it.
+func (d *Dispatcher) Delay() (cause string) {
+	if d == nil {
+		return ""
+	}
+	for _, e := range d.endpoints {
+		if failure := e.failure.Load(); failure != nil {
+			cause = max(cause, *failure) // independent of the map's order
+		}
+	}
+	return cause
+}
+
+// Shrink releases the goroutines and buffers of an idle Dispatcher, which may be nil.
+func (d *Dispatcher) Shrink() {
+	if d == nil {
+		return
+	}
+	for _, e := range d.endpoints {
+		e.stopIdle()
+	}
+	d.request, d.response = statefun.Request{}, statefun.Response{}
+	d.entries, d.messages, d.values, d.stored = nil, nil, nil, nil
+}
+
+// entry returns an empty state entry for an address.
+func (d *Dispatcher) entry(a *address) statestore.Entry {
+	hash := functions.Hash(a.key)
+	state := d.Scope.Plan.Functions[a.function.target].States[0]
+	return statestore.Entry{Group: functions.GroupOf(hash, d.Scope.Groups), State: state, Hash: hash, Key: a.key}
+}

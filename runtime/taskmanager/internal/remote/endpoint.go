@@ -1,0 +1,85 @@
+package remote
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// Client sends requests to one endpoint. It must be safe for concurrent use.
+type Client interface {
+	// Post sends a ToFunction message for the function with the given name, and returns the
+	// FromFunction message.
+	Post(name string, body []byte) ([]byte, error)
+	// Close makes current and later calls of Post return.
+	Close()
+}
+
+// endpoint runs calls on worker goroutines, which it reuses because their stacks have grown.
+type endpoint struct {
+	spec      *functions.Endpoint
+	client    Client
+	completed *wire.Inbox[*call]
+	failure   atomic.Pointer[string] // of the last call
+
+	calls, bytes int // in flight
+	idle         []chan *call
+	busy         map[chan *call]bool
+	workers      sync.WaitGroup
+}
+
+func (e *endpoint) hasRoom() bool { return e.calls < e.spec.Connections && e.bytes < flightBytes }
+
+// describe prefixes an error with the URL of a function, without a query that may hold a token.
+func (e *endpoint) describe(name string, err error) string {
+	url, _, _ := strings.Cut(e.spec.URL, "?")
+	return "endpoint " + strings.ReplaceAll(url, functions.NamePlaceholder, name) + ": " + err.Error()
+}
+
+func (e *endpoint) start(c *call) {
+	if last := len(e.idle) - 1; last >= 0 {
+		c.worker, e.idle = e.idle[last], e.idle[:last]
+	} else {
+		worker := make(chan *call, 1)
+		c.worker = worker
+		e.workers.Go(func() { e.work(worker) })
+	}
+	e.busy[c.worker] = true
+	e.calls++
+	e.bytes += len(c.request)
+	c.worker <- c
+}
+
+func (e *endpoint) work(calls <-chan *call) {
+	for c := range calls {
+		c.response, c.err = e.client.Post(c.address.function.text, c.request)
+		e.completed.Put(c)
+	}
+}
+
+func (e *endpoint) finish(c *call) {
+	delete(e.busy, c.worker)
+	e.idle = append(e.idle, c.worker)
+	e.calls--
+	e.bytes -= len(c.request)
+}
+
+func (e *endpoint) stopIdle() {
+	for _, worker := range e.idle {
+		close(worker)
+	}
+	e.idle = nil
+}
+
+func (e *endpoint) close() {
+	e.client.Close()
+	e.stopIdle()
+	for worker := range e.busy {
+		close(worker)
+	}
+	clear(e.busy)
+	e.workers.Wait()
+}

@@ -1,0 +1,138 @@
+package remote
+
+import (
+	"cmp"
+	"container/heap"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/statefun"
+)
+
+// Times in this file are milliseconds of Scope.Steady.
+const (
+	// After outageCalls consecutive calls have found a function unavailable, it gets one call per
+	// probeMillis until it responds.
+	outageCalls = 8
+	probeMillis = 100
+)
+
+var (
+	// outageRetry has no limit on attempts.
+	outageRetry = functions.Retry{Backoff: 10 * time.Millisecond, MaxBackoff: time.Second}
+	// defaultRetry applies to errors of a function. Its Attempts limit only HTTP requests.
+	defaultRetry = functions.Retry{Attempts: 3, Backoff: 100 * time.Millisecond, MaxBackoff: 10 * time.Second}
+)
+
+// health is the circuit breaker of a function.
+type health struct {
+	unavailable int // consecutive calls
+	nextProbe   int64
+	lastSuccess int64
+}
+
+// admit reports whether a call may start.
+func (h *health) admit(now int64) bool {
+	if now < h.nextProbe {
+		return false
+	}
+	if h.unavailable >= outageCalls {
+		h.nextProbe = now + probeMillis
+	}
+	return true
+}
+
+func (h *health) responded() { h.unavailable, h.nextProbe = 0, 0 }
+
+// retryState tracks the failures of an address's first messages.
+type retryState struct {
+	due      int64
+	outages  int   // calls that found the endpoint unavailable
+	attempts int   // failed calls with only the first message
+	since    int64 // time of the first of those
+	limit    int   // batch size after a failure; 0 is no limit
+}
+
+// batchLimit returns the size of the next batch. configured is 0 for no limit.
+func (r *retryState) batchLimit(configured int) int {
+	return min(cmp.Or(r.limit, math.MaxInt), cmp.Or(configured, math.MaxInt))
+}
+
+// progress starts over after some messages are done, and lets reduced batches grow again.
+func (r *retryState) progress(messages int) {
+	if *r = (retryState{limit: r.limit}); messages == r.limit {
+		r.limit *= 2
+	}
+}
+
+// fail handles a call that applied nothing.
+func (d *Dispatcher) fail(c *call, err error) error {
+	a, f, r := c.address, c.address.function, &c.address.retry
+	first := []functions.Message{nextMessage(new(a.pending))}
+	cause := f.endpoint.describe(f.text, err)
+	// Halving isolates a bad message, and ends timeouts that are due to the size of the batch.
+	r.limit = max(c.count/2, 1)
+	if errors.Is(err, statefun.ErrUnavailable) {
+		if f.health.unavailable++; f.health.unavailable == 1 {
+			d.Host.Retrying(&first[0], cause)
+		}
+		f.endpoint.failure.Store(&cause)
+		r.outages++
+		d.retryLater(a, &outageRetry, r.outages)
+		return nil
+	}
+	f.health.responded()
+	f.schema = nil // new code may have changed a state's type, which it reports only if asked
+	if c.count > 1 {
+		d.schedule(a)
+		return nil
+	}
+	if r.attempts++; r.attempts == 1 {
+		r.since = d.Scope.Steady
+	}
+	if !d.exhausted(c, &first[0]) {
+		f.endpoint.failure.Store(&cause)
+		d.Host.Retrying(&first[0], cause)
+		d.retryLater(a, cmp.Or(f.endpoint.spec.Retry, &defaultRetry), r.attempts)
+		return nil
+	}
+	f.endpoint.failure.Store(nil)
+	first[0].Attempts = uint8(min(r.attempts, math.MaxUint8) - 1) // DeadLetter counts the last one
+	d.consume(a, first)
+	d.schedule(a)
+	return d.Host.DeadLetter(&first[0], cause)
+}
+
+// exhausted reports whether m has had its last attempt. By default, that takes evidence that the
+// message is at fault: a function whose database is down fails all messages.
+func (d *Dispatcher) exhausted(c *call, m *functions.Message) bool {
+	spec, r := c.address.function.endpoint.spec, &c.address.retry
+	if spec.Retry != nil || m.Kind == functions.KindRequest {
+		return r.attempts >= cmp.Or(spec.Retry, &defaultRetry).Attempts
+	}
+	budget := spec.CallTimeout.Milliseconds()
+	return d.Scope.Steady >= r.since+budget && c.lastSuccess > r.since+budget/2
+}
+
+func (d *Dispatcher) retryLater(a *address, policy *functions.Retry, failures int) {
+	wait := min(policy.Backoff<<min(failures-1, 20), policy.MaxBackoff)
+	a.retry.due = d.Scope.Steady + max(wait.Milliseconds(), 1)
+	heap.Push(&d.retries, a)
+}
+
+// retryHeap orders addresses by the time of their next attempt.
+type retryHeap []*address
+
+func (h retryHeap) Len() int           { return len(h) }
+func (h retryHeap) Less(i, j int) bool { return h[i].retry.due < h[j].retry.due }
+func (h retryHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *retryHeap) Push(a any)        { *h = append(*h, a.(*address)) }
+
+func (h *retryHeap) Pop() any {
+	last := len(*h) - 1
+	a := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return a
+}
