@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,17 +19,18 @@ func invokeCommand(s *shell) *cobra.Command {
 		Short: "Call a function and print its reply",
 		Long: `Calls a function over HTTP, and prints the reply after the call's effects are committed. A BODY of -
 is read from standard input. If the job is starting or recovering, the command retries until
---timeout.`,
+--timeout. To call a named handler, append it to the function, as in 'shop/order#cancel'.`,
 		Example: `  weir invoke example/counter ann 3
   echo '{"add":2}' | weir invoke example/counter ann -`,
 		Args:              arguments(2, 3),
 		ValidArgsFunction: s.completeFunctions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			function, err := functions.ParseTypeName(args[0])
+			name, handler, _ := strings.Cut(args[0], "#")
+			function, err := functions.ParseTypeName(name)
 			if err != nil {
 				return usererr.Usagef("%v", err)
 			}
-			in.Function, in.Key = function, args[1]
+			in.Function, in.Handler, in.Key = function, handler, args[1]
 			if _, err := functions.ParseTypeName(in.ValueType); err != nil && in.ValueType != "" {
 				return usererr.Usagef("--type: %v", err)
 			}

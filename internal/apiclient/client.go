@@ -130,6 +130,9 @@ func problemOf(response *http.Response) error {
 	if err != nil {
 		return fmt.Errorf("read response: %w", err)
 	}
+	if fromFunction(response) && response.Header.Get("Content-Type") != "application/problem+json" {
+		return usererr.New(fmt.Sprintf("the function responded with %s: %s", response.Status, text))
+	}
 	answer := struct {
 		router.Problem
 		Errors []struct{ Message, Location string }

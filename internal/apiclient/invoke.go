@@ -17,6 +17,7 @@ import (
 // Invocation is a call of a function.
 type Invocation struct {
 	Function       functions.TypeName
+	Handler        string // empty for the default handler
 	Key            string
 	Body           []byte
 	ValueType      string // for a remote function
@@ -55,8 +56,25 @@ func (c *Client) Invoke(ctx context.Context, limit time.Duration, in *Invocation
 	return got, err
 }
 
+// fromFunction reports whether a response is the outcome of an invocation.
+func fromFunction(response *http.Response) bool {
+	return response.Header.Get("Weir-Epoch")+response.Header.Get("Weir-Fuel") != ""
+}
+
+// withoutRedirects returns a client that does not follow redirects, because a function's redirect is
+// its reply.
+func (c *Client) withoutRedirects() *Client {
+	direct, transport := *c, *c.http
+	transport.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	direct.http = &transport
+	return &direct
+}
+
 func (c *Client) invokeOnce(ctx context.Context, in *Invocation) (Reply, error) {
 	path := Path("in", in.Function.Namespace, in.Function.Name, in.Key)
+	if in.Handler != "" {
+		path += Path(in.Handler)
+	}
 	if in.Tenant != "" {
 		path = Path("n", in.Tenant) + path
 	}
@@ -77,7 +95,7 @@ func (c *Client) invokeOnce(ctx context.Context, in *Invocation) (Reply, error) 
 	if preferences != nil {
 		header.Set("Prefer", strings.Join(preferences, ", "))
 	}
-	response, err := c.Open(ctx, http.MethodPost, path, header, bytes.NewReader(in.Body))
+	response, err := c.withoutRedirects().Open(ctx, http.MethodPost, path, header, bytes.NewReader(in.Body))
 	if err != nil {
 		return Reply{}, err
 	}

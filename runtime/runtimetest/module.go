@@ -234,7 +234,7 @@ func (i *invoker) group(n int, reader *abi.Reader, writer *abi.Writer) {
 		err := f.Run(c)
 		i.spent += c.spent
 		if err != nil {
-			writer.Fail(1, err.Error())
+			writer.Fail(codeOf(err), err.Error())
 			c.States, failed = before, true
 			continue
 		}
