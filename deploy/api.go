@@ -109,7 +109,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 
 // ServeHTTP serves one request. Invocations go past the mux, which would redirect keys that look like unclean paths.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if a.cfg.Invoke != nil && (strings.HasPrefix(r.URL.Path, "/in/") || strings.HasPrefix(r.URL.Path, "/n/")) {
+	if a.cfg.Invoke != nil && (strings.HasPrefix(r.URL.Path, "/in/") || strings.HasPrefix(r.URL.Path, "/n/") || strings.HasPrefix(r.URL.Path, "/hooks/")) {
 		a.cfg.Invoke.ServeHTTP(w, r)
 		return
 	}

@@ -14,7 +14,7 @@ func AwaitRecord(ctx context.Context, in Ingress) error {
 	go func() { ended <- in.Run(ctx) }()
 	for {
 		for fetch := in.Poll(1); fetch != nil; fetch = in.Poll(1) {
-			if len(fetch.Records) > 0 {
+			if len(fetch.Records)+len(fetch.Rejected) > 0 {
 				cancel()
 				return <-ended
 			}

@@ -1,6 +1,14 @@
 package router
 
-import "strings"
+import (
+	"errors"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// ErrUnreadable marks input that an ingress cannot read until an operator repairs it.
+var ErrUnreadable = errors.New("unreadable input")
 
 // Rejected is a record that an ingress could not decode. It is unchanged, for the dead letter.
 type Rejected struct {
@@ -32,4 +40,18 @@ func (c *Call) Webhook() (job, id string, ok bool) {
 		return "", "", false
 	}
 	return strings.Cut(name, "/")
+}
+
+// Signed reports whether the call addresses a webhook and has a signature. The webhook verifies
+// such a call, so it needs no other credentials.
+func (c *Call) Signed() bool {
+	if _, _, ok := c.Webhook(); !ok {
+		return false
+	}
+	for name := range functions.HTTPHeaders(c.Header) {
+		if string(name) == "webhook-signature" {
+			return true
+		}
+	}
+	return false
 }

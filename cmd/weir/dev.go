@@ -262,8 +262,18 @@ func flow(job *functions.Job) string {
 	var from, to []string
 	for _, in := range job.Ingresses {
 		for _, t := range in.Topics {
-			from = append(from, "topic "+t.Topic+t.Pattern)
+			switch {
+			case in.File != nil:
+				from = append(from, "file "+filepath.Base(in.File.Path))
+			case in.Redis != nil:
+				from = append(from, "stream "+t.Topic)
+			default:
+				from = append(from, "topic "+t.Topic+t.Pattern)
+			}
 		}
+	}
+	for _, w := range job.Webhooks {
+		from = append(from, "webhook "+w.ID)
 	}
 	for _, s := range job.Schedules {
 		from = append(from, "schedule "+s.ID)

@@ -163,6 +163,9 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := prepareSources(job, folder); err != nil {
+		return nil, err
+	}
 	p := &Plan{Job: job}
 	for i := range job.Warnings {
 		p.Warnings = append(p.Warnings, job.Warnings[i].Error())

@@ -51,12 +51,12 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	a := w.adapters(space)
 	tasks := taskmanager.New(network.Join("taskmanager-1"), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: storage, Log: w.Log,
-		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
+		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: cache.Load, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 		Rested: freeMemory,
 	})
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
-		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Log: w.Log,
+		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Webhook: a.Webhook, Log: w.Log,
 		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})

@@ -133,7 +133,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	meter, unregister := telemetry.Scoped(l.Telemetry.Meter)
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
-		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Log: l.Log,
+		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Log: l.Log,
 		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,

@@ -29,10 +29,10 @@ func NewHandler(cfg Config, dispatch router.Dispatch) (*Handler, error) {
 	return &Handler{gate: newGate(cfg, dispatch), maxBody: int64(cfg.MaxBody)}, nil
 }
 
-// Owns reports whether a request is the ingress's by its path: /in/… or /n/….
+// Owns reports whether a request is the ingress's by its path: /in/…, /hooks/… or /n/….
 func (h *Handler) Owns(r *http.Request) bool {
 	path := r.URL.EscapedPath()
-	return strings.HasPrefix(path, "/in/") || strings.HasPrefix(path, "/n/")
+	return strings.HasPrefix(path, "/in/") || strings.HasPrefix(path, "/n/") || strings.HasPrefix(path, "/hooks/")
 }
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {

@@ -56,7 +56,7 @@ func (r *request) call() (router.Call, *router.Problem) {
 		}
 	}
 	call.Query, call.Header = r.query, r.header
-	call.Async = prefers(r.prefer, "respond-async") && !call.ReadOnly
+	call.Async = call.Async || prefers(r.prefer, "respond-async") && !call.ReadOnly
 	call.Alone = prefers(r.prefer, "exact-fuel")
 	call.ContentType = r.contentType
 	call.Body = r.body
@@ -85,6 +85,10 @@ func parsePath(path string) (router.Call, *router.Problem) {
 			return call, notFound(path)
 		}
 		call.Namespace, rest = decoded, "/"+after
+	}
+	if name, ok := strings.CutPrefix(rest, "/hooks/"); ok && strings.Count(name, "/") == 1 {
+		call.Type, call.Async = router.WebhookPrefix+name, true
+		return call, nil
 	}
 	rest, ok := strings.CutPrefix(rest, "/in/")
 	if !ok {

@@ -181,6 +181,9 @@ func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
 func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch {
 	next = waking(m, next)
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
+		if _, _, ok := call.Webhook(); ok {
+			return m.Call(ctx, call)
+		}
 		answer, err := next(ctx, call)
 		if err != nil || !foundNoTask(answer.Problem) {
 			return answer, err

@@ -14,6 +14,8 @@ import (
 type dispatcher struct {
 	env   *environment
 	stale atomic.Uint64 // messages dropped because they belong to another attempt
+
+	verifying atomic.Int32 // webhook requests
 }
 
 // route handles one message. It never waits for a master.
@@ -105,6 +107,10 @@ func (d *dispatcher) leaves(taskManager string) {
 func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint64) {
 	if !d.env.jobs.accepting() {
 		tell(starting())
+		return 0
+	}
+	if job, webhook, ok := call.Webhook(); ok {
+		d.takeWebhook(*call, job, webhook, tell)
 		return 0
 	}
 	h := d.env.jobs.owner(call)

@@ -42,6 +42,8 @@ type Config struct {
 	AwaitInput func(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error
 	// Dispatch delivers redriven dead letters. The default is Manager.Call.
 	Dispatch router.Dispatch
+	// Webhook verifies a request and returns the call that delivers its event, or nil to drop it.
+	Webhook func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
 	// Letters reads a job's dead letters, the latest last.
 	Letters func(ctx context.Context, job *functions.Job, which Selection) ([]Letter, error)
 	Log     *slog.Logger

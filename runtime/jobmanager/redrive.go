@@ -154,7 +154,7 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 		case named:
 			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven", fmt.Sprintf(
 				"%s has no function: its record never became a message, or was too large to keep; nothing was redriven\n"+
-					"inspect the record with weir consume, then produce a corrected one", l.ID))
+					"inspect the record with weir consume, then produce a corrected one, or deploy a format and expressions that accept it", l.ID))
 		default:
 			unfit++
 		}

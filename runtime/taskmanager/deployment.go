@@ -65,7 +65,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 // failure describes an attempt's error for the JobManager, including whether a restart can fix it.
 func failure(attempt wire.Attempt, err error) *wire.Failed {
 	failed := &wire.Failed{Attempt: attempt, Error: err.Error(), Denied: errors.Is(err, router.ErrAuth)}
-	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrMarker, router.ErrAuth, router.ErrStart,
+	for _, lasting := range []error{plan.ErrFatal, router.ErrTopicGone, router.ErrTruncated, router.ErrUnreadable, router.ErrMarker, router.ErrAuth, router.ErrStart,
 		statestore.ErrFull, checkpoint.ErrDamaged, checkpoint.ErrNewer, checkpoint.ErrNotExist} {
 		failed.Fatal = failed.Fatal || errors.Is(err, lasting)
 	}

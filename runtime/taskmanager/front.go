@@ -293,6 +293,9 @@ func callMessage(call *router.Call, target uint16, correlation uint64) *function
 	if call.Idempotency != "" {
 		m.Ext = functions.AppendExt(m.Ext, functions.TagIdempotency, []byte(call.Idempotency))
 	}
+	if at := functions.Ext(call.Ext, functions.TagTimestamp); len(at) == 8 { // a webhook or a redriven record
+		m.Time = int64(binary.LittleEndian.Uint64(at))
+	}
 	if call.Alone {
 		m.Ext = functions.AppendExt(m.Ext, functions.TagAlone, nil)
 	}

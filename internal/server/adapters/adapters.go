@@ -69,8 +69,8 @@ func reaches(addresses, embedded string) bool {
 	return false
 }
 
-// Ingress opens a schedule or a Kafka ingress.
-func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
+// kafkaOrSchedule opens a schedule or a Kafka ingress.
+func (a *Set) kafkaOrSchedule(r *taskmanager.IngressRequest) (router.Ingress, error) {
 	if r.Schedule != nil {
 		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
 	}

@@ -33,6 +33,10 @@ const (
 
 // Check verifies a job's topics, credentials and state backend, and returns a summary for the user.
 func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
+	checked, err := a.checkConnectors(ctx, job)
+	if err != nil {
+		return nil, err
+	}
 	var clusters []functions.Cluster
 	need := map[string]map[string]topicNeed{} // by address and topic
 	add := func(c functions.Cluster, topic string, create int, level topicNeed) error {
@@ -54,6 +58,9 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	}
 	for i := range job.Ingresses {
 		for _, t := range job.Ingresses[i].Topics {
+			if !job.Ingresses[i].Kafka() {
+				continue
+			}
 			if err := add(job.Ingresses[i].Cluster, t.Topic, t.Create, topicRequired); err != nil {
 				return nil, err
 			}
@@ -76,7 +83,6 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	if err := a.checkServices(job); err != nil {
 		return nil, err
 	}
-	var checked []string
 	switch said, err := a.checkState(ctx, job); {
 	case err != nil:
 		return nil, err

@@ -43,28 +43,30 @@ func (a *Set) Letters(ctx context.Context, job *functions.Job, which jobmanager.
 		}
 	}
 	for _, in := range places {
-		if err := a.lettersIn(ctx, job.Name, in, &which, &found); err != nil {
+		if err := a.lettersIn(ctx, job, in, &which, &found); err != nil {
 			return nil, err
 		}
 	}
 	return found.inOrder(), nil
 }
 
-func (a *Set) lettersIn(ctx context.Context, job string, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {
+func (a *Set) lettersIn(ctx context.Context, job *functions.Job, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {
 	client, err := a.open(in.cluster)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	decoder := a.letterDecoder(job)
 	take := func(r *kafkaio.ConsumedRecord) bool {
 		l := letterOf(r)
+		decoder.resolve(ctx, &l, r)
 		if which.Bare {
 			l.Value, l.Ext, l.Cause, l.Where = nil, nil, "", ""
 		}
-		if l.job == job {
+		if l.job == job.Name {
 			found.add(l)
 		}
-		return l.job == job
+		return l.job == job.Name
 	}
 	for topic := range in.topics {
 		if there, _, err := client.Exists(ctx, topic); err == nil && !there {
@@ -179,7 +181,7 @@ func (n *newestLetters) inOrder() []jobmanager.Letter {
 	n.trim()
 	all := make([]jobmanager.Letter, 0, len(n.letters))
 	for _, l := range n.letters {
-		all = append(all, l.Letter)
+		all = append(all, l.perTarget()...)
 	}
 	return all
 }
@@ -223,6 +225,7 @@ type jobLetter struct {
 	topic     string
 	partition int32
 	offset    int64
+	targets   []functions.TypeName // see letterDecoder
 }
 
 func (l *jobLetter) size() int { return len(l.Value) + len(l.Ext) + len(l.Key) + len(l.Cause) }

@@ -8,6 +8,8 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 )
 
+const noKey = "record has no key"
+
 // rejectAll accounts for the records that the ingress removed from a fetch, and applies the
 // policies for invalid records.
 func (rd *Reader) rejectAll(in *Source, fetch *router.Fetch) error {

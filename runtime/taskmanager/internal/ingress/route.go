@@ -84,6 +84,9 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	route := &in.routes[fetch.Topic]
 	key, bad, policy := admit(in.spec, route, record)
 	if bad != "" {
+		if bad == noKey { // a later version may compute one
+			record = redrivable(in.spec, record)
+		}
 		return rd.reject(in, fetch, record, bad, policy)
 	}
 	from := len(in.ext) // earlier messages keep their slices if ext grows
@@ -139,7 +142,7 @@ func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (k
 	case record.Oversized:
 		return nil, fmt.Sprintf("record of %d bytes is larger than the limit of %d (invalid.maxBytes of ingress %s)", len(record.Key)+len(record.Value), spec.Invalid.MaxBytes, spec.ID), spec.Invalid.Oversize
 	case len(key) == 0:
-		return nil, "record has no key", spec.Invalid.NoKey
+		return nil, noKey, spec.Invalid.NoKey
 	case record.Value == nil && spec.Invalid.Tombstone != functions.InvalidDeliver:
 		return nil, "record has no value (a tombstone)", spec.Invalid.Tombstone
 	}

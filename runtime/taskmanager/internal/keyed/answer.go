@@ -1,6 +1,7 @@
 package keyed
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,9 @@ import (
 
 // idempotencyTTL is how long a response is kept for retries with the same Idempotency-Key.
 const idempotencyTTL = 24 * time.Hour
+
+// webhookTTL covers the 76 hours of retries that Standard Webhooks suggests.
+const webhookTTL = 96 * time.Hour
 
 // answerEntry locates a stored response. It is in the key group of the request's address, so it
 // moves with that address.
@@ -41,6 +45,9 @@ func (st *Store) Answer(m *functions.Message, key []byte) (router.Answer, error)
 func (st *Store) SaveAnswer(m *functions.Message, key []byte, answer *router.Answer) error {
 	entry := st.answerEntry(m, key)
 	entry.Expires = st.scope.Now + idempotencyTTL.Milliseconds()
+	if bytes.HasPrefix(key, []byte(router.WebhookPrefix)) {
+		entry.Expires = st.scope.Now + webhookTTL.Milliseconds()
+	}
 	if Redriven(m) {
 		before, err := st.Answer(m, key)
 		if err != nil {

@@ -1,0 +1,71 @@
+package adapters
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/fileio"
+	"github.com/weir-run/weir/router/format"
+	"github.com/weir-run/weir/router/redisio"
+	"github.com/weir-run/weir/router/webhook"
+	"github.com/weir-run/weir/runtime/taskmanager"
+)
+
+// Ingress opens an ingress or a schedule, with its formats and expressions applied.
+func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
+	registry, err := a.registry(r.Spec.Registry)
+	if err != nil {
+		return nil, err
+	}
+	return format.Wrap(r.Spec, registry, r.Log, func() (router.Ingress, error) {
+		switch {
+		case r.Spec.File != nil:
+			return fileio.OpenIngress(a.fileConfig(r))
+		case r.Spec.Redis != nil:
+			return redisio.OpenIngress(a.redisConfig(r))
+		}
+		return a.kafkaOrSchedule(r)
+	})
+}
+
+func (a *Set) fileConfig(r *taskmanager.IngressRequest) fileio.Config {
+	return fileio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions}
+}
+
+func (a *Set) redisConfig(r *taskmanager.IngressRequest) redisio.Config {
+	return redisio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Secrets: a.JobSecrets, Log: r.Log}
+}
+
+// registry returns nil if spec is nil.
+func (a *Set) registry(spec *functions.Registry) (*format.Registry, error) {
+	if spec == nil {
+		return nil, nil
+	}
+	return format.OpenRegistry(format.RegistryConfig{Spec: *spec, Secrets: a.JobSecrets, Log: a.Log})
+}
+
+// Encoder returns the encoder of an egress that has a format.
+func (a *Set) Encoder(ctx context.Context, job *functions.Job, spec *functions.Egress) (router.Encoder, error) {
+	if spec.Format == functions.FormatJSON {
+		return format.EncodeJSON, nil
+	}
+	registry, err := a.registry(spec.Registry)
+	if err != nil {
+		return nil, err
+	}
+	return registry.Encoder(ctx, spec)
+}
+
+// Webhook verifies and decodes a request. It reads the secret each time, so rotating one needs no
+// deployment.
+func (a *Set) Webhook(job *functions.Job, spec *functions.Webhook, request *router.Call) (*router.Call, *router.Problem) {
+	endpoint, err := webhook.New(spec, job.HTTP.RequestHeaders, a.JobSecrets)
+	if err != nil { // the client is not authenticated, so only the log has the cause
+		a.Log.Error("cannot verify a webhook request", "job", job.Name, "webhook", spec.ID, "err", err)
+		return nil, &router.Problem{Type: "bad-connector", Title: "the webhook's secret is unavailable", Status: http.StatusServiceUnavailable,
+			Detail: "see the server's log", Docs: "docs/errors.md#bad-connector"}
+	}
+	return endpoint.Receive(request)
+}

@@ -1,0 +1,204 @@
+package fileio
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
+
+// excerptBytes is how much of an overlong line its dead letter keeps.
+const excerptBytes = 1 << 10
+
+// row is the value of a record. If it is invalid, value is the text in the file.
+type row struct {
+	line    int64
+	value   []byte
+	invalid error
+}
+
+// reader returns the rows of one file.
+type reader struct {
+	file     *os.File
+	raw      *io.SectionReader
+	seekable bool // the text is the raw bytes
+	lines    lines
+	table    *table // nil unless the format is CSV
+}
+
+func unreadable(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", router.ErrUnreadable, fmt.Sprintf(format, args...))
+}
+
+var errChanged = unreadable("the file was changed or removed after the job started; restore it, or change the ingress id to read it from the start")
+
+// openReader opens a file at its start position.
+func openReader(c *Config, f *file) (_ *reader, err error) {
+	opened, fingerprint, err := c.open(f)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errChanged
+	} else if err != nil {
+		return nil, err
+	}
+	r := &reader{file: opened, raw: io.NewSectionReader(opened, 0, f.Size)}
+	defer func() {
+		if err != nil {
+			r.close()
+		}
+	}()
+	if fingerprint != f.start.TopicID {
+		return nil, errChanged
+	}
+	r.lines = lines{maxBytes: c.Ingress.Invalid.MaxBytes, at: cursor{line: 1}, guess: c.Ingress.File.Encoding == ""}
+	if err := r.decode(c.Ingress.File.Encoding); err != nil {
+		return nil, classify(err)
+	}
+	if err := r.readHeader(c.Ingress.Topics[0].Format, c.Ingress.File); err != nil {
+		return nil, classify(err)
+	}
+	return r, r.seek(cursor{line: f.start.Offset, byte: f.Byte})
+}
+
+func (r *reader) close() { r.file.Close() }
+
+// classify marks damaged compression as permanent. Errors of the file system may pass.
+func classify(err error) error {
+	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, router.ErrUnreadable) {
+		return err
+	}
+	return unreadable("the file is damaged: %v", err)
+}
+
+// decode sets up decompression and the conversion to UTF-8.
+func (r *reader) decode(name string) error {
+	charset, err := charsetNamed(name)
+	if err != nil {
+		return err
+	}
+	text := bufio.NewReaderSize(r.raw, bufferBytes)
+	starts := func(magic string) bool { head, _ := text.Peek(len(magic)); return string(head) == magic }
+	if r.seekable = !starts("\x1f\x8b"); !r.seekable {
+		decompressed, err := gzip.NewReader(text)
+		if err != nil {
+			return err
+		}
+		text = bufio.NewReaderSize(decompressed, bufferBytes)
+	}
+	switch {
+	case starts("\uFEFF"):
+		charset = nil
+	case starts("\xff\xfe") || starts("\xfe\xff"):
+		charset = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
+	}
+	if charset != nil {
+		text, r.seekable = bufio.NewReaderSize(charset.NewDecoder().Reader(text), bufferBytes), false
+	}
+	if head, _ := text.Peek(64); bytes.IndexByte(head, 0) >= 0 {
+		return unreadable("the file is not text; save a spreadsheet as CSV, or set encoding: utf-16le for UTF-16 without a byte order mark")
+	}
+	r.lines.text = text
+	return nil
+}
+
+// charsetNamed returns nil for UTF-8.
+func charsetNamed(name string) (encoding.Encoding, error) {
+	normalize := func(s string) string { return strings.ToLower(strings.NewReplacer("-", "", " ", "").Replace(s)) }
+	switch normalize(name) {
+	case "", "utf8":
+		return nil, nil
+	case "utf16le":
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), nil
+	case "utf16be":
+		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM), nil
+	}
+	for _, charset := range charmap.All {
+		if normalize(fmt.Sprint(charset)) == normalize(name) {
+			return charset, nil
+		}
+	}
+	return nil, unreadable("encoding %.40q is not known; use utf-8, utf-16le, utf-16be, windows-1250 to windows-1258, iso-8859-N or macintosh", name)
+}
+
+var jsonDocument = regexp.MustCompile(`^\x{FEFF}?\s*(\[\s*\{|[\[{][ \t]*[\r\n])`)
+
+func (r *reader) readHeader(format string, spec *functions.FileSource) (err error) {
+	switch head, _ := r.lines.text.Peek(excerptBytes); {
+	case format == functions.FormatCSV:
+		r.table, err = readTable(&r.lines, spec)
+	case format != functions.FormatText && jsonDocument.Match(head):
+		err = unreadable("the file is an array or indented JSON, not one value per line; convert it with jq -c '.[]' or jq -c .")
+	}
+	return err
+}
+
+// seek moves forward to a checkpointed position.
+func (r *reader) seek(to cursor) (err error) {
+	switch {
+	case to.byte <= r.lines.at.byte:
+		return nil
+	case r.seekable:
+		_, err = r.raw.Seek(to.byte, io.SeekStart)
+		r.lines.text.Reset(r.raw)
+	default:
+		_, err = r.lines.text.Discard(int(to.byte - r.lines.at.byte))
+	}
+	r.lines.at = to
+	return err
+}
+
+func (r *reader) bytesRead() int64 {
+	n, _ := r.raw.Seek(0, io.SeekCurrent)
+	return n
+}
+
+// estimateLines guesses how many lines are in the rest of the file and in more further bytes.
+func (r *reader) estimateLines(more int64) int64 {
+	read := max(min(r.bytesRead(), r.lines.at.byte), 1)
+	return 1 + int64(float64(r.raw.Size()-read+more)*float64(r.lines.at.line)/float64(read))
+}
+
+// next returns the next row that is not blank, or io.EOF. Its value is valid until the next call.
+func (r *reader) next() (row, error) {
+	for {
+		number := r.lines.at.line
+		text, err := r.lines.next()
+		if err == nil && r.table != nil {
+			text, err = r.table.cells.read(text, &r.lines)
+		}
+		switch {
+		case errors.Is(err, io.EOF) && r.bytesRead() < r.raw.Size():
+			return row{}, errChanged
+		case errors.Is(err, io.EOF):
+			return row{}, err
+		case err != nil:
+			return row{}, classify(err)
+		case len(text) > r.lines.maxBytes:
+			return row{number, text[:min(len(text), excerptBytes)], fmt.Errorf("the line exceeds the limit of %d bytes (invalid.maxBytes)", r.lines.maxBytes)}, nil
+		case len(bytes.TrimSpace(text)) == 0 || r.table != nil && r.table.skips():
+		case !utf8.Valid(text):
+			return row{number, text, errors.New("the line is not UTF-8; set encoding")}, nil
+		case r.table == nil:
+			return row{number, text, nil}, nil
+		default:
+			value, invalid := r.table.toJSON()
+			if invalid != nil {
+				value = text
+			}
+			return row{number, value, invalid}, nil
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package expr
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+	"unsafe"
+
+	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
+
+	"github.com/weir-run/weir/internal/values"
+)
+
+type kind uint8
+
+const (
+	other kind = iota // from the fast path: declined. From cel-go: s names the type
+	null
+	boolean
+	integer
+	double
+	text
+	unsigned  // only from cel-go
+	binary    // only from cel-go
+	timestamp // only from cel-go; n is Unix milliseconds
+)
+
+// value is a scalar that fits in registers. s may be a view of the current record.
+type value struct {
+	kind kind
+	n    int64
+	s    string
+}
+
+// maxExact is the magnitude from which a double no longer identifies one integer.
+const maxExact = 1 << 53
+
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+func fromBool(b bool) value {
+	if b {
+		return value{kind: boolean, n: 1}
+	}
+	return value{kind: boolean}
+}
+
+func fromFloat(f float64) value { return value{kind: double, n: int64(math.Float64bits(f))} }
+
+func (v value) float() float64 {
+	if v.kind == integer {
+		return float64(v.n)
+	}
+	return math.Float64frombits(uint64(v.n))
+}
+
+func fromCEL(v ref.Val) value {
+	switch v := v.(type) {
+	case types.Null:
+		return value{kind: null}
+	case types.Bool:
+		return fromBool(bool(v))
+	case types.Int:
+		return value{kind: integer, n: int64(v)}
+	case types.Uint:
+		return value{kind: unsigned, n: int64(v)}
+	case types.Double:
+		return fromFloat(float64(v))
+	case types.String:
+		return value{kind: text, s: string(v)}
+	case types.Bytes:
+		return value{kind: binary, s: string(v)}
+	case types.Timestamp:
+		return value{kind: timestamp, n: v.UnixMilli()}
+	}
+	return value{s: v.Type().TypeName()}
+}
+
+// fromJSON converts a valid JSON scalar, and declines anything else.
+func fromJSON(raw []byte) value {
+	if len(raw) == 0 {
+		return value{}
+	}
+	switch raw[0] {
+	case '"':
+		if values.Verbatim(raw) {
+			return value{kind: text, s: view(raw[1 : len(raw)-1])}
+		}
+	case 't', 'f':
+		return fromBool(raw[0] == 't')
+	case 'n':
+		return value{kind: null}
+	case '{', '[':
+	default:
+		return fromNumber(view(raw))
+	}
+	return value{}
+}
+
+func fromNumber(s string) value {
+	var n int64
+	for i := range len(s) {
+		if s[i] == '.' || s[i] > '9' {
+			f, _ := strconv.ParseFloat(s, 64) // infinite if out of range
+			return fromFloat(f)
+		}
+		n = n*10 + int64(s[i]-'0')
+	}
+	if s[0] == '-' || len(s) > 18 {
+		return parseInt(s)
+	}
+	return value{kind: integer, n: n}
+}
+
+func parseInt(s string) value {
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil {
+		return value{}
+	}
+	return value{kind: integer, n: n}
+}
+
+func (v value) String() string {
+	switch v.kind {
+	case null:
+		return "null"
+	case boolean:
+		return strconv.FormatBool(v.n != 0)
+	case integer, timestamp:
+		return strconv.FormatInt(v.n, 10)
+	case unsigned:
+		return strconv.FormatUint(uint64(v.n), 10)
+	case double:
+		return strconv.FormatFloat(v.float(), 'g', -1, 64)
+	case text, binary:
+		return fmt.Sprintf("%.80q", v.s)
+	}
+	return "a " + v.s
+}
+
+func (r Result) mismatch(v value) error {
+	return fmt.Errorf("the result is %v, but must be %s", v, r.name)
+}
+
+// Bool evaluates a Condition.
+func (e *Expr) Bool() (bool, error) {
+	v, err := e.eval()
+	if err == nil && v.kind != boolean {
+		err = Condition.mismatch(v)
+	}
+	return v.n != 0, err
+}
+
+// AppendKey evaluates a Key and appends it to b. Integers become decimal text.
+func (e *Expr) AppendKey(b []byte) ([]byte, error) {
+	v, err := e.eval()
+	if err != nil {
+		return b, err
+	}
+	switch v.kind {
+	case text, binary:
+		return append(b, v.s...), nil
+	case integer:
+		return strconv.AppendInt(b, v.n, 10), nil
+	case boolean, unsigned:
+		return append(b, v.String()...), nil
+	case double:
+		if f := v.float(); f == math.Trunc(f) && math.Abs(f) < maxExact {
+			return strconv.AppendInt(b, int64(f), 10), nil
+		}
+	}
+	return b, Key.mismatch(v)
+}
+
+// Time evaluates a Time and returns Unix milliseconds.
+func (e *Expr) Time() (int64, error) {
+	v, err := e.eval()
+	if err != nil {
+		return 0, err
+	}
+	switch v.kind {
+	case text:
+		return ParseTime(v.s)
+	case integer, timestamp:
+		return checkTime(v.n)
+	case double:
+		if f := v.float(); math.Abs(f) < maxExact {
+			return checkTime(int64(f))
+		}
+	}
+	return 0, Time.mismatch(v)
+}
+
+// timeLayouts start with the year, so the order of day and month is never a guess.
+var timeLayouts = []string{
+	time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04:05Z07:00",
+	"2006-01-02 15:04:05Z07", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05 Z0700",
+	"2006-01-02 15:04:05 UTC", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly,
+}
+
+// ParseTime reads Unix milliseconds or an ISO 8601 time. A time without an offset is UTC.
+func ParseTime(s string) (int64, error) {
+	// Other digit strings are more likely seconds, YYYYMMDD or a spreadsheet's day number.
+	if len(s) == 12 || len(s) == 13 {
+		if v := parseInt(s); v.kind == integer {
+			return checkTime(v.n)
+		}
+	}
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, s); err == nil {
+			return checkTime(t.UnixMilli())
+		}
+	}
+	return 0, fmt.Errorf("%.80q is not a timestamp; use the form 2026-01-31T09:30:00Z, or an int of Unix milliseconds", s)
+}
+
+func checkTime(millis int64) (int64, error) {
+	const year10000 = 253402300800000
+	if millis < 0 || millis >= year10000 {
+		return 0, fmt.Errorf("%d ms is outside the years 1970 to 9999; check the unit", millis)
+	}
+	return millis, nil
+}

@@ -1,0 +1,58 @@
+package jobmanager
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+)
+
+// maxVerifying limits the webhook requests that are being verified at one time.
+const maxVerifying = 256
+
+// webhook finds a webhook in the current version of a job.
+func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
+	h := d.get(name)
+	if h == nil {
+		return nil, nil
+	}
+	job := h.owned.Load().job
+	for i := 0; job != nil && job.Namespace == namespace && i < len(job.Webhooks); i++ {
+		if job.Webhooks[i].ID == id {
+			return job, &job.Webhooks[i]
+		}
+	}
+	return nil, nil
+}
+
+// takeWebhook verifies a request and forwards its event. The JobManager does this because it also
+// knows the jobs that are asleep, which a forged request must not wake. Verification reads secrets
+// and evaluates expressions, so it stays off the dispatcher's goroutine.
+func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func(router.Answer)) {
+	job, spec := d.env.jobs.webhook(request.Namespace, name, id)
+	if spec == nil || d.env.config.Webhook == nil {
+		tell(turnedAway(http.StatusNotFound, "not-found", "no such webhook",
+			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
+		return
+	}
+	if d.verifying.Add(1) > maxVerifying {
+		d.verifying.Add(-1)
+		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
+		return
+	}
+	// The caller reuses its buffers if it times out.
+	request.Body, request.Header, request.Ext = bytes.Clone(request.Body), bytes.Clone(request.Header), bytes.Clone(request.Ext)
+	go func() {
+		defer d.verifying.Add(-1)
+		switch call, problem := d.env.config.Webhook(job, spec, &request); {
+		case problem != nil:
+			tell(router.Answer{Status: problem.Status, Problem: problem})
+		case call == nil:
+			tell(router.Answer{Status: http.StatusAccepted})
+		default:
+			d.take(call, tell)
+		}
+	}()
+}
