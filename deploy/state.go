@@ -61,6 +61,7 @@ type stateInput struct {
 	KeyPath
 	Cut
 	State       string `query:"state" doc:"Return only the state with this name."`
+	Pending     bool   `query:"pending" doc:"Also list the timers and service calls of the key, from the checkpoint."`
 	Consistency string `query:"consistency" enum:"linearizable,committed" default:"linearizable" doc:"linearizable reads from the task that owns the key and waits for the value to be committed. committed reads the latest checkpoint, and also works if the job is not running."`
 	Accept      string `header:"Accept" doc:"Use application/octet-stream to get the stored bytes of a single state."`
 }
@@ -185,7 +186,7 @@ func (a *API) state(ctx context.Context, in *stateInput) (*huma.StreamResponse, 
 		if err != nil {
 			return jobmanager.StateView{}, err
 		}
-		return a.controller.State(ctx, in.Job, function, in.Key, jobmanager.StateRead{State: in.State, Committed: in.Consistency == "committed", At: in.At})
+		return a.controller.State(ctx, in.Job, function, in.Key, jobmanager.StateRead{State: in.State, Committed: in.Consistency == "committed", At: in.At, Pending: in.Pending})
 	})
 	if err != nil {
 		return nil, err

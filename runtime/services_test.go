@@ -261,3 +261,27 @@ func TestTerminalFailuresAreNotRetried(t *testing.T) {
 		}
 	})
 }
+
+func TestServiceCallsAndTimersAreListedWithTheState(t *testing.T) {
+	runSaga(t, 1, func(t *testing.T, s *saga) {
+		s.send(sagaStart, "k", "/busy", "202")
+		time.Sleep(90 * time.Second)
+		for key, want := range map[string]string{
+			"k":         "t/saga <nil>; t/saga#done &{pay POST /busy done 1 status 429}; ",
+			"stateless": "t/saga <nil>; ",
+		} {
+			s.send(router.Call{Handler: "later"}, key, "3", "204")
+			view, err := s.Jobs.State(t.Context(), "saga", functions.TypeName{Namespace: "t", Name: "saga"}, key, jobmanager.StateRead{Pending: true})
+			if err != nil || view.Pending == nil {
+				t.Fatalf("%s: got %+v, %v", key, view, err)
+			}
+			got := ""
+			for _, item := range view.Pending.Items {
+				got += fmt.Sprintf("%s %v; ", item.Function, item.Call)
+			}
+			if got != want {
+				t.Errorf("%s: got %s, want %s", key, got, want)
+			}
+		}
+	})
+}

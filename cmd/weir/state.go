@@ -79,7 +79,7 @@ func stateGetCommand(s *shell) *cobra.Command {
 		if committed {
 			consistency = "committed"
 		}
-		path += apiclient.Path(args[0]) + apiclient.Query("state", name, "at", at, "consistency", consistency)
+		path += apiclient.Path(args[0]) + apiclient.Query("state", name, "at", at, "consistency", consistency, "pending", strconv.FormatBool(!raw))
 		if raw {
 			return copyState(ctx, s, api, path, string(jobmanager.FormStored))
 		}
@@ -112,6 +112,7 @@ func stateRows(t *table, state *jobmanager.StateView) {
 		}
 		t.row(v.Name, v.Type, text, when)
 	}
+	pendingRows(t, state.Pending)
 }
 
 // stateText is a state's value on one line: text as it is, all else as JSON.

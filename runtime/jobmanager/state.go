@@ -26,6 +26,7 @@ type StateRead struct {
 	State     string // only this one; empty is all that the function declares
 	Committed bool   // as the last checkpoint has it, also of a job at rest
 	At        string // as a checkpoint that is kept has it, by its number, or a savepoint, by its name; see Committed
+	Pending   bool   // also list the timers and service calls of the key
 }
 
 // State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
@@ -64,8 +65,13 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 		what = "state " + strconv.Quote(read.State)
 		view.States = slices.DeleteFunc(view.States, func(v StateValue) bool { return v.Name != read.State })
 	}
+	if read.Pending && read.State == "" {
+		if view.Pending, err = readPending(ctx, h, function, key, read.At); err != nil {
+			return StateView{}, err
+		}
+	}
 	own := func(v StateValue) bool { return v.Present && (read.State != "" || !functions.Shared(v.Type)) } // every key has the others
-	if !slices.ContainsFunc(view.States, own) {
+	if !slices.ContainsFunc(view.States, own) && view.Pending == nil {
 		function, key := functions.UserAddress(function, []byte(key))
 		return StateView{}, refusal(http.StatusNotFound, "unknown-key", "there is no state for this key",
 			fmt.Sprintf("%s has no %s for key %q, as of checkpoint %d", function, what, key, view.Checkpoint))

@@ -133,6 +133,7 @@ type StateView struct {
 	Checkpoint uint64       `json:"checkpoint"`
 	Age        float64      `json:"ageMillis" doc:"Milliseconds since the checkpoint was committed."`
 	States     []StateValue `json:"states"`
+	Pending    *PendingView `json:"pending,omitempty" doc:"Timers and service calls, if requested and if there are any."`
 }
 
 // LaneView is one publisher of exactly-once output.

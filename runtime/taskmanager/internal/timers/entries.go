@@ -14,11 +14,11 @@ func (a *Index) Schedule(group functions.KeyGroup, d *Delayed) statestore.Entry 
 	if len(d.Token) == 0 {
 		g := a.group(group)
 		g.number++
-		d.number = g.number
+		d.Number = g.number
 	}
 	entry := a.entry(group, d)
 	start := len(a.encoded)
-	a.encoded = d.appendValue(a.encoded)
+	a.encoded = d.AppendValue(a.encoded)
 	entry.Value, entry.Present = a.encoded[start:], true
 	var tag [tagBytes]byte
 	a.add(group, d.Due, a.nameOf(entry.Key, &tag))

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"github.com/weir-run/weir/runtime/internal/delayed"
 )
 
 const (
@@ -200,20 +202,20 @@ func appendDifference(b, from, to []byte) []byte {
 
 // advance moves to the next alarm of the run.
 func (a *alarm) advance() {
-	r := decoder{b: a.others[a.read:]}
-	later := r.uvarint()
+	r := delayed.Decoder{Rest: a.others[a.read:]}
+	later := r.Uvarint()
 	if a.due += int64(later >> 1); later&1 != 0 {
-		a.name = append(a.name[:0], r.take(tagBytes)...)
+		a.name = append(a.name[:0], r.Take(tagBytes)...)
 	} else {
-		begin, end := int(r.uvarint()), int(r.uvarint())
-		a.name = slices.Replace(a.name, begin, len(a.name)-end, r.take(r.uvarint())...)
+		begin, end := int(r.Uvarint()), int(r.Uvarint())
+		a.name = slices.Replace(a.name, begin, len(a.name)-end, r.Take(r.Uvarint())...)
 	}
-	switch a.read = int32(len(a.others) - len(r.b)); {
-	case int(a.read) <= len(r.b):
+	switch a.read = int32(len(a.others) - len(r.Rest)); {
+	case int(a.read) <= len(r.Rest):
 	case cap(a.others) <= levelBytes[0]: // small enough to keep for reuse
-		a.others, a.read = append(a.others[:0], r.b...), 0
+		a.others, a.read = append(a.others[:0], r.Rest...), 0
 	default: // a few late alarms must not pin the whole buffer
-		a.others, a.read = append([]byte(nil), r.b...), 0
+		a.others, a.read = append([]byte(nil), r.Rest...), 0
 	}
 }
 
@@ -222,7 +224,7 @@ func (a alarm) before(b alarm) bool {
 }
 
 // sentBefore orders two messages that are due at the same time.
-func sentBefore(name, other []byte) bool { return numberIn(name) < numberIn(other) }
+func sentBefore(name, other []byte) bool { return delayed.NumberIn(name) < delayed.NumberIn(other) }
 
 // order establishes the heap invariant.
 func (h alarmHeap) order() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/delayed"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -34,6 +35,9 @@ type tagger interface {
 	Tag(key []byte) (tag uint32, ok bool)
 	ReadTagged(tags []statestore.Tag, found []statestore.Entry) []statestore.Entry
 }
+
+// Delayed is a delayed message.
+type Delayed = delayed.Entry
 
 // Alarm is an alarm that has been removed from the Index.
 type Alarm struct {
@@ -211,10 +215,10 @@ func (a *Index) LoadEntry(group functions.KeyGroup, e *statestore.Entry) error {
 		return err
 	}
 	if d.Due < 0 { // the distance to other alarms would overflow a run's encoding
-		return errDelayed
+		return delayed.ErrCorrupt
 	}
 	g := a.group(group)
-	g.number = max(g.number, d.number)
+	g.number = max(g.number, d.Number)
 	var tag [tagBytes]byte
 	g.add(d.Due, a.nameOf(e.Key, &tag))
 	return nil

@@ -17,8 +17,8 @@ import (
 func FuzzDelayed(f *testing.F) {
 	own := functions.Message{Sender: 1, Target: 1, Key: []byte("ann"), SenderKey: []byte("ann"), Time: 900, Value: []byte("close")}
 	other := functions.Message{Sender: 1, Target: 2, Key: []byte("bob"), SenderKey: []byte("ann"), Time: 2000, Ext: functions.AppendHeader(nil, []byte("k"), []byte("v"))}
-	for _, d := range []Delayed{{Message: own, Due: 1000, Token: []byte("t")}, {Message: own, Due: 1000, number: 300}, {Message: other, Due: 1000}} {
-		f.Add(d.AppendKey(nil), d.appendValue(nil))
+	for _, d := range []Delayed{{Message: own, Due: 1000, Token: []byte("t")}, {Message: own, Due: 1000, Number: 300}, {Message: other, Due: 1000}} {
+		f.Add(d.AppendKey(nil), d.AppendValue(nil))
 	}
 	f.Add([]byte{0, 0, 0, 128}, []byte{})
 	f.Fuzz(func(t *testing.T, name, value []byte) {
@@ -26,7 +26,7 @@ func FuzzDelayed(f *testing.F) {
 		if d.Parse(name, value) != nil {
 			return
 		}
-		if err := again.Parse(d.AppendKey(nil), d.appendValue(nil)); err != nil || !reflect.DeepEqual(shown(&again), shown(&d)) {
+		if err := again.Parse(d.AppendKey(nil), d.AppendValue(nil)); err != nil || !reflect.DeepEqual(shown(&again), shown(&d)) {
 			t.Fatalf("%v: %+v, want %+v", err, shown(&again), shown(&d))
 		}
 	})
@@ -35,7 +35,7 @@ func FuzzDelayed(f *testing.F) {
 // shown is a delayed message in which nil and empty look the same.
 func shown(d *Delayed) string {
 	m := &d.Message
-	return fmt.Sprintf("%d %d %q %q %d %q %q %d %q %d", m.Target, m.Sender, m.Key, m.SenderKey, m.Time, m.Value, m.Ext, d.Due, d.Token, d.number)
+	return fmt.Sprintf("%d %d %q %q %d %q %q %d %q %d", m.Target, m.Sender, m.Key, m.SenderKey, m.Time, m.Value, m.Ext, d.Due, d.Token, d.Number)
 }
 
 func TestAlarmsComeAsTheyAreDue(t *testing.T) {
@@ -100,7 +100,7 @@ func TestAlarmsKeepTheirNamesAndTheirOrderThroughAllMerges(t *testing.T) {
 		twin = twin[n:]
 	}
 	for number := range uint64(40_000) {
-		d := Delayed{number: 1 + number, Message: functions.Message{SenderKey: []byte(strconv.FormatUint(random.Uint64()>>random.IntN(64), 2))}}
+		d := Delayed{Number: 1 + number, Message: functions.Message{SenderKey: []byte(strconv.FormatUint(random.Uint64()>>random.IntN(64), 2))}}
 		due := random.Int64N(1 << (1 + random.IntN(40)))
 		if number/3000%4 == 0 { // as when all have the same delay
 			due = int64(number / 3)

@@ -1,4 +1,6 @@
-package timers
+// Package delayed defines how a delayed message is stored. Tasks write these entries, and state
+// queries read them from checkpoints.
+package delayed
 
 import (
 	"encoding/binary"
@@ -7,7 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// Delayed is a delayed message. Its state entry has this little-endian layout:
+// Entry is a delayed message. Its state entry has this little-endian layout:
 //
 //	key    u16 sender, u16 sender key length (bit 15: has a token), sender key,
 //	       then the token or a uvarint number
@@ -15,11 +17,11 @@ import (
 //	       if flag 1: u16 target, uvarint length, key (the default target is the sender)
 //	       if flag 2: uvarint length, extensions
 //	       then the message value
-type Delayed struct {
+type Entry struct {
 	Message functions.Message
 	Due     int64
 	Token   []byte // optional; replaces the sender's previous message with this token
-	number  uint64 // distinguishes messages without a token
+	Number  uint64 // distinguishes messages without a token
 }
 
 const (
@@ -28,27 +30,28 @@ const (
 	delayedExt     = 1 << 1
 )
 
-var errDelayed = errors.New("corrupt delayed message entry")
+// ErrCorrupt reports an entry that cannot be decoded.
+var ErrCorrupt = errors.New("corrupt delayed message entry")
 
 // IsTimer reports whether an address sent the message to itself with a token.
-func (d *Delayed) IsTimer() bool {
+func (d *Entry) IsTimer() bool {
 	m := &d.Message
 	return len(d.Token) > 0 && m.Target == m.Sender && string(m.Key) == string(m.SenderKey)
 }
 
 // AppendKey appends the key of the entry.
-func (d *Delayed) AppendKey(b []byte) []byte {
+func (d *Entry) AppendKey(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint16(b, d.Message.Sender)
 	if len(d.Token) == 0 {
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(d.Message.SenderKey)))
-		return binary.AppendUvarint(append(b, d.Message.SenderKey...), d.number)
+		return binary.AppendUvarint(append(b, d.Message.SenderKey...), d.Number)
 	}
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(d.Message.SenderKey))|hasToken)
 	return append(append(b, d.Message.SenderKey...), d.Token...)
 }
 
-// appendValue appends the value of the entry.
-func (d *Delayed) appendValue(b []byte) []byte {
+// AppendValue appends the value of the entry.
+func (d *Entry) AppendValue(b []byte) []byte {
 	m := &d.Message
 	b = binary.LittleEndian.AppendUint64(b, uint64(d.Due))
 	b = binary.AppendVarint(b, d.Due-m.Time)
@@ -67,88 +70,96 @@ func (d *Delayed) appendValue(b []byte) []byte {
 }
 
 // Parse decodes a state entry. The result refers to name and value.
-func (d *Delayed) Parse(name, value []byte) error {
-	*d = Delayed{Message: functions.Message{Kind: functions.KindSend}}
+func (d *Entry) Parse(name, value []byte) error {
+	*d = Entry{Message: functions.Message{Kind: functions.KindSend}}
 	m := &d.Message
-	r := decoder{b: name}
+	r := Decoder{Rest: name}
 	m.Sender = r.uint16()
 	n := r.uint16()
-	m.SenderKey = r.take(uint64(n &^ hasToken))
+	m.SenderKey = r.Take(uint64(n &^ hasToken))
 	if n&hasToken != 0 {
-		d.Token = r.b
+		d.Token = r.Rest
 	} else {
-		d.number = r.uvarint()
+		d.Number = r.Uvarint()
 	}
-	v := decoder{b: value, bad: r.bad || (n&hasToken != 0) != (len(d.Token) > 0) || n&hasToken == 0 && len(r.b) > 0}
-	if due := v.take(8); !v.bad {
+	v := Decoder{Rest: value, bad: r.bad || (n&hasToken != 0) != (len(d.Token) > 0) || n&hasToken == 0 && len(r.Rest) > 0}
+	if due := v.Take(8); !v.bad {
 		d.Due = int64(binary.LittleEndian.Uint64(due))
 	}
 	m.Time = d.Due - v.varint()
 	m.Target, m.Key = m.Sender, m.SenderKey
-	flags := v.take(1)
+	flags := v.Take(1)
 	if v.bad || flags[0]&^(delayedToOther|delayedExt) != 0 {
-		return errDelayed
+		return ErrCorrupt
 	}
 	if flags[0]&delayedToOther != 0 {
 		m.Target = v.uint16()
-		m.Key = v.take(v.uvarint())
+		m.Key = v.Take(v.Uvarint())
 	}
 	if flags[0]&delayedExt != 0 {
-		m.Ext = v.take(v.uvarint())
+		m.Ext = v.Take(v.Uvarint())
 	}
 	if v.bad {
-		return errDelayed
+		return ErrCorrupt
 	}
-	m.Value = v.b
+	m.Value = v.Rest
 	return nil
 }
 
-// numberIn returns the number in an entry's key, or 0 if the key has a token.
-func numberIn(name []byte) uint64 {
-	r := decoder{b: name}
+// SentBy reports whether the entry with the given key belongs to an address.
+func SentBy(name []byte, function uint16, key string) bool {
+	r := Decoder{Rest: name}
+	return r.uint16() == function && string(r.Take(uint64(r.uint16()&^hasToken))) == key
+}
+
+// NumberIn returns the number in an entry's key, or 0 if the key has a token.
+func NumberIn(name []byte) uint64 {
+	r := Decoder{Rest: name}
 	r.uint16()
 	n := r.uint16()
 	if n&hasToken != 0 {
 		return 0
 	}
-	r.take(uint64(n))
-	return r.uvarint()
+	r.Take(uint64(n))
+	return r.Uvarint()
 }
 
-// decoder reads fields from b. After a short read, bad stays set.
-type decoder struct {
-	b   []byte
-	bad bool
+// Decoder reads fields from Rest. After a short read, bad stays set.
+type Decoder struct {
+	Rest []byte
+	bad  bool
 }
 
-func (p *decoder) take(n uint64) []byte {
-	if p.bad || n > uint64(len(p.b)) {
+// Take reads n bytes.
+func (p *Decoder) Take(n uint64) []byte {
+	if p.bad || n > uint64(len(p.Rest)) {
 		p.bad = true
 		return nil
 	}
-	taken := p.b[:n:n]
-	p.b = p.b[n:]
+	taken := p.Rest[:n:n]
+	p.Rest = p.Rest[n:]
 	return taken
 }
 
-func (p *decoder) uint16() uint16 {
-	if b := p.take(2); !p.bad {
+func (p *Decoder) uint16() uint16 {
+	if b := p.Take(2); !p.bad {
 		return binary.LittleEndian.Uint16(b)
 	}
 	return 0
 }
 
-func (p *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(p.b)
+// Uvarint reads an unsigned varint.
+func (p *Decoder) Uvarint() uint64 {
+	v, n := binary.Uvarint(p.Rest)
 	if n <= 0 {
 		p.bad = true
 		return 0
 	}
-	p.b = p.b[n:]
+	p.Rest = p.Rest[n:]
 	return v
 }
 
-func (p *decoder) varint() int64 {
-	u := p.uvarint()
+func (p *Decoder) varint() int64 {
+	u := p.Uvarint()
 	return int64(u>>1) ^ -int64(u&1)
 }

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// pendingRows adds a key's timers and service calls below its states. pending may be nil.
+func pendingRows(t *table, pending *jobmanager.PendingView) {
+	if pending == nil {
+		return
+	}
+	t.row()
+	t.row("PENDING", "TOKEN", "DUE (UTC)", "TO")
+	for _, item := range pending.Items {
+		kind, to, failures := "timer", item.Function+" "+item.Key, ""
+		if call := item.Call; call != nil {
+			kind, to = "call", call.Service+" "+call.Method+" "+cmp.Or(call.Path, "/")
+			if call.Attempts > 0 {
+				failures = plural(call.Attempts, "failed attempt") + ": " + call.LastError
+			}
+		}
+		t.row(kind, cmp.Or(item.Token, "-"), clock(item.Due), to, failures)
+	}
+	if more := pending.Total - len(pending.Items); more > 0 {
+		t.row(fmt.Sprintf("and %s more", count(more)))
+	}
+}

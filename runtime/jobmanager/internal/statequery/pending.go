@@ -1,0 +1,87 @@
+package statequery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// maxPending limits the items of a PendingView.
+const maxPending = 100
+
+// PendingView lists the delayed messages and service calls that one address has made.
+type PendingView struct {
+	Checkpoint uint64        `json:"checkpoint" doc:"Checkpoint that the list was read from."`
+	Total      int           `json:"total"`
+	Items      []PendingItem `json:"items" doc:"The earliest 100 items."`
+}
+
+// PendingItem is a delayed message or a service call.
+type PendingItem struct {
+	Token    string                 `json:"token,omitempty" doc:"Token of a delayed message, or Idempotency-Key of a call."`
+	Due      time.Time              `json:"due" doc:"When the message is delivered, or when the call's current attempt is due."`
+	Function string                 `json:"function" doc:"Receiving function type, followed by #handler for a named handler."`
+	Key      string                 `json:"key" doc:"Receiving key."`
+	Call     *functions.PendingCall `json:"call,omitempty" doc:"Present for a service call."`
+}
+
+// Pending returns the pending work of an address, or nil if it has none.
+func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key string) (*PendingView, error) {
+	id, known := c.Dictionary.FunctionID(function)
+	if !known {
+		return nil, nil
+	}
+	wanted := func(e *statestore.Entry) bool {
+		return e.State == functions.DelayedState && delayed.SentBy(e.Key, id, key)
+	}
+	view := &PendingView{Checkpoint: c.Manifest.Number}
+	group := functions.GroupOf(functions.Hash([]byte(key)), c.Manifest.KeyGroups)
+	err := c.scan(ctx, group, group+1, wanted, func(block []byte) (bool, error) {
+		for e, err := range statestore.EntriesThat(block, wanted) {
+			if err == nil {
+				err = view.add(&e, c.Dictionary.Functions)
+			}
+			if err != nil {
+				return false, fmt.Errorf("read pending messages of key group %d: %w", group, err)
+			}
+		}
+		return false, nil
+	})
+	if err != nil || view.Total == 0 {
+		return nil, err
+	}
+	return view, nil
+}
+
+// add counts an entry, and lists it if it is among the earliest.
+func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error {
+	var d delayed.Entry
+	if err := d.Parse(e.Key, e.Value); err != nil || int(d.Message.Target) >= len(names) {
+		return delayed.ErrCorrupt
+	}
+	target, key := functions.UserAddress(names[d.Message.Target], d.Message.Key)
+	item := PendingItem{Token: string(d.Token), Due: time.UnixMilli(d.Due).UTC(), Function: target.String(), Key: string(key)}
+	if call := functions.Ext(d.Message.Ext, functions.TagCall); call != nil {
+		item.Call = new(functions.PendingCall)
+		if err := json.Unmarshal(call, item.Call); err != nil {
+			return err
+		}
+		item.Function += "#" + item.Call.Handler
+	} else if handler := abi.PseudoHeader(d.Message.Ext, abi.HeaderHandler); handler != nil {
+		item.Function += "#" + string(handler)
+	}
+	at, _ := slices.BinarySearchFunc(v.Items, item, func(a, b PendingItem) int {
+		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Token, b.Token))
+	})
+	v.Total++
+	v.Items = slices.Insert(v.Items, at, item)[:min(v.Total, maxPending)]
+	return nil
+}

@@ -1,0 +1,26 @@
+package jobmanager
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+)
+
+type (
+	// PendingView lists the delayed messages and service calls that one address has made.
+	PendingView = statequery.PendingView
+	// PendingItem is a delayed message or a service call.
+	PendingItem = statequery.PendingItem
+)
+
+// readPending reads from a checkpoint, because a task has no index by address and would be blocked
+// while it scans the key group.
+func readPending(ctx context.Context, h *jobHandle, function functions.TypeName, key, at string) (*PendingView, error) {
+	c, err := h.cut(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	defer c.release()
+	return c.Pending(ctx, function, key)
+}
