@@ -24,6 +24,11 @@ var table = []row{
 	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
 	{"router/kafkaio", []string{"router", "functions", "internal/buffers", "internal/certs", "internal/planted"}},
+	{"router/format", []string{"router", "router/internal/...", "functions", "internal/certs", "internal/values"}},
+	{"router/internal", []string{"router", "functions", "internal/values"}},
+	{"router/redisio", []string{"router", "router/internal/...", "functions", "internal/certs"}},
+	{"router/fileio", []string{"router", "router/internal/...", "functions"}},
+	{"router/webhook", []string{"router", "router/format", "router/internal/...", "functions"}},
 	{"router/cronio", []string{"router", "functions"}},
 	{"router/httpio", []string{"router", "functions", "internal/telemetry"}},
 
@@ -38,13 +43,14 @@ var table = []row{
 	{"statestore/checkpoint/checkpointtest", []string{"statestore/checkpoint", "statestore", "functions"}},
 
 	{"runtime", []string{"runtime/internal/wire"}},
+	{"runtime/internal/delayed", []string{"functions"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
 	{"runtime/internal/wire", []string{"runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"runtime/internal/delayed", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -52,16 +58,16 @@ var table = []row{
 	{"runtime/resourcemanager/drivertest", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
-	{"runtime/taskmanager", []string{"internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
 		"internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
 	{"internal/server", []string{"runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
-		"internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
+		"internal/certs", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
 	{"internal/apiclient", []string{"deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
-	{"internal/project", []string{"deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
+	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
 	{"sdk", nil},
@@ -82,6 +88,7 @@ var table = []row{
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
 	{"internal/tsbuild", []string{"sdk/typescript"}},
 	{"internal/values", []string{"sdk/abi"}},
+	{"internal/statefun", []string{"functions", "router"}},
 	{"internal/cgroup", nil},
 	{"internal/recordtext", nil},
 	{"internal/stacktrace", nil},
