@@ -74,7 +74,7 @@ type Webhook struct {
 	Target TypeName `json:"target"`
 	// Secret refers to one or more Standard Webhooks secrets, separated by white space.
 	Secret string `json:"secret,omitempty"`
-	// Unsigned replaces the signature with the server's own authentication.
+	// Unsigned accepts requests without a signature.
 	Unsigned bool `json:"unsigned,omitempty"`
 	Decoding
 }

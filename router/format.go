@@ -42,8 +42,7 @@ func (c *Call) Webhook() (job, id string, ok bool) {
 	return strings.Cut(name, "/")
 }
 
-// Signed reports whether the call addresses a webhook and has a signature. The webhook verifies
-// such a call, so it needs no other credentials.
+// Signed reports whether the call addresses a webhook and has a signature.
 func (c *Call) Signed() bool {
 	if _, _, ok := c.Webhook(); !ok {
 		return false

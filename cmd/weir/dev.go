@@ -46,6 +46,7 @@ reloads and restarts. Not for production.`,
 			if err := project.CheckFolder(s.env(), folder); err != nil {
 				return err
 			}
+			set.AnyInputFile = true
 			return runDev(cmd.Context(), s, folder, set)
 		},
 	}

@@ -52,6 +52,7 @@ its last checkpoint. There is no time limit unless --timeout is given.`,
 			if err != nil {
 				return err
 			}
+			set.AnyInputFile = true
 			ctx, path := cmd.Context(), s.dir
 			if len(args) == 1 {
 				path = s.env().Abs(args[0])

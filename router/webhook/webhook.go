@@ -86,7 +86,7 @@ func (e *Endpoint) Receive(request *router.Call) (*router.Call, *router.Problem)
 
 func (e *Endpoint) verify(request *router.Call) (err error) {
 	if e.spec.Unsigned {
-		if request.Signed() { // the server has not authenticated such a request
+		if request.Signed() { // the sender expects a verification
 			return errors.New("this webhook is unsigned; omit the webhook-signature header")
 		}
 		return nil

@@ -31,7 +31,7 @@ func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
 }
 
 func (a *Set) fileConfig(r *taskmanager.IngressRequest) fileio.Config {
-	return fileio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions}
+	return fileio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Allow: a.allowFile}
 }
 
 func (a *Set) redisConfig(r *taskmanager.IngressRequest) redisio.Config {

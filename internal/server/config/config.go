@@ -41,6 +41,7 @@ type Config struct {
 	Slots          int    `koanf:"slots"`
 	StateMemory    string `koanf:"state-memory"`
 	SecretsDir     string `koanf:"secrets-dir"`
+	AnyInputFile   bool   `koanf:"-"` // set by weir dev and weir run
 	LogLevel       string `koanf:"log-level"`
 	LogFormat      string `koanf:"log-format"`
 

@@ -1,0 +1,2 @@
+// Package connectors tests files, Redis Streams and webhooks against the weir binary.
+package connectors
