@@ -56,6 +56,8 @@ type Modules struct {
 	shared  checkpoint.Storage // nil: this process alone has the modules
 	also    SweepMade          // nil: nothing is made of modules
 
+	copies sync.Map // digests that Evict has seen in the cluster's storage
+
 	mu          sync.Mutex // guards the maps, and files from being swept while they are renewed
 	described   map[string]*functions.Description
 	unusedSince map[string]time.Time // see ModuleCollector

@@ -145,7 +145,7 @@ func check(module []byte, digest, file string) error {
 }
 
 // Evict is Sweep for a process that has copies only. Those in use count as stored now; others go when they were stored before the given time, and the cluster's
-// storage can give them again.
+// storage can give them again or has collected them.
 func (m *Modules) Evict(ctx context.Context, inUse map[string]bool, before time.Time) error {
 	stored, err := m.stored()
 	if err != nil {
@@ -153,13 +153,16 @@ func (m *Modules) Evict(ctx context.Context, inUse map[string]bool, before time.
 	}
 	keep := map[string]bool{}
 	for digest := range stored {
+		if file, err := m.shared.Open(ctx, sharedName(digest)); err == nil {
+			_ = file.Close() // it was not even read
+			m.copies.Store(digest, true)
+		} else if _, seen := m.copies.Load(digest); !seen || !errors.Is(err, checkpoint.ErrNotExist) {
+			keep[digest] = true // it may be the only copy
+		}
 		if inUse[digest] {
 			m.renew(digest)
-		} else if file, err := m.shared.Open(ctx, sharedName(digest)); err == nil {
-			_ = file.Close() // it was not even read
-			continue
+			keep[digest] = true
 		}
-		keep[digest] = true
 	}
 	return m.Sweep(keep, before)
 }

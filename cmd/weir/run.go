@@ -183,7 +183,7 @@ func (r *runner) follow(ctx context.Context, name string) (*jobmanager.JobView, 
 }
 
 func runTotals(job *jobmanager.JobView) string {
-	text := fmt.Sprintf("%s in, %s out", count(job.In), count(job.Out))
+	text := fmt.Sprintf("%s in, %s out", count(job.In), count(job.Out-min(job.DeadLetters, job.Out))) // Out includes dead letters
 	if job.Lag > 0 {
 		text += ", lag " + count(job.Lag)
 	}

@@ -38,6 +38,7 @@ func (m *Manager) expireKept(now time.Time) {
 	for job, k := range m.kept {
 		if k.Expired(now) {
 			m.dropKept(job)
+			m.resting.owed = true // return the memory of a sleeping job to the OS
 		}
 	}
 }

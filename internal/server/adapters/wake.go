@@ -55,6 +55,9 @@ func (w *inputWatchers) await(ctx context.Context, job *functions.Job, in *funct
 }
 
 func (w *inputWatchers) acquire(namespace string, spec functions.Cluster) (*sharedWatcher, error) {
+	if spec.Address == functions.EmbeddedCluster && spec.TLS == nil && spec.SASL == nil {
+		namespace = "" // only the server's settings apply, so all namespaces can share the client
+	}
 	key, err := json.Marshal([]any{namespace, spec})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ type job struct {
 	functions   int      // so many of them, <function> and <function>-1 and on, each with a topic of its own; 0 is one
 	guest       string   // file of the module in the work directory; empty is that of the Go SDK
 	backend     string   // of its state; empty is memory
+	sleeps      bool     // scales to zero
 	env         []string // of its server
 }
 
@@ -47,6 +48,9 @@ spec:
 kind: weir.v1/module
 spec: {file: guest.wasm}
 `, j.name, j.parallelism, j.interval, cmp.Or(j.backend, functions.MemoryState))
+	if j.sleeps {
+		text = strings.Replace(text, "spec:\n", "spec:\n  autoscale: {min: 0, max: 1, idleAfter: 2s}\n", 1)
+	}
 	if j.kafka {
 		text += fmt.Sprintf(`---
 kind: io.statefun.kafka.v1/ingress

@@ -71,9 +71,10 @@ func TestSettlesAfterATenfoldStep(t *testing.T) {
 		rate := 200 + 1800*s.random.Float64()
 		s.run(rate, time.Hour)
 		before := s.tasks
-		n := s.run(10*rate, time.Hour)
-		if n > 3 || s.lag > rate || s.run(10*rate, time.Hour) > 0 {
-			t.Fatalf("seed %d: not settled after %d rescales, with %d tasks and lag %.0f", seed, n, s.tasks, s.lag)
+		n := s.run(10*rate, 15*time.Minute)
+		lag := s.lag
+		if n += s.run(10*rate, 2*time.Hour); n > 3 || lag > rate { // later corrections count too
+			t.Fatalf("seed %d: not settled after %d rescales, with %d tasks and lag %.0f", seed, n, s.tasks, lag)
 		}
 		up[n]++
 		if n = s.run(rate, time.Hour); n > 3 || float64(s.tasks) > float64(before)*highBusy/lowBusy {
