@@ -88,7 +88,7 @@ var table = []row{
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
 	{"internal/tsbuild", []string{"sdk/typescript"}},
 	{"internal/values", []string{"sdk/abi"}},
-	{"internal/statefun", []string{"functions", "router"}},
+	{"internal/statefun", []string{"functions", "router", "sdk/abi"}},
 	{"internal/cgroup", nil},
 	{"internal/recordtext", nil},
 	{"internal/stacktrace", nil},
