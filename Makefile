@@ -62,10 +62,10 @@ check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticchec
 .PHONY: vet staticcheck rules apidiff
 vet:
 	go vet ./...
-	go vet -tags e2e,docs,failpoint,planted ./...
+	go vet -tags e2e,statefun,docs,failpoint,planted ./...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
-	$(TOOL) staticcheck -tags e2e,docs,failpoint,planted ./...
+	$(TOOL) staticcheck -tags e2e,statefun,docs,failpoint,planted ./...
 apidiff:
 	sh tools/apidiff.sh
 rules:
@@ -86,6 +86,10 @@ ci-full: ## everything in .ci/run at full size, with mutants and fuzzing; for re
 .PHONY: e2e
 e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched with Maven); E2EFLAGS='-kafka 3.9.1'
 	sh tools/e2e.sh $(E2EFLAGS)
+
+.PHONY: test-statefun
+test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven
+	sh tools/test-statefun.sh
 
 .PHONY: e2e-redis
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH

@@ -20,7 +20,9 @@ type deadLettersInput struct {
 
 type logsInput struct {
 	JobPath
-	Follow bool `query:"follow" doc:"Stream new log lines as they are written."`
+	Follow   bool   `query:"follow" doc:"Stream new log lines as they are written."`
+	Function string `query:"function" doc:"Return only lines of this function type, as namespace/name."`
+	Key      string `query:"key" doc:"Return only lines of this key."`
 }
 
 func (a *API) registerViews(api huma.API) {
@@ -65,7 +67,7 @@ func (a *API) logs(ctx context.Context, in *logsInput) (*huma.StreamResponse, er
 	}
 	return a.lines(ctx, in.Follow, func(ctx context.Context, yield func(any) bool) {
 		// A stream has no place for an error: it ends, and the client sees that it ended.
-		_ = a.controller.Logs(ctx, in.Job, in.Follow, func(line jobmanager.LogLine) bool { return yield(line) })
+		_ = a.controller.Logs(ctx, in.Job, in.Follow, func(line jobmanager.LogLine) bool { return !line.Matches(in.Function, in.Key) || yield(line) })
 	}), nil
 }
 

@@ -6,16 +6,19 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/project"
 	"github.com/weir-run/weir/internal/project/watch"
 	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/statefun/playground"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -30,7 +33,7 @@ func devCommand(s *shell) *cobra.Command {
 		Short: "Run a local server and broker, and redeploy on every save",
 		Long: `Runs the server and an embedded Kafka broker in one process. Builds and deploys FOLDER (default: the
 current folder), and redeploys it whenever a file changes. State is stored in .weir and survives
-reloads and restarts. Not for production.`,
+reloads and restarts. Prints the logs and failures of functions. Not for production.`,
 		Example: `  weir new counter && cd counter && weir dev
   weir dev ./counter --listen 127.0.0.1:9999`,
 		Args: arguments(0, 1),
@@ -62,7 +65,7 @@ func runDev(ctx context.Context, s *shell, folder string, set *config.Config) (e
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
 	d := &developer{
-		shell: s, folder: folder,
+		shell: s, folder: folder, release: p.Release(),
 		api:    apiclient.New("http://" + p.Addr()),
 		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.Addr(), p.Release().DataPlane, p.Release().Kafka),
 		data:   s.env().Rel(set.Data),
@@ -88,11 +91,18 @@ type developer struct {
 	job    string   // the folder's job, once it has been deployed in this run
 	said   string   // the last line of output
 	made   []string // folders that the server writes to
+
+	release        deploy.Release
+	printing       sync.Mutex // guards out
+	logs, services background
+	playground     *playground.Egress // nil until a job has one
 }
 
 func (d *developer) run(ctx context.Context) error {
 	d.line("weir "+releaseVersion(), "dev mode: one process, data in "+d.data+", not for production")
 	d.line("api", d.banner)
+	defer d.logs.stop()
+	defer d.services.stop()
 	err := d.loop(ctx)
 	if ctx.Err() != nil {
 		return nil // it was asked to end
@@ -125,9 +135,15 @@ func (d *developer) loop(ctx context.Context) error {
 	}
 }
 
-func (d *developer) line(word, text string) {
-	d.said = fmt.Sprintf("  %-9s %s", word, escaped(text))
-	fmt.Fprintln(d.out, d.said)
+func (d *developer) line(word, text string) { d.said = d.print(word, text) }
+
+// print writes and returns a line of output. Any goroutine may call it.
+func (d *developer) print(word, text string) string {
+	d.printing.Lock()
+	defer d.printing.Unlock()
+	line := fmt.Sprintf("  %-9s %s", word, escaped(text))
+	fmt.Fprintln(d.out, line)
+	return line
 }
 
 // ready waits until jobs can be deployed.
@@ -200,7 +216,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	if before == done.Job {
 		d.tellReload(&done, time.Since(started))
 		d.tellRest(&done)
-		return nil
+		return d.restartServices(ctx, done.job)
 	}
 	ready := span(time.Since(compiled))
 	for i := range all {
@@ -214,7 +230,8 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 		d.line("note", fmt.Sprintf("job %s is still running; to remove it and its state: weir stop %[1]s && weir delete %[1]s", before))
 	}
 	d.tellRest(&done)
-	return nil
+	d.followLogs(ctx, done.Job)
+	return d.restartServices(ctx, done.job)
 }
 
 // tellRest says why a job does not run, or not yet.
@@ -245,7 +262,9 @@ func (d *developer) renamed(p *project.Plan, err error) error {
 func (d *developer) tellReload(done *deployed, took time.Duration) {
 	names := strings.Join(apiclient.FunctionTypes(done.job), " ")
 	if done.Unchanged {
-		d.line("unchanged", names+" is the same module")
+		if len(done.Modules) > 0 {
+			d.line("unchanged", names+" is the same module")
+		}
 		return
 	}
 	kept := ", state kept"

@@ -8,9 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
@@ -22,22 +26,28 @@ const maxLineBytes = 48 << 20
 
 func logsCommand(s *shell) *cobra.Command {
 	var follow bool
+	var function, key string
 	cmd := &cobra.Command{
 		Use:   "logs JOB",
 		Short: "Print the log output of a job's functions",
 		Example: `  weir logs counter
+  weir logs counter --function example/counter --key ann
   weir logs counter --follow -o json`,
 		Args:              arguments(1, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := apiclient.Path("v1", "jobs", args[0], "logs")
-			if follow {
-				path += "?follow=true"
+			if _, err := functions.ParseTypeName(function); err != nil && function != "" {
+				return usererr.Usagef("--function: %v", err)
 			}
+			query := url.Values{"follow": {strconv.FormatBool(follow)}, "function": {function}, "key": {key}}
+			path := apiclient.Path("v1", "jobs", args[0], "logs") + "?" + query.Encode()
 			return stream(s, cmd, path, follow, logText)
 		},
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines")
+	cmd.Flags().StringVar(&function, "function", "", "print only lines of this function type")
+	cmd.Flags().StringVar(&key, "key", "", "print only lines of this key")
+	acceptKeys(cmd, &key)
 	return cmd
 }
 
@@ -91,11 +101,19 @@ func printLines[V any](s *shell, stream io.Reader, show func(*V) string) error {
 }
 
 func logText(line *jobmanager.LogLine) string {
-	address := ""
-	if line.Function != "" {
-		address = fmt.Sprintf("%s %s  ", line.Function, recordtext.FormatKey(line.Key))
+	return fmt.Sprintf("%s  %-5s  %s%s", clock(line.Time), line.Level, logOrigin(line), printable(line.Text))
+}
+
+// logOrigin returns the known parts of a line's function, key and source, as a prefix for its text.
+func logOrigin(line *jobmanager.LogLine) string {
+	origin := escaped(line.Function)
+	if line.Key != "" {
+		origin += " " + recordtext.FormatKey(line.Key)
 	}
-	return fmt.Sprintf("%s  %-5s  %s%s", clock(line.Time), line.Level, address, printable(line.Text))
+	if line.Source != "" {
+		origin += "  " + escaped(line.Source)
+	}
+	return strings.TrimLeft(origin+"  ", " ")
 }
 
 // incompleteOutput explains a streamed response that ended early.

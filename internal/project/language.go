@@ -29,7 +29,10 @@ var languages = []*language{
 	&typescript,
 }
 
-// Languages returns the names that Create accepts.
+// python has only a scaffold, because remote functions are not built.
+var python = language{name: "python"}
+
+// Languages returns the names of the languages that compile to WASM.
 func Languages() (names []string) {
 	for _, l := range languages {
 		names = append(names, l.name)
@@ -86,5 +89,5 @@ func IsGenerated(path string) bool {
 			return true
 		}
 	}
-	return false
+	return filepath.Base(path) == "__pycache__"
 }

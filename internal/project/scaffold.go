@@ -38,14 +38,15 @@ type Scaffold struct {
 
 // Create writes a new project to the folder name in parent.
 func Create(parent, name, lang string) (*Scaffold, error) {
-	i := slices.Index(Languages(), lang)
+	names := append(Languages(), python.name)
+	i := slices.Index(names, lang)
 	if i < 0 {
-		return nil, usererr.Usagef("--lang %s: want %s", lang, oneOf(Languages()))
+		return nil, usererr.Usagef("--lang %s: want %s", lang, oneOf(names))
 	}
 	if !projectName.MatchString(name) {
 		return nil, usererr.Usagef("name %q: use lower-case letters, digits and '-', starting with a letter", name)
 	}
-	p := &Scaffold{Name: name, Function: "example/" + name, Folder: filepath.Join(parent, name), GoVersion: guestGo, language: languages[i]}
+	p := &Scaffold{Name: name, Function: "example/" + name, Folder: filepath.Join(parent, name), GoVersion: guestGo, language: append(slices.Clip(languages), &python)[i]}
 	return p, p.make()
 }
 
@@ -76,6 +77,9 @@ func (p *Scaffold) fill(folder string) error {
 		if err := p.expand("scaffold/"+templates, folder); err != nil {
 			return err
 		}
+	}
+	if p.language.copySDK == nil {
+		return nil
 	}
 	return p.language.copySDK(filepath.Join(folder, sdkFolder))
 }

@@ -25,3 +25,8 @@ func Strip(cause string) string {
 	}
 	return message
 }
+
+var sourceLine = regexp.MustCompile(`[\w./-]+\.(go|rs|ts|js|py|java):\d+`)
+
+// Source returns the first file:line in cause, or "".
+func Source(cause string) string { return sourceLine.FindString(cause) }

@@ -43,7 +43,11 @@ func TestHandlers(t *testing.T) {
 	})
 	t.Run("console writes to the log", func(t *testing.T) {
 		g.send(t, "test/act", "log")
-		if want := `ann has 3 {a: [1, "b"], m: Map {1 => null}}`; g.logLine != want || g.logLevel != abi.LogWarn {
+		from, line := abi.CutLogContext(g.logLine)
+		if from.Function != "test/act" || from.Key == "" || !strings.HasPrefix(from.Source, "main.ts:") {
+			t.Errorf("the line comes from %q", from)
+		}
+		if want := `ann has 3 {a: [1, "b"], m: Map {1 => null}}`; line != want || g.logLevel != abi.LogWarn {
 			t.Errorf("got %q at level %d, want the warning %q", g.logLine, g.logLevel, want)
 		}
 	})

@@ -3,10 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -16,8 +12,6 @@ import (
 )
 
 const (
-	// logPoll is how often a followed log is looked at, while somebody follows it.
-	logPoll = 200 * time.Millisecond
 	// readLimit bounds a state read: it waits for one commit point.
 	readLimit = 10 * time.Second
 	// dispatchLimit bounds one redriven message.
@@ -153,53 +147,6 @@ func addressesOf(job *functions.Job) map[string]string {
 	}
 	return addresses
 }
-
-// Logs yields the lines that a job's guests wrote.
-func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return unknownJob(name)
-	}
-	type source struct { // of lines, which numbers its own
-		attempt     wire.Attempt
-		taskManager string
-	}
-	seen := map[source]uint64{}
-	for {
-		before := maps.Clone(seen) // the master may look at it after this has given up waiting
-		answers := h.query(ctx, func(attempt wire.Attempt, taskManager string) wire.Query {
-			return wire.Query{LogsFrom: before[source{attempt, taskManager}] + 1}
-		})
-		var lines []wire.Line
-		for _, a := range answers {
-			if n := len(a.Logs); n > 0 {
-				seen[source{a.Attempt, a.TaskManager}] = a.Logs[n-1].Sequence
-			}
-			lines = append(lines, a.Logs...)
-		}
-		slices.SortStableFunc(lines, func(a, b wire.Line) int { return a.Time.Compare(b.Time) })
-		for _, line := range lines {
-			if !yield(LogLine{Time: line.Time, Level: levelName(line.Level), Task: line.Task, Text: line.Text}) {
-				return nil
-			}
-		}
-		switch {
-		case len(lines) > 0: // there may be more, since an answer holds so many
-			continue
-		case !follow:
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-h.over:
-			return nil
-		case <-time.After(logPoll):
-		}
-	}
-}
-
-func levelName(level int) string { return strings.ToLower(slog.Level(level).String()) }
 
 // DeadLetters reads a job's dead-letter topics, and asks the job, when it runs, what became of those that were redriven.
 func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {

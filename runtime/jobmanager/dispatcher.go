@@ -59,6 +59,7 @@ func (d *dispatcher) route(r wire.Received) {
 	}
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
+		h.logs.add(a)
 		h.questions.answer(a)
 		return
 	}

@@ -39,6 +39,7 @@ type jobHandle struct {
 	outcome   atomic.Pointer[outcome]
 	graph     atomic.Pointer[graphSamples]
 	questions questions
+	logs      jobLog
 	ledger    ledger
 }
 

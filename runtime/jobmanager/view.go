@@ -155,6 +155,7 @@ type LogLine struct {
 	Key      string    `json:"key,omitempty"`
 	Task     int       `json:"task"`
 	Text     string    `json:"text"`
+	Source   string    `json:"source,omitempty"` // file:line
 }
 
 // DeployOptions changes what a deployment does.

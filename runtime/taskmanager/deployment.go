@@ -23,6 +23,7 @@ type deployment struct {
 	needs       map[string]functions.Cluster // the job's Kafka clusters, by key
 	invocations map[int]uint64               // by task, at the last idle check
 	hung        int                          // heartbeats for which storage has delayed the attempt's end
+	forwarded   uint64                       // sequence number of the last log line sent
 	halting     bool                         // the JobManager asked it to end
 	orphaned    bool                         // it is ending because the JobManager was lost
 	failed      *wire.Failed                 // set by the worker's goroutine just before it ends
@@ -94,6 +95,8 @@ func (m *Manager) halt(h *wire.Halt) {
 func (m *Manager) reap() {
 	for _, dep := range m.ended.Take(nil) {
 		delete(m.deployments, dep.worker.attempt)
+		for m.forwardLogs(dep) {
+		}
 		m.keep(dep.worker)
 		if dep.halting {
 			m.toJobManager(&wire.Halted{Attempt: dep.worker.attempt, Sent: dep.worker.sent})

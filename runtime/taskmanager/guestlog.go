@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // logBytes limits the lines in one response, so that it does not delay control messages. The client
@@ -26,7 +27,11 @@ func newLogRing() *logRing { return &logRing{next: 1} }
 func (r *logRing) add(task, level int, text []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	line := wire.Line{Sequence: r.next, Time: time.Now(), Level: level, Task: task, Text: string(text)}
+	c, message := abi.CutLogContext(string(text))
+	line := wire.Line{
+		Sequence: r.next, Time: time.Now(), Level: level, Task: task,
+		Function: c.Function, Key: []byte(c.Key), Source: c.Source, Text: message,
+	}
 	r.next++
 	if len(r.lines) < logLines {
 		r.lines = append(r.lines, line)
@@ -46,11 +51,12 @@ func (r *logRing) from(sequence uint64) []wire.Line {
 	var lines []wire.Line
 	size := 0
 	for s := max(sequence, oldest); s < r.next; s++ {
-		size += len(r.lines[int(s-1)%logLines].Text)
+		line := &r.lines[int(s-1)%logLines]
+		size += len(line.Function) + len(line.Key) + len(line.Source) + len(line.Text)
 		if size > logBytes && len(lines) > 0 {
 			break
 		}
-		lines = append(lines, r.lines[int(s-1)%logLines])
+		lines = append(lines, *line)
 	}
 	return lines
 }
@@ -58,4 +64,16 @@ func (r *logRing) from(sequence uint64) []wire.Line {
 // guestLog returns the log function for a task's instances.
 func (w *worker) guestLog(task int) func(level int, text []byte) {
 	return func(level int, text []byte) { w.logs.add(task, level, text) }
+}
+
+// forwardLogs sends an attempt's new lines to the JobManager, where they outlive the attempt. It
+// reports whether there were any. They travel as an Answer to no query, which older releases ignore.
+func (m *Manager) forwardLogs(dep *deployment) bool {
+	lines := dep.worker.logs.from(dep.forwarded + 1)
+	if len(lines) == 0 {
+		return false
+	}
+	dep.forwarded = lines[len(lines)-1].Sequence
+	m.toJobManager(&wire.Answer{Attempt: dep.worker.attempt, Logs: lines})
+	return true
 }

@@ -106,6 +106,9 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.expireKept(now)
 			m.expireStandbys(now)
 			m.endHung()
+			for _, dep := range m.deployments {
+				m.forwardLogs(dep)
+			}
 			m.keepLookouts(ctx, now)
 		case <-m.sightings.Ready():
 			m.sighted()

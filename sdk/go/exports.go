@@ -3,6 +3,9 @@
 package weir
 
 import (
+	"path"
+	"runtime"
+	"strconv"
 	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -10,15 +13,27 @@ import (
 
 // module is the guest behind the exports, and description what it last told of itself, kept in reach of the collector.
 var (
-	module      = NewGuest(logLine)
+	module      = newModule()
 	description []byte
 )
 
 //go:wasmimport weir log
 func hostLog(level int32, text unsafe.Pointer, length int32)
 
-func logLine(level int32, line string) {
-	hostLog(level, unsafe.Pointer(unsafe.StringData(line)), int32(len(line)))
+func newModule() *Guest {
+	g := NewGuest(nil)
+	g.call.log = func(level int32, line string) { logLine(&g.call, level, line) }
+	return g
+}
+
+// logLine adds the invocation's address and the caller of Log or Logf to a line.
+func logLine(c *Call, level int32, line string) {
+	context := abi.LogContext{Function: c.Function(), Key: c.Key()}
+	if _, file, number, ok := runtime.Caller(3); ok {
+		context.Source = path.Base(file) + ":" + strconv.Itoa(number)
+	}
+	text := append(context.Append(make([]byte, 0, 128+len(line))), line...)
+	hostLog(level, unsafe.Pointer(unsafe.SliceData(text)), int32(len(text)))
 }
 
 //go:wasmexport weir_abi

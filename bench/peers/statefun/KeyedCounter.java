@@ -63,7 +63,9 @@ public final class KeyedCounter implements StatefulFunction {
     boolean exact = given.get("delivery").equals("exactly-once");
     String semantic = exact ? "exactly-once, transactionTimeout: 15min" : "at-least-once";
     Path module = dir.resolve("module.yaml");
-    Files.writeString(module, String.format(MODULE, given.get("brokers"), given.get("id"), given.get("in"), semantic));
+    if (!Files.exists(module)) { // the benchmark of remote functions supplies its own
+      Files.writeString(module, String.format(MODULE, given.get("brokers"), given.get("id"), given.get("in"), semantic));
+    }
     new Harness()
         .withConfiguration("statefun.remote.module-name", module.toUri().toString())
         .withConfiguration("parallelism.default", given.get("tasks"))

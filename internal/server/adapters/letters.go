@@ -216,9 +216,6 @@ func letterTopics(job *functions.Job) map[string]*letterPlace {
 	return places
 }
 
-// place finds where a guest's failure comes from, in the stack that it gave.
-var place = regexp.MustCompile(`[\w./-]+\.(go|rs|ts):\d+`)
-
 type jobLetter struct {
 	jobmanager.Letter
 	job       string
@@ -239,7 +236,7 @@ func letterOf(r *kafkaio.ConsumedRecord) jobLetter {
 		switch h.Key {
 		case taskmanager.LetterCause:
 			l.Cause = stacktrace.Strip(value)
-			l.Where = place.FindString(value)
+			l.Where = stacktrace.Source(value)
 		case taskmanager.LetterFunction:
 			l.Function = value
 		case taskmanager.LetterKey:

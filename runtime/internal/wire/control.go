@@ -382,6 +382,9 @@ type Line struct {
 	Level    int       `json:"level"`
 	Task     int       `json:"task"`
 	Text     string    `json:"text"`
+	Function string    `json:"function,omitempty"`
+	Key      []byte    `json:"key,omitempty"`
+	Source   string    `json:"source,omitempty"`
 }
 
 // messages lists every control message by its name on the wire.

@@ -130,13 +130,16 @@ impl<'a> Context<'a> {
     }
 
     /// Writes a line to the job's log. It is kept even if the invocation fails.
+    #[track_caller]
     pub fn log(&self, line: impl Display) {
         self.log_at(Level::Info, line);
     }
 
     /// Like [`log`](Self::log), with a severity.
+    #[track_caller]
     pub fn log_at(&self, level: Level, line: impl Display) {
-        self.host.log(level, &line.to_string());
+        let address = Address { function: self.function(), key: self.key };
+        self.host.log(level, address, std::panic::Location::caller(), &line.to_string());
     }
 }
 

@@ -140,7 +140,10 @@ fn check(result: i32) -> Result<usize> {
 
 #[allow(clippy::undocumented_unsafe_blocks, reason = "each call passes slices with their lengths")]
 impl Host for Server {
-    fn log(&self, level: Level, line: &str) {
+    fn log(&self, level: Level, from: crate::Address, at: &std::panic::Location, line: &str) {
+        let nibbles = from.key.iter().take(256).flat_map(|byte| [byte >> 4, byte & 15]);
+        let key: String = nibbles.filter_map(|n| char::from_digit(n.into(), 16)).collect();
+        let line = format!("\x1e{} {key} {}:{}\x1e{line}", from.function, at.file(), at.line());
         unsafe { log(level as i32, line.as_ptr(), line.len()) }
     }
 

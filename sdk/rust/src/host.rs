@@ -11,7 +11,7 @@ pub type Entry = (Vec<u8>, Vec<u8>);
 
 /// The log, and the maps and lists of the current invocation, with the rules of docs/abi.md.
 pub trait Host {
-    fn log(&self, level: Level, line: &str);
+    fn log(&self, level: Level, from: crate::Address, at: &std::panic::Location, line: &str);
     fn get(&self, map: usize, key: &[u8]) -> Result<Option<Vec<u8>>>;
     fn set(&self, map: usize, key: &[u8], value: &[u8]) -> Result<()>;
     fn delete(&self, map: usize, key: &[u8]) -> Result<()>;

@@ -1,3 +1,5 @@
+import { Format } from "../src/host.ts";
+import { running } from "../src/registry.ts";
 import { engine } from "./engine.ts";
 import { inspect } from "./inspect.ts";
 
@@ -14,8 +16,17 @@ function format(args: unknown[]): string {
   return args.map((value) => inspect(value)).join(" ");
 }
 
+/** Returns the prefix that gives a line its function, key and source; see docs/abi.md. */
+function context(): string {
+  if (!running) return "";
+  let key = "";
+  for (const byte of (engine.key(Format.Bytes) as Uint8Array).subarray(0, 256)) key += byte.toString(16).padStart(2, "0");
+  const source = /\((.+:\d+)\)/.exec(new Error().stack ?? "")?.[1] ?? "";
+  return `\x1e${running} ${key} ${source}\x1e`;
+}
+
 function logger(level: number) {
-  return (...args: unknown[]) => engine.log(level, format(args));
+  return (...args: unknown[]) => engine.log(level, context() + format(args));
 }
 
 // The levels are those of the ABI.

@@ -84,7 +84,9 @@ export class Definition {
     const ctx = this.context(host);
     const { handler, input } = this.handlers.get(name)!;
     const { read } = input;
+    const { type } = this;
     return (typed) => {
+      running = type;
       let message;
       try {
         message = read(host, typed);
@@ -95,6 +97,9 @@ export class Definition {
     };
   }
 }
+
+/** The type of the function that was invoked last, for log lines. */
+export let running = "";
 
 export const definitions = new Map<string, Definition>();
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -36,15 +37,16 @@ type latency struct {
 type schedule struct {
 	start int64
 	total int64
+	rate  int64
 	from  int64 // records before this time warm the system up and do not count
 }
 
-func (s schedule) of(i int64) int64 { return s.start + i*int64(time.Second)/rate }
+func (s schedule) of(i int64) int64 { return s.start + i*int64(time.Second)/s.rate }
 
 // plan is two equal passes behind each other.
-func plan(start time.Time, seconds int) schedule {
+func plan(start time.Time, seconds int, rate int64) schedule {
 	pass := int64(seconds) * rate
-	s := schedule{start: start.UnixNano(), total: 2 * pass}
+	s := schedule{start: start.UnixNano(), total: 2 * pass, rate: rate}
 	s.from = s.of(pass)
 	return s
 }
@@ -69,7 +71,7 @@ func (c *contest) latency(ctx context.Context, a assignment) (*latency, error) {
 		if err != nil {
 			return err
 		}
-		s := plan(time.Now().Add(time.Second), c.seconds)
+		s := plan(time.Now().Add(time.Second), c.seconds, cmp.Or(c.rate, rate))
 		if found, err = c.timed(ctx, a, s, p); err != nil {
 			return err
 		}

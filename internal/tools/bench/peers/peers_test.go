@@ -73,7 +73,7 @@ func TestSteadyPartIsTheSecondHalfOfTheSecondPass(t *testing.T) {
 
 func TestScheduleHasTwoEqualPasses(t *testing.T) {
 	start := time.Unix(1_700_000_000, 123_456_789)
-	s := plan(start, 30)
+	s := plan(start, 30, rate)
 	if s.total != 2*30*rate || s.of(0) != start.UnixNano() || s.from != start.Add(30*time.Second).UnixNano() || s.of(1)-s.of(0) != int64(100*time.Microsecond) {
 		t.Errorf("plan %+v, second record after %d ns", s, s.of(1)-s.of(0))
 	}

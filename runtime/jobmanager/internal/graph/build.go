@@ -42,6 +42,9 @@ func at(kind wire.NodeKind, index int) wire.Node { return wire.Node{Kind: kind, 
 // declare adds all nodes, and the edges that the specification fixes.
 func (b *builder) declare(v *wire.Version) {
 	function := func(name functions.TypeName) wire.Node {
+		if v.Job.EndpointFor(name) != nil {
+			name = name.AnyName()
+		}
 		return at(wire.NodeFunction, slices.Index(v.Dictionary.Functions, name))
 	}
 	for i := range v.Job.Modules {

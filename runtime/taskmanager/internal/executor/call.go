@@ -149,9 +149,11 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		if wait > function.Retry.MaxBackoff || wait <= 0 {
 			wait = function.Retry.MaxBackoff
 		}
+		x.logFailure(abi.LogWarn, m, "failed, will retry", cause)
 		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
+	x.logFailure(abi.LogError, m, "failed, dead letter", cause)
 	name, key := functions.UserAddress(function.Name, m.Key)
 	if m.Kind == functions.KindRequest {
 		answer := failureAnswer(name.String(), m.Attempts, cause)

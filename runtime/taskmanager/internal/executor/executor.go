@@ -90,7 +90,7 @@ func New(c Config) *Executor {
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
 	x.maps = Maps{scope: c.Scope, state: c.State, seed: c.Seed, staged: &x.applier.writes}
 	x.runner = runner{
-		scope: c.Scope, account: c.Account, maps: &x.maps, log: c.GuestLog,
+		scope: c.Scope, account: c.Account, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
 		mayScout: c.LocalTasks <= scoutingTasks, invokers: make([]plan.Invoker, modules),
 	}
 	return x
@@ -98,7 +98,7 @@ func New(c Config) *Executor {
 
 // Start creates the module instances, so that a module that cannot start fails the deployment.
 func (x *Executor) Start() error {
-	instances, err := NewInstances(x.scope.Plan, x.runner.log)
+	instances, err := NewInstances(x.scope.Plan, x.runner.log.write)
 	if err == nil {
 		x.Switch(instances)
 	}
@@ -108,7 +108,7 @@ func (x *Executor) Start() error {
 // Switch replaces the task's plan and takes ownership of next. No batch may be pending.
 func (x *Executor) Switch(next *Instances) {
 	x.runner.closeInstances()
-	x.scope.Plan, x.runner.invokers = next.Plan, next.invokers
+	x.scope.Plan, x.runner.invokers, x.runner.log = next.Plan, next.invokers, next.log
 	x.batches = make([]invocation, len(next.invokers))
 	x.applier.targets = targetCache{}
 	x.maps.shrink()

@@ -13,13 +13,14 @@ import (
 type Instances struct {
 	Plan     *plan.Plan
 	invokers []plan.Invoker
+	log      *functionLog
 }
 
 // NewInstances instantiates the modules of p. Any goroutine may call it.
 func NewInstances(p *plan.Plan, log func(level int, text []byte)) (*Instances, error) {
-	instances := &Instances{Plan: p}
+	instances := &Instances{Plan: p, log: &functionLog{plan: p, write: log}}
 	for i, module := range p.Modules {
-		invoker, err := module.NewInvoker(log)
+		invoker, err := module.NewInvoker(instances.log.guest)
 		if err != nil {
 			instances.Close()
 			return nil, fmt.Errorf("create an instance of module %s: %w", p.Job.Modules[i].File, err)
@@ -49,7 +50,7 @@ type runner struct {
 	scope    *scope.Scope
 	account  *quota.Account
 	maps     *Maps
-	log      func(level int, text []byte)
+	log      *functionLog
 	mayScout bool
 
 	invokers []plan.Invoker // by module; nil until needed
@@ -62,11 +63,13 @@ func (r *runner) invoke(b *batch.Batch, req request) (res response, err error) {
 	if err != nil {
 		return res, err
 	}
+	r.log.running = b
 	if r.scope.Plan.HasCollections {
 		res.output, res.err = r.callWithMaps(b, req, invoker)
 	} else {
 		res.output, res.err = invoker.Call(req.input, req.now, req.seed)
 	}
+	r.log.running = nil
 	res.fuel = fuelOf(invoker)
 	r.scope.Stats.Fuel.Add(uint64(res.fuel))
 	r.account.Charge(quota.Fuel, res.fuel)
@@ -76,7 +79,7 @@ func (r *runner) invoke(b *batch.Batch, req request) (res response, err error) {
 // instance returns the instance of a module, creating it if necessary.
 func (r *runner) instance(module int) (plan.Invoker, error) {
 	if r.invokers[module] == nil {
-		fresh, err := r.scope.Plan.Modules[module].NewInvoker(r.log)
+		fresh, err := r.scope.Plan.Modules[module].NewInvoker(r.log.guest)
 		if err != nil {
 			return nil, fmt.Errorf("create an instance of module %s: %w", r.scope.Plan.Job.Modules[module].File, err)
 		}

@@ -88,6 +88,7 @@ func (x *Executor) failRead(m *functions.Message, cause string) router.Answer {
 	name := x.scope.Plan.Functions[m.Target].Name.String()
 	x.scope.Stats.Failures.Add(1)
 	x.meter.Failed(m.Target)
+	x.logFailure(abi.LogError, m, "failed", cause)
 	x.output.LogFailure("read-only handler failed", "address", output.Truncate(name+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
 	return failureAnswer(name, 1, cause)
 }

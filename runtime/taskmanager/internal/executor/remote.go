@@ -90,6 +90,7 @@ func (h *remoteHost) Retrying(m *functions.Message, cause string) {
 	x := h.x
 	x.scope.Stats.Failures.Add(1)
 	x.meter.Failed(m.Target)
+	x.logFailure(abi.LogWarn, m, "failed, will retry", cause)
 	function, key := functions.UserAddress(x.scope.Plan.Functions[m.Target].Name, m.Key)
 	x.output.LogFailure("remote call failed; retrying", "address", output.Truncate(function.String()+"/"+string(key)), "cause", output.Truncate(cause))
 }

@@ -103,7 +103,7 @@ fn renumber(list: &mut Entries) {
 }
 
 impl Host for Transaction<'_> {
-    fn log(&self, level: Level, line: &str) {
+    fn log(&self, level: Level, _: crate::Address, _: &std::panic::Location, line: &str) {
         println!("{level:?}: {line}");
         self.logs.borrow_mut().push(line.to_owned());
     }
