@@ -151,6 +151,12 @@ bench-peers: build ## the same counter on Weir, Flink, Kafka Streams, StateFun a
 release: ## static binaries for linux and darwin, amd64 and arm64, with checksums, in dist
 	VERSION=$(VERSION) sh tools/release.sh
 
+.PHONY: image
+image: ARCH ?= $(shell go env GOARCH)
+image: ## a non-root OCI image archive in dist, without a daemon; ARCH=arm64, IMAGEFLAGS="-ca-bundle FILE"
+	GOOS=linux GOARCH=$(ARCH) go build -tags grpcnotrace -ldflags "-s -X main.version=$(VERSION)" -o dist/image/weir ./cmd/weir
+	go run ./internal/tools/image -binary dist/image/weir -arch $(ARCH) -tag $(VERSION) -o dist/weir-image-$(ARCH).tar $(IMAGEFLAGS)
+
 .PHONY: vuln
 vuln: ## known vulnerabilities; says so when the database cannot be reached
 	@TOOL="$(TOOL)" sh tools/vuln.sh

@@ -170,7 +170,7 @@ func TestSettingsOfADriverThatCannotWorkAreRefused(t *testing.T) {
 		want string
 	}{
 		"no driver":            {[]string{"--taskmanagers=0..2"}, "driver is missing"},
-		"an unknown driver":    {[]string{"--driver=yarn"}, `driver is "yarn"; want process or exec`},
+		"an unknown driver":    {[]string{"--driver=yarn"}, `driver is "yarn"; want process, exec or kubernetes`},
 		"no range":             {[]string{"--driver=process", "--taskmanagers=8"}, `taskmanagers is "8"; want MIN..MAX`},
 		"none at most":         {[]string{"--driver=process", "--taskmanagers=0..0"}, `taskmanagers is "0..0"`},
 		"a range upside down":  {[]string{"--driver=process", "--taskmanagers=3..2"}, `taskmanagers is "3..2"`},

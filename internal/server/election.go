@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/election"
 	"github.com/weir-run/weir/runtime/election/etcd"
+	"github.com/weir-run/weir/runtime/election/lease"
 )
 
 // openEtcdElector returns an elector for --high-availability etcd://.
@@ -35,6 +36,13 @@ func openElector(w *Resources, process string) (election.Elector, error) {
 	}
 	if c.EtcdMembers() != nil {
 		return openEtcdElector(w, process)
+	}
+	if c.HA == config.HAKubernetes {
+		client, err := openKubernetes(w)
+		if err != nil {
+			return nil, err
+		}
+		return lease.Elector{Client: client, Name: c.ElectionKey(), Process: process, Log: w.Log}, nil
 	}
 	if c.HA != config.HAKafka {
 		return nil, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/server/datadir"
 	"github.com/weir-run/weir/runtime/resourcemanager"
 	"github.com/weir-run/weir/runtime/resourcemanager/command"
+	"github.com/weir-run/weir/runtime/resourcemanager/kubernetes"
 	"github.com/weir-run/weir/runtime/resourcemanager/subprocess"
 )
 
@@ -24,6 +25,13 @@ func openFleet(w *Resources, address string) (resourcemanager.Fleet, error) {
 			return fleet, err
 		}
 		fleet.Driver, fleet.Resources = driver, w.Config.Member.Offers
+	case config.DriverKubernetes:
+		client, err := openKubernetes(w)
+		if err != nil {
+			return fleet, err
+		}
+		fleet.Name, fleet.Resources = w.Config.Member.Kubernetes.PodTemplate, w.Config.Member.Offers
+		fleet.Driver = kubernetes.Driver{Client: client, Template: fleet.Name}
 	case config.DriverProcess:
 		host, err := os.Hostname()
 		if err != nil {

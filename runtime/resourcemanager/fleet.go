@@ -45,6 +45,9 @@ type fleet struct {
 	latest   functions.Resources  // of the one that came last
 	doubt    time.Duration        // for which the next ones are expected to have as little
 	came     time.Time            // when it did
+
+	inventory inventory // the latest; empty unless the driver is a Lister
+	unstable  time.Time // when a TaskManager was last starting, stopping or failing
 }
 
 // hired is a TaskManager that a driver was told to start, or that has the name of one.
@@ -95,15 +98,16 @@ func (f *fleet) decide(now time.Time, s *slots) []order {
 		f.began, f.stepped = now, now
 	}
 	f.wake(now)
-	orders := f.review(now, s)
+	orders := append(f.review(now, s), f.adopt(now, s)...)
 	if now.Sub(f.began) < explainAfter { // those that are there since before still register
 		return orders
 	}
 	wanted := f.demand(now, s)
 	if hire := f.hire(now, wanted); len(hire) > 0 || wanted.waits {
+		f.unstable = now
 		return append(orders, hire...)
 	}
-	return append(orders, f.dismiss(now, s)...)
+	return slices.Concat(orders, f.dismiss(now, s), f.replace(now, s))
 }
 
 // wake leaves what this process has stood still itself out of all times, as that of the slots does: who was without tasks before may have
@@ -123,7 +127,7 @@ func (f *fleet) outlook() string {
 	case f.trouble != "":
 		return "cannot start a TaskManager: " + f.trouble
 	case n > 0:
-		return fmt.Sprintf("TaskManagers are starting: %d", n)
+		return fmt.Sprintf("TaskManagers are starting: %d", n) + f.firstProblem()
 	}
 	return fmt.Sprintf("lower the parallelism, stop another job, or allow more than %d TaskManagers", f.Max)
 }
@@ -149,7 +153,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
 			f.welcome(now, m)
 		case h.stage == coming && age > f.patience() && !h.calling:
-			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience())
+			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience()) + f.problemOf(name)
 			s.close(name, true) // it may register yet
 			orders = append(orders, f.tell(now, name, f.trouble))
 			f.fail(now, name)

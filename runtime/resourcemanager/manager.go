@@ -62,12 +62,20 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	listings := make(chan inventory)
+	if m.fleet != nil {
+		if lister, ok := m.fleet.Driver.(Lister); ok {
+			calls.Go(func() { m.pollInventory(ctx, lister, listings) })
+		}
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case now := <-ticker.C:
 			m.step(now, "", nil)
+		case latest := <-listings:
+			m.fleet.inventory = latest
 		case d := <-m.driven:
 			m.fleet.done(time.Now(), d.order, d.err, m.slots)
 		case <-m.endpoint.Ready():

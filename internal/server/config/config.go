@@ -45,10 +45,11 @@ type Config struct {
 	LogLevel       string `koanf:"log-level"`
 	LogFormat      string `koanf:"log-format"`
 
-	Metrics    bool    `koanf:"metrics"`
-	OTLP       string  `koanf:"otlp"`
-	TraceRatio float64 `koanf:"trace-ratio"`
-	PProf      string  `koanf:"pprof"`
+	Metrics             bool    `koanf:"metrics"`
+	ConventionalMetrics bool    `koanf:"conventional-metrics"`
+	OTLP                string  `koanf:"otlp"`
+	TraceRatio          float64 `koanf:"trace-ratio"`
+	PProf               string  `koanf:"pprof"`
 
 	KafkaSecurity KafkaSecurity `koanf:"-"`
 	Checkpoints   Storage       `koanf:"-"`
@@ -88,6 +89,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("log-level", logLevel, "debug, info, warn or error")
 	flags.String("log-format", "text", "text or json")
 	flags.Bool("metrics", true, "serve Prometheus metrics at /metrics of the control API")
+	flags.Bool("conventional-metrics", false, "use Prometheus's naming conventions and base units at /metrics, instead of Flink's names")
 	flags.String("otlp", "", "OTLP/HTTP endpoint for metrics and traces")
 	flags.Float64("trace-ratio", 0, "sampling ratio, 0 to 1, for records, requests and checkpoints without a trace context")
 	flags.String("pprof", "", "loopback address for Go's pprof profiles")
@@ -183,7 +185,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
-		keyDriver, keyTaskManagers, keyIdle,
+		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount,
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
 			value, err := env.Expand(text)
@@ -284,7 +286,7 @@ func (c *Config) Values() map[string]any {
 	values := map[string]any{
 		"listen": c.Listen, "data-plane": c.DataPlane, "insecure-listen": c.InsecureListen, "data": c.Data,
 		"kafka": c.Kafka, "slots": c.Slots, keyStateMemory: c.StateMemory, "log-level": c.LogLevel, "log-format": c.LogFormat,
-		"metrics": c.Metrics, "otlp": c.OTLP, "trace-ratio": c.TraceRatio, "pprof": c.PProf,
+		"metrics": c.Metrics, "conventional-metrics": c.ConventionalMetrics, "otlp": c.OTLP, "trace-ratio": c.TraceRatio, "pprof": c.PProf,
 	}
 	if c.KafkaRecords != ownRecords {
 		values["kafka-records"] = c.KafkaRecords

@@ -19,7 +19,7 @@ import (
 
 // Fleet configures the autoscaling of TaskManagers. The zero value disables it.
 type Fleet struct {
-	Driver      string // DriverProcess or DriverExec
+	Driver      string // DriverProcess, DriverExec or DriverKubernetes
 	count       string // as it is written
 	Min, Max    int
 	Spare       int // slots that are to be free
@@ -61,13 +61,14 @@ const (
 // fleetFlags declares the flags of Fleet.
 func fleetFlags() *pflag.FlagSet {
 	flags := pflag.NewFlagSet("fleet", pflag.ContinueOnError)
-	flags.String(keyDriver, "", "autoscale TaskManagers: process (on this host) or exec (with commands)")
+	flags.String(keyDriver, "", "autoscale TaskManagers: process (on this host), exec (with commands) or kubernetes (as pods)")
 	flags.String(keyTaskManagers, "", "number of TaskManagers that the driver runs, as MIN..MAX (default: "+defaultTaskManagers+")")
 	flags.Duration(keyIdle, time.Minute, "idle time after which the driver stops a TaskManager")
 	flags.Int(keySpareSlots, 0, "number of free slots that the driver keeps ready")
 	flags.String(keyStartCommand, "", "exec driver: command that starts TaskManager {name} with {slots} slots; runs without a shell")
 	flags.String(keyStopCommand, "", "exec driver: command that stops TaskManager {name}")
 	flags.String(keyJobManager, "", "process driver: comma-separated RPC addresses of all JobManagers")
+	addKubernetesFlags(flags)
 	return flags
 }
 
@@ -85,12 +86,12 @@ func fleetOf(value func(key string) string, elsewhere bool) (Fleet, error) {
 	}
 	switch {
 	case f.Driver == "" && (f.count+f.Start+f.Stop != "" || f.Spare > 0):
-		return f, usererr.New("configuration: "+keyDriver+" is missing, but autoscaling settings are present", "set it to "+DriverProcess+" or "+DriverExec)
+		return f, usererr.New("configuration: "+keyDriver+" is missing, but autoscaling settings are present", "set it to "+DriverProcess+", "+DriverExec+" or "+DriverKubernetes)
 	case f.Driver == "":
 		return f, nil
-	case f.Driver != DriverProcess && f.Driver != DriverExec:
-		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want %s or %s", keyDriver, f.Driver, DriverProcess, DriverExec))
-	case f.Driver == DriverProcess && f.Start+f.Stop != "":
+	case f.Driver != DriverProcess && f.Driver != DriverExec && f.Driver != DriverKubernetes:
+		return f, usererr.New(fmt.Sprintf("configuration: %s is %q; want %s, %s or %s", keyDriver, f.Driver, DriverProcess, DriverExec, DriverKubernetes))
+	case f.Driver != DriverExec && f.Start+f.Stop != "":
 		return f, usererr.New("configuration: "+keyStartCommand+" and "+keyStopCommand+" require the exec driver", "remove them, or set --driver exec")
 	case f.Driver == DriverProcess && f.jobManagers == "" && elsewhere:
 		return f, usererr.New("configuration: "+keyJobManager+" is missing; new TaskManagers need it to find the leader", "list the --"+KeyRPC+" addresses of all JobManagers, separated by commas")

@@ -29,6 +29,7 @@ type Membership struct {
 	ResourceManager string // address of a ResourceManager in a process of its own; empty: JobManagers bring theirs
 	HA              string // of a JobManager: how one of several is chosen to lead; empty: it is the only one
 	Etcd            Etcd
+	Kubernetes      Kubernetes
 	Token           string // as it is written: a reference
 	ca              string
 	cert            string
@@ -99,7 +100,7 @@ func memberFlags(role string) *pflag.FlagSet {
 	flags.String(keyResourceManager, "", "address of a standalone ResourceManager (default: it runs in the JobManager)")
 	if role == RoleJobManager {
 		flags.String(KeyRPC, defaultRPC, "listen address for other cluster processes")
-		flags.String(KeyHA, "", "leader election: kafka, file:PATH or etcd://host:port,host:port (default: none)")
+		flags.String(KeyHA, "", "leader election: kafka, kubernetes, file:PATH or etcd://host:port,host:port (default: none)")
 		addEtcdFlags(flags)
 		flags.String(keyLabels, "", "labels of the TaskManagers that the driver starts, such as zone=a,disk=ssd")
 		flags.AddFlagSet(fleetFlags())
@@ -146,6 +147,7 @@ func memberOf(role string, value func(key string) string) (Membership, error) {
 			return m, err
 		}
 		m.Fleet.standalone = role == RoleResourceManager
+		m.Kubernetes = Kubernetes{PodTemplate: value(keyPodTemplate), ServiceAccountDir: value(keyServiceAccount)}
 	}
 	return m, m.check(value(KeyCheckpoints))
 }
@@ -173,7 +175,7 @@ func (m *Membership) check(checkpoints string) error {
 	case m.ID == "":
 		return usererr.New("configuration: " + keyCluster + " is empty")
 	case m.HA != "" && !m.haKnown():
-		return usererr.New(fmt.Sprintf("configuration: %s is %q", KeyHA, m.HA), "use kafka, etcd://host:port,host:port, or file:PATH with a file that all JobManagers can lock")
+		return usererr.New(fmt.Sprintf("configuration: %s is %q", KeyHA, m.HA), "use kafka, kubernetes, etcd://host:port,host:port, or file:PATH with a file that all JobManagers can lock")
 	case m.Role == RoleTaskManager && (strings.HasPrefix(m.Name, RoleJobManager) || strings.HasPrefix(m.Name, RoleResourceManager)):
 		return usererr.New(fmt.Sprintf("configuration: %s is %q, which is reserved for another role", keyName, m.Name))
 	case m.ResourceManager != "" && m.Fleet.Driver != "":
@@ -193,6 +195,9 @@ func (m *Membership) check(checkpoints string) error {
 				return usererr.New(fmt.Sprintf("configuration: %s is %q; want host:port", key, address))
 			}
 		}
+	}
+	if err := m.checkKubernetes(); err != nil {
+		return err
 	}
 	return m.Etcd.check(m.EtcdMembers() != nil)
 }
@@ -250,13 +255,13 @@ func (m *Membership) haKnown() bool {
 		return !slices.ContainsFunc(members, func(address string) bool { return !isEtcdMember(address) })
 	}
 	path, ok := m.LockFile()
-	return ok && path != "" || m.HA == HAKafka
+	return ok && path != "" || m.HA == HAKafka || m.HA == HAKubernetes
 }
 
 // ElectionName names the election's topic and group in Kafka.
 func (c *Config) ElectionName() string { return c.KafkaPrefix + c.Member.ElectionKey() }
 
-// ElectionKey names the election in etcd, where the Kafka prefix does not apply.
+// ElectionKey names the election in etcd or Kubernetes, where the Kafka prefix does not apply.
 func (m *Membership) ElectionKey() string { return "weir-" + m.ID + "-" + RoleJobManager }
 
 // addTo adds the settings to those that are printed.
@@ -267,6 +272,7 @@ func (m *Membership) addTo(values map[string]any) {
 	for key, value := range map[string]string{
 		keyCluster: m.ID, KeyRPC: m.RPC, keyRPCAddress: m.rpcAddress, KeyJoinToken: m.Token, keyClusterCA: m.ca, keyClusterCert: m.cert, keyClusterKey: m.key,
 		keyLabels: m.Labels.String(), KeyHA: m.HA, keyResourceManager: m.ResourceManager, keyEtcdCA: m.Etcd.ca, keyEtcdCert: m.Etcd.cert, keyEtcdKey: m.Etcd.key, keyEtcdUsername: m.Etcd.Username, keyEtcdPassword: m.Etcd.Password,
+		keyPodTemplate: m.Kubernetes.PodTemplate, keyServiceAccount: m.Kubernetes.ServiceAccountDir,
 	} {
 		if value != "" {
 			values[key] = value

@@ -26,6 +26,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/weir-run/weir/internal/server/config"
+	"github.com/weir-run/weir/internal/server/exporter/promnames"
 	"github.com/weir-run/weir/internal/telemetry"
 )
 
@@ -90,7 +91,11 @@ func (out *Exporter) openMetrics(ctx context.Context, c *config.Config, version 
 			return err
 		}
 		options = append(options, sdkmetric.WithReader(reader))
-		out.MetricsHandler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+		var gatherer prometheus.Gatherer = registry
+		if c.ConventionalMetrics {
+			gatherer = promnames.Conventional(registry)
+		}
+		out.MetricsHandler = promhttp.HandlerFor(gatherer, promhttp.HandlerOpts{})
 	}
 	if c.OTLP != "" {
 		exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint(c.OTLP, "v1/metrics")))

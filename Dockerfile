@@ -1,0 +1,18 @@
+# `make image` builds an equivalent image without a daemon.
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+ARG TARGETARCH
+ARG VERSION=0.1.0
+RUN GOARCH=$TARGETARCH make build VERSION=$VERSION && mkdir -p /writable/data /writable/tmp
+
+FROM scratch
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /src/bin/weir /bin/weir
+COPY --from=build --chown=65532:65532 /writable/ /
+USER 65532:65532
+ENV PATH=/bin HOME=/data
+WORKDIR /data
+ENTRYPOINT ["/bin/weir"]

@@ -1,0 +1,53 @@
+# Prometheus alerting rules for servers that run with --conventional-metrics.
+groups:
+  - name: weir
+    rules:
+      - alert: WeirJobFailed
+        expr: >-
+          max by (namespace, job, job_name) (weir_job_state{state="failed"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} has failed.
+          description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirJobNotRunning
+        expr: >-
+          max by (namespace, job, job_name) (weir_job_state{state=~"failing|restarting|reconciling"}) == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} has not recovered for 10 minutes.
+          description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirJobRestarting
+        expr: >-
+          sum by (namespace, job, job_name) (increase(weir_job_restarts_total[15m])) > 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.job_name }} restarted more than 3 times in 15 minutes.
+          description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirCheckpointsFailing
+        expr: >-
+          sum by (namespace, job, job_name) (increase(weir_checkpoint_failed_checkpoints_total[15m])) > 0
+          unless sum by (namespace, job, job_name) (increase(weir_checkpoint_completed_checkpoints_total[5m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Job {{ $labels.job_name }} cannot commit checkpoints.
+          description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirIngressLag
+        expr: >-
+          max by (namespace, job, job_name) (weir_ingress_lag_seconds) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.job_name }} lags its input by more than 5 minutes.
+          description: Run `weir events {{ $labels.job_name }}` for details.
+      - alert: WeirDeadLetters
+        expr: >-
+          sum by (namespace, job, job_name) (increase(weir_task_dead_letters_total[10m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Job {{ $labels.job_name }} has messages that failed permanently.
+          description: Run `weir events {{ $labels.job_name }}` for details.

@@ -1,0 +1,14 @@
+{{- $name := include "weir.name" . }}
+{{- if gt (int .Values.taskManager.min) (int .Values.taskManager.max) }}
+{{- fail "taskManager.min is greater than taskManager.max" }}
+{{- end }}
+{{- $seeds := list }}
+{{- range until (int .Values.jobManager.replicas) }}
+{{- $seeds = append $seeds (printf "%s-jobmanager-%d.%s-jobmanager:6123" $name . $name) }}
+{{- end }}
+{{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) }}
+apiVersion: v1
+kind: PodTemplate
+metadata:
+  name: {{ $name }}-taskmanager
+template: {{- include "weir.pod" (dict "root" . "role" "taskmanager" "values" .Values.taskManager "args" $args) | nindent 2 }}

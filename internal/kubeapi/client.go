@@ -1,0 +1,143 @@
+// Package kubeapi is a minimal REST client for namespaced Kubernetes resources. It replaces
+// client-go, whose clientset would add 25 MB to the binary.
+package kubeapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const (
+	requestTimeout   = 10 * time.Second
+	maxResponseBytes = 32 << 20
+)
+
+// Client sends requests for one namespace. It is safe for concurrent use.
+type Client struct {
+	Server    string // base URL
+	Namespace string
+	Transport http.RoundTripper // adds the credentials
+}
+
+// Resource is a kind of object.
+type Resource string
+
+// The resources that Weir uses.
+const (
+	Leases       Resource = "leases"
+	Pods         Resource = "pods"
+	PodTemplates Resource = "podtemplates"
+)
+
+// Metadata is the part of ObjectMeta that Weir reads, or must preserve in an update.
+type Metadata struct {
+	Name              string            `json:"name,omitempty"`
+	UID               string            `json:"uid,omitempty"`
+	ResourceVersion   string            `json:"resourceVersion,omitempty"`
+	DeletionTimestamp string            `json:"deletionTimestamp,omitempty"`
+	Labels            map[string]string `json:"labels,omitempty"`
+	Annotations       map[string]string `json:"annotations,omitempty"`
+	Finalizers        []string          `json:"finalizers,omitempty"`
+	OwnerReferences   []map[string]any  `json:"ownerReferences,omitempty"`
+}
+
+// statusError is an unsuccessful response.
+type statusError struct {
+	code    int
+	Message string `json:"message"`
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("status %d from Kubernetes: %s", e.code, cmp.Or(e.Message, http.StatusText(e.code)))
+}
+
+// IsNotFound reports whether err means that the object does not exist.
+func IsNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }
+
+// IsConflict reports whether err means that the object already exists or has changed.
+func IsConflict(err error) bool { return hasStatus(err, http.StatusConflict) }
+
+func hasStatus(err error, code int) bool {
+	status, ok := errors.AsType[*statusError](err)
+	return ok && status.code == code
+}
+
+// Get decodes an object into out.
+func (c *Client) Get(ctx context.Context, r Resource, name string, out any) error {
+	return c.do(ctx, http.MethodGet, r, "/"+url.PathEscape(name), nil, out)
+}
+
+// List decodes the objects that match a label selector into items, a pointer to a slice.
+func (c *Client) List(ctx context.Context, r Resource, selector string, items any) error {
+	return c.do(ctx, http.MethodGet, r, "?labelSelector="+url.QueryEscape(selector), nil, &struct{ Items any }{items})
+}
+
+// Create stores a new object.
+func (c *Client) Create(ctx context.Context, r Resource, object any) error {
+	return c.do(ctx, http.MethodPost, r, "", object, nil)
+}
+
+// Update replaces an object if its resource version is current.
+func (c *Client) Update(ctx context.Context, r Resource, name string, object any) error {
+	return c.do(ctx, http.MethodPut, r, "/"+url.PathEscape(name), object, nil)
+}
+
+// Delete gracefully deletes an object, but never a later one with the same name. It succeeds if
+// the object is already gone.
+func (c *Client) Delete(ctx context.Context, r Resource, object Metadata) error {
+	options := map[string]any{"preconditions": map[string]string{"uid": object.UID}}
+	err := c.do(ctx, http.MethodDelete, r, "/"+url.PathEscape(object.Name), options, nil)
+	if IsNotFound(err) || IsConflict(err) {
+		return nil
+	}
+	return err
+}
+
+func (c *Client) do(ctx context.Context, method string, r Resource, suffix string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var body bytes.Buffer
+	if in != nil {
+		if err := json.NewEncoder(&body).Encode(in); err != nil {
+			return err
+		}
+	}
+	group := "/api/v1"
+	if r == Leases {
+		group = "/apis/coordination.k8s.io/v1"
+	}
+	target := c.Server + group + "/namespaces/" + url.PathEscape(c.Namespace) + "/" + string(r) + suffix
+	request, err := http.NewRequestWithContext(ctx, method, target, &body)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Accept", "application/json")
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "weir")
+	// An http.Client would follow redirects, and the transport would send the token along.
+	response, err := c.Transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxResponseBytes))
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the response from Kubernetes: %w", err)
+	case response.StatusCode >= http.StatusMultipleChoices:
+		status := &statusError{code: response.StatusCode}
+		_ = json.Unmarshal(data, status) // a proxy's error page has no message
+		return status
+	case out == nil:
+		return nil
+	}
+	return json.Unmarshal(data, out)
+}

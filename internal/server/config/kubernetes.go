@@ -1,0 +1,52 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+
+	"github.com/spf13/pflag"
+
+	"github.com/weir-run/weir/internal/usererr"
+)
+
+// The values of --high-availability and --driver that use Kubernetes.
+const (
+	HAKubernetes     = "kubernetes"
+	DriverKubernetes = "kubernetes"
+)
+
+const (
+	keyPodTemplate    = "pod-template"
+	keyServiceAccount = "service-account-dir"
+
+	// DefaultServiceAccountDir is where the kubelet mounts a pod's credentials.
+	DefaultServiceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+	objectNameRule = "up to 59 lowercase letters, digits and inner hyphens"
+)
+
+// objectName leaves room for a TaskManager's number in a DNS label.
+var objectName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,57}[a-z0-9])?$`)
+
+// Kubernetes holds the settings of the Lease election and the kubernetes driver.
+type Kubernetes struct {
+	PodTemplate       string
+	ServiceAccountDir string // empty means DefaultServiceAccountDir
+}
+
+func addKubernetesFlags(flags *pflag.FlagSet) {
+	flags.String(keyPodTemplate, "", "kubernetes driver: name of the PodTemplate object for TaskManagers")
+	flags.String(keyServiceAccount, "", "directory with the ca.crt, namespace and token for Kubernetes (default: the pod's)")
+}
+
+func (m *Membership) checkKubernetes() error {
+	switch template, driver := m.Kubernetes.PodTemplate, m.Fleet.Driver == DriverKubernetes; {
+	case driver && !objectName.MatchString(template):
+		return usererr.New(fmt.Sprintf("configuration: %s is %q; want the name of a PodTemplate", keyPodTemplate, template), "use "+objectNameRule)
+	case !driver && template != "":
+		return usererr.New("configuration: "+keyPodTemplate+" requires the kubernetes driver", "remove it, or set --driver kubernetes")
+	case m.HA == HAKubernetes && !objectName.MatchString(m.ID):
+		return usererr.New(fmt.Sprintf("configuration: %s is %q, which cannot name a Lease", keyCluster, m.ID), "use "+objectNameRule)
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package resourcemanager
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	listInterval = 2 * time.Second
+	// replaceAfter is how long the fleet must be stable before an outdated TaskManager is stopped.
+	// It covers the time until the jobs of the previous one have requested new slots.
+	replaceAfter = 15 * time.Second
+)
+
+// Lister is a Driver that can list its TaskManagers. The ResourceManager then adopts those that
+// have not registered, reports why they are pending, and replaces outdated ones one at a time.
+type Lister interface {
+	Driver
+	// List returns the TaskManagers that were started and not stopped. It runs concurrently with
+	// Start and Stop.
+	List(ctx context.Context) ([]Instance, error)
+}
+
+// Instance is a TaskManager as its platform sees it.
+type Instance struct {
+	Name     string
+	Problem  string // why it is not running, if known
+	Exited   bool   // it will not run again, and Stop removes it
+	Outdated bool   // Start would now use another version or configuration
+}
+
+// inventory is a result of List.
+type inventory struct {
+	requested time.Time
+	instances map[string]Instance
+}
+
+// pollInventory sends the driver's listings to out until ctx is done.
+func (m *Manager) pollInventory(ctx context.Context, lister Lister, out chan<- inventory) {
+	for failing := false; ; {
+		latest := inventory{requested: time.Now(), instances: map[string]Instance{}}
+		call, cancel := context.WithTimeout(ctx, driveLimit)
+		instances, err := lister.List(call)
+		cancel()
+		if err != nil && !failing && ctx.Err() == nil {
+			m.log.Warn("cannot list TaskManagers; retrying", "err", err)
+		}
+		failing = err != nil
+		for _, instance := range instances {
+			latest.instances[instance.Name] = instance
+		}
+		select {
+		case out <- latest:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-time.After(listInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// listed returns a hired TaskManager's instance, or the zero value if the inventory is so old that
+// it may describe an earlier one with that name.
+func (f *fleet) listed(name string) Instance {
+	if h := f.hired[name]; h.calling || !f.inventory.requested.After(h.since) {
+		return Instance{}
+	}
+	return f.inventory.instances[name]
+}
+
+// adopt waits for listed TaskManagers that a former leader started, and stops those that exited or
+// were lost. A lost one first gets leaveLimit to reconnect.
+func (f *fleet) adopt(now time.Time, s *slots) []order {
+	var orders []order
+	for name, instance := range f.inventory.instances {
+		if f.hired[name] != nil || !f.owns(name) || f.inventory.requested.Sub(f.left[name]) < leaveLimit {
+			continue
+		}
+		f.hired[name] = &hired{stage: coming, since: now}
+		if instance.Exited || f.astray[name] {
+			s.close(name, true)
+			orders = append(orders, f.tell(now, name, name+" has exited or is unreachable"))
+		}
+	}
+	return orders
+}
+
+// problemOf returns the platform's reason why a TaskManager is pending, as a suffix for a message.
+func (f *fleet) problemOf(name string) string {
+	if problem := f.listed(name).Problem; problem != "" {
+		return " (" + name + ": " + problem + ")"
+	}
+	return ""
+}
+
+// firstProblem returns problemOf the first starting TaskManager that has one.
+func (f *fleet) firstProblem() string {
+	for _, name := range slices.Sorted(maps.Keys(f.hired)) {
+		if problem := f.problemOf(name); problem != "" && f.hired[name].stage == coming {
+			return problem
+		}
+	}
+	return ""
+}
+
+// replace stops one outdated TaskManager; demand starts its successor. The rollout halts while new
+// TaskManagers fail, so that a broken image does not take down the rest.
+func (f *fleet) replace(now time.Time, s *slots) []order {
+	if f.count(there) < len(f.hired) || now.Before(f.resume) || f.failures > 0 && now.Sub(f.failed) < 2*steadyAfter {
+		f.unstable = now
+	}
+	if now.Sub(f.unstable) < replaceAfter || now.Sub(f.began) < replaceAfter {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.hired)) {
+		if f.listed(name).Outdated {
+			f.unstable = now
+			s.close(name, true)
+			return []order{f.tell(now, name, name+" is outdated")}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package resourcemanager
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+)
+
+func (r *troop) lists(instances ...Instance) {
+	r.inventory = inventory{requested: r.now.Add(time.Millisecond), instances: map[string]Instance{}}
+	for _, instance := range instances {
+		r.inventory.instances[instance.Name] = instance
+	}
+}
+
+// nextOrder is until without the time.
+func (r *troop) nextOrder(seconds int) string {
+	_, orders, _ := strings.Cut(r.until(seconds), ": ")
+	return orders
+}
+
+func TestInventoryPendingOrphanIsAdoptedAndExplained(t *testing.T) {
+	r := newTroop(0, 3)
+	orphan := Instance{Name: "tm-3", Problem: "Unschedulable"}
+	r.lists(orphan, Instance{Name: "other-1", Exited: true})
+	expects(t, "a job asks", r.tell("jm", ask("a", 1, 2)), "")
+	r.lists(orphan)
+	expects(t, "the orphan covers the demand", r.until(20), "")
+	r.explained(t, "TaskManagers are starting: 1 (tm-3: Unschedulable)")
+	expects(t, "it never registers", r.nextOrder(20), "stop tm-3")
+}
+
+func TestInventoryExitedOrphanIsRemovedOnce(t *testing.T) {
+	r := newTroop(0, 3)
+	r.lists(Instance{Name: "tm-2", Exited: true})
+	expects(t, "it is listed", r.nextOrder(5), "stop tm-2")
+	r.obeyed("tm-2", nil)
+	expects(t, "the listing is stale", r.until(200), "")
+}
+
+// startRollout returns a fleet that has stopped the first of two outdated TaskManagers.
+func startRollout(t *testing.T) *troop {
+	r := newTroop(2, 2)
+	expects(t, "the minimum", r.nextOrder(10), "start tm-1, start tm-2")
+	r.comes("tm-1")
+	r.comes("tm-2")
+	r.lists(Instance{Name: "tm-1", Outdated: true}, Instance{Name: "tm-2", Outdated: true})
+	expects(t, "both are outdated", r.nextOrder(30), "stop tm-1")
+	r.obeyed("tm-1", nil)
+	expects(t, "the first drains", r.until(25), "")
+	expects(t, "it has exited", r.goes("tm-1"), "start tm-1")
+	return r
+}
+
+func TestInventoryRolloutReplacesOneAtATime(t *testing.T) {
+	r := startRollout(t)
+	expects(t, "the successor starts", r.until(25)+r.comes("tm-1"), "")
+	expects(t, "the fleet is stable", r.until(30), "15: stop tm-2")
+}
+
+func TestInventoryRolloutHaltsWhileStartsFail(t *testing.T) {
+	r := startRollout(t)
+	for range 10 {
+		r.obeyed("tm-1", errors.New("quota exceeded"))
+		expects(t, "the successor fails", r.nextOrder(100), "start tm-1")
+	}
+}
