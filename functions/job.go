@@ -127,6 +127,8 @@ type Ingress struct {
 	File     *FileSource  `json:"file,omitempty"`
 	Redis    *RedisSource `json:"redis,omitempty"`
 	Registry *Registry    `json:"schemaRegistry,omitempty"`
+
+	Watermark Watermark `json:"watermark,omitzero"`
 }
 
 // DerivedID reports whether the ID was taken from the topic name, as FromDescription does.
@@ -143,6 +145,9 @@ type IngressTopic struct {
 	KeyHeader string     `json:"keyHeader,omitempty"` // the key comes from this header, not from the record key
 	Create    int        `json:"create,omitempty"`    // partitions: create the topic when it does not exist; 0 does not
 	Decoding
+
+	Steps        []TypeName `json:"steps,omitempty"` // run in order, before Targets
+	Distribution string     `json:"distribution,omitempty"`
 }
 
 // Start is where an ingress begins when no checkpoint says so.
@@ -220,6 +225,9 @@ type FunctionSpec struct {
 	Handlers []HandlerSpec `json:"handlers,omitempty"`
 	// Moves names those of States whose value any message moves to another one of them; one of KindMigrate does nothing else.
 	Moves []string `json:"moves,omitempty"`
+
+	EventTime *EventTimeSpec `json:"eventTime,omitempty"`
+	Step      bool           `json:"step,omitempty"` // a stateless step; see IngressTopic.Steps
 }
 
 // StateSpec is one named state of a function type.

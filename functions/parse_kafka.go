@@ -55,6 +55,7 @@ func (p *parsing) kafkaIngress(o *object) {
 // addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
 func (p *parsing) addIngress(o *object, in Ingress) {
 	in.Registry = p.registry(o.field("schemaRegistry"))
+	in.Watermark = parseWatermark(o.field("watermark").object())
 	invalid := o.field("invalid").object()
 	in.Invalid = Invalid{
 		NoKey:      InvalidPolicy(invalid.field("noKey").text(string(InvalidDeadLetter))),
@@ -85,6 +86,7 @@ func (p *parsing) routing(o *object) IngressTopic {
 		KeyHeader: o.field("keyHeader").text(""),
 		Decoding:  decoding(o),
 	}
+	t.Steps, t.Distribution = parseSteps(o.field("steps")), o.field("distribution").text("")
 	targets := o.field("targets")
 	for _, element := range targets.list() {
 		text, ok := element.scalar()
@@ -98,7 +100,7 @@ func (p *parsing) routing(o *object) IngressTopic {
 		}
 		t.Targets = append(t.Targets, target)
 	}
-	if !targets.present() {
+	if !targets.present() && len(t.Steps) == 0 {
 		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")
 	}
 	return t

@@ -193,6 +193,7 @@ func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 	checkID(f, path+".id", "ingress", in.ID)
 	checkCluster(f, path+".cluster", &in.Cluster)
 	checkSource(f, path, in)
+	checkWatermark(f, path, in)
 	if in.Group == "" || len(in.Group) > maxNameBytes {
 		f.add(path+".group", "", "consumerGroupId has %d bytes; it must have 1 to %d", len(in.Group), maxNameBytes)
 	}
@@ -246,7 +247,8 @@ func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 		f.add(at+".keyHeader", "", "keyHeader has %d bytes; the limit is %d", len(t.KeyHeader), maxNameBytes)
 	}
 	checkValueType(f, at, t.ValueType)
-	if len(t.Targets) == 0 {
+	checkDistribution(f, at, t)
+	if len(t.Targets)+len(t.Steps) == 0 {
 		f.add(at+".targets", "list the functions that receive the records", "topic %s%s has no target", t.Topic, t.Pattern)
 	}
 	tooMany(f, at+".targets", len(t.Targets))

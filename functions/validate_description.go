@@ -40,7 +40,10 @@ func (j *Job) checkDescriptions(f *findings) {
 	for t := range owners {
 		names = append(names, t.String())
 	}
-	j.checkTargets(f, owners, names)
+	specs := j.functionSpecs()
+	j.checkTargets(f, specs, names)
+	j.checkSteps(f, specs)
+	j.checkEventTimeOrder(f, specs)
 	j.checkShared(f)
 	for i := range j.Modules {
 		j.checkIngressNames(f, i)
@@ -147,9 +150,11 @@ func checkMap(f *findings, path string, spec *FunctionSpec, state *StateSpec) {
 	}
 }
 
-func (j *Job) checkTargets(f *findings, owners map[TypeName]int, names []string) {
+func (j *Job) checkTargets(f *findings, specs map[TypeName]*FunctionSpec, names []string) {
 	check := func(path string, target TypeName) {
-		if _, known := owners[target]; !known && j.EndpointFor(target) == nil {
+		if spec := specs[target]; spec != nil && spec.Step {
+			f.add(path, "list it under the steps of an ingress in module.yaml", "%s is a step, not a function", target)
+		} else if spec == nil && j.EndpointFor(target) == nil {
 			f.add(path, didYouMean(target.String(), names), "no module has function %s", target)
 		}
 	}

@@ -28,6 +28,8 @@ type Position struct {
 	LeaderEpoch int32    `json:"leaderEpoch"`     // of the last record read; -1 unknown
 	End         int64    `json:"end,omitempty"`   // of a bounded ingress: the first offset that is not read; 0: it has none, -1: nothing is read
 	State       State    `json:"state,omitempty"` // what else the ingress needs to resume there
+	// OnTimeFrom is the partition's watermark plus 1. The task sets it, and ingresses ignore it.
+	OnTimeFrom int64 `json:"onTimeFrom,omitempty"`
 }
 
 // Record is one record as a view into the fetch that brought it: valid until the next Poll.

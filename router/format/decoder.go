@@ -114,7 +114,7 @@ func (d *Decoder) assignKey(r *router.Record) (err error) {
 		if d.topic.KeyHeader != "" {
 			r.Key = header(r, d.topic.KeyHeader)
 		}
-		if len(r.Key) == 0 {
+		if len(r.Key) == 0 && len(d.topic.Steps) == 0 {
 			return errors.New("record has no key; add an expression to module.yaml, such as key: value.id")
 		}
 		return nil

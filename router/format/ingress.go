@@ -138,6 +138,9 @@ func (in *ingress) decode(fetch *router.Fetch) *router.Fetch {
 
 func (in *ingress) Done() bool { return in.held == nil && in.Ingress.Done() }
 
+// Unwrap returns the ingress that provides the records.
+func (in *ingress) Unwrap() router.Ingress { return in.Ingress }
+
 // Delay returns why the ingress is paused or slow, or "".
 func (in *ingress) Delay() string {
 	cause := in.retry.Cause()

@@ -50,6 +50,7 @@ type source struct {
 	epoch      int32 // of that leader; -1 unknown
 	unproved   bool  // the leader has changed, and has not shown that its log goes up to at
 	busy       bool  // part of a request that is under way
+	paused     bool  // by watermark alignment
 	failures   int   // in a row
 	until      time.Time
 	problem    error       // the last of those failures
@@ -129,7 +130,10 @@ func (f *fetcher) choose(cancel context.CancelFunc, now time.Time) round {
 	defer f.in.mu.Unlock()
 	for n := range f.sources {
 		src := f.sources[(n+f.turn)%len(f.sources)]
-		if src.busy || src.at.offset >= src.limit() {
+		if src.paused {
+			r.wait = min(r.wait, pausedWait)
+		}
+		if src.busy || src.paused || src.at.offset >= src.limit() {
 			continue
 		}
 		if left := src.until.Sub(now); left > 0 {

@@ -83,7 +83,7 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 }
 
 func (c *checkpointer) complete(trigger uint64) {
-	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded()})
+	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(), EventTime: c.store.manifest.EventTime})
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {

@@ -118,7 +118,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next
 // actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
-	started := time.Now()
+	started, eventTime := time.Now(), j.store.manifest.EventTime
 	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
@@ -126,6 +126,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	actions := j.epochs.commit(ctx, e, started)
 	j.notify(ctx, lifecycle.CheckpointCommitted)
 	j.rollout.committed()
+	stayAwakeForTimers(e, eventTime, j.store.manifest.EventTime)
 	j.sleeper.committed(e)
 	if e.Request.Savepoint {
 		j.saver.useLatest()

@@ -27,6 +27,9 @@ func Metrics() []telemetry.Metric {
 		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},
 		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
+		{Name: "weir.job.currentInputWatermark", Kind: telemetry.Gauge, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Watermark of an event-time function as Unix time, or 0 if it has none yet.", Known: "Flink's currentInputWatermark, in seconds"},
+		{Name: "weir.job.numLateRecords", Kind: telemetry.Counter, Attributes: job, Help: "Messages that reached an event-time function at or behind its watermark."},
+		{Name: "weir.job.numOutlierTimestamps", Kind: telemetry.Counter, Attributes: job, Help: "Timestamps that the watermark ignored because they were too far ahead."},
 		{Name: "weir.checkpoint.numberOfCompletedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints committed.", Known: "Flink's numberOfCompletedCheckpoints"},
 		{Name: "weir.checkpoint.numberOfFailedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints aborted. Their changes are included in the next checkpoint.", Known: "Flink's numberOfFailedCheckpoints"},
 		{Name: "weir.checkpoint.numberOfInProgressCheckpoints", Kind: telemetry.Gauge, Attributes: job, Help: "Checkpoints in progress: 0 or 1.", Known: "Flink's numberOfInProgressCheckpoints"},
@@ -94,6 +97,7 @@ func (i *instruments) observe(o metric.Observer, h *jobHandle) {
 	gauge("weir.checkpoint.lastCheckpointFullSize", float64(l.fullSize))
 	gauge("weir.checkpoint.lastCheckpointDuration", l.took.Seconds())
 	gauge("weir.checkpoint.age", since(l.committed))
+	i.observeEventTime(o, job, l.eventTime)
 	for name, v := range map[string]int{
 		"weir.job.numRestarts": l.restarts, "weir.checkpoint.numberOfCompletedCheckpoints": l.completed,
 		"weir.checkpoint.numberOfFailedCheckpoints": l.failed,
@@ -142,6 +146,7 @@ type standing struct {
 	running, committed time.Time
 	open, restarts     int
 	took               time.Duration
+	eventTime          *checkpoint.EventTime
 }
 
 // commit counts an epoch that is in the manifest.

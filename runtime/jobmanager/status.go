@@ -45,7 +45,7 @@ func (s *jobStatus) summary() JobView {
 		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt,
 	}
 	if s.store.manifest != nil {
-		view.Checkpoint = s.store.manifest.Number
+		view.Checkpoint, view.EventTime = s.store.manifest.Number, eventTimeView(s.store.manifest.EventTime)
 	}
 	if s.store.record.From != nil {
 		view.From = s.store.record.From.Savepoint
@@ -180,7 +180,7 @@ func (s *jobStatus) standing() standing {
 		now.open = 1
 	}
 	if s.store.manifest != nil {
-		now.number = s.store.manifest.Number
+		now.number, now.eventTime = s.store.manifest.Number, s.store.manifest.EventTime
 	}
 	if n := len(e.epochTook); n > 0 {
 		now.took = e.epochTook[n-1]

@@ -66,6 +66,7 @@ type JobView struct {
 	Savepoint   string         `json:"savepoint,omitempty" doc:"Savepoint that was created. Present only in the response to a stop with a savepoint."`
 	TaskStates  []TaskView     `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
 	Schedules   []ScheduleView `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
+	EventTime   *EventTimeView `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
 }
 
 // ScheduleView is a schedule of a job, and when it is due.

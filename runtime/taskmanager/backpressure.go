@@ -29,7 +29,7 @@ const lateMillis = 1000
 // hasRoom reports whether the task may poll its ingresses. Every event that makes room also causes
 // a turn.
 func (t *task) hasRoom() bool {
-	return t.takesMessages() && !t.account.IngressPaused() && t.calls.Bytes() < outbound.PendingLimit && t.timers.Due() > t.scope.Now-lateMillis
+	return t.takesMessages() && !t.account.IngressPaused() && t.calls.Bytes() < outbound.PendingLimit && t.timers.Due() > t.scope.Now-lateMillis && !t.clock.Due()
 }
 
 // takesMessages reports whether queued messages, parked messages and output are all below their

@@ -56,6 +56,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			s.Delta.Committed(c.Number)
 		}
 	}
+	w.advanceWatermarks(c.EventTime)
 	w.lanes.Publish(e, c.Number)
 	for s := range e.All {
 		for i := range s.Output.Replies {

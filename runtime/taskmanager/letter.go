@@ -20,6 +20,7 @@ const (
 	LetterJob         = output.LetterJob
 	LetterIdempotency = output.LetterIdempotency
 	LetterType        = output.LetterType
+	LetterEventTime   = output.LetterEventTime
 )
 
 // AppendLetterSource appends the message extensions that let a redriven dead letter appear as its

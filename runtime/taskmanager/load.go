@@ -39,7 +39,7 @@ func (f *front) pending(g *gateway, divert bool) (calls int) {
 // quiet returns when the task next has work without new input, or nil if it must not sleep. The
 // snapshot adds the check for pending messages.
 func (t *task) quiet() *wire.Quiet {
-	if !t.scope.Plan.Job.ScalesToZero() || t.calls.Pending() > 0 {
+	if !t.scope.Plan.Job.ScalesToZero() || t.calls.Pending() > 0 || t.clock.Busy() {
 		return nil
 	}
 	q := t.ingress.Quiet()

@@ -156,7 +156,7 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 			if err != nil {
 				return fmt.Errorf("open ingress %s: %w", spec.ID, err)
 			}
-			t.ingress.Add(spec, source, started)
+			t.ingress.Add(spec, source, started, t.clock.Track(spec, source, byIngress[spec.ID]))
 		}
 		s.worker.epochs.Unresolved = t.ingress.TimeDependent()
 		if err := s.openSchedules(t, byIngress); err != nil {

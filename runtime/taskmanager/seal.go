@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
@@ -28,6 +29,8 @@ func (t *task) requestCheckpoint() {
 	case (t.output.HasReplies() || t.calls.AwaitsCommit()) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
 		level = callerWaits
 	case t.output.AwaitsCommit() || t.calls.AwaitsCommit():
+		level = outputWaits
+	case t.scope.Dirty && t.clock.Enabled(): // timers may be waiting for the watermark
 		level = outputWaits
 	case t.scope.Dirty:
 		level = stateChanged
@@ -62,6 +65,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
 		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
+		Progress:   t.clock.Seal(positions, t.ingress.Done()),
 		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),
@@ -69,6 +73,8 @@ func (t *task) seal(barrier wire.Barrier) {
 		Output:     t.output.Seal(),
 		Links:      t.tracer.TakeLinks(),
 	}
+	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
+	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
@@ -105,6 +111,7 @@ func (t *task) submitWhenComplete() {
 }
 
 func (t *task) submit() {
+	t.clock.Hold(t.sealed.Progress, queue.AppendRuns(nil, t.sealed.Recorded))
 	t.worker.snapshots.Put(t.sealed)
 	t.sealed = nil
 }
@@ -118,6 +125,7 @@ func (t *task) switchModules(version int) {
 		t.worker.fail(fmt.Errorf("cannot switch to version %d: it was not prepared", version))
 	default:
 		t.executor.Switch(t.upcoming)
+		t.clock.Refresh()
 		t.upcoming = nil
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
@@ -209,6 +210,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	if job.Autoscale != nil {
 		t.scope.Load.TrackGroups(id, job.Parallelism, job.KeyGroups)
 	}
+	t.clock = eventtime.New(t.scope, t.timers, s.deploy.Manifest.EventTime)
 	t.meter = monitor.NewMeter(w.manager.instruments, t.scope)
 	t.tracer = monitor.NewTracer(s.config.Tracing, t.scope)
 	limits := queue.NewLimits(s.config.Spill.Memory, s.config.Spill.Disk)

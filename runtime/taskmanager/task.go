@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
@@ -22,6 +23,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // idleWait is how long a task with nothing due sleeps. Events wake it, so any long time will do.
@@ -38,12 +40,14 @@ type task struct {
 	inbox    *wire.Inbox[[]byte] // frames from other tasks
 	commands *wire.Inbox[command]
 	spareBuffers
+	epochState
 
 	ingress    *ingress.Reader
 	queue      *queue.Queue
 	spill      *queue.Store
 	exchange   *exchange.Exchange
 	timers     *timers.Index
+	clock      *eventtime.Clock
 	executor   *executor.Executor
 	state      *keyed.Store
 	broadcast  *keyed.Broadcaster
@@ -59,11 +63,15 @@ type task struct {
 
 	upcoming       *executor.Instances // of the version that a barrier will switch to
 	committedReads []*wire.Query
-	lateAfter      int                // queue position to reach before more late messages are sent
-	sealed         *snapshot.Snapshot // waits for the other tasks' barriers
-	requested      urgency            // of the checkpoint requested for the open epoch
-	stopped        bool               // the final barrier has passed
-	broken         bool               // the loop failed, so the state may be inconsistent
+	lateAfter      int  // queue position to reach before more late messages are sent
+	broken         bool // the loop failed, so the state may be inconsistent
+}
+
+// epochState is a task's place in the checkpoint protocol.
+type epochState struct {
+	sealed    *snapshot.Snapshot // waits for the other tasks' barriers
+	requested urgency            // of the checkpoint requested for the open epoch
+	stopped   bool               // the final barrier has passed
 }
 
 // spareBuffers alternate with the buffers of a task's inboxes.
@@ -83,6 +91,7 @@ type command struct {
 	rest          bool                // release instances and buffers
 	reclaim       bool                // release state memory that other tasks need
 	committedRead *wire.Query
+	eventTime     *checkpoint.EventTime
 }
 
 // run is the task's loop. It returns nil after a final barrier, or when ctx is done.
@@ -131,7 +140,7 @@ func (t *task) wait() time.Duration {
 		return idleWait
 	}
 	wait := t.queue.Wait(t.scope.Steady, t.reclaiming.wait(t.scope.Steady))
-	wait = t.executor.Remote.Wait(wait)
+	wait = t.clock.Wait(t.executor.Remote.Wait(wait))
 	switch {
 	case t.takesMessages():
 		wait = t.timers.Wait(t.scope.Now, wait)
@@ -170,6 +179,7 @@ func (t *task) turn() error {
 			return err
 		}
 	}
+	t.tickEventTime()
 	t.output.UpdateStats()
 	t.exchange.Flush()
 	t.output.Flush(t.transmit)
@@ -206,6 +216,8 @@ func (t *task) runCommands() {
 		case c.rest:
 			t.rest()
 			t.reclaiming.asked = t.reclaiming.asked || t.timers.Used() // fired timers leave free memory in the backend
+		case c.eventTime != nil:
+			t.clock.Commit(c.eventTime)
 		case c.reclaim:
 			t.reclaiming.asked = true
 		case c.committedRead != nil:
@@ -277,7 +289,7 @@ func (t *task) sendDue() error {
 			break
 		}
 		var room [timers.Burst]timers.Alarm
-		batched, err := t.executor.Fire(t.timers.Next(t.scope.Now, room[:]))
+		batched, err := t.executor.Fire(t.timers, t.timers.Next(t.scope.Now, room[:]))
 		if err != nil {
 			return err
 		}
@@ -285,6 +297,9 @@ func (t *task) sendDue() error {
 		if batched { // run the batches before adding more timers
 			break
 		}
+	}
+	if err := t.fireEventTimers(); err != nil {
+		return err
 	}
 	return t.timers.Prune(t.state, t.scope.Now)
 }
@@ -299,6 +314,8 @@ func (t *task) serveControl(messages []functions.Message) error {
 		var err error
 		if m := &messages[i]; m.Kind == functions.KindChange {
 			err = t.broadcast.Receive(m)
+		} else if m.Kind == functions.KindRequest && t.scope.Plan.Functions[m.Target].Step {
+			err = t.ingress.Inject(m)
 		} else if m.Kind == functions.KindRequest {
 			served, err = true, t.serveReadOnly(m)
 		} else {

@@ -107,6 +107,7 @@ func checkOps(out []byte, at, ops, done int) error {
 		last = message
 		switch OpKind(h[4]) {
 		case Send, Egress, Later, Cancel:
+		case At, Stamp, Punctuate:
 		case Complete, Request:
 		case Reply, Respond, Hold:
 			if replied == message {

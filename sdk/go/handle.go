@@ -42,6 +42,9 @@ type function struct {
 	moves  []int                             // those of states that call moves to others
 
 	handlers []namedHandler
+
+	step, eventTime bool
+	after           []byte // JSON elements; see EventTime
 }
 
 type declared struct {
@@ -229,7 +232,7 @@ func (r *registry) describe() []byte {
 	for i, f := range r.functions {
 		b = comma(b, i)
 		b = appendQuoted(append(b, `{"type":`...), f.name)
-		b = append(f.describeHandlers(b), `,"states":[`...)
+		b = append(f.describeHandlers(f.describeRole(b)), `,"states":[`...)
 		for j, s := range f.all() {
 			b = appendQuoted(append(comma(b, j), `{"name":`...), r.states[s].name)
 			b = r.states[s].describe(b)

@@ -8,11 +8,12 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// Later builds a delayed message. Get one from [Call.After], optionally set a token, and then call
-// one of its Send methods.
+// Later builds a delayed message. Get one from [Call.After] or [Call.At], optionally set a token,
+// and then call one of its Send methods.
 type Later struct {
 	call  *Call
-	delay int64 // ms
+	kind  abi.OpKind
+	delay int64 // ms; the event time if kind is abi.At
 	token string
 }
 
@@ -29,7 +30,7 @@ func (c *Call) After(d time.Duration) Later {
 	if d <= 0 || d > abi.MaxDelay*time.Millisecond {
 		c.fail(errors.New("invalid message delay " + d.String() + ": want more than 0 and at most ten years, 87600h"))
 	}
-	return Later{call: c, delay: int64((d + time.Millisecond - 1) / time.Millisecond)}
+	return Later{call: c, kind: abi.Later, delay: int64((d + time.Millisecond - 1) / time.Millisecond)}
 }
 
 // Token names the message for [Call.Cancel]. A token has 1 to 255 bytes. The message replaces any
@@ -81,6 +82,6 @@ func (l Later) SendTyped(function, key, valueType string, value []byte) {
 		return
 	}
 	l.call.pass.Op(&abi.Op{
-		Kind: abi.Later, Target: bytesOf(function), Key: bytesOf(key), Value: value, Type: bytesOf(valueType), Topic: bytesOf(l.token), Delay: l.delay,
+		Kind: l.kind, Target: bytesOf(function), Key: bytesOf(key), Value: value, Type: bytesOf(valueType), Topic: bytesOf(l.token), Delay: l.delay,
 	})
 }

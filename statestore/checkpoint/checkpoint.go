@@ -118,6 +118,8 @@ type Manifest struct {
 	// Inline holds snapshot files that are small, by the name by which the others refer to them; see InlineBytes. They follow
 	// the JSON as they are.
 	Inline map[string][]byte `json:"-"`
+	// EventTime is nil unless the job has had an event-time function.
+	EventTime *EventTime `json:"eventTime,omitempty"`
 }
 
 // Lane is one ordered publisher of exactly-once output.

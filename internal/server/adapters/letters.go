@@ -3,6 +3,7 @@ package adapters
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -252,6 +253,10 @@ func letterOf(r *kafkaio.ConsumedRecord) jobLetter {
 			l.Idempotency = value
 		case taskmanager.LetterType:
 			l.Ext = functions.AppendExt(l.Ext, functions.TagType, h.Value)
+		case taskmanager.LetterEventTime:
+			if at, err := strconv.ParseInt(value, 10, 64); err == nil {
+				l.Ext = functions.AppendExt(l.Ext, functions.TagTimestamp, binary.LittleEndian.AppendUint64(nil, uint64(at)))
+			}
 		case taskmanager.LetterTime:
 		default:
 			l.Ext = functions.AppendHeader(l.Ext, []byte(h.Key), h.Value)

@@ -2,6 +2,7 @@ package adapters
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -45,6 +46,9 @@ func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter, r *kafkaio.Co
 		return
 	}
 	l.Key, l.Value, l.targets = string(decoded.Key), bytes.Clone(decoded.Value), topic.Targets
+	if len(topic.Steps) > 0 {
+		l.Key, l.targets = cmp.Or(l.Key, functions.KeylessAddress), topic.Steps[:1]
+	}
 	l.Ext = taskmanager.AppendLetterSource(nil, l.Source, decoded.Value)
 	l.Ext = functions.AppendExt(l.Ext, functions.TagTimestamp, binary.LittleEndian.AppendUint64(nil, uint64(decoded.Time)))
 	if topic.ValueType != "" {

@@ -17,9 +17,12 @@ import (
 //	       if flag 1: u16 target, uvarint length, key (the default target is the sender)
 //	       if flag 2: uvarint length, extensions
 //	       then the message value
+//
+// Flag 4 marks an event-time timer.
 type Entry struct {
 	Message functions.Message
 	Due     int64
+	Event   bool   // Due is compared with the sender's watermark instead of the clock
 	Token   []byte // optional; replaces the sender's previous message with this token
 	Number  uint64 // distinguishes messages without a token
 }
@@ -28,6 +31,7 @@ const (
 	hasToken       = 1 << 15 // flag in the key length
 	delayedToOther = 1 << 0
 	delayedExt     = 1 << 1
+	delayedEvent   = 1 << 2
 )
 
 // ErrCorrupt reports an entry that cannot be decoded.
@@ -57,6 +61,9 @@ func (d *Entry) AppendValue(b []byte) []byte {
 	b = binary.AppendVarint(b, d.Due-m.Time)
 	flags := len(b)
 	b = append(b, 0)
+	if d.Event {
+		b[flags] |= delayedEvent
+	}
 	if m.Target != m.Sender || string(m.Key) != string(m.SenderKey) {
 		b[flags] |= delayedToOther
 		b = binary.LittleEndian.AppendUint16(b, m.Target)
@@ -89,9 +96,10 @@ func (d *Entry) Parse(name, value []byte) error {
 	m.Time = d.Due - v.varint()
 	m.Target, m.Key = m.Sender, m.SenderKey
 	flags := v.Take(1)
-	if v.bad || flags[0]&^(delayedToOther|delayedExt) != 0 {
+	if v.bad || flags[0]&^(delayedToOther|delayedExt|delayedEvent) != 0 {
 		return ErrCorrupt
 	}
+	d.Event = flags[0]&delayedEvent != 0
 	if flags[0]&delayedToOther != 0 {
 		m.Target = v.uint16()
 		m.Key = v.Take(v.Uvarint())

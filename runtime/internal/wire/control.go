@@ -84,6 +84,8 @@ type (
 		Trigger uint64 `json:"trigger"`
 		Number  uint64 `json:"number"`
 		Folded  uint64 `json:"folded,omitempty"` // the last epoch whose changes are in a base, or on their way into one
+
+		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 	}
 	// Abort tells that a trigger's epoch failed: what it sealed joins the next one.
 	Abort struct {
@@ -108,6 +110,8 @@ type (
 		Term    uint64 `json:"term"`    // part of file names from now on
 		Number  uint64 `json:"number"`  // of the last epoch that has a manifest: later ones failed, and join the next
 		Trigger uint64 `json:"trigger"` // the last one that any task of the attempt may have sealed for
+
+		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 	}
 	// Free answers Leave when no job has tasks there, or is about to have.
 	Free struct{}
@@ -232,6 +236,8 @@ type (
 		Inline map[string][]byte `json:"-"`
 		// Segments are files beside File that it refers to.
 		Segments []checkpoint.FileRef `json:"segments,omitempty"`
+		// Progress is set only for a job that uses event time.
+		Progress *Progress `json:"progress,omitempty"`
 	}
 	Published struct {
 		Attempt

@@ -26,7 +26,7 @@ func (h *Harness) invoke(m *message) {
 		value, ok := h.Bytes(m.function, m.key, s.Name)
 		h.batch.State(value, ok)
 	}
-	h.batch.Message(&m.abi)
+	h.batch.Message(h.events.annotate(m.abi, &h.functions[index]))
 	in := h.batch.Bytes()
 	size := abi.GuestFull
 	for size == abi.GuestFull && h.output <= maxOutput {
@@ -79,7 +79,14 @@ func (h *Harness) apply(m *message, index int, r *abi.Result) {
 	}
 	var op abi.Op
 	for r.NextOp(&op) {
+		if h.chain != nil && h.chain.take(m, &op) {
+			continue
+		}
 		switch op.Kind {
+		case abi.Stamp:
+			m.abi.Time = op.Delay
+		case abi.At:
+			h.setEventTimer(m, &op)
 		case abi.Send:
 			h.send(m, &op)
 		case abi.Later:

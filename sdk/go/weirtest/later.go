@@ -78,5 +78,6 @@ func (h *Harness) delay(m *message, op *abi.Op) {
 
 func (h *Harness) cancel(m *message, token string) {
 	from := weir.Address{Type: m.function, Key: m.key}
-	h.delayed = slices.DeleteFunc(h.delayed, func(d delayed) bool { return d.Token == token && d.From == from })
+	named := func(d delayed) bool { return d.Token == token && d.From == from }
+	h.delayed, h.events.timers = slices.DeleteFunc(h.delayed, named), slices.DeleteFunc(h.events.timers, named)
 }

@@ -55,6 +55,8 @@ type Harness struct {
 	failures  []Failure
 	logs      []string
 	web       web
+	events    eventClock
+	chain     *chain // nil unless RunSteps is running
 }
 
 type description struct {
@@ -64,6 +66,9 @@ type description struct {
 	Moves   []string   `json:"moves"`
 
 	Handlers []struct{ Name, Access string } `json:"handlers"`
+
+	Step      bool                      `json:"step"`
+	EventTime *struct{ After []string } `json:"eventTime"`
 }
 
 type declared struct {
@@ -141,7 +146,7 @@ func New(t testing.TB) *Harness {
 	return h
 }
 
-// Now returns the harness's time. Functions see it as both Call.Now and Call.EventTime.
+// Now returns the harness's time. Functions see it as Call.Now and, by default, as Call.EventTime.
 func (h *Harness) Now() time.Time { return h.now }
 
 // Seed sets the seed of Call.Rand. The default is 1.
@@ -227,7 +232,7 @@ func (h *Harness) call(function, key string, kind uint8, valueType string, value
 	}
 	out := &Outcome{Status: 204}
 	h.queue = append(h.queue, message{function, key, abi.Message{
-		Kind: kind, Time: h.now.UnixMilli(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
+		Kind: kind, Time: h.eventTime(), Type: []byte(valueType), Value: h.encode(value), Ext: ext,
 	}, out})
 	if n := h.deliver(0); n == maxDeliveries {
 		h.t.Fatalf("weirtest: %d invocations after one call of %s: check for an endless loop of messages", n, function)
@@ -238,7 +243,7 @@ func (h *Harness) call(function, key string, kind uint8, valueType string, value
 // deliver runs what is queued, and what that sets off, up to the limit. It counts on from n.
 func (h *Harness) deliver(n int) int {
 	h.t.Helper()
-	for ; len(h.queue) > 0 && n < maxDeliveries; n++ {
+	for ; h.refill() && n < maxDeliveries; n++ {
 		m := h.queue[0]
 		h.queue = h.queue[1:]
 		h.invoke(&m)

@@ -49,7 +49,11 @@ func (b *builder) declare(v *wire.Version) {
 	}
 	for i := range v.Job.Modules {
 		for _, f := range v.Job.Modules[i].Description.Functions {
-			b.node(function(f.Type), "function", f.Type.String())
+			kind := "function"
+			if f.Step {
+				kind = "step"
+			}
+			b.node(function(f.Type), kind, f.Type.String())
 		}
 	}
 	for i := range v.Job.Ingresses {
@@ -57,8 +61,13 @@ func (b *builder) declare(v *wire.Version) {
 		node := b.node(id, "ingress", in.ID)
 		for _, t := range in.Topics {
 			node.Topics = append(node.Topics, t.Topic+t.Pattern)
+			last := id
+			for _, step := range t.Steps {
+				b.edge(last, function(step))
+				last = function(step)
+			}
 			for _, target := range t.Targets {
-				b.edge(id, function(target))
+				b.edge(last, function(target))
 			}
 		}
 	}

@@ -97,6 +97,16 @@ func (b *Batch) Link(hash uint64) {
 	g.Count++
 }
 
+// LinkAlone is like Link, but the message gets its own group even if its address has one. It is for
+// steps, which have no state and keep the order of all records.
+func (b *Batch) LinkAlone() {
+	i, m := int16(b.Len), &b.Messages[b.Len]
+	b.Next[i], b.Groups[b.NumGroups] = -1, Group{Target: m.Target, First: i, last: i, Count: 1}
+	b.Len++
+	b.NumGroups++
+	b.Bytes += len(m.Key) + len(m.Value) + len(m.Ext)
+}
+
 // slot returns the table slot for the address of m, which is 0 if the address has no group.
 func (b *Batch) slot(m *functions.Message, hash uint64) *uint8 {
 	for slot := (hash >> 16) % uint64(len(b.table)); ; slot = (slot + 1) % uint64(len(b.table)) {

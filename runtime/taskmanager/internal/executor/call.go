@@ -43,6 +43,9 @@ type response struct {
 func (x *Executor) callModule(i int) error {
 	x.scope.Worked = true
 	b := &x.batches[i]
+	if x.scope.Watermarks != nil {
+		x.countLate(&b.Batch)
+	}
 	var err error
 	switch {
 	case x.Remote != nil && x.scope.Plan.Job.Modules[i].Remote():
@@ -169,6 +172,9 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
 		letter.Value = nil // an encoded message has an empty value instead
+	}
+	if x.scope.Watermarks != nil {
+		letter.Ext = output.WithEventTime(letter.Ext, m.Time)
 	}
 	return x.output.DeadLetter(&letter)
 }

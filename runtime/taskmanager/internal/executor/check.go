@@ -91,6 +91,8 @@ func (a *applier) checkOp(caller *plan.Function, op *effect) error {
 			return err
 		}
 		return checkDelay(&op.Op)
+	case abi.At, abi.Stamp, abi.Punctuate:
+		return a.checkEventTime(caller, op)
 	case abi.Cancel:
 		return checkToken(op.Topic)
 	case abi.Egress:

@@ -48,6 +48,7 @@ type effect struct {
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
 func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err error) {
 	at, n := g.First, 0
+	stamped, stamp := -1, int64(0) // the last message that set an event time, and that time
 	for i := range a.effects {
 		op := &a.effects[i]
 		for ; n < op.Message; n++ {
@@ -55,35 +56,17 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		}
 		m := &b.Messages[at]
 		switch op.Kind {
-		case abi.Send, abi.Later:
-			out := functions.Message{
-				Target: op.target, Sender: g.Target, Kind: functions.KindSend, Time: m.Time,
-				Key: op.Key, SenderKey: m.Key, Value: op.Value,
+		case abi.Stamp:
+			stamped, stamp = n, op.Delay
+		case abi.Send, abi.Later, abi.At:
+			if stamped != n {
+				stamp = m.Time
 			}
-			if len(op.Ext)+len(op.Type)+len(op.handler) > 0 {
-				a.ext = appendSentExt(a.ext[:0], op)
-				out.Ext = a.ext
-			}
-			if a.tracer != nil {
-				out.Ext = a.tracer.Sent(m, out.Ext)
-			}
-			a.scope.Load.Sent(load.Function(g.Target), load.Function(op.target), 1)
-			if op.Kind == abi.Later {
-				a.delay(&out, &op.Op)
-				continue
-			}
-			a.deliver(&out)
+			a.send(m, op, stamp)
 		case abi.Cancel:
 			a.cancelDelayed(g.Target, m.Key, op.Topic)
 		case abi.Egress:
-			egress := op.egress
-			a.scope.Load.Sent(load.Function(g.Target), load.Egress(egress.Index), 1)
-			fillRecord(egress, &a.record, &op.Op)
-			a.record.Time = recordTime(op.Ext, a.scope.Now)
-			if a.tracer != nil {
-				a.tracer.Emitted(m, egress.Delivery, &a.record, a.scope.Plan.Clusters[egress.Cluster].Egress)
-			}
-			a.output.Emit(egress.Cluster, egress.Delivery, &a.record)
+			a.emit(m, op)
 		case abi.Request:
 			a.writes = append(a.writes, a.calls.Add(m, &op.Op))
 		case abi.Complete:
@@ -102,6 +85,39 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 	return answered, nil
 }
 
+// send sends or schedules a message that m caused.
+func (a *applier) send(m *functions.Message, op *effect, eventTime int64) {
+	out := functions.Message{
+		Target: op.target, Sender: m.Target, Kind: functions.KindSend, Time: eventTime,
+		Key: op.Key, SenderKey: m.Key, Value: op.Value,
+	}
+	if len(op.Ext)+len(op.Type)+len(op.handler) > 0 {
+		a.ext = appendSentExt(a.ext[:0], op)
+		out.Ext = a.ext
+	}
+	if a.tracer != nil {
+		out.Ext = a.tracer.Sent(m, out.Ext)
+	}
+	a.scope.Load.Sent(load.Function(m.Target), load.Function(op.target), 1)
+	if op.Kind != abi.Send {
+		a.delay(&out, &op.Op)
+		return
+	}
+	a.deliver(&out)
+}
+
+// emit writes an egress record that m caused.
+func (a *applier) emit(m *functions.Message, op *effect) {
+	egress := op.egress
+	a.scope.Load.Sent(load.Function(m.Target), load.Egress(egress.Index), 1)
+	fillRecord(egress, &a.record, &op.Op)
+	a.record.Time = recordTime(op.Ext, a.scope.Now)
+	if a.tracer != nil {
+		a.tracer.Emitted(m, egress.Delivery, &a.record, a.scope.Plan.Clusters[egress.Cluster].Egress)
+	}
+	a.output.Emit(egress.Cluster, egress.Delivery, &a.record)
+}
+
 // deliver routes a message to the task that owns its key.
 func (a *applier) deliver(m *functions.Message) {
 	if a.exchange.Route(m) {
@@ -112,6 +128,9 @@ func (a *applier) deliver(m *functions.Message) {
 // delay stores a message in its sender's key group until it is due.
 func (a *applier) delay(m *functions.Message, op *abi.Op) {
 	d := timers.Delayed{Message: *m, Due: a.scope.Now + op.Delay, Token: op.Topic}
+	if op.Kind == abi.At {
+		d.Event, d.Due, d.Message.Time = true, op.Delay, op.Delay
+	}
 	a.writes = append(a.writes, a.timers.Schedule(a.scope.GroupOf(m.SenderKey), &d))
 }
 

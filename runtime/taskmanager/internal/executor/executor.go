@@ -77,6 +77,7 @@ type Executor struct {
 	prefetched int                 // queue position up to which states were prefetched
 	baseSeed   uint64
 	sequence   uint64 // counts messages and calls
+	chain      *Chain // nil until steps run
 }
 
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
@@ -120,7 +121,7 @@ func (x *Executor) Release() {
 	x.runner.closeInstances()
 	clear(x.batches)
 	x.Remote.Shrink()
-	x.timerBytes, x.fired = nil, nil
+	x.timerBytes, x.fired, x.chain = nil, nil, nil
 	x.applier.writes, x.applier.effects, x.applier.ext = nil, nil, nil
 	x.maps.shrink()
 	x.scope.Stats.Warm.Store(false)
@@ -238,7 +239,7 @@ func (x *Executor) collect() error {
 		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
 			x.scope.Expose()
 		}
-		if m.Kind == functions.KindRead || m.Kind == functions.KindChange || isReadOnly(&m) {
+		if m.Kind == functions.KindRead || m.Kind == functions.KindChange || isReadOnly(&m) || function.Step && m.Kind == functions.KindRequest {
 			x.control = append(x.control, m)
 			x.scope.Worked = true
 			continue

@@ -18,7 +18,7 @@ const dueBytes = batch.MaxBytes / 2
 // requeues the alarms for which there is no room, and reports whether it added a timer to a batch.
 //
 // A timer never joins a batch after another message for its address, which might cancel it.
-func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
+func (x *Executor) Fire(from *timers.Index, alarms []timers.Alarm) (batched bool, err error) {
 	found, err := x.timers.Find(x.state, x.scope.Now, alarms)
 	if err != nil {
 		return false, err
@@ -31,7 +31,7 @@ func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
 		if err := d.Parse(e.Key, e.Value); err != nil {
 			return false, fmt.Errorf("key group %d: %w", e.Group, err)
 		}
-		if d.Due != alarms[f.Alarm].Due {
+		if d.Due != alarms[f.Alarm].Due || x.timers.IndexOf(&d) != from {
 			continue
 		}
 		if outbound.IsCall(&d) {
@@ -48,7 +48,7 @@ func (x *Executor) Fire(alarms []timers.Alarm) (batched bool, err error) {
 		}
 		b, hash := x.timerBatch(&d), functions.Hash(d.Message.Key)
 		if b != nil && (b.Full() || b.Has(&d.Message, hash)) || b == nil && x.queue.Bytes() >= room {
-			x.timers.Requeue(alarms[f.Alarm:])
+			from.Requeue(alarms[f.Alarm:])
 			break
 		}
 		if b == nil {

@@ -128,6 +128,9 @@ func (x *Executor) convert(m *functions.Message, to *abi.Message) {
 	x.sequence++
 	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, x.sequence, nil
 	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
+	if x.scope.Watermarks != nil {
+		x.addWatermark(m, to)
+	}
 	if m.Sender != functions.NoSender {
 		sender := &x.scope.Plan.Functions[m.Sender]
 		if to.SenderType = sender.NameBytes; sender.Remote() {

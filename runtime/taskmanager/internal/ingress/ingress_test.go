@@ -35,7 +35,7 @@ func (r *resolving) Positions() ([]router.Position, bool) { return nil, r.resolv
 func TestOffsetsThatMissedASnapshotRequestAnother(t *testing.T) {
 	rd, source, spec := New(Config{Scope: tasktest.NewScope(t, nil)}), &resolving{}, &functions.Ingress{ID: "in"}
 	spec.Start.Type = "latest"
-	rd.Add(spec, source, false)
+	rd.Add(spec, source, false, nil)
 	if rd.CheckStarts() || rd.Unresolved() != "in" {
 		t.Fatal("want an unresolved ingress and no request")
 	}

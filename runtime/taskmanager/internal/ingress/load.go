@@ -37,7 +37,11 @@ func nodeOf(job *functions.Job, id string) wire.Node {
 
 // countFetch counts a fetch on the edges to its targets.
 func (rd *Reader) countFetch(in *Source, fetch *router.Fetch) {
-	for _, target := range in.routes[fetch.Topic].Targets {
+	targets := in.routes[fetch.Topic].Targets
+	if steps := in.routes[fetch.Topic].Steps; len(steps) > 0 {
+		targets = steps[:1]
+	}
+	for _, target := range targets {
 		rd.scope.Load.Sent(in.node, load.Function(target), len(fetch.Records))
 	}
 }

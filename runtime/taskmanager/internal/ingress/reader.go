@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -53,6 +54,10 @@ type Reader struct {
 
 	turnover turnover
 	done     bool // CheckEnd has seen the end of all sources
+
+	inputs     []functions.Message // scratch for runSteps
+	taskKeys   [][]byte            // see taskKey
+	rebalanced int                 // outputs distributed in turn
 }
 
 // New returns a Reader without sources.
@@ -80,6 +85,8 @@ type Source struct {
 	started     bool   // an earlier attempt resolved the start offsets
 	resolved    bool   // the start offsets are known and part of this or an earlier epoch
 	missed      bool   // a snapshot was taken before its offsets were resolved
+
+	watermarks *eventtime.Source // nil if the source does not affect the watermark
 }
 
 func (rd *Reader) add(in Source) {
@@ -90,8 +97,9 @@ func (rd *Reader) add(in Source) {
 }
 
 // Add adds an ingress. started says whether an earlier attempt resolved its start offsets.
-func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bool) {
-	rd.add(Source{spec: spec, Ingress: source, started: started, cluster: rd.scope.Plan.ClusterIndex(spec.Cluster)})
+// watermarks may be nil.
+func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bool, watermarks *eventtime.Source) {
+	rd.add(Source{spec: spec, watermarks: watermarks, Ingress: source, started: started, cluster: rd.scope.Plan.ClusterIndex(spec.Cluster)})
 }
 
 // Poll takes one fetch from each source, unless the queue should drain first. blocked says that the
@@ -99,7 +107,7 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 func (rd *Reader) Poll(blocked bool) error {
 	wait := rd.drainsFirst(blocked)
 	for i := range rd.Sources {
-		if in := &rd.Sources[i]; in.scheduled || !wait {
+		if in := &rd.Sources[i]; in.scheduled || !wait && !in.watermarks.Paused() {
 			if err := rd.poll(in); err != nil {
 				return err
 			}
@@ -108,8 +116,7 @@ func (rd *Reader) Poll(blocked bool) error {
 	return nil
 }
 
-// poll handles one fetch. If the queue is empty, local messages bypass it: they enter the batches
-// without being copied and have all run when poll returns.
+// poll handles one fetch.
 func (rd *Reader) poll(in *Source) error {
 	fetch := in.Ingress.Poll(rd.fetchLimit())
 	if fetch == nil {
@@ -120,6 +127,40 @@ func (rd *Reader) poll(in *Source) error {
 	if err := rd.rejectAll(in, fetch); err != nil {
 		return err
 	}
+	if err := rd.take(in, fetch); err != nil {
+		return err
+	}
+	if n := len(fetch.Records); n > 0 {
+		rd.output.Sample(fetch.Records[n-1].Time)
+	}
+	in.consumed[fetch.Partition] = fetch.Next
+	rd.scope.Stats.In.Add(uint64(len(fetch.Records)))
+	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
+	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
+	rd.countFetch(in, fetch)
+	rd.meter.Fetched(in.spec.ID, in.lag, fetch)
+	return nil
+}
+
+// take passes a fetch to its steps or targets, and to its partition's watermark.
+func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
+	var generator *eventtime.Generator
+	if rd.scope.Watermarks != nil && in.watermarks != nil {
+		generator = in.watermarks.Generator(fetch.Partition)
+		defer in.watermarks.Fetched(fetch, rd.scope.Now)
+	}
+	if len(in.routes[fetch.Topic].Steps) > 0 {
+		return rd.runSteps(in, fetch, generator)
+	}
+	for i := 0; generator != nil && i < len(fetch.Records); i++ {
+		generator.Observe(fetch.Records[i].Time, rd.scope.Now)
+	}
+	return rd.deliver(in, fetch)
+}
+
+// deliver sends records to their targets. If the queue is empty, local messages bypass it: they
+// enter the batches without being copied and have all run when deliver returns.
+func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 	direct := rd.queue.Bytes() == 0
 	if direct {
 		rd.executor.Reset()
@@ -136,15 +177,6 @@ func (rd *Reader) poll(in *Source) error {
 			return err
 		}
 	}
-	if n := len(fetch.Records); n > 0 {
-		rd.output.Sample(fetch.Records[n-1].Time)
-	}
-	in.consumed[fetch.Partition] = fetch.Next
-	rd.scope.Stats.In.Add(uint64(len(fetch.Records)))
-	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
-	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
-	rd.countFetch(in, fetch)
-	rd.meter.Fetched(in.spec.ID, in.lag, fetch)
 	return nil
 }
 

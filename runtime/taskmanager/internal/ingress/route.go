@@ -102,6 +102,12 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		bad := fmt.Sprintf("record with its headers needs a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
 		return rd.reject(in, fetch, record, bad, in.spec.Invalid.Oversize)
 	}
+	return rd.send(route, &message, direct)
+}
+
+// send sends a message to each target of a route. It overwrites the message's target and key.
+func (rd *Reader) send(route *plan.Route, message *functions.Message, direct bool) error {
+	key := message.Key
 	hash := functions.Hash(key)
 	owner := functions.Owner(functions.GroupOf(hash, rd.scope.Groups), rd.scope.Groups, rd.scope.Tasks)
 	for i, target := range route.Targets {
@@ -113,11 +119,11 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		}
 		switch {
 		case owner != rd.scope.ID:
-			rd.exchange.Send(owner, &message)
+			rd.exchange.Send(owner, message)
 		case !direct:
-			rd.queue.Append(&message)
+			rd.queue.Append(message)
 		default:
-			if err := rd.executor.Add(&message, hash); err != nil {
+			if err := rd.executor.Add(message, hash); err != nil {
 				return err
 			}
 		}
@@ -141,7 +147,7 @@ func admit(spec *functions.Ingress, route *plan.Route, record *router.Record) (k
 		return nil, fmt.Sprintf("record key has %d bytes; the limit for keys is %d", len(key), keyed.MaxKeyBytes), spec.Invalid.Oversize
 	case record.Oversized:
 		return nil, fmt.Sprintf("record of %d bytes is larger than the limit of %d (invalid.maxBytes of ingress %s)", len(record.Key)+len(record.Value), spec.Invalid.MaxBytes, spec.ID), spec.Invalid.Oversize
-	case len(key) == 0:
+	case len(key) == 0 && len(route.Steps) == 0:
 		return nil, noKey, spec.Invalid.NoKey
 	case record.Value == nil && spec.Invalid.Tombstone != functions.InvalidDeliver:
 		return nil, "record has no value (a tombstone)", spec.Invalid.Tombstone

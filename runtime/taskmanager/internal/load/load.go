@@ -61,7 +61,7 @@ func (r *Recorder) Called(b *batch.Batch, fuel int64) {
 	r.changed = true
 	sample := &b.Messages[r.random.Uint64()%uint64(b.Len)]
 	*element(&r.counted.Fuel, sample.Target) += uint64(max(fuel, int64(b.Len)))
-	if r.groups == 0 {
+	if r.groups == 0 || b.Groups[0].Hash == 0 { // steps belong to no key group
 		return
 	}
 	for _, g := range b.Groups[:b.NumGroups] {

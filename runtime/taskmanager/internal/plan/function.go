@@ -27,6 +27,9 @@ type Function struct {
 	DeadLetter string
 	handlers   []functions.HandlerSpec
 	migrates   bool // accepts messages of KindMigrate
+
+	EventTime *functions.EventTimeSpec // nil unless the function has a watermark
+	Step      bool
 }
 
 // Collection is a state that a guest accesses through host calls: a map, a list or an aggregate.
@@ -47,6 +50,8 @@ func (f *Function) Rejects(m *functions.Message) string {
 	switch {
 	case f.Module < 0:
 		return NoModule
+	case f.Step:
+		return "a step cannot receive messages; send them to a function"
 	case m.Kind == functions.KindMigrate && !f.migrates: // the module might treat it as a call
 		return "the job's current version has no migration for this function"
 	case m.Kind != functions.KindIngress && len(m.Ext) > 0:
@@ -71,6 +76,7 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 		f := &p.Functions[id]
 		f.Module, f.Index, f.migrates, f.Retry, f.DeadLetter = i, uint16(index), len(spec.Moves) > 0, module.Retry, module.DeadLetter
 		f.handlers = spec.Handlers
+		f.EventTime, f.Step = spec.EventTime, spec.Step
 		if override, ok := module.Overrides[spec.Type.String()]; ok {
 			f.Retry = override
 		}

@@ -108,6 +108,14 @@ type Route struct {
 	KeyHeader string
 
 	RemoteNames map[int]string // names of the remote functions, by index in Targets
+
+	Steps        []uint16
+	Distribution string
+}
+
+// ByKey reports whether the output of the steps goes to the instances with its keys.
+func (r *Route) ByKey() bool {
+	return r.Distribution == "" || r.Distribution == functions.DistributeByKey
 }
 
 // Routes returns a Route for each topic of an ingress.
@@ -115,6 +123,10 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 	routes := make([]Route, 0, len(spec.Topics))
 	for _, topic := range spec.Topics {
 		r := Route{KeyHeader: topic.KeyHeader}
+		r.Distribution = topic.Distribution
+		for _, step := range topic.Steps {
+			r.Steps = append(r.Steps, p.IDs[step.String()])
+		}
 		if topic.ValueType != "" {
 			r.TypeExt = functions.AppendExt(nil, functions.TagType, []byte(topic.ValueType))
 		}

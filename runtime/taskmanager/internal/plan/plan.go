@@ -46,6 +46,8 @@ type Plan struct {
 	shared            []uint16 // broadcast states and operator lists
 	HasOperatorLists  bool
 	HasRemote         bool // the job has endpoints
+
+	EventTime []Stage // the event-time functions, upstream first
 }
 
 // ErrFatal marks an error that a restart cannot fix. The job fails whatever its restart strategy.
@@ -90,6 +92,7 @@ func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan,
 			p.Functions[i].DeadLetter = p.DefaultDeadLetter()
 		}
 	}
+	p.linkEventTime()
 	return p, nil
 }
 

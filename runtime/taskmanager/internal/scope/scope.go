@@ -27,10 +27,13 @@ type Scope struct {
 	Steady  int64  // the same moment on a monotonic clock, in milliseconds
 	Trigger uint64 // trigger of the last sealed epoch
 
+	Watermarks []int64 // committed, by function ID; nil in a job without event time
+
 	// Components set these fields.
 	Worked  bool   // this turn made progress, so another must follow
 	Dirty   bool   // see Changed
 	Exposed uint64 // see Expose
+	Late    uint64 // late messages in the open epoch
 
 	Stats Stats
 	Load  load.Recorder
@@ -52,6 +55,14 @@ func (s *Scope) Changed() { s.Dirty = true }
 // through at-least-once output. Until trigger Exposed commits, a linearizable read must not be
 // answered from older state.
 func (s *Scope) Expose() { s.Exposed = s.Trigger + 1 }
+
+// Watermark returns the committed watermark of a function.
+func (s *Scope) Watermark(function uint16) int64 {
+	if int(function) >= len(s.Watermarks) {
+		return functions.NoWatermark
+	}
+	return s.Watermarks[function]
+}
 
 // GroupOf returns the key group of a key.
 func (s *Scope) GroupOf(key []byte) functions.KeyGroup {

@@ -36,6 +36,7 @@ type Snapshot struct {
 	Links      []functions.Trace // sampled invocations that wrote to the outboxes
 	Began      time.Time         // start of the seal
 	Sealing    time.Duration     // duration of the seal
+	Progress   *wire.Progress    // nil in a job without event time
 }
 
 // idle reports whether the task has no input left and no pending message.

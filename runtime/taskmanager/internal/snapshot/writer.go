@@ -57,7 +57,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	if err := w.write(ctx, e, ack); err != nil {
 		ack.Error = err.Error()
 	}
-	ack.Quiet = e.quiet()
+	ack.Quiet, ack.Progress = e.quiet(), e.progress()
 	ack.Write = time.Since(started)
 	endSpan()
 	failpoint.Hit("file-written")

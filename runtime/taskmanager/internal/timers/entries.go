@@ -21,7 +21,7 @@ func (a *Index) Schedule(group functions.KeyGroup, d *Delayed) statestore.Entry 
 	a.encoded = d.AppendValue(a.encoded)
 	entry.Value, entry.Present = a.encoded[start:], true
 	var tag [tagBytes]byte
-	a.add(group, d.Due, a.nameOf(entry.Key, &tag))
+	a.IndexOf(d).add(group, d.Due, a.nameOf(entry.Key, &tag))
 	return entry
 }
 

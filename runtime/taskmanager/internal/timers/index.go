@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -67,6 +68,9 @@ type Index struct {
 
 	encoded []byte // backs the entries returned by Schedule and Cancel
 	lookup  lookup
+
+	events  []EventIndex // sorted by function
+	loading sync.Mutex   // guards events while key groups load concurrently
 }
 
 // tournament is a tournament tree of due times. The second half holds the leaves, node i is the
@@ -101,10 +105,16 @@ func New(from, to int, state statestore.Backend) *Index {
 func (a *Index) Len() int { return a.count }
 
 // Bytes returns the memory that the alarms occupy.
-func (a *Index) Bytes() int { return a.bytes }
+func (a *Index) Bytes() int {
+	bytes := a.bytes
+	for _, e := range a.events {
+		bytes += e.bytes
+	}
+	return bytes
+}
 
 // Used reports whether the index has ever held an alarm.
-func (a *Index) Used() bool { return a.first != nil }
+func (a *Index) Used() bool { return a.first != nil || len(a.events) > 0 }
 
 func (a *Index) group(group functions.KeyGroup) *groupAlarms {
 	g := &a.groups[group-a.from]
@@ -186,6 +196,9 @@ func (a *Index) Wait(now int64, otherwise time.Duration) time.Duration {
 
 // Shrink releases scratch buffers and the memory of empty groups.
 func (a *Index) Shrink() {
+	for _, e := range a.events {
+		e.Shrink()
+	}
 	a.names, a.encoded, a.lookup = nil, nil, lookup{}
 	for at, g := range a.groups {
 		if g != nil && g.count == 0 {
@@ -219,6 +232,9 @@ func (a *Index) LoadEntry(group functions.KeyGroup, e *statestore.Entry) error {
 	}
 	g := a.group(group)
 	g.number = max(g.number, d.Number)
+	if d.Event {
+		g = a.loadingIndex(d.Message.Sender).group(group)
+	}
 	var tag [tagBytes]byte
 	g.add(d.Due, a.nameOf(e.Key, &tag))
 	return nil
@@ -230,10 +246,16 @@ func (a *Index) CanAdopt(from *Index) bool { return from.tags == nil || a.tags !
 // Adopt takes over a key group's alarms from an index that is no longer in use.
 func (a *Index) Adopt(group functions.KeyGroup, from *Index) {
 	a.groups[group-a.from] = from.groups[group-from.from]
+	for _, e := range from.loadedIndexes() {
+		a.loadingIndex(e.Function).Adopt(group, e.Index)
+	}
 }
 
 // Start makes the loaded and adopted alarms visible to Due and Next.
 func (a *Index) Start() {
+	for _, e := range a.events {
+		e.Start()
+	}
 	for at, g := range a.groups {
 		if g != nil {
 			here := *g

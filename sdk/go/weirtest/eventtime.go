@@ -1,0 +1,117 @@
+package weirtest
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// eventClock holds the watermarks and event-time timers of a Harness.
+type eventClock struct {
+	input      time.Time // of the following calls; zero means the harness's time
+	watermarks map[string]int64
+	timers     []delayed // by due time
+}
+
+func (c *eventClock) watermark(function string) int64 {
+	if watermark, ok := c.watermarks[function]; ok {
+		return watermark
+	}
+	return abi.NoWatermark
+}
+
+// annotate adds the watermark to a message for an event-time function.
+func (c *eventClock) annotate(m abi.Message, to *description) *abi.Message {
+	if to.EventTime != nil {
+		m.Ext = append(abi.AppendWatermark(nil, c.watermark(to.Type)), m.Ext...)
+	}
+	return &m
+}
+
+// SetEventTime sets the event time of the following records and requests. It does not move the
+// watermark. The zero time restores the default, which is Now.
+func (h *Harness) SetEventTime(t time.Time) { h.events.input = t }
+
+func (h *Harness) eventTime() int64 {
+	if h.events.input.IsZero() {
+		return h.now.UnixMilli()
+	}
+	return h.events.input.UnixMilli()
+}
+
+// AdvanceWatermark moves the watermark forward to t and fires the event-time timers that become due.
+// As on a server, upstream functions go first.
+func (h *Harness) AdvanceWatermark(t time.Time) {
+	h.t.Helper()
+	if h.events.watermarks == nil {
+		h.events.watermarks = map[string]int64{}
+	}
+	order, cyclic := eventTimeOrder(h.functions)
+	for n, done := 0, false; !done; {
+		next := t
+		if cyclic && len(h.events.timers) > 0 && h.events.timers[0].Due.Before(t) {
+			next = h.events.timers[0].Due
+		}
+		for _, function := range order {
+			h.events.watermarks[function] = max(h.events.watermark(function), min(next.UnixMilli(), abi.EndOfTime))
+			if n = h.deliver(n); n == maxDeliveries {
+				h.t.Fatalf("weirtest: %d invocations in one AdvanceWatermark: check for a timer that always sets itself again", n)
+			}
+		}
+		done = next.Equal(t)
+	}
+}
+
+// EndInput fires all event-time timers, as the end of bounded input does.
+func (h *Harness) EndInput() {
+	h.t.Helper()
+	h.AdvanceWatermark(time.UnixMilli(abi.EndOfTime))
+}
+
+// eventTimeOrder returns the event-time functions, upstream first.
+func eventTimeOrder(all []description) (order []string, cyclic bool) {
+	seen := map[string]bool{}
+	var visit func(f *description)
+	visit = func(f *description) {
+		if cyclic = cyclic || seen[f.Type] && !slices.Contains(order, f.Type); seen[f.Type] || f.EventTime == nil {
+			return
+		}
+		seen[f.Type] = true
+		for i := range all {
+			if slices.Contains(f.EventTime.After, all[i].Type) {
+				visit(&all[i])
+			}
+		}
+		order = append(order, f.Type)
+	}
+	for i := range all {
+		visit(&all[i])
+	}
+	return order, cyclic
+}
+
+func (h *Harness) setEventTimer(m *message, op *abi.Op) {
+	d := delayed{from: *m, op: *op, Delayed: Delayed{time.UnixMilli(op.Delay), string(op.Topic), sent(m, op)}}
+	if d.Token != "" {
+		h.cancel(m, d.Token)
+	}
+	d.from.root, d.from.abi.Time = nil, op.Delay
+	timers := h.events.timers
+	h.events.timers = slices.Insert(timers, sort.Search(len(timers), func(i int) bool { return timers[i].Due.After(d.Due) }), d)
+}
+
+// refill fires due event-time timers until a message is queued, and reports whether one is.
+func (h *Harness) refill() bool {
+	for c := &h.events; len(h.queue) == 0; {
+		i := slices.IndexFunc(c.timers, func(d delayed) bool { return d.op.Delay <= c.watermark(d.From.Type) })
+		if i < 0 {
+			return false
+		}
+		next := c.timers[i]
+		c.timers = slices.Delete(c.timers, i, i+1)
+		h.send(&next.from, &next.op)
+	}
+	return true
+}
