@@ -236,6 +236,8 @@ type StateSpec struct {
 	Type string `json:"type"` // int64, string, bytes, json, or a codec's own name; see also Map and Aggregated
 	// Expires is when a value goes by itself; nil is never.
 	Expires *Expiry `json:"expires,omitempty"`
+	// Windows makes the state the accumulator of a window function.
+	Windows *Windows `json:"windows,omitempty"`
 }
 
 // Expiry is how long a value stays, by the platform's clock.

@@ -33,6 +33,9 @@ const expiring = " with a time to live"
 
 // kept is the type of a state as its values are kept: versions with the same can take over from one another.
 func (s *StateSpec) kept() string {
+	if s.Windows != nil {
+		return s.Windows.Layout()
+	}
 	if _, _, mapped := s.Map(); mapped && s.Expires != nil {
 		return s.Type + expiring
 	}

@@ -75,6 +75,7 @@ func (j *Job) checkDescription(f *findings, i int, owners map[TypeName]int) {
 		}
 		owners[spec.Type] = i
 		checkStates(f, path, spec)
+		checkWindows(f, path, spec)
 		checkHandlers(f, path, spec)
 	}
 	j.checkRequirements(f, path, m)

@@ -53,6 +53,7 @@ type declared struct {
 	mapped      bool   // a map
 	expires     string // what its time to live is counted from; empty: it has none
 	ttl         int64  // ms
+	windows     string // see describeWindows; empty unless it belongs to a window function
 }
 
 type ingress struct {
@@ -187,9 +188,12 @@ func Egresses(ids ...string) { registered.egresses = append(registered.egresses,
 func (r *registry) resolve() {
 	for _, f := range r.functions {
 		if !f.chosen {
+			own := f.all()
 			f.states, f.maps = f.states[:0], f.maps[:0]
 			for i := range r.states {
-				f.use(r, i)
+				if r.states[i].windows == "" || slices.Contains(own, i) {
+					f.use(r, i)
+				}
 			}
 		}
 		f.call = r.migrating(f)
@@ -282,6 +286,7 @@ func (r *registry) describe() []byte {
 // describe appends the rest of a state's description.
 func (d *declared) describe(b []byte) []byte {
 	b = appendQuoted(append(b, `,"type":`...), d.codec)
+	b = append(b, d.windows...)
 	if d.expires != "" {
 		b = append(append(b, `,"expires":{"after":"`...), d.expires...)
 		b = append(strconv.AppendInt(append(b, `","millis":`...), d.ttl, 10), '}')

@@ -1,0 +1,33 @@
+package functions
+
+import (
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// TagWindowTimer marks a timer of the window operator. It is empty, and never reaches a guest.
+const TagWindowTimer Tag = 24
+
+// Windows describes how a window function's messages are grouped.
+type Windows = abi.Windows
+
+// checkWindows validates the description of a window function.
+func checkWindows(f *findings, path string, spec *FunctionSpec) {
+	declares := func(name string) bool {
+		return slices.Contains(spec.Handlers, HandlerSpec{Name: name, Access: abi.AccessInternal})
+	}
+	found := false
+	for _, state := range spec.States {
+		if state.Windows == nil {
+			continue
+		}
+		if err := state.Windows.Validate(); err != nil {
+			f.add(path, "", "function %s: %v", spec.Type, err)
+		}
+		if found || state.Type != "json" || state.Expires != nil || !declares(abi.HandlerFire) || !declares(abi.HandlerLate) {
+			f.add(path, "", "function %s must have one window state, of type json and without a time to live, and the internal handlers fire and late", spec.Type)
+		}
+		found = true
+	}
+}

@@ -1,0 +1,172 @@
+package weir
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Windows says how the messages of each key are grouped. Time windows use event time by default.
+type Windows struct{ spec abi.Windows }
+
+// Tumbling returns consecutive windows of one size, aligned to the Unix epoch.
+func Tumbling(size time.Duration) Windows { return Sliding(size, size) }
+
+// Sliding returns overlapping windows of one size. A new one starts every slide.
+func Sliding(size, slide time.Duration) Windows {
+	return Windows{abi.Windows{Kind: abi.WindowSliding, Size: wholeMillis(size), Slide: wholeMillis(slide)}}
+}
+
+// Session returns windows that end when a key has had no message for the length of gap.
+func Session(gap time.Duration) Windows {
+	return Windows{abi.Windows{Kind: abi.WindowSession, Size: wholeMillis(gap)}}
+}
+
+// Count returns consecutive windows of size messages. An incomplete window never fires.
+func Count(size int) Windows { return SlidingCount(size, size) }
+
+// SlidingCount returns windows that fire every slide messages, with up to the last size messages.
+func SlidingCount(size, slide int) Windows {
+	return Windows{abi.Windows{Kind: abi.WindowCount, Size: int64(size), Slide: int64(slide)}}
+}
+
+// Offset shifts tumbling or sliding windows. Days in UTC+8 have an offset of -8 hours.
+func (w Windows) Offset(d time.Duration) Windows {
+	w.spec.Offset = wholeMillis(d)
+	return w
+}
+
+// ProcessingTime assigns and fires the windows by the server's clock.
+func (w Windows) ProcessingTime() Windows {
+	w.spec.ProcessingTime = true
+	return w
+}
+
+// AllowedLateness keeps a window until the watermark is d past its end. A message that arrives
+// meanwhile fires it again.
+func (w Windows) AllowedLateness(d time.Duration) Windows {
+	w.spec.Lateness = wholeMillis(d)
+	return w
+}
+
+// FireEarly also fires the open windows that have changed, at this interval of processing time.
+func (w Windows) FireEarly(every time.Duration) Windows {
+	w.spec.Early = wholeMillis(every)
+	return w
+}
+
+// wholeMillis panics instead of rounding, because a duration such as 60 usually lacks its unit.
+func wholeMillis(d time.Duration) int64 {
+	if d%time.Millisecond != 0 {
+		panic("weir: the window duration " + d.String() + " is not a whole number of milliseconds; write it like 60*time.Second")
+	}
+	return d.Milliseconds()
+}
+
+// Window describes one firing of a window.
+type Window struct {
+	// Start and End are in UTC, and End is exclusive. A count window spans its messages' times.
+	Start, End time.Time
+	Timing     Timing
+}
+
+// Timing says why a window fires. Every firing covers all of the window's messages so far.
+type Timing uint8
+
+// Values of Timing.
+const (
+	OnTime Timing = iota // the window has ended
+	Early                // the window is still open; see Windows.FireEarly
+	Late                 // a message arrived after the end; see Windows.AllowedLateness
+)
+
+// Aggregation folds messages of type T into an accumulator of type A, which is stored as JSON.
+type Aggregation[T, A any] struct {
+	// Add returns the accumulator with one more message. The first call gets the zero A.
+	Add func(c *Call, acc A, message T) (A, error)
+	// Merge combines two accumulators. Only sliding and session windows need it.
+	Merge func(earlier, later A) A
+	// Fire receives a window's result.
+	Fire func(c *Call, w Window, acc A) error
+	// Late receives the messages whose windows have expired. If it is nil, they are only counted.
+	Late func(c *Call, message T) error
+}
+
+// HandleWindow registers a function that aggregates its messages in windows. Call it from init.
+// The function can use only the states that are listed, which belong to the key, not to a window.
+func HandleWindow[T, A any](name string, windows Windows, a Aggregation[T, A], states ...Declared) {
+	if a.Add == nil || a.Fire == nil || a.Merge == nil && windows.spec.Slide != windows.spec.Size {
+		panic("weir: HandleWindow(" + quoted(name) + "): set Add and Fire, and for sliding or session windows also Merge")
+	}
+	state := declareWindows(name, &windows.spec, a.Late, func(c *Call, w Window, parts []A) error {
+		acc := parts[0]
+		for _, part := range parts[1:] {
+			acc = a.Merge(acc, part)
+		}
+		return a.Fire(c, w, acc)
+	})
+	Handle(name, func(c *Call, message T) error {
+		acc, err := a.Add(c, state.Get(c), message)
+		if err == nil {
+			state.Set(c, acc)
+		}
+		return err
+	}, append([]Declared{state}, states...)...)
+}
+
+// FullWindow processes all messages of a window at once, for example to find their median.
+type FullWindow[T any] struct {
+	// Fire receives a window's messages. They are not sorted by time.
+	Fire func(c *Call, w Window, messages []T) error
+	// Late is as in [Aggregation].
+	Late func(c *Call, message T) error
+}
+
+// HandleFullWindow is like [HandleWindow], but stores the messages, which must be JSON.
+func HandleFullWindow[T any](name string, windows Windows, f FullWindow[T], states ...Declared) {
+	if f.Fire == nil {
+		panic("weir: HandleFullWindow(" + quoted(name) + "): set Fire")
+	}
+	windows.spec.Full = true
+	var late func(*Call, []byte) error
+	if f.Late != nil {
+		late = jsonHandler[T](f.Late).adapt()
+	}
+	state := declareWindows(name, &windows.spec, late, f.Fire)
+	// Decoding each message on arrival keeps a bad one from failing its whole window.
+	check := jsonHandler[T](func(*Call, T) error { return nil })
+	Handle(name, check.adapt(), append([]Declared{state}, states...)...)
+}
+
+// firing is the message of a fire handler.
+type firing[P any] struct {
+	Start  int64  `json:"start"`
+	End    int64  `json:"end"`
+	Timing Timing `json:"timing"`
+	Parts  []P    `json:"parts"`
+}
+
+// declareWindows registers a window function's internal handlers, and returns the state through
+// which the host passes the accumulator of a message's pane.
+func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T) error, fire func(*Call, Window, []P) error) *Value[P] {
+	registered.require(abi.FeatureWindows)
+	state := JSON[P]("window")
+	registered.states[state.position()].windows = describeWindows(spec)
+	if late == nil {
+		late = func(*Call, T) error { return nil }
+	}
+	HandleInternal(name+"#"+abi.HandlerLate, late, state)
+	HandleInternal(name+"#"+abi.HandlerFire, func(c *Call, f firing[P]) error {
+		return fire(c, Window{time.UnixMilli(f.Start).UTC(), time.UnixMilli(f.End).UTC(), f.Timing}, f.Parts)
+	}, state)
+	return state
+}
+
+// describeWindows returns the windows field of a state's description.
+func describeWindows(w *abi.Windows) string {
+	number := func(name string, n int64) string { return `,"` + name + `":` + strconv.FormatInt(n, 10) }
+	return `,"windows":{"kind":"` + w.Kind + `"` + number("size", w.Size) + number("slide", w.Slide) +
+		number("offset", w.Offset) + number("lateness", w.Lateness) + number("early", w.Early) +
+		`,"processingTime":` + strconv.FormatBool(w.ProcessingTime) + `,"full":` + strconv.FormatBool(w.Full) + "}"
+}

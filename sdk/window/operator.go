@@ -1,0 +1,218 @@
+// Package window implements windows for the server and for package weirtest. Functions do not
+// import it.
+//
+// Time is cut into panes, and each message belongs to exactly one. A pane stores an accumulator
+// that only the guest understands, or the messages themselves. A window is a range of panes, so a
+// message costs the same however many windows overlap it. Panes are found by number and removed by
+// timers. There is no index, so the cost does not depend on how many windows are open either.
+package window
+
+import (
+	"strconv"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// Store is the state and the timers of one address. An Operator method never reads an entry after
+// writing it, so a Store may buffer writes until the method has returned.
+type Store interface {
+	// Read appends the values of n consecutive panes, or of n consecutive chunks if from is a
+	// chunk. A missing entry is nil. The values stay valid while the caller uses the results.
+	Read(values [][]byte, from ID, n int) [][]byte
+	// Write copies a value, or deletes the entry if the value is nil.
+	Write(id ID, value []byte)
+	// SetTimer arranges a call of Expire, replacing an equal timer. Timers on one clock must
+	// expire in order, including those that are already due.
+	SetTimer(t Timer, clock Clock, due int64)
+	// CancelTimer removes a processing-time timer.
+	CancelTimer(t Timer)
+}
+
+// Clock says when a timer is due.
+type Clock uint8
+
+// Values of Clock.
+const (
+	EventTime      Clock = iota // when the watermark reaches the due time
+	ProcessingTime              // when the system clock does
+	Immediate                   // in the order in which the timers were set
+)
+
+// Operator runs the windows of one address. It keeps only buffers between calls, so the exported
+// fields may change from one call to the next.
+type Operator struct {
+	Spec      *abi.Windows // must be valid
+	Store     Store
+	Now       int64 // processing time, in Unix milliseconds
+	Watermark int64
+
+	values [][]byte
+	panes  []Pane
+	parts  [][]byte
+	buffer []byte
+}
+
+// maxTime keeps window arithmetic from overflowing, and results exact in JavaScript.
+const maxTime = 1 << 52
+
+// Time returns the time by which a message with this timestamp is assigned to windows.
+func (o *Operator) Time(timestamp int64) int64 {
+	if o.Spec.ProcessingTime {
+		return o.Now
+	}
+	return min(max(timestamp, 0), maxTime)
+}
+
+// Slot is where a message belongs.
+type Slot struct {
+	Pane     int64
+	From, To int64 // messages with a Time in [From, To) belong to the same pane
+	Room     int64 // how many of them may be added together
+}
+
+// Assign returns the slot for the next message, which has Time t.
+func (o *Operator) Assign(t int64) Slot {
+	length := o.Spec.Pane()
+	if o.Spec.Kind == abi.WindowCount {
+		n := o.counted()
+		return Slot{Pane: n / length, To: maxTime + 1, Room: length - n%length}
+	}
+	pane := floorDiv(t-o.Spec.Offset, length)
+	from := pane*length + o.Spec.Offset
+	return Slot{Pane: pane, From: from, To: from + length, Room: maxTime}
+}
+
+// Late reports whether all windows of a message with Time t have expired.
+func (o *Operator) Late(t int64) bool {
+	switch {
+	case t > o.Watermark || !o.Spec.EventTime():
+		return false
+	case o.Spec.Kind == abi.WindowSession:
+		return o.lateForSession(t)
+	}
+	_, last := o.ends(o.Assign(t).Pane)
+	return o.expired(last)
+}
+
+// Update is the result of the messages that a guest accepted for one pane.
+type Update struct {
+	Count       int64
+	First, Last int64  // range of their Times
+	Data        []byte // the new accumulator, or the messages separated by commas
+}
+
+// Add applies an update to the pane that Assign chose. It needs old.Data only for full windows.
+func (o *Operator) Add(old *Pane, u *Update) {
+	p := *old
+	p.First, p.Last, p.Data = u.First, u.Last, u.Data
+	if old.Exists {
+		p.First, p.Last = min(old.First, u.First), max(old.Last, u.Last)
+	}
+	if every := o.Spec.Early; every > 0 && p.Early <= o.Now {
+		p.Early = (o.Now/every + 1) * every
+	}
+	switch o.Spec.Kind {
+	case abi.WindowSliding:
+		o.scheduleSliding(old, &p)
+	case abi.WindowSession:
+		o.scheduleSession(old, &p)
+	case abi.WindowCount:
+		o.count(u.Count)
+	}
+	o.write(old, &p)
+}
+
+// Firing is a result of a window. It has no Parts if there is nothing to deliver.
+type Firing struct {
+	Start, End int64
+	Timing     Action
+	Parts      [][]byte // JSON values, or several separated by commas, in pane order
+}
+
+// Expire handles a timer. The result is valid until the next call.
+func (o *Operator) Expire(t Timer) Firing {
+	switch o.Spec.Kind {
+	case abi.WindowSession:
+		return o.expireSession(t)
+	case abi.WindowCount:
+		return o.expireCount(t)
+	}
+	return o.expireSliding(t)
+}
+
+// AppendJSON appends the message for the function's fire handler.
+func (f *Firing) AppendJSON(b []byte) []byte {
+	b = strconv.AppendInt(append(b, `{"start":`...), f.Start, 10)
+	b = strconv.AppendInt(append(b, `,"end":`...), f.End, 10)
+	b = append(append(b, `,"timing":`...), '0'+byte(f.Timing))
+	b = append(b, `,"parts":[`...)
+	for i, part := range f.Parts {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(b, part...)
+	}
+	return append(b, "]}"...)
+}
+
+// closed reports whether time has passed the last millisecond of the window with this end.
+func (o *Operator) closed(end int64) bool {
+	if o.Spec.ProcessingTime {
+		return end <= o.Now
+	}
+	return end-1 <= o.Watermark
+}
+
+// expired reports whether the allowed lateness of the window with this end has passed too.
+func (o *Operator) expired(end int64) bool { return o.closed(end + o.Spec.Lateness) }
+
+// schedule sets the timer for an action of the window with this end.
+func (o *Operator) schedule(action Action, id, end int64) {
+	t := Timer{Action: action, ID: id}
+	switch {
+	case o.Spec.ProcessingTime:
+		o.Store.SetTimer(t, ProcessingTime, end)
+	case action == OnTime:
+		o.Store.SetTimer(t, EventTime, end-1)
+	case action == Late: // due now, but if possible after a pending on-time firing
+		o.Store.SetTimer(t, EventTime, min(end, o.Watermark))
+	case action == Cleanup:
+		t.At = end
+		o.Store.SetTimer(t, EventTime, end-1+o.Spec.Lateness)
+	}
+}
+
+// finish sets the timer that follows t, and reports whether the window's state must be removed now.
+func (o *Operator) finish(t Timer, end int64) bool {
+	switch {
+	case t.Action == Early:
+		return false
+	case t.Action == Cleanup || o.Spec.Lateness == 0:
+		return true
+	}
+	o.schedule(Cleanup, t.ID, end)
+	return false
+}
+
+// firing returns the result that t produces from a window's panes.
+func (o *Operator) firing(t Timer, start, end int64, panes []Pane) Firing {
+	if t.Action == Cleanup {
+		return Firing{}
+	}
+	o.parts = o.parts[:0]
+	for i := range panes {
+		p := &panes[i]
+		if p.Chunks > 0 {
+			o.parts = o.Store.Read(o.parts, ID{p.Number, 1}, int(p.Chunks))
+		}
+		o.parts = append(o.parts, p.Data)
+	}
+	return Firing{Start: start, End: end, Timing: t.Action, Parts: o.parts}
+}
+
+func floorDiv(a, b int64) int64 {
+	if a < 0 {
+		a -= b - 1
+	}
+	return a / b
+}
