@@ -60,6 +60,8 @@ type Fetch struct {
 	// Records that are invalid, or that a filter dropped, are not in Records.
 	Rejected                []Rejected
 	Filtered, FilteredBytes int
+	// FilteredTime is the event time of the last record if a filter dropped it, and otherwise 0.
+	FilteredTime int64
 }
 
 // Ingress reads one ingress for one task. Run is called once, from a goroutine of the task manager; Poll and Positions

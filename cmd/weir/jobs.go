@@ -112,6 +112,7 @@ func jobRows(t *table, d *jobDescription) {
 	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), count(d.Lag), count(d.DeadLetters)))
+	eventTimeRows(t, d.EventTime)
 	for _, next := range d.Schedules {
 		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))
 	}

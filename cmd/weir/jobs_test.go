@@ -137,7 +137,7 @@ func TestAChangeIsWaitedForThroughAttemptsThatFail(t *testing.T) {
 }
 
 func TestAStalledJobIsShownWithItsCause(t *testing.T) {
-	job := jobmanager.JobView{Name: "ads", State: jobmanager.Running, Stalled: "NOT_ENOUGH_REPLICAS", Delays: []string{"throttled"}}
+	job := jobmanager.JobView{Name: "ads", State: jobmanager.Running, ProgressView: jobmanager.ProgressView{Stalled: "NOT_ENOUGH_REPLICAS", Delays: []string{"throttled"}}}
 	var out bytes.Buffer
 	s := &shell{out: &out, output: "table"}
 	err := s.show(nil, func(t *table) {

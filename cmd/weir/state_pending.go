@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -22,7 +23,11 @@ func pendingRows(t *table, pending *jobmanager.PendingView) {
 				failures = plural(call.Attempts, "failed attempt") + ": " + call.LastError
 			}
 		}
-		t.row(kind, cmp.Or(item.Token, "-"), clock(item.Due), to, failures)
+		due := clock(item.Due)
+		if item.EventTime {
+			due = "watermark " + item.Due.Format(time.RFC3339Nano)
+		}
+		t.row(kind, cmp.Or(item.Token, "-"), due, to, failures)
 	}
 	if more := pending.Total - len(pending.Items); more > 0 {
 		t.row(fmt.Sprintf("and %s more", count(more)))

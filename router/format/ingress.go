@@ -129,6 +129,9 @@ func (in *ingress) decode(fetch *router.Fetch) *router.Fetch {
 		case !keep:
 			out.Filtered++
 			out.FilteredBytes += len(original.Key) + len(original.Value)
+			if i == len(fetch.Records)-1 {
+				out.FilteredTime = d.droppedTime(&records[n])
+			}
 			records = records[:n]
 		}
 	}

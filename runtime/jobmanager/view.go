@@ -36,8 +36,6 @@ type JobView struct {
 	Since       time.Time      `json:"since,omitzero" doc:"When the job entered its current state."`
 	Cause       string         `json:"cause,omitempty" doc:"Why the job entered its current state."`
 	Waiting     string         `json:"waiting,omitempty" doc:"What the job is waiting for, such as an unreachable broker."`
-	Stalled     string         `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
-	Delays      []string       `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
 	Held        []string       `json:"held,omitempty" doc:"Quota limits that throttled the job's tasks in the last few seconds."`
 	Error       string         `json:"error,omitempty" doc:"Why the last attempt failed."`
 	Version     int            `json:"version"`
@@ -66,7 +64,14 @@ type JobView struct {
 	Savepoint   string         `json:"savepoint,omitempty" doc:"Savepoint that was created. Present only in the response to a stop with a savepoint."`
 	TaskStates  []TaskView     `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
 	Schedules   []ScheduleView `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
-	EventTime   *EventTimeView `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
+	ProgressView
+}
+
+// ProgressView reports how a job is advancing, and what holds it back.
+type ProgressView struct {
+	Stalled   string         `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
+	Delays    []string       `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
+	EventTime *EventTimeView `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
 }
 
 // ScheduleView is a schedule of a job, and when it is due.

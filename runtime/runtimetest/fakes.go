@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -39,6 +40,7 @@ type Broker struct {
 type Record struct {
 	Key, Value []byte
 	Headers    map[string]string
+	Time       time.Time // of an input record; the default is the Unix epoch
 }
 
 // NewBroker makes a broker with topics of so many partitions.
@@ -174,7 +176,7 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 		i.fetch = router.Fetch{Partition: p.Partition, HighWater: int64(len(log))}
 		for len(i.fetch.Records) < limit && int(p.Offset) < len(log) {
 			r := log[p.Offset]
-			record := router.Record{Key: r.Key, Value: r.Value, Offset: p.Offset}
+			record := router.Record{Key: r.Key, Value: r.Value, Offset: p.Offset, Time: max(r.Time.UnixMilli(), 0)}
 			for name, value := range r.Headers {
 				record.Headers = append(record.Headers, router.Header{Key: name, Value: []byte(value)})
 			}

@@ -18,6 +18,7 @@ type Call struct {
 	Value    []byte
 	Kind     functions.Kind
 	Now      int64    // unix ms, as the batch says
+	Time     int64    // event time of the message
 	Ext      []byte   // the message's extensions
 	States   [][]byte // by index; nil is absent. Set replaces
 	set      map[int][]byte
@@ -124,6 +125,9 @@ type Function struct {
 	// Expires is when values go by themselves, by the names of their states.
 	Expires map[string]*functions.Expiry
 	Moves   []string // as functions.FunctionSpec has them
+
+	EventTime *functions.EventTimeSpec
+	Step      bool
 }
 
 // Module is a module of functions written in Go; it implements taskmanager.Module.
@@ -137,7 +141,7 @@ func (m Module) Description() *functions.Description {
 		if err != nil {
 			panic(fmt.Sprintf("runtimetest: %v", err))
 		}
-		spec := functions.FunctionSpec{Type: name, Moves: f.Moves}
+		spec := functions.FunctionSpec{Type: name, Moves: f.Moves, EventTime: f.EventTime, Step: f.Step}
 		for _, s := range f.States {
 			name, kind := s, "bytes"
 			if at := strings.LastIndex(s, ":"); at > 0 {
@@ -227,7 +231,7 @@ func (i *invoker) group(n int, reader *abi.Reader, writer *abi.Writer) {
 			continue
 		}
 		c.Value, c.Kind, c.spent = reader.Value, functions.Kind(reader.Kind()), 1
-		c.Ext = reader.Ext()
+		c.Ext, c.Time = reader.Ext(), reader.Time()
 		c.message++
 		before := append([][]byte(nil), c.States...)
 		c.set = map[int][]byte{}

@@ -166,7 +166,7 @@ func (c *Call) SendTyped(function, key, valueType string, value []byte) {
 // invocation.
 func (c *Call) Reply(n int64) error {
 	if c.replied == c.pass.Turn() {
-		return c.failReplied()
+		return failReplied(c)
 	}
 	c.replied = c.pass.Turn()
 	c.pass.PutInt(abi.PutReply, "", "", n)
@@ -193,14 +193,14 @@ func (c *Call) ReplyJSON(v any) error {
 
 func (c *Call) replyValue(value []byte) error {
 	if c.replied == c.pass.Turn() {
-		return c.failReplied()
+		return failReplied(c)
 	}
 	c.replied = c.pass.Turn()
 	c.pass.Put(abi.PutReply, "", "", value)
 	return nil
 }
 
-func (c *Call) failReplied() error {
+func failReplied(c *Call) error {
 	c.fail(errReplied)
 	return errReplied
 }

@@ -96,7 +96,7 @@ func (c *Call) run() (code int, again bool) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			if s, ok := cause.(*slot); ok {
-				cause = c.misuse(s)
+				cause = misuse(c, s)
 			}
 			c.abandon(abi.CodePanic, panicText(cause))
 			c.store(0)

@@ -54,7 +54,7 @@ func holdToken(c *Call, token string) []byte {
 
 func reply(c *Call, op *abi.Op) error {
 	if c.replied == c.pass.Turn() {
-		return c.failReplied()
+		return failReplied(c)
 	}
 	c.replied = c.pass.Turn()
 	c.pass.Op(op)

@@ -36,19 +36,19 @@ func (c *Call) After(d time.Duration) Later {
 // Token names the message for [Call.Cancel]. A token has 1 to 255 bytes. The message replaces any
 // pending one that the current address sent with the same token.
 func (l Later) Token(token string) Later {
-	l.call.checkToken(token)
+	checkToken(l.call, token)
 	l.token = token
 	return l
 }
 
 // Cancel cancels the pending delayed message that the current address sent with this token, if any.
 func (c *Call) Cancel(token string) {
-	if c.checkToken(token) {
+	if checkToken(c, token) {
 		c.pass.Op(&abi.Op{Kind: abi.Cancel, Topic: bytesOf(token)})
 	}
 }
 
-func (c *Call) checkToken(token string) bool {
+func checkToken(c *Call, token string) bool {
 	ok := token != "" && len(token) <= abi.MaxToken
 	if !ok {
 		c.fail(errToken)

@@ -322,12 +322,12 @@ func (c *Call) scan(index int, from, to []byte) iter.Seq2[[]byte, []byte] {
 // checkMap makes the invocation fail when the host refuses what it asks for.
 func (c *Call) checkMap(result int) bool {
 	if result < 0 { // apart, so that the rest is inlined
-		c.failMap(result)
+		failMap(c, result)
 	}
 	return result >= 0
 }
 
-func (c *Call) failMap(result int) {
+func failMap(c *Call, result int) {
 	switch result {
 	case abi.MapKey:
 		c.fail(errMapKey)

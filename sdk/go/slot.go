@@ -47,7 +47,7 @@ func (c *Call) slot(index int) *slot {
 }
 
 // misuse says why the function at hand cannot use a slot.
-func (c *Call) misuse(s *slot) string {
+func misuse(c *Call, s *slot) string {
 	switch {
 	case s.index < 0:
 		return "a state was never declared: create it with Int64, String, Bytes, JSON or State"

@@ -17,7 +17,7 @@ type Source struct {
 // letter. For a schedule, Topic is the schedule's ID and Offset is the planned time in Unix
 // milliseconds. ok is false for requests and for messages from other functions.
 func (c *Call) Source() (s Source, ok bool) {
-	v, _ := c.extension(abi.TagCoordinates)
+	v, _ := extension(c, abi.TagCoordinates)
 	if len(v) < 12 {
 		return Source{}, false
 	}
@@ -29,12 +29,12 @@ func (c *Call) Source() (s Source, ok bool) {
 // receives the zero value of its argument type. An ingress delivers tombstones only if
 // module.yaml sets invalid.tombstone to deliver.
 func (c *Call) Tombstone() bool {
-	_, ok := c.extension(abi.TagTombstone)
+	_, ok := extension(c, abi.TagTombstone)
 	return ok
 }
 
 // extension returns the message's first extension with the given tag.
-func (c *Call) extension(want uint8) ([]byte, bool) {
+func extension(c *Call, want uint8) ([]byte, bool) {
 	for rest := c.pass.Ext(); ; {
 		tag, value, after, ok := abi.NextExt(rest)
 		if !ok || tag == want {

@@ -1,7 +1,6 @@
 package weir
 
 import (
-	"errors"
 	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -10,21 +9,21 @@ import (
 // Step registers a stateless step, which module.yaml can list under the steps of an ingress. Call
 // it from init.
 //
-// fn passes any number of values on with [Call.Output] and its variants. It may also send messages
+// fn passes any number of values to its [Collector]. It may also send messages
 // and write to egresses. [Call.Key] is the record's key, which may be empty. If a step fails, the
 // original record has no effects and becomes a dead letter.
-func Step[T any](name string, fn func(*Call, T) error) {
-	Handle(name, fn, Stateless)
+func Step[T any](name string, fn func(*Call, T, Collector) error) {
+	Handle(name, func(c *Call, in T) error { return fn(c, in, Collector{c}) }, Stateless)
 	registered.function(name).step = true
 	registered.require(abi.FeatureSteps)
 }
 
 // MapStep registers a step that replaces each value and keeps its key.
 func MapStep[T, U any](name string, fn func(T) (U, error)) {
-	Step(name, func(c *Call, in T) error {
-		out, err := fn(in)
+	Step(name, func(c *Call, in T, out Collector) error {
+		v, err := fn(in)
 		if err == nil {
-			output(c, out)
+			collect(out, c.Key(), v)
 		}
 		return err
 	})
@@ -32,10 +31,10 @@ func MapStep[T, U any](name string, fn func(T) (U, error)) {
 
 // FlatMapStep registers a step that replaces each value with any number of values of the same key.
 func FlatMapStep[T, U any](name string, fn func(T) ([]U, error)) {
-	Step(name, func(c *Call, in T) error {
+	Step(name, func(c *Call, in T, out Collector) error {
 		all, err := fn(in)
-		for _, out := range all {
-			output(c, out)
+		for _, v := range all {
+			collect(out, c.Key(), v)
 		}
 		return err
 	})
@@ -43,51 +42,45 @@ func FlatMapStep[T, U any](name string, fn func(T) ([]U, error)) {
 
 // FilterStep registers a step that passes a value on unchanged if keep returns true.
 func FilterStep[T any](name string, keep func(T) bool) {
-	Step(name, func(c *Call, in T) error {
+	Step(name, func(c *Call, in T, out Collector) error {
 		if keep(in) {
-			c.OutputBytes(c.Key(), c.Value())
+			out.CollectBytes(c.Key(), c.Value())
 		}
 		return nil
 	})
 }
 
-// output encodes v in the way that Handle decodes its type.
-func output[T any](c *Call, v T) {
+// collect encodes v in the way that Handle decodes its type.
+func collect[T any](out Collector, key string, v T) {
 	switch p := any(&v).(type) {
 	case *int64:
-		c.Output(c.Key(), *p)
+		out.Collect(key, *p)
 	case *string:
-		c.OutputString(c.Key(), *p)
+		out.CollectString(key, *p)
 	case *[]byte:
-		c.OutputBytes(c.Key(), *p)
+		out.CollectBytes(key, *p)
 	default:
-		c.OutputJSON(c.Key(), v)
+		out.CollectJSON(key, v)
 	}
 }
 
-// Output passes n to the next step or, from the last step, to the ingress's targets.
-func (c *Call) Output(key string, n int64) { inStep(c).Send("", key, n) }
+// Collector takes the output of a step. It is valid until the step returns.
+type Collector struct{ call *Call }
 
-// OutputString is like Output for a string.
-func (c *Call) OutputString(key, s string) { inStep(c).SendString("", key, s) }
+// Collect passes n to the next step or, from the last step, to the ingress's targets.
+func (o Collector) Collect(key string, n int64) { o.call.Send("", key, n) }
 
-// OutputBytes is like Output for bytes. It copies value.
-func (c *Call) OutputBytes(key string, value []byte) { inStep(c).SendBytes("", key, value) }
+// CollectString is like Collect for a string.
+func (o Collector) CollectString(key, s string) { o.call.SendString("", key, s) }
 
-// OutputJSON is like Output but encodes v as JSON. An encoding error fails the invocation.
-func (c *Call) OutputJSON(key string, v any) { inStep(c).SendJSON("", key, v) }
+// CollectBytes is like Collect for bytes. It copies value.
+func (o Collector) CollectBytes(key string, value []byte) { o.call.SendBytes("", key, value) }
 
-// EmitWatermark declares, from a step, that the record's partition has no more records up to and
-// including t. It has an effect only if the ingress's watermark strategy is punctuated.
-func (c *Call) EmitWatermark(t time.Time) {
-	inStep(c).pass.Op(&abi.Op{Kind: abi.Punctuate, Delay: eventMillis(c, t)})
-}
+// CollectJSON is like Collect but encodes v as JSON. An encoding error fails the invocation.
+func (o Collector) CollectJSON(key string, v any) { o.call.SendJSON("", key, v) }
 
-var errNoStep = errors.New("only a step can output values or emit watermarks; register it with weir.Step")
-
-func inStep(c *Call) *Call {
-	if !c.function.step {
-		c.fail(errNoStep)
-	}
-	return c
+// EmitWatermark declares that the record's partition has no more records up to and including t. It
+// has an effect only if the ingress's watermark strategy is punctuated.
+func (o Collector) EmitWatermark(t time.Time) {
+	o.call.pass.Op(&abi.Op{Kind: abi.Punctuate, Delay: eventMillis(o.call, t)})
 }

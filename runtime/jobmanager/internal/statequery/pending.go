@@ -31,6 +31,8 @@ type PendingItem struct {
 	Function string                 `json:"function" doc:"Receiving function type, followed by #handler for a named handler."`
 	Key      string                 `json:"key" doc:"Receiving key."`
 	Call     *functions.PendingCall `json:"call,omitempty" doc:"Present for a service call."`
+
+	EventTime bool `json:"eventTime,omitempty" doc:"True for an event-time timer, which fires when the watermark reaches due."`
 }
 
 // Pending returns the pending work of an address, or nil if it has none.
@@ -68,7 +70,7 @@ func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error
 		return delayed.ErrCorrupt
 	}
 	target, key := functions.UserAddress(names[d.Message.Target], d.Message.Key)
-	item := PendingItem{Token: string(d.Token), Due: time.UnixMilli(d.Due).UTC(), Function: target.String(), Key: string(key)}
+	item := PendingItem{Token: string(d.Token), Due: time.UnixMilli(d.Due).UTC(), Function: target.String(), Key: string(key), EventTime: d.Event}
 	if call := functions.Ext(d.Message.Ext, functions.TagCall); call != nil {
 		item.Call = new(functions.PendingCall)
 		if err := json.Unmarshal(call, item.Call); err != nil {

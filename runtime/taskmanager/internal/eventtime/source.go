@@ -85,6 +85,9 @@ func (s *Source) Generator(id router.Partition) *Generator { return &s.partition
 // Fetched ends a fetch, and pauses its partition if that is too far ahead.
 func (s *Source) Fetched(fetch *router.Fetch, now int64) {
 	p := s.partition(fetch.Partition)
+	if fetch.FilteredTime > 0 {
+		p.Observe(fetch.FilteredTime, now)
+	}
 	if p.lagging = fetch.HighWater > fetch.Next.Offset; !p.lagging {
 		p.caughtUp(now)
 	}

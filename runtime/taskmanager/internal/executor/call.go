@@ -108,6 +108,7 @@ func (x *Executor) runLeftovers(module int) error {
 	for i := 0; i < len(x.leftovers); i++ {
 		m := x.leftovers[i]
 		if x.queue.ParkIfBlocked(&m) {
+			x.uncountLate(&m)
 			continue
 		}
 		b.Reset()

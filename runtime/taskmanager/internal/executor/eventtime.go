@@ -35,16 +35,24 @@ func (x *Executor) addWatermark(m *functions.Message, to *abi.Message) {
 	}
 }
 
-// countLate counts the late messages of a batch. Retries and an address's messages to itself, such
-// as timers, do not count.
+// countLate counts the late messages of a batch.
 func (x *Executor) countLate(b *batch.Batch) {
 	for i := range b.Len {
-		m := &b.Messages[i]
-		if m.Time > x.scope.Watermark(m.Target) || x.scope.Plan.Functions[m.Target].EventTime == nil {
-			continue
-		}
-		if m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) {
+		if x.countsAsLate(&b.Messages[i]) {
 			x.scope.Late++
 		}
 	}
+}
+
+// uncountLate reverts countLate for a message that did not run, and will join another batch.
+func (x *Executor) uncountLate(m *functions.Message) {
+	if x.scope.Late > 0 && x.countsAsLate(m) {
+		x.scope.Late--
+	}
+}
+
+// countsAsLate excludes retries, and an address's messages to itself, such as timers.
+func (x *Executor) countsAsLate(m *functions.Message) bool {
+	return m.Time <= x.scope.Watermark(m.Target) && x.scope.Plan.Functions[m.Target].EventTime != nil &&
+		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key))
 }

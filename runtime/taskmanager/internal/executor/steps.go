@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -214,9 +215,12 @@ func (c *Chain) fail(step uint16, input int, cause string) {
 
 // apply carries out the effects of the inputs that succeeded. times sees one timestamp per input,
 // the latest of its messages, so that the outputs of one wrong record do not confirm each other.
+// An input without messages counts only if a step or the topic has assigned its event time, because
+// its Kafka timestamp may be far ahead of the times that a later step would have assigned.
 func (c *Chain) apply(times Timestamps) {
 	a, now := &c.x.applier, c.x.scope.Now
-	var latest [batch.MaxMessages]int64 // plus 1; 0 if the input caused no message
+	var latest [batch.MaxMessages]int64   // plus 1; 0 if the input caused no message
+	var assigned [batch.MaxMessages]int64 // likewise, for the last time that a step set
 	m := &c.call.Messages[0]
 	for i := range c.effects {
 		op := &c.effects[i]
@@ -228,6 +232,8 @@ func (c *Chain) apply(times Timestamps) {
 		case op.Kind == abi.Send:
 			a.send(m, &op.effect, op.cause.Time)
 			latest[input] = max(latest[input], op.cause.Time+1)
+		case op.Kind == abi.Stamp:
+			assigned[input] = op.Delay + 1
 		case op.Kind == abi.Punctuate && times != nil:
 			times.Punctuate(op.Delay, now)
 		}
@@ -239,9 +245,11 @@ func (c *Chain) apply(times Timestamps) {
 		e := &c.Outputs[i]
 		latest[e.Input] = max(latest[e.Input], e.Time+1)
 	}
-	for _, t := range latest[:len(c.inputs)] {
-		if t > 0 {
+	for i := range c.inputs {
+		if t := cmp.Or(latest[i], assigned[i]); t > 0 {
 			times.Observe(t-1, now)
+		} else if c.route.AssignsTime && c.Failures[i] == "" {
+			times.Observe(c.inputs[i].Time, now)
 		}
 	}
 }

@@ -153,7 +153,10 @@ func (rd *Reader) take(in *Source, fetch *router.Fetch) error {
 		return rd.runSteps(in, fetch, generator)
 	}
 	for i := 0; generator != nil && i < len(fetch.Records); i++ {
-		generator.Observe(fetch.Records[i].Time, rd.scope.Now)
+		// An eventTime expression cannot read these records, so they still have their Kafka timestamps.
+		if r := &fetch.Records[i]; r.Value != nil && !r.Oversized || !in.routes[fetch.Topic].AssignsTime {
+			generator.Observe(r.Time, rd.scope.Now)
+		}
 	}
 	return rd.deliver(in, fetch)
 }

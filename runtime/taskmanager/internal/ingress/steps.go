@@ -105,6 +105,9 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 	}
 	if direct {
 		rd.executor.Reset()
+		if err := rd.prefetchOutputs(route, outputs); err != nil {
+			return err
+		}
 	}
 	m, byKey, sent := functions.Message{Sender: functions.NoSender, Kind: functions.KindIngress}, route.ByKey(), 0
 	for i := range outputs {
@@ -127,6 +130,22 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 		return rd.executor.Flush()
 	}
 	return nil
+}
+
+// prefetchOutputs is like Prefetch for outputs that need several batches.
+func (rd *Reader) prefetchOutputs(route *plan.Route, outputs []executor.Element) error {
+	if !route.ByKey() || len(outputs) <= batch.MaxMessages {
+		return nil
+	}
+	return rd.state.Prefetch(func(yield func(uint16, []byte) bool) {
+		for i := range outputs {
+			for _, target := range route.Targets {
+				if !yield(target, outputs[i].Key) {
+					return
+				}
+			}
+		}
+	})
 }
 
 // receivers returns the half-open range of tasks for the next output. If the key selects the task,

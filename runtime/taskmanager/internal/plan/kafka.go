@@ -111,6 +111,7 @@ type Route struct {
 
 	Steps        []uint16
 	Distribution string
+	AssignsTime  bool // the topic has an eventTime expression
 }
 
 // ByKey reports whether the output of the steps goes to the instances with its keys.
@@ -123,7 +124,7 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 	routes := make([]Route, 0, len(spec.Topics))
 	for _, topic := range spec.Topics {
 		r := Route{KeyHeader: topic.KeyHeader}
-		r.Distribution = topic.Distribution
+		r.Distribution, r.AssignsTime = topic.Distribution, topic.EventTime != ""
 		for _, step := range topic.Steps {
 			r.Steps = append(r.Steps, p.IDs[step.String()])
 		}

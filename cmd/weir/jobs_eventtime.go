@@ -1,0 +1,34 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// eventTimeRows shows a job's watermark, the functions that are behind it, and its late data.
+func eventTimeRows(t *table, e *jobmanager.EventTimeView) {
+	if e == nil {
+		return
+	}
+	watermark := e.Watermark.Format(time.RFC3339Nano)
+	switch {
+	case e.Ended:
+		watermark = "end of input"
+	case e.Watermark.IsZero():
+		watermark = "none yet"
+	}
+	if e.Slowest != "" && !e.Ended {
+		watermark += ", waiting for " + printable(e.Slowest)
+	}
+	t.row("watermark", watermark)
+	for _, function := range slices.Sorted(maps.Keys(e.Functions)) {
+		if at := e.Functions[function]; at.Before(e.Watermark) {
+			t.row("watermark", at.Format(time.RFC3339Nano)+" in "+function)
+		}
+	}
+	t.row("event times", fmt.Sprintf("%s late, %s too far ahead", count(e.Late), count(e.Outliers)))
+}
