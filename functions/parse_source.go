@@ -22,12 +22,17 @@ func decoding(o *object) Decoding {
 }
 
 func (p *parsing) encoding(o *object) Encoding {
+	events := o.field("cloudEvents").object()
+	defer events.done()
 	return Encoding{
 		Format:   o.field("format").text(""),
 		Registry: p.registry(o.field("schemaRegistry")),
 		Subject:  o.field("subject").text(""),
 		Schema:   o.field("schema").text(""),
 		Message:  o.field("message").text(""),
+		CloudEvents: CloudEvents{
+			Mode: events.field("mode").text(""), Type: events.field("type").text(""), Source: events.field("source").text(""),
+		},
 	}
 }
 

@@ -29,6 +29,21 @@ type Encoding struct {
 	Subject  string    `json:"subject,omitempty"` // default: "<topic>-value"
 	Schema   string    `json:"schema,omitempty"`  // text to register; default: the latest version
 	Message  string    `json:"message,omitempty"` // Protobuf message; default: the schema's first
+
+	CloudEvents CloudEvents `json:"cloudEvents,omitzero"`
+}
+
+// The content modes of CloudEvents.
+const (
+	CloudEventsBinary     = "binary"
+	CloudEventsStructured = "structured"
+)
+
+// CloudEvents configures an egress of that format. A record's ce_ headers override Type and Source.
+type CloudEvents struct {
+	Mode   string `json:"mode,omitempty"` // default: binary
+	Type   string `json:"type,omitempty"`
+	Source string `json:"source,omitempty"` // default: "/weir/<namespace>/<job>"
 }
 
 // Registry is a server with the Confluent Schema Registry API. Credentials may be references.

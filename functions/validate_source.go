@@ -108,11 +108,14 @@ func checkCredentials(f *findings, path, password string, tls *TLS) {
 }
 
 func checkEncoding(f *findings, path string, out *Egress) {
-	emptyOrOneOf(f, path+".format", out.Format, FormatJSON, FormatAvro, FormatProtobuf)
+	emptyOrOneOf(f, path+".format", out.Format, FormatJSON, FormatAvro, FormatProtobuf, FormatCloudEvents)
+	emptyOrOneOf(f, path+".cloudEvents.mode", out.CloudEvents.Mode, CloudEventsBinary, CloudEventsStructured)
 	checkRegistry(f, path+".schemaRegistry", out.Registry)
 	switch {
+	case out.Format != FormatCloudEvents && out.CloudEvents != (CloudEvents{}):
+		f.add(path+".cloudEvents", "set format: cloudevents", "cloudEvents applies only to that format")
 	case !needsRegistry(out.Format):
-		if out.Encoding != (Encoding{Format: out.Format}) {
+		if out.Encoding != (Encoding{Format: out.Format, CloudEvents: out.CloudEvents}) {
 			f.add(path+".format", "set format to avro or protobuf", "schemaRegistry, subject, schema and message apply only to Avro and Protobuf")
 		}
 	case out.Registry == nil:

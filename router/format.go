@@ -24,9 +24,10 @@ const (
 	LetterTimestamp = "weir-timestamp" // of the record, in Unix milliseconds
 )
 
-// Encoder converts a value that a function writes to the format of a topic. It is safe for
-// concurrent use and does no I/O.
-type Encoder func(topic, value []byte) ([]byte, error)
+// Encoder converts a record that a function writes to the format of its topic. It may replace Value
+// and Ext, but not change their bytes. It is safe for concurrent use, does no I/O, and is not called
+// for tombstones.
+type Encoder func(*EgressRecord) error
 
 // WebhookPrefix starts the Type of a call to a webhook, followed by "job/id", and the idempotency
 // key of the call that delivers its event. Neither a function type nor a client's Idempotency-Key

@@ -156,6 +156,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 	declared := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics())
 	missing := func(points []point) (names []string) {
 		for _, m := range declared {
+			if slices.Contains(m.Attributes, "service") { // see TestServiceCallsAreMeasuredAndLogged
+				continue
+			}
 			if !slices.ContainsFunc(points, func(p point) bool { return p.name == m.Name }) {
 				names = append(names, m.Name)
 			}

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -57,7 +59,8 @@ func sagaFunction(c *runtimetest.Call) error {
 // saga runs sagaFunction against a service that takes a minute per request.
 type saga struct {
 	*runtimetest.Cluster
-	t *testing.T
+	t       *testing.T
+	metrics sdkmetric.Reader
 
 	mu             sync.Mutex
 	keys           map[string][]string // Idempotency-Keys received, by function key
@@ -69,7 +72,9 @@ func runSaga(t *testing.T, processes int, test func(*testing.T, *saga)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &saga{Cluster: runtimetest.New(t, runtimetest.NewBroker(1, "out", "dead")), t: t, keys: map[string][]string{}}
 		s.Processes, s.Piped, s.Log = processes, true, io.Discard
-		s.Configure = func(c *taskmanager.Config) { c.CallService = s.serve }
+		s.metrics = sdkmetric.NewManualReader()
+		meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(s.metrics)).Meter("test")
+		s.Configure = func(c *taskmanager.Config) { c.CallService, c.Meter = s.serve, meter }
 		s.Modules["m"] = runtimetest.Module{{Type: "t/saga", States: []string{"n:int64"}, Run: sagaFunction}}
 		s.Start()
 		s.Ready()
@@ -282,6 +287,30 @@ func TestServiceCallsAndTimersAreListedWithTheState(t *testing.T) {
 			if got != want {
 				t.Errorf("%s: got %s, want %s", key, got, want)
 			}
+		}
+	})
+}
+
+func TestServiceCallsAreMeasuredAndLogged(t *testing.T) {
+	runSaga(t, 1, func(t *testing.T, s *saga) {
+		s.send(router.Call{Handler: "call"}, "ann", "/busy", "status 429")
+		s.send(router.Call{Handler: "call"}, "bob", "/", "200 bob")
+		s.send(router.Call{Handler: "call", Async: true}, "cy", "/", "202")
+		points := collect(t, s.metrics)
+		got := []float64{
+			total(points, "weir.service.request.duration", "status", "429"), total(points, "weir.service.request.duration", "status", "200"),
+			total(points, "weir.service.calls.failed", "service", "pay"), total(points, "weir.service.calls.pending", "service", "pay"),
+		}
+		if want := []float64{3, 1, 1, 1}; !slices.Equal(got, want) {
+			t.Errorf("busy, successful, failed and pending: got %v, want %v", got, want)
+		}
+		var lines []string
+		err := s.Jobs.Logs(t.Context(), "saga", false, func(l jobmanager.LogLine) bool {
+			lines = append(lines, l.Function+" "+l.Key+" "+l.Text)
+			return true
+		})
+		if err != nil || len(lines) != 3 || lines[2] != "t/saga ann call to pay failed, giving up: status 429" {
+			t.Errorf("log: %q, %v", lines, err)
 		}
 	})
 }

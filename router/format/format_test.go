@@ -52,7 +52,9 @@ func TestRegistryFormatsRoundTrip(t *testing.T) {
 		d := decoder(functions.Decoding{Format: c.format, Key: "value.id"}, r)
 		for _, schema := range []string{string(must(os.ReadFile("testdata/" + c.file))), ""} {
 			spec := &functions.Egress{Topics: []string{c.format}, Encoding: functions.Encoding{Format: c.format, Schema: schema, Message: c.message}}
-			data := must(must(r.Encoder(t.Context(), spec))([]byte(c.format), []byte(c.value)))
+			record := router.EgressRecord{Topic: []byte(c.format), Value: []byte(c.value)}
+			must(0, must(r.Encoder(t.Context(), spec))(&record))
+			data := record.Value
 			got := must(d.Decode(t.Context(), router.Record{Value: data}))
 			if hex.EncodeToString(data[5:]) != c.payload || string(got.Value) != c.value || string(got.Key) != "9007199254740993" {
 				t.Errorf("%s: wrote %x, read %s with key %s", c.format, data, got.Value, got.Key)

@@ -108,19 +108,20 @@ func (r *Registry) Encoder(ctx context.Context, spec *functions.Egress) (_ route
 			return nil, err
 		}
 	}
-	return func(topic, value []byte) ([]byte, error) {
-		schema := schemas[string(topic)]
+	return func(record *router.EgressRecord) (err error) {
+		schema := schemas[string(record.Topic)]
 		if schema == nil {
-			return nil, errors.New("the topic has no schema; add it to spec.topics of the egress")
+			return errors.New("the topic has no schema; add it to spec.topics of the egress")
 		}
-		return schema.Encode(value)
+		record.Value, err = schema.Encode(record.Value)
+		return err
 	}, nil
 }
 
 // EncodeJSON is the router.Encoder of format json. It only validates the value.
-func EncodeJSON(_, value []byte) ([]byte, error) {
-	if !json.Valid(value) {
-		return nil, errors.New("format is json, but the value is not JSON")
+func EncodeJSON(r *router.EgressRecord) error {
+	if !json.Valid(r.Value) {
+		return errors.New("format is json, but the value is not JSON")
 	}
-	return value, nil
+	return nil
 }

@@ -29,6 +29,7 @@ func TestIngress(t *testing.T, w World, open OpenIngress) {
 	for name, run := range map[string]func(*testing.T){
 		"EveryRecordComesOnceInTheOrderOfItsPartition": s.order,
 		"RecordsComeWhole":                         s.whole,
+		"Source":                                   s.source,
 		"PositionsOfTheCheckpointWin":              s.resume,
 		"TasksShareThePartitions":                  s.share,
 		"StartPositionsAreKept":                    s.starts,

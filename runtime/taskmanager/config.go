@@ -40,6 +40,8 @@ type Config struct {
 	// responded, otherwise the cause. It may return early if there is nothing to watch.
 	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
 	Log   *slog.Logger
+	// QuietFailures keeps failed messages out of Log. They still go to their job's log.
+	QuietFailures bool
 	// Link overrides the inbox in which task from puts its frames for task to. inbox is the
 	// receiver's own, or nil if it runs elsewhere.
 	//

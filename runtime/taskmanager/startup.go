@@ -43,7 +43,7 @@ type startup struct {
 }
 
 func newStartup(w *worker, group *errgroup.Group, d *wire.Deploy) *startup {
-	return &startup{worker: w, config: &w.manager.config, deploy: d, group: group, seed: rand.Uint64(), limiter: &output.LogLimiter{}}
+	return &startup{worker: w, config: &w.manager.config, deploy: d, group: group, seed: rand.Uint64(), limiter: &output.LogLimiter{Quiet: w.manager.config.QuietFailures}}
 }
 
 // run prepares everything up to the start of the tasks. Pending outboxes are published before it
@@ -223,12 +223,13 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Queue: t.queue, Store: t.spill,
 	})
 	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
+	t.output.SetJobLog(w.guestLog(id))
 	t.state = keyed.New(t.scope, state.Backend)
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
 	t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
 	t.calls = outbound.New(outbound.Config{
 		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
-		Account: t.account, Send: s.config.CallService, Wake: wake,
+		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,
 	})
 	t.executor = executor.New(executor.Config{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,

@@ -48,8 +48,11 @@ func (a *Set) registry(spec *functions.Registry) (*format.Registry, error) {
 
 // Encoder returns the encoder of an egress that has a format.
 func (a *Set) Encoder(ctx context.Context, job *functions.Job, spec *functions.Egress) (router.Encoder, error) {
-	if spec.Format == functions.FormatJSON {
+	switch spec.Format {
+	case functions.FormatJSON:
 		return format.EncodeJSON, nil
+	case functions.FormatCloudEvents:
+		return format.CloudEventEncoder(job, spec.CloudEvents), nil
 	}
 	registry, err := a.registry(spec.Registry)
 	if err != nil {

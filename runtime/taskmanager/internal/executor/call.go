@@ -143,6 +143,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	x.tracer.Failed(m, cause)
 	function := &x.scope.Plan.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values are unchanged, and the caller checks for remaining ones
+		x.logFailure(abi.LogError, m, "state migration failed", cause)
 		x.output.LogFailure("state migration failed", "address", output.Truncate(function.Name.String()+"/"+string(m.Key)), "cause", output.Truncate(stacktrace.Strip(cause)))
 		x.scope.Changed()
 		return nil
@@ -157,7 +158,6 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
-	x.logFailure(abi.LogError, m, "failed, dead letter", cause)
 	name, key := functions.UserAddress(function.Name, m.Key)
 	if m.Kind == functions.KindRequest {
 		answer := failureAnswer(name.String(), m.Attempts, cause)

@@ -160,11 +160,11 @@ func (a *applier) checkRecord(op *effect) error {
 	if encode := op.egress.Encoder; encode != nil {
 		plain = false // every record must come this way
 		if !op.NoValue {
-			value, err := encode(a.record.Topic, op.Value)
-			if err != nil {
+			a.record.Time = recordTime(op.Ext, a.scope.Now)
+			if err := encode(&a.record); err != nil {
 				return fmt.Errorf("egress %q, topic %q: %w", op.Target, a.record.Topic, err)
 			}
-			op.Value, a.record.Value = value, value
+			op.Value, op.Ext = a.record.Value, a.record.Ext
 		}
 	}
 	if err := a.scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&a.record); err != nil {

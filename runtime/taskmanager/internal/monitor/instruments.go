@@ -24,6 +24,7 @@ type Worker struct {
 // Instruments reports the published counts of all running tasks. It never waits for a task.
 type Instruments struct {
 	batchSize, latency metric.Float64Histogram
+	requests           metric.Float64Histogram
 	counts             map[string]metric.Int64Observable
 	gauges             map[string]metric.Float64Observable
 
@@ -36,7 +37,7 @@ func NewInstruments(meter metric.Meter, stale *atomic.Uint64) *Instruments {
 	declared := Metrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &Instruments{
-		batchSize: set.Histogram("weir.task.batchSize"), latency: set.Histogram("weir.job.latency"),
+		batchSize: set.Histogram("weir.task.batchSize"), latency: set.Histogram("weir.job.latency"), requests: set.Histogram("weir.service.request.duration"),
 		counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{}, workers: map[wire.Attempt]Worker{},
 	}
 	for _, d := range declared {
@@ -96,6 +97,7 @@ func (i *Instruments) observe(o metric.Observer) {
 		}
 		for _, m := range w.Meters {
 			i.observeTask(o, m)
+			i.observeServices(o, m)
 		}
 	}
 }

@@ -24,6 +24,8 @@ import (
 type Meter struct {
 	scope     *scope.Scope
 	batchSize metric.Float64Histogram
+	requests  metric.Float64Histogram
+	services  sync.Map // *Service by ID
 
 	counted counts
 	taken   map[router.Partition]int64 // timestamp of the last record, in Unix milliseconds
@@ -63,7 +65,7 @@ func NewMeter(i *Instruments, s *scope.Scope) *Meter {
 		return nil
 	}
 	return &Meter{
-		scope: s, batchSize: i.batchSize, taken: map[router.Partition]int64{},
+		scope: s, batchSize: i.batchSize, requests: i.requests, taken: map[router.Partition]int64{},
 		counted: counts{fuel: map[string]*int64{}}, shown: counts{fuel: map[string]*int64{}},
 	}
 }

@@ -7,6 +7,7 @@ func Metrics() []telemetry.Metric {
 	task := []string{string(telemetry.Job), string(telemetry.Task)}
 	function := append(task[:2:2], string(telemetry.Function))
 	ingress := append(task[:2:2], string(telemetry.Ingress))
+	service := append(task[:2:2], string(serviceKey))
 	return []telemetry.Metric{
 		{Name: "weir.task.numRecordsIn", Kind: telemetry.Counter, Attributes: task, Help: "Records read from ingresses.", Known: "Flink's numRecordsIn"},
 		{Name: "weir.task.numRecordsOut", Kind: telemetry.Counter, Attributes: task, Help: "Records written to egresses, including dead letters.", Known: "Flink's numRecordsOut"},
@@ -32,6 +33,10 @@ func Metrics() []telemetry.Metric {
 			Help: "Fuel used by a function. It is exact for single-function batches, and estimated from each function's average for mixed batches."},
 		{Name: "weir.function.state.keys", Kind: telemetry.Gauge, Attributes: function, Help: "State values stored by a function, one per key and state, as of the last checkpoint."},
 		{Name: "weir.function.state.size", Kind: telemetry.Gauge, Unit: "By", Attributes: function, Help: "Bytes of the keys and values stored by a function, as of the last checkpoint."},
+		{Name: "weir.service.request.duration", Kind: telemetry.Histogram, Unit: "s", Attributes: append(service[:3:3], string(statusKey)),
+			Help: "Duration of each attempt of a service call, by HTTP status. The status is 0 if there was no response.", Bounds: []float64{.005, .025, .1, .25, 1, 2.5, 10, 60}},
+		{Name: "weir.service.calls.pending", Kind: telemetry.Gauge, Attributes: service, Help: "Service calls without a result. After a restart, a call counts once its next attempt is due."},
+		{Name: "weir.service.calls.failed", Kind: telemetry.Counter, Attributes: service, Help: "Service calls whose last attempt failed."},
 		{Name: "weir.module.fuel", Kind: telemetry.Counter, Unit: "{unit}", Help: "Fuel used by a WASM module.",
 			Attributes: append(task[:2:2], string(telemetry.Tenant), string(telemetry.Module))},
 		{Name: "weir.job.latency", Kind: telemetry.Histogram, Unit: "s", Attributes: task[:1], Help: "Time from a record's timestamp or a request's arrival to the commit of its effects, sampled for up to 16 messages per task and epoch.",

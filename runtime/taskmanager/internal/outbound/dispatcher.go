@@ -13,10 +13,12 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -41,6 +43,7 @@ type Config struct {
 	Queue   *queue.Queue
 	Output  *output.Buffer
 	Account *quota.Account
+	Meter   *monitor.Meter
 	Send    router.CallService // if nil, every call fails
 	Wake    chan struct{}      // the task's wake channel
 }
@@ -77,6 +80,7 @@ type line struct {
 	service  string
 	ready    []*ticket
 	inFlight int
+	meter    *monitor.Service
 }
 
 type result struct {
@@ -137,12 +141,14 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
 	d.tickets[t.key] = t
 	d.bytes += t.size
+	t.line.meter.AddPending(1)
 	return t
 }
 
 func (d *Dispatcher) forget(t *ticket) {
 	delete(d.tickets, t.key)
 	d.bytes -= t.size
+	t.line.meter.AddPending(-1)
 }
 
 func (d *Dispatcher) lineOf(service string) *line {
@@ -151,7 +157,7 @@ func (d *Dispatcher) lineOf(service string) *line {
 			return l
 		}
 	}
-	d.lines = append(d.lines, &line{service: service})
+	d.lines = append(d.lines, &line{service: service, meter: d.Meter.Service(service)})
 	return d.lines[len(d.lines)-1]
 }
 
@@ -243,7 +249,9 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	request := c.request(job.Namespace, service)
 	t.line.inFlight++
 	d.requests.Go(func() {
+		began := time.Now()
 		response, err := d.Send(d.ctx, request)
+		t.line.meter.Requested(d.ctx, response.Status, time.Since(began))
 		d.results.Put(result{t, response, err})
 	})
 	return nil
@@ -260,8 +268,7 @@ func (d *Dispatcher) finish(r *result) error {
 	d.Scope.Changed()
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), d.Scope.Now)
 	if c.LastError != "" {
-		d.Output.LogFailure("service call failed", "service", c.Service, "key", output.Truncate(string(c.timer.Message.Key)),
-			"attempts", c.Attempts, "retrying", retry, "cause", c.LastError)
+		d.reportFailure(c, retry)
 	}
 	if !retry {
 		d.forget(t)
@@ -272,6 +279,18 @@ func (d *Dispatcher) finish(r *result) error {
 	c.timer.Due = t.due
 	defer d.Timers.Recycle()
 	return d.State.Write([]statestore.Entry{d.Timers.Schedule(t.group, c.encode())})
+}
+
+func (d *Dispatcher) reportFailure(c *call, retry bool) {
+	m, level, outcome := &c.timer.Message, abi.LogWarn, "will retry"
+	if !retry {
+		level, outcome = abi.LogError, "giving up"
+		d.lineOf(c.Service).meter.Failed()
+	}
+	function := d.Scope.Plan.Functions[m.Target].Name.String()
+	d.Output.LogToJob(level, function, string(m.Key), "call to "+c.Service+" failed, "+outcome, c.LastError)
+	d.Output.LogFailure("service call failed", "service", c.Service, "key", output.Truncate(string(m.Key)),
+		"attempts", c.Attempts, "retrying", retry, "cause", c.LastError)
 }
 
 // Close cancels the requests in flight. It restores the alarms of their calls, because the next

@@ -21,6 +21,7 @@ type Buffer struct {
 	scope   *scope.Scope
 	account *quota.Account
 	limiter *LogLimiter
+	jobLog  jobLog
 	respond func(correlation uint64, answer router.Answer)
 
 	outboxes    [][][]byte // chunks of exactly-once records, by cluster

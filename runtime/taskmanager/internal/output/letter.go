@@ -66,8 +66,7 @@ const MaxCauseBytes = 8 << 10
 func (o *Buffer) DeadLetter(l *Letter) error {
 	if !l.bare {
 		o.scope.Stats.DeadLetters.Add(1)
-		o.LogFailure("dead letter", "address", Truncate(l.Function+"/"+l.Address), "from", Truncate(l.Where),
-			"cause", Truncate(stacktrace.Strip(l.Cause)))
+		o.logLetter(l)
 	}
 	if len(l.Cause) > MaxCauseBytes {
 		l.Cause = l.Cause[:MaxCauseBytes]

@@ -1,12 +1,24 @@
 package output
 
-import "sync"
+import (
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// failureLines is the number of failures per second that a task writes to the job's log.
+const failureLines = 50
 
 // letterLines is the number of failed messages that a job logs per second.
 const letterLines = 10
 
 // LogLimiter rate-limits the log lines about failed messages. A worker's tasks share one.
 type LogLimiter struct {
+	Quiet bool // allow no lines
+
 	mu         sync.Mutex // guards the fields below
 	began      int64      // start of the current second, in Unix milliseconds
 	lines      int        // lines logged since then
@@ -15,6 +27,9 @@ type LogLimiter struct {
 
 // next reports whether a line may be logged, and how many were suppressed before it.
 func (l *LogLimiter) next(now int64) (suppressed int, logged bool) {
+	if l.Quiet {
+		return 0, false
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now >= l.began+1000 || now < l.began-1000 {
@@ -29,7 +44,8 @@ func (l *LogLimiter) next(now int64) (suppressed int, logged bool) {
 	return suppressed, true
 }
 
-// LogFailure logs a warning about one message, subject to the rate limit.
+// LogFailure writes a warning about one message to the server's log, subject to the rate limit. The
+// caller must also call LogToJob, because weir dev prints only that.
 func (o *Buffer) LogFailure(line string, args ...any) {
 	suppressed, logged := o.limiter.next(o.scope.Now)
 	if suppressed > 0 {
@@ -38,4 +54,45 @@ func (o *Buffer) LogFailure(line string, args ...any) {
 	if logged {
 		o.scope.Log.Warn(line, args...)
 	}
+}
+
+// jobLog is where a task's failures go for weir logs.
+type jobLog struct {
+	write    func(level int, text []byte)
+	second   int64 // of Scope.Steady
+	failures int   // in that second
+}
+
+// SetJobLog sets the destination of LogToJob.
+func (o *Buffer) SetJobLog(write func(level int, text []byte)) { o.jobLog.write = write }
+
+// LogToJob writes a failure to the job's log, with the source line that its cause names.
+func (o *Buffer) LogToJob(level int, function, key, outcome, cause string) {
+	l := &o.jobLog
+	if l.write == nil {
+		return
+	}
+	if second := o.scope.Steady / 1000; second != l.second {
+		l.second, l.failures = second, 0
+	}
+	if l.failures++; l.failures > failureLines {
+		if l.failures == failureLines+1 {
+			l.write(abi.LogWarn, fmt.Appendf(nil, "more than %d failures in one second; the others are not logged", failureLines))
+		}
+		return
+	}
+	cause = cause[:min(len(cause), MaxCauseBytes)]
+	c := abi.LogContext{Function: function, Key: key, Source: stacktrace.Source(cause)}
+	message, _, _ := strings.Cut(stacktrace.Strip(cause), "\n    at ") // a JavaScript stack
+	l.write(level, fmt.Appendf(c.Append(nil), "%s: %s", outcome, message))
+}
+
+func (o *Buffer) logLetter(l *Letter) {
+	outcome := "failed, dead letter"
+	if l.Function == "" {
+		outcome = Truncate(l.Where) + " is invalid, dead letter"
+	}
+	o.LogToJob(abi.LogError, l.Function, l.Address, outcome, l.Cause)
+	o.LogFailure("dead letter", "address", Truncate(l.Function+"/"+l.Address), "from", Truncate(l.Where),
+		"cause", Truncate(stacktrace.Strip(l.Cause)))
 }
