@@ -102,7 +102,7 @@ func (e *Incompatible) Between(old, new int) string {
 
 func (e *Incompatible) tell(old, new string) string {
 	var lines []string
-	var states, entries, keyGroups bool
+	var states, entries, windows, keyGroups bool
 	for _, c := range e.Changes {
 		if c.State == "" {
 			keyGroups = true
@@ -111,6 +111,8 @@ func (e *Incompatible) tell(old, new string) string {
 		}
 		if strings.TrimSuffix(c.Old, expiring) == strings.TrimSuffix(c.New, expiring) {
 			entries = true
+		} else if strings.Contains(c.Old+c.New, " windows of ") {
+			windows = true
 		} else {
 			states = true
 		}
@@ -121,6 +123,9 @@ func (e *Incompatible) tell(old, new string) string {
 	}
 	if states {
 		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state-migration.md")
+	}
+	if windows {
+		lines = append(lines, "  open windows cannot be converted; register the new windows under another function name: docs/windows.md")
 	}
 	if entries {
 		lines = append(lines, "  a time to live cannot be added to or removed from an existing map or list; use a new state name")

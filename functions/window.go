@@ -28,6 +28,9 @@ func checkWindows(f *findings, path string, spec *FunctionSpec) {
 		if found || state.Type != "json" || state.Expires != nil || !declares(abi.HandlerFire) || !declares(abi.HandlerLate) {
 			f.add(path, "", "function %s must have one window state, of type json and without a time to live, and the internal handlers fire and late", spec.Type)
 		}
+		if state.Windows.EventTime() && spec.EventTime == nil || spec.Step {
+			f.add(path, "", "function %s has windows, so it cannot be a step, and must be an event-time function if they use event time", spec.Type)
+		}
 		found = true
 	}
 }

@@ -94,6 +94,7 @@ type Aggregation[T, A any] struct {
 }
 
 // HandleWindow registers a function that aggregates its messages in windows. Call it from init.
+// Register a window function before the window functions that it sends to; see [EventTime].
 // The function can use only the states that are listed, which belong to the key, not to a window.
 func HandleWindow[T, A any](name string, windows Windows, a Aggregation[T, A], states ...Declared) {
 	if a.Add == nil || a.Fire == nil || a.Merge == nil && windows.spec.Slide != windows.spec.Size {
@@ -160,6 +161,9 @@ func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T
 	HandleInternal(name+"#"+abi.HandlerFire, func(c *Call, f firing[P]) error {
 		return fire(c, Window{time.UnixMilli(f.Start).UTC(), time.UnixMilli(f.End).UTC(), f.Timing}, f.Parts)
 	}, state)
+	if spec.EventTime() {
+		EventTime(name)
+	}
 	return state
 }
 

@@ -52,8 +52,8 @@ type Operator struct {
 	buffer []byte
 }
 
-// maxTime keeps window arithmetic from overflowing, and results exact in JavaScript.
-const maxTime = 1 << 52
+// maxTime keeps window arithmetic from overflowing.
+const maxTime = abi.EndOfTime
 
 // Time returns the time by which a message with this timestamp is assigned to windows.
 func (o *Operator) Time(timestamp int64) int64 {
@@ -140,6 +140,9 @@ func (o *Operator) Expire(t Timer) Firing {
 	return o.expireSliding(t)
 }
 
+// Time returns the event time of the firing: the window's last millisecond.
+func (f *Firing) Time() int64 { return min(f.End-1, maxTime) }
+
 // AppendJSON appends the message for the function's fire handler.
 func (f *Firing) AppendJSON(b []byte) []byte {
 	b = strconv.AppendInt(append(b, `{"start":`...), f.Start, 10)
@@ -160,7 +163,7 @@ func (o *Operator) closed(end int64) bool {
 	if o.Spec.ProcessingTime {
 		return end <= o.Now
 	}
-	return end-1 <= o.Watermark
+	return min(end-1, abi.EndOfTime) <= o.Watermark
 }
 
 // expired reports whether the allowed lateness of the window with this end has passed too.

@@ -28,7 +28,7 @@ func (h *Harness) Delayed() []Delayed {
 	for i := range h.delayed {
 		waiting[i] = h.delayed[i].Delayed
 	}
-	return waiting
+	return slices.DeleteFunc(waiting, func(d Delayed) bool { return d.Type == windowTimerType })
 }
 
 // Advance moves the clock forward and delivers each delayed message at its due time.

@@ -78,6 +78,7 @@ type declared struct {
 		After  string `json:"after"`
 		Millis int64  `json:"millis"`
 	} `json:"expires"`
+	Windows *abi.Windows `json:"windows"`
 }
 
 // place is where one state value lives.
@@ -246,7 +247,7 @@ func (h *Harness) deliver(n int) int {
 	for ; h.refill() && n < maxDeliveries; n++ {
 		m := h.queue[0]
 		h.queue = h.queue[1:]
-		h.invoke(&m)
+		h.dispatch(&m)
 	}
 	return n
 }

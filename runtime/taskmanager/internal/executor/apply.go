@@ -57,7 +57,7 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 
 // applyAll applies the effects of all groups, in order.
 func (x *Executor) applyAll(b *invocation) error {
-	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes
+	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && !x.scope.Plan.HasWindows
 	end := 0 // end of the current range of groups that may take the fast path
 	for i := 0; i < b.NumGroups; {
 		if i >= end && quick {
@@ -84,6 +84,9 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	bad, err := x.applier.stage(b, g)
 	if err == nil && len(x.maps.writes) > 0 {
 		bad, err = g.First, x.maps.stage(i, b.result.Done())
+	}
+	if err == nil && x.scope.Plan.HasWindows {
+		bad, err = g.First, x.windows.stage(b, i, before)
 	}
 	if err != nil {
 		x.applier.writes = x.applier.writes[:before]

@@ -42,6 +42,14 @@ type response struct {
 // callModule runs all messages in a module's batch.
 func (x *Executor) callModule(i int) error {
 	x.scope.Worked = true
+	if x.scope.Plan.HasWindows {
+		return x.callWindows(i)
+	}
+	return x.callBatch(i)
+}
+
+// callBatch runs a module's batch as it is, and then the messages that must run again.
+func (x *Executor) callBatch(i int) error {
 	b := &x.batches[i]
 	if x.scope.Watermarks != nil {
 		x.countLate(&b.Batch)

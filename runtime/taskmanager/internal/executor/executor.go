@@ -66,6 +66,7 @@ type Executor struct {
 	runner  runner
 	applier applier
 	maps    Maps
+	windows *windower // nil until needed
 
 	batches    []invocation        // by module
 	part       *invocation         // scratch for callParts
@@ -121,7 +122,7 @@ func (x *Executor) Release() {
 	x.runner.closeInstances()
 	clear(x.batches)
 	x.Remote.Shrink()
-	x.timerBytes, x.fired, x.chain = nil, nil, nil
+	x.timerBytes, x.fired, x.chain, x.windows = nil, nil, nil, nil
 	x.applier.writes, x.applier.effects, x.applier.ext = nil, nil, nil
 	x.maps.shrink()
 	x.scope.Stats.Warm.Store(false)

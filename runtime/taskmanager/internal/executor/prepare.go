@@ -46,6 +46,9 @@ func (x *Executor) readStates(b *invocation) error {
 		}
 		groups = groups[n:]
 	}
+	if x.scope.Plan.HasWindows {
+		return x.windower().read(b)
+	}
 	err := x.state.Read(x.scope.Now, b.entries)
 	b.states = valueBytes(b.entries)
 	return err

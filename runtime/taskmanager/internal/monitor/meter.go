@@ -179,6 +179,11 @@ func (m *Meter) MeasureState(backend statestore.Backend) {
 			f.keys += kept.Keys
 			f.bytes += kept.Bytes
 		}
+		if function := &m.scope.Plan.Functions[id]; function.Windows != nil {
+			panes := backend.State(function.States[function.WindowState] | functions.MapEntries)
+			f.keys += panes.Keys
+			f.bytes += panes.Bytes
+		}
 		for _, c := range m.scope.Plan.Functions[id].Maps {
 			if m.scope.Plan.Shared(c.State) {
 				continue // belongs to no single function

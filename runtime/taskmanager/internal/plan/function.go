@@ -23,6 +23,9 @@ type Function struct {
 	Collections      []Collection // maps, lists and aggregates in declaration order
 	HasOperatorLists bool
 
+	Windows     *functions.Windows // nil unless it is a window function
+	WindowState int                // index of the accumulator in States
+
 	Retry      functions.Retry
 	DeadLetter string
 	handlers   []functions.HandlerSpec
@@ -103,6 +106,9 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 				m := Collection{State: stateID, List: key == functions.List, Lifetime: lifetimeOf(state.Expires)}
 				f.Collections, f.Maps, maps = append(f.Collections, m), append(f.Maps, m), append(maps, state)
 				continue
+			}
+			if state.Windows != nil {
+				f.Windows, f.WindowState, p.HasWindows = state.Windows, len(f.States), true
 			}
 			f.States = append(f.States, stateID)
 			f.Specs = append(f.Specs, state)

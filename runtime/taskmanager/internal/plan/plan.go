@@ -45,6 +45,7 @@ type Plan struct {
 	HasCollections    bool     // some function has a Collection
 	shared            []uint16 // broadcast states and operator lists
 	HasOperatorLists  bool
+	HasWindows        bool
 	HasRemote         bool // the job has endpoints
 
 	EventTime []Stage // the event-time functions, upstream first

@@ -1,0 +1,92 @@
+package executor
+
+import (
+	"errors"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore"
+)
+
+var (
+	fireExt = abi.AppendHeader(nil, abi.HeaderHandler, abi.HandlerFire)
+	// A timer names the fire handler, so that a version without windows dead-letters it.
+	windowTimerExt = append(functions.AppendExt(nil, functions.TagWindowTimer, nil), fireExt...)
+)
+
+// paneStore implements window.Store for the address of one message. Panes are stored like the
+// entries of a map, without an index. Writes are buffered in the applier.
+type paneStore struct {
+	applier *applier
+	message *functions.Message
+	group   functions.KeyGroup
+	state   uint16
+	err     error // a backend failure, which ends the attempt
+
+	memory  scratch // backs keys, values and rewritten messages for one round
+	entries []statestore.Entry
+}
+
+// locate points e at an entry of the address.
+func (s *paneStore) locate(e *statestore.Entry, id window.ID) {
+	at := len(s.memory)
+	s.memory = id.Append(functions.AppendMapEntry(s.memory, s.message.Key, nil))
+	key := s.memory[at:]
+	*e = statestore.Entry{Group: s.group, State: s.state | functions.MapEntries, Hash: functions.Hash(key), Key: key}
+}
+
+// Read implements window.Store.
+func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
+	used := len(s.memory)
+	s.entries = s.entries[:0]
+	for i := range n {
+		s.locate(extend(&s.entries), from.Plus(i))
+	}
+	s.err = errors.Join(s.err, s.applier.state.Read(s.applier.scope.Now, s.entries))
+	s.memory = s.memory[:used]
+	for i := range s.entries {
+		if !s.entries[i].Present {
+			s.entries[i].Value = nil
+		}
+		values = append(values, s.entries[i].Value)
+	}
+	return values
+}
+
+// Write implements window.Store.
+func (s *paneStore) Write(id window.ID, value []byte) {
+	e := extend(&s.applier.writes)
+	s.locate(e, id)
+	e.Value, e.Present = s.memory.keep(value), value != nil
+}
+
+// SetTimer implements window.Store.
+func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
+	a, m, token := s.applier, s.message, s.token(t)
+	d := timers.Delayed{Due: due, Token: token, Event: clock == window.EventTime, Message: functions.Message{
+		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time,
+		Key: m.Key, SenderKey: m.Key, Value: token, Ext: windowTimerExt,
+	}}
+	if clock == window.Immediate {
+		a.deliver(&d.Message)
+		return
+	}
+	if d.Event {
+		d.Due = min(due, functions.EndOfTime)
+		d.Message.Time = d.Due
+	}
+	a.writes = append(a.writes, a.timers.Schedule(s.group, &d))
+}
+
+// CancelTimer implements window.Store.
+func (s *paneStore) CancelTimer(t window.Timer) {
+	s.applier.cancelDelayed(s.message.Target, s.message.Key, s.token(t))
+}
+
+func (s *paneStore) token(t window.Timer) []byte {
+	at := len(s.memory)
+	s.memory = t.Append(s.memory)
+	return s.memory[at:]
+}
