@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/internal/testenv/loopback"
@@ -39,6 +40,11 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	cache, err := modulecache.Open(modulecache.Config{ModuleDir: t.TempDir(), CodeDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cache.Close()
 	reader := sdkmetric.NewManualReader()
 	var lost chan struct{}
 	l := &leading{
@@ -48,7 +54,7 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 			Secrets:   func(string) (string, error) { return "a token that is long enough", nil },
 			Log:       slog.New(slog.DiscardHandler),
 		},
-		member:  &member{storage: &checkpoint.MemoryStorage{}, rpc: rpc, address: addresses[0]},
+		member:  &member{storage: &checkpoint.MemoryStorage{}, cache: cache, rpc: rpc, address: addresses[0]},
 		standby: http.NotFoundHandler(),
 		serve: func(jobs *jobmanager.Manager) (*deploy.API, error) {
 			close(lost)

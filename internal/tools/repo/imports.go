@@ -18,7 +18,7 @@ type row struct {
 
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
-	{"functions", []string{"internal/yamlfile"}},
+	{"functions", []string{"sdk/abi", "internal/yamlfile"}},
 	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
@@ -60,11 +60,11 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
-		"internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
+		"internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
 	{"internal/server", []string{"runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
 		"internal/certs", "internal/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
@@ -75,9 +75,11 @@ var table = []row{
 	{"sdk", nil},
 	{"sdk/abi", nil},
 	{"sdk/go", []string{"sdk/abi"}},
-	{"sdk/go/weirtest", []string{"sdk/go", "sdk/abi"}},
+	{"sdk/window", []string{"sdk/abi"}},
+	{"sdk/go/weirtest", []string{"sdk/window", "sdk/go", "sdk/abi"}},
 	{"examples", []string{"sdk/go"}},
 
+	{"internal/access", []string{"functions", "statestore/checkpoint"}},
 	{"internal/certs", []string{"functions"}},
 	{"internal/failpoint", nil},
 	{"internal/telemetry", []string{"functions"}},
