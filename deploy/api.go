@@ -31,6 +31,9 @@ type Config struct {
 	Log *slog.Logger
 	// Metrics serves /metrics; nil answers 404.
 	Metrics http.Handler
+	// Access protects everything but Invoke, which must authenticate its own requests. If it is nil,
+	// every request is allowed.
+	Access *Access
 }
 
 // Release is the answer of GET /v1/version: what runs, and where its other ports are.
@@ -56,6 +59,7 @@ const (
 type API struct {
 	cfg        Config
 	controller Controller
+	guard      guard
 	mux        *verbMux
 	document   []byte
 
@@ -79,6 +83,11 @@ func New(cfg Config, controller Controller) (*API, error) {
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
 	config.CreateHooks = nil // they add $schema to every answer
 	api := humago.New(a.mux, config)
+	a.guard = guard{cfg.Access, controller, cfg.Modules, a.cfg.Log}
+	a.guard.protect(api)
+	a.guard.registerTokens(api)
+	a.guard.registerPolicies(api)
+	a.guard.registerAudit(api)
 	a.registerModules(api)
 	a.registerJobs(api)
 	a.registerVerbs(api)
@@ -113,7 +122,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.cfg.Invoke.ServeHTTP(w, r)
 		return
 	}
-	a.mux.ServeHTTP(w, guardKey(r))
+	a.cfg.Access.serve(w, guardKey(r), a.mux)
 }
 
 // EndStreams ends every stream that follows something, so that a server that stops need not wait for their clients.

@@ -40,10 +40,10 @@ func (a *API) registerVerbs(api huma.API) {
 	}{
 		{"cancel", "Cancel a job without a final checkpoint", c.Cancel},
 		{"discard-output", "Cancel a job and discard its committed but unpublished output", c.CancelDiscarding},
-		{"restart", "Restart a job, taking a final checkpoint first if it is running", c.Restart},
+		{"restart", "Restart a job, taking a final checkpoint first if it is running", a.guard.withinPolicy(c.Restart)},
 		{"rollback", "Roll back to the previous version, keeping the current state", c.Rollback},
 		{"pause", "Take a final checkpoint, pause the job and release its slots", c.Pause},
-		{"resume", "Resume a job from its last checkpoint", c.Resume},
+		{"resume", "Resume a job from its last checkpoint", a.guard.withinPolicy(c.Resume)},
 	} {
 		huma.Register(api, verbOperation(verb.name, verb.summary),
 			func(ctx context.Context, in *JobPath) (*body[jobmanager.JobView], error) {

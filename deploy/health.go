@@ -15,6 +15,7 @@ type Health struct {
 func (a *API) registerHealth(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID: "health",
+		Extensions:  needs("", noToken),
 		Method:      http.MethodGet,
 		Path:        "/healthz",
 		Summary:     "Check that the process is alive",
@@ -24,6 +25,7 @@ func (a *API) registerHealth(api huma.API) {
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "ready",
+		Extensions:  needs("", noToken),
 		Method:      http.MethodGet,
 		Path:        "/readyz",
 		Summary:     "Check that the server is ready for deployments and invocations",
@@ -37,6 +39,7 @@ func (a *API) registerHealth(api huma.API) {
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "version",
+		Extensions:  needs("", anyToken),
 		Method:      http.MethodGet,
 		Path:        "/v1/version",
 		Summary:     "Get the server's version and addresses",

@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -31,6 +32,7 @@ type deployInput struct {
 func (a *API) registerJobs(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID:      "deploy-job",
+		Extensions:       needs(access.Deployer, inAnyNamespace),
 		Method:           http.MethodPut,
 		Path:             "/v1/jobs/{job}",
 		Summary:          "Deploy a version",
@@ -50,12 +52,13 @@ func (a *API) registerJobs(api huma.API) {
 	}, a.deploy)
 	huma.Register(api, huma.Operation{
 		OperationID: "list-jobs",
+		Extensions:  needs(access.Viewer, inAnyNamespace),
 		Method:      http.MethodGet,
 		Path:        "/v1/jobs",
 		Summary:     "List jobs",
 		Tags:        []string{"jobs"},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.JobView], error) {
-		return bounded(ctx, listed(a.controller.Jobs))
+		return bounded(ctx, visible(a.controller.Jobs, func(v *jobmanager.JobView) string { return v.Namespace }))
 	})
 	register(a, api, "get-job", "/v1/jobs/{job}", "Describe a job", a.controller.Job)
 	huma.Register(api, huma.Operation{
@@ -80,6 +83,9 @@ func (a *API) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.Dep
 		if err != nil {
 			return jobmanager.DeployedView{}, err
 		}
+		if err := a.guard.authorizeDeployment(ctx, in, job); err != nil {
+			return jobmanager.DeployedView{}, err
+		}
 		if err := a.complete(ctx, in.Job, job); err != nil {
 			return jobmanager.DeployedView{}, err
 		}
@@ -87,6 +93,7 @@ func (a *API) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.Dep
 			DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowLost,
 		})
 		if err == nil && !in.DryRun {
+			a.guard.recordDeployment(ctx, job, view.Version)
 			a.sweep(ctx)
 		}
 		return view, err
@@ -180,7 +187,7 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 			return newProblem(http.StatusUnprocessableEntity, "module-digest", "a module has no digest",
 				fmt.Sprintf("upload %s with POST /v1/modules and set its digest", m.File))
 		}
-		description, err := a.cfg.Modules.Describe(ctx, m.Digest)
+		description, err := a.guard.describeOwn(ctx, m.Digest)
 		if errors.Is(err, ErrNoModule) || errors.Is(err, checkpoint.ErrDamaged) {
 			return newProblem(http.StatusUnprocessableEntity, "no-such-module", "a module is not uploaded",
 				fmt.Sprintf("%s (%s) is missing or corrupt; upload it with POST /v1/modules", m.Digest, m.File))

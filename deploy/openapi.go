@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/danielgtaylor/huma/v2"
+	"github.com/weir-run/weir/internal/access"
 )
 
 // describeOthers adds to the OpenAPI document what other handlers serve on this port.
@@ -15,12 +16,14 @@ func describeOthers(api huma.API, metrics bool) {
 	}
 	document.AddOperation(&huma.Operation{
 		OperationID: "openapi", Method: http.MethodGet, Path: "/v1/openapi.json", Summary: "Get this OpenAPI document", Tags: []string{"server"},
-		Responses: map[string]*huma.Response{"200": answerOf("The document.", "application/openapi+json", huma.TypeObject)},
+		Extensions: needs("", anyToken),
+		Responses:  map[string]*huma.Response{"200": answerOf("The document.", "application/openapi+json", huma.TypeObject)},
 	})
 	if metrics {
 		document.AddOperation(&huma.Operation{
 			OperationID: "metrics", Method: http.MethodGet, Path: "/metrics", Summary: "Get metrics", Tags: []string{"server"},
-			Responses: map[string]*huma.Response{"200": answerOf("Metrics in the Prometheus text format.", "text/plain", huma.TypeString)},
+			Extensions: needs(access.Viewer, inCluster),
+			Responses:  map[string]*huma.Response{"200": answerOf("Metrics in the Prometheus text format.", "text/plain", huma.TypeString)},
 		})
 	}
 }
@@ -31,6 +34,7 @@ func invocation(prefix string) *huma.Operation {
 	bytes := &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	o := &huma.Operation{
 		OperationID: "invoke",
+		Extensions:  needs(access.Invoker, inNamespace),
 		Method:      http.MethodPost,
 		Path:        prefix + "/{namespace}/{function}/{key}",
 		Summary:     "Invoke a function",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -25,11 +26,11 @@ const problemType = "application/problem+json"
 
 // answer turns what a controller returned into what the client gets: problems pass through unchanged.
 func answer(err error) error {
-	var p *router.Problem
+	p := access.Problem(err)
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &p):
+	case p != nil || errors.As(err, &p):
 		return problem{p}
 	case errors.Is(err, checkpoint.ErrDamaged):
 		return damaged(err)
@@ -60,7 +61,12 @@ func newProblem(status int, kind, title, detail string) problem {
 // write sends a problem from outside of huma's handlers.
 func (p problem) write(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", problemType)
+	if p.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", access.Challenge)
+	}
 	w.WriteHeader(p.Status)
 	// The client is gone when this fails: nobody is left to tell.
 	_ = json.NewEncoder(w).Encode(p.Problem)
 }
+
+func writeError(w http.ResponseWriter, err error) { answer(err).(problem).write(w) }

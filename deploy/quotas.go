@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -24,16 +26,18 @@ type quotaInput struct {
 func (a *API) registerQuotas(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID: "list-quotas",
+		Extensions:  needs(access.Viewer, inAnyNamespace),
 		Method:      http.MethodGet,
 		Path:        "/v1/quotas",
 		Summary:     "List namespaces that have a quota or a job",
 		Tags:        []string{"quotas"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.QuotaView], error) {
-		return bounded(ctx, listed(a.controller.Quotas))
+		return bounded(ctx, visible(a.controller.Quotas, func(v *jobmanager.QuotaView) string { return v.Namespace }))
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "get-quota",
+		Extensions:  needs(access.Viewer, inNamespace),
 		Method:      http.MethodGet,
 		Path:        "/v1/quotas/{namespace}",
 		Summary:     "Get a namespace's quota and usage",
@@ -53,6 +57,8 @@ func (a *API) registerQuotas(api huma.API) {
 		Errors:          []int{http.StatusUnprocessableEntity, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *quotaInput) (*body[jobmanager.QuotaView], error) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.QuotaView, error) {
+			entry := &callerOf(ctx).audit
+			entry.Namespace, entry.Detail = in.Namespace, fmt.Sprintf("%+v", in.Body)
 			return a.controller.SetQuota(ctx, in.Namespace, in.Body)
 		})
 	})

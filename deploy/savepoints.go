@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -49,12 +50,13 @@ func (a *API) registerSavepoints(api huma.API) {
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "list-savepoints",
+		Extensions:  needs(access.Viewer, inAnyNamespace),
 		Method:      http.MethodGet,
 		Path:        "/v1/savepoints",
 		Summary:     "List savepoints",
 		Tags:        []string{"savepoints"},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.SavepointView], error) {
-		return bounded(ctx, listed(c.Savepoints))
+		return bounded(ctx, visible(c.Savepoints, func(v *jobmanager.SavepointView) string { return a.guard.ownerOf(ctx, v) }))
 	})
 	type limited = func(context.Context, func(context.Context) (jobmanager.SavepointView, error)) (*body[jobmanager.SavepointView], error)
 	one := func(id, method, path, summary string, limit limited, call func(context.Context, string) (jobmanager.SavepointView, error)) {

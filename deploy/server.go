@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -32,16 +33,30 @@ type Server struct {
 	http     *http.Server
 }
 
-// Listen takes the address; Run serves on it. There is no authentication yet, so an address that is not loopback is
+// Listen takes the address; Run serves on it. It assumes no authentication, so an address that is not loopback is
 // refused unless insecure is set. ErrPortInUse names the port when another process holds it. On loopback only requests
 // that name a loopback host are answered, and none that a web page of another origin sent: a browser must not become a
 // way in.
 func Listen(address string, insecure bool, handler http.Handler, log *slog.Logger) (*Server, error) {
+	return ListenConfig{Insecure: insecure}.Listen(address, handler, log)
+}
+
+// ListenConfig describes how a listener is protected.
+type ListenConfig struct {
+	// Insecure allows any address without authentication.
+	Insecure bool
+	// Authenticated states that the handler requires tokens, so any address and host name is safe.
+	Authenticated bool
+	TLS           *tls.Config // nil serves plain HTTP
+}
+
+// Listen is like the function Listen, with the protection that c describes.
+func (c ListenConfig) Listen(address string, handler http.Handler, log *slog.Logger) (*Server, error) {
 	loopback, err := IsLoopback(address)
 	if err != nil {
 		return nil, err
 	}
-	if !loopback && !insecure {
+	if !loopback && !c.Insecure && !c.Authenticated {
 		return nil, fmt.Errorf("listen on %s: %w", address, ErrNotLoopback)
 	}
 	listener, err := net.Listen("tcp", address)
@@ -51,7 +66,10 @@ func Listen(address string, insecure bool, handler http.Handler, log *slog.Logge
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	if loopback {
+	if c.TLS != nil {
+		listener = tls.NewListener(listener, c.TLS)
+	}
+	if loopback && !c.Authenticated {
 		handler = loopbackOnly(handler)
 	}
 	return &Server{

@@ -85,13 +85,16 @@ type Edit struct {
 
 // Asker is who asks for a change. It is exported because huma looks past embedded types that are not.
 type Asker struct {
-	From   string `header:"From" maxLength:"320" doc:"Caller's name, recorded in the job's events. It is not verified."`
+	From   string `header:"From" maxLength:"320" doc:"Caller's name, recorded in the job's events. It is not verified, and is ignored if authentication is on."`
 	remote string
 }
 
 // Resolve notes where the request comes from. An empty name of a state is no wish for all of them: a variable of a script was not set.
 func (in *Asker) Resolve(ctx huma.Context) []error {
 	in.remote = ctx.RemoteAddr()
+	if c := callerOf(ctx.Context()); c.authorization != nil {
+		in.From = c.Name
+	}
 	if at := ctx.URL(); ctx.Query("state") == "" && at.Query().Has("state") {
 		return []error{&huma.ErrorDetail{Location: "query.state", Message: "must not be empty; give a state name or omit the parameter"}}
 	}

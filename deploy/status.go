@@ -50,7 +50,7 @@ func status(cfg Config, ready func(context.Context) error, others http.HandlerFu
 		mux.Handle("GET /metrics", cfg.Metrics)
 	}
 	mux.HandleFunc("/", others)
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { cfg.Access.serve(w, r, mux) })
 }
 
 func writeJSON(w http.ResponseWriter, v any) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -13,6 +14,7 @@ import (
 func (a *API) registerTaskManagers(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID: "list-taskmanagers",
+		Extensions:  needs(access.Viewer, inCluster),
 		Method:      http.MethodGet,
 		Path:        "/v1/taskmanagers",
 		Summary:     "List TaskManagers, with their slots, cores, memory, labels and jobs",

@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -29,6 +30,7 @@ func (in *uploadInput) Resolve(ctx huma.Context) []error {
 func (a *API) registerModules(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID: "upload-module",
+		Extensions:  needs(access.Deployer, inAnyNamespace),
 		Method:      http.MethodPost,
 		Path:        "/v1/modules",
 		Summary:     "Upload a module",
@@ -39,10 +41,11 @@ func (a *API) registerModules(api huma.API) {
 		}},
 		Errors: []int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity},
 	}, func(ctx context.Context, in *uploadInput) (*body[Uploaded], error) {
-		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.cfg.Modules.Put(ctx, in.body) })
+		return bounded(ctx, func(ctx context.Context) (Uploaded, error) { return a.guard.upload(ctx, in.body) })
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "get-module",
+		Extensions:  needs(access.Viewer, inAnyNamespace),
 		Method:      http.MethodGet,
 		Path:        "/v1/modules/{digest}",
 		Summary:     "Describe a module",
@@ -57,7 +60,11 @@ func (a *API) registerModules(api huma.API) {
 }
 
 func (a *API) describe(ctx context.Context, digest string) (Uploaded, error) {
-	module, err := a.cfg.Modules.Get(digest)
+	var module []byte
+	err := a.guard.checkModule(ctx, digest)
+	if err == nil {
+		module, err = a.cfg.Modules.Get(digest)
+	}
 	switch {
 	case errors.Is(err, ErrNoModule):
 		return Uploaded{}, newProblem(http.StatusNotFound, "no-such-module", "no such module",

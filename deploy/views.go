@@ -100,11 +100,8 @@ func (a *API) lines(ctx context.Context, follow bool, write func(ctx context.Con
 func (a *API) streaming(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() { // ends with the handler, by cancel
-		select {
-		case <-a.ended:
-			cancel()
-		case <-ctx.Done():
-		}
+		a.guard.awaitStreamEnd(ctx, a.ended)
+		cancel()
 	}()
 	return ctx, cancel
 }

@@ -149,6 +149,8 @@ type Call struct {
 	ReadOnly bool   // the method is GET or HEAD, so Handler must be read-only
 	Query    string // as sent, without the "?"
 	Header   []byte // request headers with lower-case names; see functions.HTTPHeaders
+	// Anonymous marks a webhook request without a valid token, on a server that requires tokens.
+	Anonymous bool
 }
 
 // Answer is what a call gets back after the commit point of its effects.

@@ -36,6 +36,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	addGroup(root, "Kafka", topicsCommand(s), produceCommand(s), consumeCommand(s))
 	addGroup(root, "Servers and clusters", serverCommand(s), jobManagerCommand(s), taskManagerCommand(s),
 		resourceManagerCommand(s), taskManagersCommand(s), quotaCommand(s))
+	addGroup(root, "Access control", loginCommand(s), contextCommand(s), whoamiCommand(s), tokenCommand(s), policyCommand(s), auditCommand(s))
 	addGroup(root, "Other", versionCommand(s), completionCommand(s))
 	root.SetHelpCommand(helpCommand(s))
 	root.SetHelpCommandGroupID("Other")
@@ -47,6 +48,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&s.server, "server", server, "URL of the control API (environment: WEIR_SERVER)")
+	s.login.register(flags)
 	flags.StringVarP(&s.output, "output", "o", "table", "output format: table, json or yaml")
 	formats := func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return completed(outputs(), nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,6 +28,7 @@ type shell struct {
 	server  string // --server
 	output  string // --output
 	timeout time.Duration
+	login   loginFlags
 }
 
 // run executes one command line and returns the exit code.
@@ -91,13 +91,4 @@ func (s *shell) withProgress(what string, work func() error) error {
 	close(done)
 	<-told
 	return err
-}
-
-// api is the client for --server.
-func (s *shell) api() (*apiclient.Client, error) {
-	u, err := url.Parse(s.server)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, usererr.Usagef("--server %s: want http://host:port", s.server)
-	}
-	return apiclient.New(s.server), nil
 }

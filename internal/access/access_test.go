@@ -23,7 +23,7 @@ func wantErr(t *testing.T, got, want error) {
 
 func open(t *testing.T, storage checkpoint.Storage) *Authenticator {
 	t.Helper()
-	tokens, err := OpenTokens(t.Context(), storage)
+	tokens, err := OpenStore(t.Context(), storage)
 	wantErr(t, err, nil)
 	a, err := NewAuthenticator(adminToken+"\n", tokens, nil)
 	wantErr(t, err, nil)
@@ -54,7 +54,7 @@ func TestTokensSurviveFailover(t *testing.T) {
 	ctx, storage := t.Context(), &checkpoint.MemoryStorage{}
 	old := open(t, storage)
 	admin, token := login(t, old, adminToken, nil), Token{Name: "ci", Grant: Grant{Deployer, "a"}}
-	secret, err := old.tokens.Create(ctx, admin, token)
+	secret, err := old.store.CreateToken(ctx, admin, token)
 	wantErr(t, err, nil)
 	file, err := storage.Open(ctx, changeFile(0))
 	wantErr(t, err, nil)
@@ -65,17 +65,17 @@ func TestTokensSurviveFailover(t *testing.T) {
 
 	leader := open(t, storage)
 	wantErr(t, login(t, leader, secret, nil).Require(Deployer, "a"), nil)
-	_, err = leader.tokens.Create(ctx, admin, token)
+	_, err = leader.store.CreateToken(ctx, admin, token)
 	wantErr(t, err, ErrTokenExists)
-	wantErr(t, leader.tokens.Revoke(ctx, admin, "a", "ci"), nil)
-	_, err = old.tokens.Create(ctx, admin, token)
+	wantErr(t, leader.store.RevokeToken(ctx, admin, "a", "ci"), nil)
+	_, err = old.store.CreateToken(ctx, admin, token)
 	wantErr(t, err, nil)
 	for _, a := range []*Authenticator{old, leader, open(t, storage)} {
 		login(t, a, secret, ErrUnauthenticated)
 	}
 
 	wantErr(t, storage.Delete(ctx, changeFile(1)), nil)
-	_, err = OpenTokens(ctx, storage)
+	_, err = OpenStore(ctx, storage)
 	wantErr(t, err, checkpoint.ErrNotExist)
 }
 
@@ -83,13 +83,13 @@ func TestNamespaceAdminIsConfined(t *testing.T) {
 	a, by := open(t, &checkpoint.MemoryStorage{}), Principal{Grants: []Grant{{Admin, "a"}}}
 	for _, namespace := range []string{"b", AllNamespaces} {
 		token := Token{Name: "ci", Grant: Grant{Viewer, namespace}}
-		_, err := a.tokens.Create(t.Context(), by, token)
+		_, err := a.store.CreateToken(t.Context(), by, token)
 		wantErr(t, err, ErrForbidden)
-		_, err = a.tokens.Create(t.Context(), a.admin, token)
+		_, err = a.store.CreateToken(t.Context(), a.admin, token)
 		wantErr(t, err, nil)
-		wantErr(t, a.tokens.Revoke(t.Context(), by, namespace, "ci"), ErrForbidden)
+		wantErr(t, a.store.RevokeToken(t.Context(), by, namespace, "ci"), ErrForbidden)
 	}
-	if own, all := a.tokens.List(by), a.tokens.List(a.admin); len(own) != 0 || len(all) != 2 {
+	if own, all := a.store.Tokens(by), a.store.Tokens(a.admin); len(own) != 0 || len(all) != 2 {
 		t.Errorf("listed %v and %v, want 0 and 2 tokens", own, all)
 	}
 }
@@ -97,7 +97,7 @@ func TestNamespaceAdminIsConfined(t *testing.T) {
 func TestMalformedAndExpiredTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := open(t, &checkpoint.MemoryStorage{})
-		secret, err := a.tokens.Create(t.Context(), a.admin, Token{"ci", Grant{Invoker, "a"}, time.Now().Add(time.Hour)})
+		secret, err := a.store.CreateToken(t.Context(), a.admin, Token{"ci", Grant{Invoker, "a"}, time.Now().Add(time.Hour)})
 		wantErr(t, err, nil)
 		for _, header := range []string{"", "Bearer  ", secret, "Basic " + secret, "Bearer " + secret + "x"} {
 			if _, err := a.Authenticate(t.Context(), []byte(header)); !errors.Is(err, ErrUnauthenticated) || strings.Contains(err.Error(), secret) {

@@ -3,9 +3,7 @@ package access
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -16,11 +14,13 @@ const auditDirectory = "access/audit"
 
 // AuditEntry records one attempted change.
 type AuditEntry struct {
+	ID        string    `json:"id"`
 	Time      time.Time `json:"time"`
 	Principal string    `json:"principal"`
 	Namespace string    `json:"namespace"`
 	Operation string    `json:"operation"`
 	Target    string    `json:"target"`
+	Detail    string    `json:"detail,omitempty"`
 	// Status is the HTTP status of the response, or 0 if the outcome is unknown.
 	Status int `json:"status,omitempty"`
 }
@@ -30,44 +30,28 @@ type AuditEntry struct {
 type Audit struct{ Storage checkpoint.Storage }
 
 // Begin records that a change is about to be made. If it fails, the caller must refuse the change.
-// Otherwise the caller reports the outcome to finish.
-func (a Audit) Begin(ctx context.Context, entry AuditEntry) (finish func(ctx context.Context, status int) error, err error) {
+// Otherwise the caller adds the outcome to the entry and calls Finish.
+func (a Audit) Begin(ctx context.Context, entry *AuditEntry) error {
 	entry.Time = time.Now().UTC()
-	id := fmt.Sprintf("%s/%020d-%s", auditDirectory, entry.Time.UnixNano(), rand.Text())
-	if err := a.write(ctx, id+".0", entry); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, status int) error {
-		entry.Status = status
-		return a.write(ctx, id+".1", entry)
-	}, nil
+	entry.ID = fmt.Sprintf("%020d-%.8s", entry.Time.UnixNano(), rand.Text())
+	return writeJSON(ctx, a.Storage, auditDirectory+"/"+entry.ID+".0", entry)
 }
 
-func (a Audit) write(ctx context.Context, name string, entry AuditEntry) error {
-	data, err := json.Marshal(entry)
-	if err == nil && len(data) > maxChangeBytes {
-		err = fmt.Errorf("the entry exceeds %d bytes", maxChangeBytes)
-	}
-	if err == nil {
-		err = a.Storage.Create(ctx, name, func(w io.Writer) error {
-			_, err := w.Write(data)
-			return err
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("write audit log: %w", err)
-	}
-	return nil
+// Finish records the outcome of a change.
+func (a Audit) Finish(ctx context.Context, entry *AuditEntry) error {
+	return writeJSON(ctx, a.Storage, auditDirectory+"/"+entry.ID+".1", entry)
 }
 
 // List returns up to limit entries of the namespaces that the principal administers, newest first.
-func (a Audit) List(ctx context.Context, by Principal, limit int) ([]AuditEntry, error) {
-	if err := a.Storage.Refresh(ctx, auditDirectory); err != nil {
-		return nil, fmt.Errorf("refresh audit log: %w", err)
-	}
-	names, err := a.Storage.List(ctx, auditDirectory+"/")
+// If before is not empty, it returns only entries older than the one with that ID.
+func (a Audit) List(ctx context.Context, by Principal, before string, limit int) ([]AuditEntry, error) {
+	names, err := listFresh(ctx, a.Storage, auditDirectory)
 	if err != nil {
-		return nil, fmt.Errorf("list audit log: %w", err)
+		return nil, err
+	}
+	if before != "" {
+		end, _ := slices.BinarySearch(names, auditDirectory+"/"+before)
+		names = names[:end]
 	}
 	// The two files of a change differ in their last byte. Keep the one with the outcome.
 	slices.Reverse(names)

@@ -19,31 +19,34 @@ const (
 type Authenticator struct {
 	adminHash digest
 	admin     Principal
-	tokens    *Tokens
+	store     *Store
 	oidc      *OIDC
 }
 
 // NewAuthenticator accepts the admin token, without surrounding white space, and the stored tokens.
-// It also accepts the provider's JWTs, unless provider is nil.
-func NewAuthenticator(adminToken string, tokens *Tokens, provider *OIDC) (*Authenticator, error) {
-	adminToken = strings.TrimSpace(adminToken)
+// It also accepts the provider's JWTs, unless provider is nil. adminToken may be empty.
+func NewAuthenticator(adminToken string, store *Store, provider *OIDC) (*Authenticator, error) {
+	if adminToken == "" {
+		return &Authenticator{store: store, oidc: provider}, nil // no token hashes to zero
+	}
+	adminToken = strings.TrimSpace(strings.TrimPrefix(adminToken, "\ufeff"))
 	if len(adminToken) < minAdminTokenBytes || strings.ContainsFunc(adminToken, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, fmt.Errorf("the admin token needs at least %d ASCII characters and no spaces; generate one with: openssl rand -hex 32", minAdminTokenBytes)
 	}
 	return &Authenticator{
 		adminHash: sha256.Sum256([]byte(adminToken)),
 		admin:     Principal{Name: "admin", Grants: []Grant{{Admin, AllNamespaces}}},
-		tokens:    tokens,
+		store:     store,
 		oidc:      provider,
 	}, nil
 }
 
 // Authenticate returns the principal for the value of an Authorization header, or
-// ErrUnauthenticated. The caller must not modify the principal's grants.
+// ErrUnauthenticated or ErrUnavailable. The caller must not modify the principal's grants.
 func (a *Authenticator) Authenticate(ctx context.Context, header []byte) (Principal, error) {
 	const scheme = "Bearer "
 	if len(header) <= len(scheme) || len(header) > maxHeaderBytes || !bytes.EqualFold(header[:len(scheme)], []byte(scheme)) {
-		return Principal{}, fmt.Errorf("%w: send the header Authorization: Bearer TOKEN", ErrUnauthenticated)
+		return Principal{}, fmt.Errorf("%w: run weir login, set WEIR_TOKEN, or send the header Authorization: Bearer TOKEN", ErrUnauthenticated)
 	}
 	token := bytes.TrimSpace(header[len(scheme):])
 	hash := sha256.Sum256(token)
@@ -53,7 +56,14 @@ func (a *Authenticator) Authenticate(ctx context.Context, header []byte) (Princi
 	if a.oidc != nil && bytes.Count(token, []byte(".")) == 2 {
 		return a.oidc.verify(ctx, hash, token)
 	}
-	entry, ok := (*a.tokens.table.Load())[hash]
+	if a.store.stale.Load() {
+		return Principal{}, fmt.Errorf("%w: this process cannot read revocations from the checkpoint storage; try again", ErrUnavailable)
+	}
+	entry, ok := a.store.current.Load().tokens[hash]
+	if !ok && bytes.HasPrefix(token, []byte(tokenPrefix)) {
+		a.store.refreshAfterMiss(ctx)
+		entry, ok = a.store.current.Load().tokens[hash]
+	}
 	if !ok {
 		return Principal{}, fmt.Errorf("%w: the token is unknown or revoked; ask an admin for a new one", ErrUnauthenticated)
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +28,23 @@ type ClaimRule struct {
 	Claim string `json:"claim"`
 	Value string `json:"value"`
 	Grant
+}
+
+// matches also follows a dotted path into nested claims, as in Keycloak's realm_access.roles.
+func (r ClaimRule) matches(claims map[string]any) bool {
+	if r.Claim == "email" && claims["email_verified"] != true {
+		return false // many providers let users enter any address
+	}
+	value, ok := claims[r.Claim]
+	if !ok {
+		value = claims
+		for name := range strings.SplitSeq(r.Claim, ".") {
+			object, _ := value.(map[string]any)
+			value = object[name]
+		}
+	}
+	list, _ := value.([]any)
+	return value == r.Value || slices.Contains(list, any(r.Value))
 }
 
 // OIDCConfig names an OpenID Connect provider, and maps its claims to roles.
@@ -47,12 +66,15 @@ func (c OIDCConfig) validate() error {
 	if c.Audience == "" {
 		return errors.New("the audience is missing; set it to the aud claim of the provider's tokens")
 	}
+	if len(c.Rules) == 0 {
+		return errors.New("the rules are missing; add one with a claim, value, role and namespace")
+	}
 	for i, rule := range c.Rules {
 		if rule.Claim == "" || rule.Value == "" {
 			return fmt.Errorf("rule %d needs a claim and a value", i+1)
 		}
 		if err := rule.validate(); err != nil {
-			return fmt.Errorf("rule %d: %w", i+1, err)
+			return fmt.Errorf("rule %d: %s", i+1, Problem(err).Detail)
 		}
 	}
 	return nil
@@ -60,8 +82,12 @@ func (c OIDCConfig) validate() error {
 
 // OIDC verifies the JWTs of one provider.
 type OIDC struct {
-	verifier *oidc.IDTokenVerifier
-	rules    []ClaimRule
+	config OIDCConfig
+	client *http.Client
+	log    *slog.Logger
+
+	discovering sync.Mutex
+	verifier    *oidc.IDTokenVerifier // nil until discovery succeeds
 
 	mu    sync.RWMutex
 	cache map[digest]verifiedJWT
@@ -72,16 +98,28 @@ type verifiedJWT struct {
 	until     time.Time
 }
 
-// DiscoverOIDC fetches the provider's discovery document.
-func DiscoverOIDC(ctx context.Context, cfg OIDCConfig) (*OIDC, error) {
-	if err := cfg.validate(); err != nil {
-		return nil, fmt.Errorf("configure OIDC: %w", err)
+// NewOIDC returns a verifier that contacts the provider on first use, so that the provider's outage
+// does not keep jobs from starting.
+func NewOIDC(config OIDCConfig, log *slog.Logger) *OIDC {
+	client := &http.Client{Timeout: providerTimeout, Transport: &throttled{log: log}}
+	return &OIDC{config: config, client: client, log: log, cache: map[digest]verifiedJWT{}}
+}
+
+func (o *OIDC) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
+	o.discovering.Lock()
+	defer o.discovering.Unlock()
+	if o.verifier != nil {
+		return o.verifier, nil
 	}
-	provider, err := oidc.NewProvider(oidc.ClientContext(ctx, &http.Client{Timeout: providerTimeout}), cfg.Issuer)
+	provider, err := oidc.NewProvider(oidc.ClientContext(context.WithoutCancel(ctx), o.client), o.config.Issuer)
 	if err != nil {
-		return nil, fmt.Errorf("discover OIDC provider %s: %w", cfg.Issuer, err)
+		if !errors.Is(err, errThrottled) {
+			o.log.Warn("OIDC discovery failed", "issuer", o.config.Issuer, "err", err)
+		}
+		return nil, fmt.Errorf("%w: OIDC discovery failed; see the server's log", ErrUnavailable)
 	}
-	return &OIDC{verifier: provider.Verifier(&oidc.Config{ClientID: cfg.Audience}), rules: cfg.Rules, cache: map[digest]verifiedJWT{}}, nil
+	o.verifier = provider.Verifier(&oidc.Config{ClientID: o.config.Audience})
+	return o.verifier, nil
 }
 
 func (o *OIDC) verify(ctx context.Context, hash digest, raw []byte) (Principal, error) {
@@ -91,16 +129,19 @@ func (o *OIDC) verify(ctx context.Context, hash digest, raw []byte) (Principal, 
 	if time.Now().Before(cached.until) {
 		return cached.principal, nil
 	}
+	verifier, err := o.discover(ctx)
+	if err != nil {
+		return Principal{}, err
+	}
 	var claims map[string]any
-	token, err := o.verifier.Verify(ctx, string(raw))
+	token, err := verifier.Verify(ctx, string(raw))
 	// The library's error is omitted because it can quote parts of the token.
 	if err != nil || token.Subject == "" || token.Claims(&claims) != nil {
 		return Principal{}, fmt.Errorf("%w: cannot verify the JWT; check its expiry, issuer, audience and subject", ErrUnauthenticated)
 	}
-	p := Principal{Name: "oidc:" + token.Subject}
-	for _, rule := range o.rules {
-		list, _ := claims[rule.Claim].([]any)
-		if claims[rule.Claim] == rule.Value || slices.Contains(list, any(rule.Value)) {
+	p := Principal{Name: "oidc:" + token.Subject, Grants: []Grant{}}
+	for _, rule := range o.config.Rules {
+		if rule.matches(claims) {
 			p.Grants = append(p.Grants, rule.Grant)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/json"
+	"log/slog"
 	"net/http/httptest"
 	"slices"
 	"testing"
@@ -23,8 +24,7 @@ func TestOIDC(t *testing.T) {
 	defer server.Close()
 	provider.SetIssuer(server.URL)
 	a, grant := open(t, &checkpoint.MemoryStorage{}), Grant{Deployer, "a"}
-	a.oidc, err = DiscoverOIDC(t.Context(), OIDCConfig{server.URL, "weir", []ClaimRule{{"groups", "dev", grant}}})
-	wantErr(t, err, nil)
+	a.oidc = NewOIDC(OIDCConfig{server.URL, "weir", []ClaimRule{{"groups", "dev", grant}, {"realm.roles", "dev", grant}, {"email", "ann@a.test", grant}}}, slog.New(slog.DiscardHandler))
 	sign := func(claim string, value any) string {
 		claims := map[string]any{"iss": server.URL, "aud": "weir", "sub": "ann", "exp": time.Now().Add(time.Hour).Unix()}
 		claims[claim] = value
@@ -34,6 +34,7 @@ func TestOIDC(t *testing.T) {
 	}
 	for jwt, want := range map[string][]Grant{
 		sign("groups", "dev"): {grant}, sign("groups", []any{[]int{1}, "dev"}): {grant}, sign("groups", "devops"): nil,
+		sign("realm", map[string]any{"roles": []string{"dev"}}): {grant}, sign("email", "ann@a.test"): nil,
 	} {
 		for range 2 { // the second result comes from the cache
 			if p := login(t, a, jwt, nil); p.Name != "oidc:ann" || !slices.Equal(p.Grants, want) {

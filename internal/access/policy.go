@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -18,16 +19,17 @@ const (
 	// endpoint. In a pattern, the host may be * or *.DOMAIN, and the port may be *.
 	Host Kind = "hosts"
 	// File is an input file, certificate, keystore or Unix socket on the server. A pattern is an
-	// absolute path, and includes everything below it. The caller resolves symbolic links first.
+	// absolute path, and includes everything below it.
 	File Kind = "files"
 	// ReadTopic is a topic that a job consumes. A pattern is a name, or a prefix followed by *.
 	ReadTopic Kind = "readTopics"
 	// WriteTopic is an egress or dead-letter topic. Its patterns are those of ReadTopic.
 	WriteTopic Kind = "writeTopics"
-	// Secret is a secret reference. Its patterns are those of ReadTopic.
+	// Secret is env:NAME, or file:PATH relative to the secrets directory.
+	// Its patterns are those of ReadTopic.
 	Secret Kind = "secrets"
-	// Upstream is another namespace whose jobs `after` may name. Its patterns are those of ReadTopic.
-	Upstream Kind = "upstreamNamespaces"
+	// Group is a Kafka consumer group. Its patterns are those of ReadTopic.
+	Group Kind = "groups"
 )
 
 // Policy lists patterns for the resources that a namespace may use. It denies all others.
@@ -38,7 +40,31 @@ func (p Policy) Check(kind Kind, name string) error {
 	if slices.ContainsFunc(p[kind], func(pattern string) bool { return kind.matches(pattern, name) }) {
 		return nil
 	}
-	return fmt.Errorf("%w: the namespace policy does not allow %.256q; ask a cluster admin to add it to %s", ErrForbidden, name, kind)
+	return fmt.Errorf("%w: the namespace policy does not allow %.256q; ask a cluster admin to add it to %s with weir policy set", ErrForbidden, name, kind)
+}
+
+func (p Policy) validate() error {
+	for kind, patterns := range p {
+		syntax, want := `^[^*\s]*\*?$`, "a name, or a prefix followed by *"
+		switch kind {
+		case Broker, Host:
+			syntax, want = `^(\*|(\*\.)?[\w.-]+|\[[[:xdigit:]:.]+\]):(\*|\d{1,5})$`, "HOST:PORT, where HOST may be * or *.DOMAIN, and PORT may be *"
+		case File:
+			syntax, want = `^/[^*]*$`, "the absolute path of a file or directory"
+		case Secret:
+			syntax, want = `^(\*|(env|file):(\*|[^*/][^*]*\*?))$`, "env:NAME, or file:PATH relative to --secrets-dir; either may end with *"
+		case ReadTopic, WriteTopic, Group:
+		default:
+			return fmt.Errorf("%w: unknown resource kind %.64q; use brokers, readTopics, writeTopics, groups, hosts, secrets or files", ErrInvalid, kind)
+		}
+		valid := regexp.MustCompile(syntax)
+		for _, pattern := range patterns {
+			if pattern == "" || !valid.MatchString(pattern) {
+				return fmt.Errorf("%w: %s contains %.256q; want %s", ErrInvalid, kind, pattern, want)
+			}
+		}
+	}
+	return nil
 }
 
 func (k Kind) matches(pattern, name string) bool {
@@ -46,9 +72,10 @@ func (k Kind) matches(pattern, name string) bool {
 	case Broker, Host:
 		return matchAddress(strings.ToLower(pattern), strings.ToLower(name))
 	case File:
+		// After a symbolic link, ".." leads elsewhere than filepath.Rel assumes.
 		relative, err := filepath.Rel(pattern, name)
-		return err == nil && filepath.IsAbs(name) && filepath.IsLocal(relative)
-	case ReadTopic, WriteTopic, Secret, Upstream:
+		return err == nil && filepath.IsAbs(name) && filepath.IsLocal(relative) && !strings.Contains(name+"/", "/../")
+	case ReadTopic, WriteTopic, Secret, Group:
 		// A secret reference can contain a path, which must not leave the prefix.
 		if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
 			return strings.HasPrefix(name, prefix) && !strings.Contains(filepath.ToSlash(name), "../")

@@ -6,17 +6,29 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
 )
 
+const (
+	maxViolations    = 20
+	deadLetterSuffix = "-dead-letters"
+	markerTopic      = "weir-markers"
+)
+
 // CheckJob returns an error for each resource of a bound job that the policy does not allow.
-// namespaceOf returns the namespace of another job. Symbolic links, globs, URL templates and
-// advertised brokers resolve later, so an adapter must also call Check for what it opens.
-func (p Policy) CheckJob(job *functions.Job, namespaceOf func(job string) string) error {
-	c := &jobChecker{policy: p}
+// Checking the specification is sufficient because no adapter follows a redirect, and a function
+// cannot choose a host or topic that its job does not declare.
+func (p Policy) CheckJob(job *functions.Job, env Environment) error {
+	c := &jobChecker{policy: p, job: job, Environment: env}
+	if job.KafkaPrefix != "" && job.KafkaPrefix != env.KafkaPrefix {
+		c.check(WriteTopic, job.KafkaPrefix+"*")
+		c.check(Group, job.KafkaPrefix+"*")
+	}
 	for i := range job.Ingresses {
 		c.ingress(&job.Ingresses[i])
 	}
@@ -30,11 +42,19 @@ func (p Policy) CheckJob(job *functions.Job, namespaceOf func(job string) string
 		}
 	}
 	for _, module := range job.Modules {
-		c.check(WriteTopic, module.DeadLetter)
+		c.deadLetters(module.DeadLetter)
 	}
 	for _, endpoint := range job.Endpoints() {
-		c.url(strings.ReplaceAll(endpoint.URL, "{function.name}", "*"))
-		c.tls(endpoint.TLS)
+		c.url(strings.ReplaceAll(endpoint.URL, functions.NamePlaceholder, "*"))
+		if endpoint.TLS != nil {
+			t := *endpoint.TLS
+			for _, path := range []*string{&t.CA, &t.Cert, &t.Key} {
+				if *path != "" && !filepath.IsAbs(*path) {
+					*path = filepath.Join(env.SecretsDir, *path)
+				}
+			}
+			c.tls(&t)
+		}
 	}
 	for _, service := range job.Services {
 		c.url(service.URL)
@@ -45,33 +65,46 @@ func (p Policy) CheckJob(job *functions.Job, namespaceOf func(job string) string
 	for _, hook := range job.Webhooks {
 		c.secrets(hook.Secret)
 	}
-	for _, name := range job.After {
-		// The error does not reveal whether the job exists, or in which namespace.
-		if namespace := namespaceOf(name); namespace != job.Namespace && p.Check(Upstream, namespace) != nil {
-			c.errs = append(c.errs, fmt.Errorf("%w: after: no job %q in this namespace or its %s", ErrForbidden, name, Upstream))
-		}
-	}
 	return errors.Join(c.errs...)
 }
 
 type jobChecker struct {
+	Environment
 	policy Policy
+	job    *functions.Job
 	errs   []error
 }
 
 // check skips empty names, which are unset fields.
 func (c *jobChecker) check(kind Kind, names ...string) {
 	for _, name := range names {
-		if name != "" {
-			c.errs = append(c.errs, c.policy.Check(kind, name))
+		switch {
+		case name == "":
+		case (kind == ReadTopic || kind == WriteTopic || kind == Group) && (slices.Contains(c.OwnTopics, name) || strings.HasSuffix(name, markerTopic)):
+			c.report(fmt.Errorf("%w: %.256q is reserved for Weir; choose another name", ErrForbidden, name))
+		default:
+			c.report(c.policy.Check(kind, name))
 		}
+	}
+}
+
+func (c *jobChecker) report(err error) {
+	if err != nil && len(c.errs) < maxViolations && !slices.ContainsFunc(c.errs, func(e error) bool { return e.Error() == err.Error() }) {
+		c.errs = append(c.errs, err)
+	}
+}
+
+// deadLetters allows the topic that is named after the job without an entry in the policy.
+func (c *jobChecker) deadLetters(topic string) {
+	if own := c.job.Name + deadLetterSuffix; topic != own && topic != c.job.KafkaPrefix+own {
+		c.check(WriteTopic, topic)
 	}
 }
 
 func (c *jobChecker) ingress(in *functions.Ingress) {
 	c.cluster(in.Cluster)
 	c.registry(in.Registry)
-	c.check(WriteTopic, in.Invalid.DeadLetter)
+	c.deadLetters(in.Invalid.DeadLetter)
 	if in.File != nil {
 		c.check(File, in.File.Path)
 	}
@@ -83,6 +116,7 @@ func (c *jobChecker) ingress(in *functions.Ingress) {
 	if !in.Kafka() {
 		return
 	}
+	c.check(Group, in.Group)
 	for _, topic := range in.Topics {
 		c.check(ReadTopic, topic.Topic)
 		if topic.Pattern != "" {
@@ -106,7 +140,7 @@ func (c *jobChecker) cluster(cluster functions.Cluster) {
 	c.tls(cluster.TLS)
 	if s := cluster.SASL; s != nil {
 		c.secrets(s.Username, s.Password, s.JAAS, s.Token, s.ClientID, s.ClientSecret, s.Scope, s.Extensions,
-			s.AccessKeyID, s.SecretAccessKey, s.SessionToken)
+			s.AccessKeyID, s.SecretAccessKey, s.SessionToken, s.TokenEndpoint)
 		c.url(s.TokenEndpoint)
 		c.check(File, s.TokenEndpointCA)
 	}
@@ -130,10 +164,15 @@ func (c *jobChecker) tls(t *functions.TLS) {
 func (c *jobChecker) secrets(values ...string) {
 	for _, value := range values {
 		_, err := functions.ResolveSecret(value, func(scheme, name string) (string, error) {
+			if scheme == "file" && c.SecretsDir != "" {
+				name = strings.TrimPrefix(name, filepath.Clean(c.SecretsDir)+"/")
+			}
 			c.check(Secret, scheme+":"+name)
 			return "", nil
 		})
-		c.errs = append(c.errs, err)
+		if err != nil {
+			c.report(fmt.Errorf("%w: %w", ErrInvalid, err))
+		}
 	}
 }
 
@@ -149,6 +188,6 @@ func (c *jobChecker) url(text string) {
 		c.check(File, u.Path)
 	default:
 		// The URL is omitted because it can contain a password.
-		c.errs = append(c.errs, fmt.Errorf("%w: cannot check a URL against the namespace policy; use an absolute http, https, http+unix or file URL", ErrForbidden))
+		c.report(fmt.Errorf("%w: cannot check a URL against the namespace policy; use an absolute http, https, http+unix or file URL", ErrForbidden))
 	}
 }

@@ -3,16 +3,8 @@
 package access
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-)
-
-var (
-	// ErrUnauthenticated reports a missing, malformed, expired or revoked token (HTTP 401).
-	ErrUnauthenticated = errors.New("not authenticated")
-	// ErrForbidden reports that a role or a policy does not permit an action (HTTP 403).
-	ErrForbidden = errors.New("forbidden")
 )
 
 // Role is a set of permissions in a namespace.
@@ -44,10 +36,14 @@ type Grant struct {
 
 func (g Grant) validate() error {
 	if !g.Role.valid() {
-		return fmt.Errorf("unknown role %.64q; use invoker, viewer, deployer or admin", g.Role)
+		return fmt.Errorf("%w: unknown role %.64q; use invoker, viewer, deployer or admin", ErrInvalid, g.Role)
 	}
-	if g.Namespace != AllNamespaces && !validName(g.Namespace) {
-		return fmt.Errorf("invalid namespace %.64q; name one namespace, or use * for all", g.Namespace)
+	return checkNamespace(g.Namespace)
+}
+
+func checkNamespace(namespace string) error {
+	if namespace != AllNamespaces && !validName(namespace) {
+		return fmt.Errorf("%w: the namespace is %.64q; name one namespace, or use * for all", ErrInvalid, namespace)
 	}
 	return nil
 }
@@ -71,5 +67,19 @@ func (p Principal) Require(role Role, namespace string) error {
 	if p.Can(role, namespace) {
 		return nil
 	}
+	if namespace == AllNamespaces {
+		return fmt.Errorf("%w: %q needs the %s role in all namespaces (*)", ErrForbidden, p.Name, role)
+	}
 	return fmt.Errorf("%w: %q needs the %s role in namespace %.64q", ErrForbidden, p.Name, role, namespace)
+}
+
+// Namespaces returns the namespaces, possibly AllNamespaces, in which the principal has the role.
+func (p Principal) Namespaces(role Role) []string {
+	var namespaces []string
+	for _, g := range p.Grants {
+		if g.Role.includes(role) && !slices.Contains(namespaces, g.Namespace) {
+			namespaces = append(namespaces, g.Namespace)
+		}
+	}
+	return namespaces
 }

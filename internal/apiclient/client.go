@@ -4,6 +4,8 @@ package apiclient
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,17 +31,23 @@ const (
 // Client calls the control API of one server. If the server rejects a request, the error is a
 // *router.Problem.
 type Client struct {
-	base string
-	http *http.Client
+	base  string
+	http  *http.Client
+	token string
 }
 
 // New returns a client for the server at the URL base.
-func New(base string) *Client {
+func New(base string) *Client { return NewAuthenticated(base, "", nil) }
+
+// NewAuthenticated is like New. It sends token unless that is empty, and trusts roots instead of the
+// system's CAs unless that is nil.
+func NewAuthenticated(base, token string, roots *x509.CertPool) *Client {
 	dialer := &net.Dialer{Timeout: DialTimeout}
 	return &Client{
-		base: strings.TrimSuffix(base, "/"),
+		base:  strings.TrimSuffix(base, "/"),
+		token: token,
 		// Proxy variables are ignored: they are rarely meant for a control port.
-		http: &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, ForceAttemptHTTP2: true}},
+		http: &http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots}}},
 	}
 }
 
@@ -96,6 +104,9 @@ func (c *Client) Open(ctx context.Context, method, path string, header http.Head
 		return nil, fmt.Errorf("create request: %w", err)
 	}
 	maps.Copy(request.Header, header)
+	if c.token != "" {
+		request.Header.Set("Authorization", "Bearer "+c.token)
+	}
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.unreachable(ctx, err)
@@ -114,7 +125,11 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 	}
 	var dial *net.OpError
 	todo := []string{"start one with weir dev or weir server, or set its address with --server"}
-	if !errors.As(err, &dial) || dial.Op != "dial" {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		todo = []string{"name the server's CA with --server-ca, and use a host name that its certificate lists"}
+	} else if errors.Is(err, http.ErrSchemeMismatch) {
+		todo = []string{"the server does not use TLS; use an http:// URL"}
+	} else if !errors.As(err, &dial) || dial.Op != "dial" {
 		todo = []string{"the connection was lost; the request may or may not have taken effect"}
 	}
 	var cause *url.Error
@@ -132,6 +147,9 @@ func problemOf(response *http.Response) error {
 	}
 	if fromFunction(response) && response.Header.Get("Content-Type") != "application/problem+json" {
 		return usererr.New(fmt.Sprintf("the function responded with %s: %s", response.Status, text))
+	}
+	if bytes.HasPrefix(text, []byte("Client sent an HTTP request to an HTTPS server")) {
+		return usererr.New("the server requires TLS", "use an https:// URL with --server or weir login")
 	}
 	answer := struct {
 		router.Problem

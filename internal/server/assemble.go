@@ -57,6 +57,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 	resources := resourcemanager.New(network.Join(roles.ResourceManager), resourcemanager.Config{Fixed: true, Log: w.Log})
 	jobs := jobmanager.New(network.Join(roles.JobManager), jobmanager.Config{
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Webhook: a.Webhook, Log: w.Log,
+		Admit:       w.security.admit,
 		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
@@ -72,7 +73,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 			}
 			return group.Wait()
 		},
-		Controller: jobs, Dispatch: jobs.Dispatch(tasks.Dispatch), Modules: cache.Store(),
+		Controller: jobs, Dispatch: jobs.Dispatch(tasks.Dispatch), Modules: cache.Store(), storage: storage,
 		Close: func() error { return errors.Join(cache.Close(), closeStorage()) },
 	}, nil
 }

@@ -58,7 +58,7 @@ func (m *member) join(w *Resources, name string) error {
 	}
 	m.host, err = roles.Remote(roles.HostConfig{
 		Cluster: c.ID, Role: c.Role, Name: name, Address: m.address, Seeds: c.Seeds(), Listener: m.rpc,
-		TLS: c.TLS(), Token: roles.Token(token), Log: w.Log,
+		TLS: c.TLS(), ManagerCertName: c.ManagerCertName, Token: roles.Token(token), Log: w.Log,
 	})
 	if err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
@@ -111,7 +111,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 			}
 			return nil
 		},
-		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), RPC: m.address, Close: m.close,
+		Dispatch: tasks.Dispatch, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close,
 	}, nil
 }
 

@@ -58,7 +58,7 @@ func assembleJobManager(ctx context.Context, w Resources) (*Node, error) {
 	if err := m.cache.Store().ShareAll(ctx); err != nil { // those of a server that is of a cluster now
 		return nil, errors.Join(err, m.close())
 	}
-	return &Node{Run: l.run, leads: l, Modules: m.cache.Store(), RPC: m.address, Close: m.close}, nil
+	return &Node{Run: l.run, leads: l, Modules: m.cache.Store(), storage: m.storage, RPC: m.address, Close: m.close}, nil
 }
 
 // ServeHTTP answers as the JobManager that leads, or as one that stands by.
@@ -118,6 +118,9 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	if err != nil {
 		return err
 	}
+	if err := l.security.refresh(ctx); err != nil {
+		return err
+	}
 	number := leadership.Number
 	if err := l.member.join(&l.Resources, fmt.Sprintf("%s-%d", config.RoleJobManager, number)); err != nil {
 		return err
@@ -134,6 +137,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 	defer unregister()
 	jobs := jobmanager.New(l.member.host.Join(roles.LeaderName(roles.JobManager, number)), jobmanager.Config{
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Log: l.Log,
+		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,

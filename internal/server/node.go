@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/server/exporter"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/statestore/checkpoint"
 	"github.com/weir-run/weir/statestore/disk"
 	"github.com/weir-run/weir/statestore/redis"
 )
@@ -32,6 +33,8 @@ type Resources struct {
 	PrepareLimit time.Duration
 	Dev          bool           // see Options
 	Exit         func(code int) // see Options
+
+	security *security // opened after the roles are assembled, and before they run
 }
 
 // adapters returns the adapters for the roles. space is nil if the process runs no tasks.
@@ -57,4 +60,5 @@ type Node struct {
 	RPC      string          // the advertised address; empty outside of a cluster
 	Dispatch router.Dispatch // nil if the process runs no tasks
 	Modules  *deploy.Modules
+	storage  checkpoint.Storage // nil in a ResourceManager
 }

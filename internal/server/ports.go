@@ -25,8 +25,8 @@ func portFailure(err error, address, flag string) error {
 		return usererr.New(fmt.Sprintf("port %s is in use: another process listens on %s", port, address),
 			"stop it, or choose another address with "+flag+" host:port or "+config.Variable(strings.TrimPrefix(flag, "--"))+" (port 0 picks a free port)")
 	case errors.Is(err, deploy.ErrNotLoopback):
-		return usererr.New(fmt.Sprintf("%s %s is not a loopback address, and Weir has no authentication", flag, address),
-			"use 127.0.0.1, or accept the risk with --insecure-listen")
+		return usererr.New(fmt.Sprintf("%s %s is not a loopback address, and authentication is off", flag, address),
+			"use 127.0.0.1, set --admin-token-file, or accept the risk with --insecure-listen")
 	}
 	return err
 }

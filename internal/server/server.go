@@ -50,6 +50,7 @@ type Server struct {
 	broker    *kafkaio.Embedded // nil without Options.Dev
 	telemetry *exporter.Exporter
 	redis     *redis.Store // nil without --redis
+	security  security
 	node      *Node
 	control   *deploy.Server
 	dataPlane *httpio.Server // nil if the process runs no tasks
@@ -86,9 +87,12 @@ func Open(ctx context.Context, c *config.Config, o Options) (_ *Server, err erro
 	if s.redis, err = openRedis(&w); err != nil {
 		return nil, err
 	}
-	w.Redis = s.redis
+	w.Redis, w.security = s.redis, &s.security
 	if s.node, err = o.Assemble(ctx, w); err != nil {
 		return nil, fmt.Errorf("start: %w", err)
+	}
+	if err := s.security.open(ctx, &w, s.node.storage); err != nil {
+		return nil, err
 	}
 	if err := s.openControl(); err != nil {
 		return nil, err
@@ -126,9 +130,13 @@ func (s *Server) Release() deploy.Release { return s.release }
 func (s *Server) openControl() error {
 	c, log := s.config, s.log
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
+	listener := deploy.ListenConfig{Insecure: c.InsecureListen, Authenticated: s.security.access != nil, TLS: s.security.tls()}
+	if front.TLS = listener.TLS; listener.Authenticated {
+		front.Authenticator = s.security.access.Authenticator
+	}
 	var err error
 	if s.node.Dispatch != nil {
-		if err := requireLoopback(c.DataPlane, c.InsecureListen); err != nil {
+		if err := requireLoopback(c.DataPlane, listener.Insecure || listener.Authenticated); err != nil {
 			return portFailure(err, c.DataPlane, "--data-plane")
 		}
 		if s.dataPlane, err = httpio.New(front, s.node.Dispatch); err != nil {
@@ -136,7 +144,7 @@ func (s *Server) openControl() error {
 		}
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
-	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Log: log}
+	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Log: log}
 	front.Address = c.Listen
 	serve := func(jobs deploy.Controller, dispatch router.Dispatch) (*deploy.API, error) {
 		apiConfig := apiConfig
@@ -150,9 +158,7 @@ func (s *Server) openControl() error {
 	endStreams := func() {}
 	switch l := s.node.leads; {
 	case l != nil:
-		l.standby = deploy.Standby(apiConfig, func(ctx context.Context) (*jobmanager.Leadership, error) {
-			return jobmanager.Leader(ctx, l.member.storage)
-		})
+		l.standby = l.newStandby(apiConfig)
 		l.serve = func(jobs *jobmanager.Manager) (*deploy.API, error) { return serve(jobs, jobs.Call) }
 		handler, endStreams = l, l.endStreams
 	case s.node.Controller == nil:
@@ -164,7 +170,7 @@ func (s *Server) openControl() error {
 		}
 		handler, endStreams = api, api.EndStreams
 	}
-	if s.control, err = deploy.Listen(c.Listen, c.InsecureListen, handler, log); err != nil {
+	if s.control, err = listener.Listen(c.Listen, handler, log); err != nil {
 		return portFailure(err, c.Listen, "--listen")
 	}
 	s.control.OnShutdown(endStreams)
@@ -190,6 +196,9 @@ func (s *Server) Run(ctx context.Context) error {
 	defer endRoles()
 	all, failure := errgroup.WithContext(roles)
 	all.Go(func() error { return s.node.Run(roles) })
+	if a := s.security.access; a != nil {
+		all.Go(func() error { a.Store.Run(roles, s.log); return nil })
+	}
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {
 		defer endRoles()
@@ -230,6 +239,9 @@ func (s *Server) Close() error {
 	}
 	if s.node != nil && s.node.Close != nil {
 		errs = append(errs, s.node.Close())
+	}
+	if s.security.closeStorage != nil {
+		errs = append(errs, s.security.closeStorage())
 	}
 	if s.redis != nil {
 		errs = append(errs, s.redis.Close())

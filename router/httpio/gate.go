@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/router"
 )
 
@@ -39,6 +40,8 @@ type gate struct {
 	timeout  time.Duration
 	loopback bool      // requests are of this machine
 	observer *observer // nil: nothing is measured or traced
+
+	authenticator *access.Authenticator // nil admits everyone
 }
 
 func newGate(cfg Config, dispatch router.Dispatch) *gate {
@@ -46,8 +49,10 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 		dispatch: dispatch,
 		slots:    make(chan struct{}, cfg.MaxInFlight),
 		timeout:  cfg.Timeout,
-		loopback: !cfg.InsecureListen || onLoopback(cfg.Address),
+		loopback: cfg.Authenticator == nil && (!cfg.InsecureListen || onLoopback(cfg.Address)),
 		observer: newObserver(&cfg),
+
+		authenticator: cfg.Authenticator,
 	}
 }
 
@@ -67,7 +72,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	if problem := r.fromElsewhere(g.loopback); problem != nil {
 		return response{status: problem.Status, problem: problem}
 	}
-	call, problem := r.call()
+	call, problem := g.authorized(ctx, r)
 	if problem != nil {
 		return response{status: problem.Status, problem: problem}
 	}
@@ -115,6 +120,8 @@ func (r *response) headers(set func(name, value string)) {
 	}
 	set("Content-Type", "application/problem+json")
 	switch {
+	case r.status == http.StatusUnauthorized:
+		set("WWW-Authenticate", access.Challenge)
 	case r.status == http.StatusMethodNotAllowed:
 		set("Allow", http.MethodPost)
 	case r.problem.Type == "job-at-rest": // until somebody starts it

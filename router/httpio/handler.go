@@ -67,6 +67,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, incoming *http.Request) {
 		tracestate:  strings.Join(incoming.Header.Values(functions.HeaderTracestate), ","),
 		body:        body,
 	}
+	r.authorization = []byte(incoming.Header.Get("Authorization"))
 	r.addHeaders(incoming.Header)
 	writeTo(w, h.gate.serve(incoming.Context(), &r))
 }

@@ -35,6 +35,8 @@ type request struct {
 	traceparent string
 	tracestate  string
 	body        []byte
+
+	authorization []byte // borrowed, like body
 }
 
 // call makes a router.Call of the request, or says what is wrong with it.

@@ -3,6 +3,7 @@ package httpio
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 )
@@ -47,6 +49,9 @@ type Config struct {
 	Log            *slog.Logger       // nil logs nothing
 	Meter          metric.Meter       // takes Metrics; nil measures nothing
 	Tracing        *telemetry.Tracing // nil traces nothing
+	TLS            *tls.Config        // nil serves plain HTTP; not used by NewHandler
+	// Authenticator, if set, requires tokens with the invoker role and allows any address.
+	Authenticator *access.Authenticator
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -91,6 +96,9 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 		return nil, fmt.Errorf("http ingress: %w", err)
 	}
 	s := &Server{gate: newGate(cfg, dispatch), listener: newShared(listener, maxConnsPerIP, cfg.Log), log: cfg.Log}
+	if cfg.TLS != nil {
+		s.listener = tls.NewListener(s.listener, cfg.TLS)
+	}
 	s.http = &fasthttp.Server{
 		ErrorHandler:                 s.refuseDamaged,
 		ExpectHandler:                goOn,
@@ -100,6 +108,7 @@ func New(cfg Config, dispatch router.Dispatch) (*Server, error) {
 		ReadTimeout:                  readTimeout,
 		WriteTimeout:                 writeTimeout,
 		IdleTimeout:                  idleTimeout,
+		SecureErrorLogMessage:        true, // a malformed request may contain a token
 		CloseOnShutdown:              true,
 		NoDefaultServerHeader:        true,
 		NoDefaultContentType:         true,
@@ -114,7 +123,7 @@ func checkAddress(cfg Config) error {
 	if _, _, err := net.SplitHostPort(cfg.Address); err != nil {
 		return fmt.Errorf("http ingress: address %q: %w", cfg.Address, err)
 	}
-	if cfg.InsecureListen || onLoopback(cfg.Address) {
+	if cfg.InsecureListen || cfg.Authenticator != nil || onLoopback(cfg.Address) {
 		return nil
 	}
 	return fmt.Errorf("http ingress: address %s is not loopback, and there is no authentication; use --insecure-listen to allow it", cfg.Address)
@@ -198,6 +207,9 @@ func (s *Server) handle(calls context.Context, ctx *fasthttp.RequestCtx) {
 	}
 	for name, value := range header.All() {
 		r.addHeader(name, value)
+	}
+	if s.gate.authenticator != nil {
+		r.authorization = header.Peek("Authorization")
 	}
 	if r.origin != "" {
 		r.site = string(header.Peek("Sec-Fetch-Site"))

@@ -37,6 +37,9 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	if job, err = withKafkaPrefix(sized(job, current, options.scales != 0), current, m.env.config.KafkaPrefix); err != nil {
 		return DeployedView{}, err
 	}
+	if err := m.env.config.admit(job, current); err != nil && options.scales == 0 {
+		return DeployedView{}, err
+	}
 	plan, err := m.deployer.plan(ctx, job, current, &options)
 	if err != nil || options.DryRun || plan.view.Unchanged {
 		if plan == nil {
@@ -121,6 +124,9 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 		return JobView{}, err
 	}
 	older, err := rollbackTarget(&planned)
+	if err == nil {
+		err = m.env.config.admit(&older.Job, &planned)
+	}
 	if err != nil {
 		return JobView{}, err
 	}

@@ -24,6 +24,9 @@ const resourceManager = "resourcemanager"
 
 // Config configures a Manager. Storage, Cores, Check, Letters and Log are required.
 type Config struct {
+	// Admit, if set, may refuse a deployment or rollback. current is nil for a new job.
+	Admit func(next, current *functions.Job) error
+
 	Storage checkpoint.Storage
 	Cores   int // number of CPUs, used to pace checkpoints with interval auto
 	// Check verifies a job's external dependencies, such as topics. An error refuses the

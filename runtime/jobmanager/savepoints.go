@@ -25,6 +25,7 @@ type SavepointView struct {
 	State       string    `json:"state" enum:"in-progress,complete,failed,damaged"`
 	Error       string    `json:"error,omitempty" doc:"Why the savepoint is failed or damaged."`
 	Job         string    `json:"job"`
+	Namespace   string    `json:"namespace,omitempty" doc:"Namespace of the job, if known."`
 	UID         string    `json:"uid" doc:"UID of the job."`
 	Version     int       `json:"version" doc:"Version of the job."`
 	Time        time.Time `json:"time,omitzero" doc:"When the savepoint was requested."`
@@ -129,6 +130,9 @@ func viewOf(s *checkpoint.Savepoint) SavepointView {
 	view := SavepointView{
 		Name: s.Name, State: string(s.State), Error: s.Failed, Job: s.Job, UID: s.UID, Version: s.Version, Time: s.Time, Checkpoint: s.Checkpoint,
 		KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Bytes: s.Bytes(), Directory: s.Directory(), Functions: []string{},
+	}
+	if len(s.Versions) > 0 {
+		view.Namespace = s.Spec().Namespace
 	}
 	if s.State == checkpoint.SavepointComplete {
 		view.Files, view.Functions = 2+len(s.Segments), functionNames(s.Spec())

@@ -32,6 +32,11 @@ func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functi
 // and evaluates expressions, so it stays off the dispatcher's goroutine.
 func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func(router.Answer)) {
 	job, spec := d.env.jobs.webhook(request.Namespace, name, id)
+	if request.Anonymous && (spec == nil || spec.Unsigned) {
+		tell(turnedAway(http.StatusUnauthorized, "unauthenticated", "not authenticated",
+			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
+		return
+	}
 	if spec == nil || d.env.config.Webhook == nil {
 		tell(turnedAway(http.StatusNotFound, "not-found", "no such webhook",
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))

@@ -51,6 +51,7 @@ type Config struct {
 	TraceRatio          float64 `koanf:"trace-ratio"`
 	PProf               string  `koanf:"pprof"`
 
+	Security      Security      `koanf:",squash"`
 	KafkaSecurity KafkaSecurity `koanf:"-"`
 	Checkpoints   Storage       `koanf:"-"`
 	Redis         Redis         `koanf:"-"`
@@ -79,7 +80,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("config", pflag.ContinueOnError)
 	flags.String("listen", "127.0.0.1:8088", "listen address of the control API")
 	flags.String("data-plane", "127.0.0.1:8089", "listen address for low-overhead HTTP invocations")
-	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses, although Weir has no authentication")
+	flags.Bool("insecure-listen", false, "allow non-loopback listen addresses without authentication")
 	flags.String("data", data, "directory for modules, checkpoints and state")
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
@@ -104,6 +105,7 @@ func Flags(role string) *pflag.FlagSet {
 	flags.AddFlagSet(KafkaFlags())
 	flags.String(KeyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
 	flags.AddFlagSet(StorageFlags())
+	addSecurityFlags(flags, role)
 	if role != "" {
 		flags.AddFlagSet(memberFlags(role))
 	}
@@ -146,7 +148,7 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 				}
 				return "", nil // an empty number or boolean counts as unset
 			}
-			if !slices.Contains([]string{"server", "config", "failpoint"}, key) && !strings.HasPrefix(name, functions.SecretPrefix) {
+			if !slices.Contains([]string{"server", "server-ca", "token", "context", "config", "failpoint"}, key) && !strings.HasPrefix(name, functions.SecretPrefix) {
 				c.Ignored = append(c.Ignored, name)
 			}
 			return "", nil
@@ -232,6 +234,9 @@ func (c *Config) Resolve(env hostenv.Env) error {
 		}
 		*field = value
 	}
+	if err := c.Security.resolve(env); err != nil {
+		return err
+	}
 	c.Data = env.Abs(c.Data)
 	for _, file := range append(c.Redis.files(), &c.SecretsDir, &c.Member.ca, &c.Member.cert, &c.Member.key, &c.Member.Etcd.ca, &c.Member.Etcd.cert, &c.Member.Etcd.key) {
 		if *file != "" {
@@ -298,6 +303,7 @@ func (c *Config) Values() map[string]any {
 		values["secrets-dir"] = c.SecretsDir
 	}
 	c.KafkaSecurity.addTo(values)
+	c.Security.addTo(values)
 	c.Member.addTo(values)
 	c.Checkpoints.addTo(values)
 	c.Redis.addTo(values)

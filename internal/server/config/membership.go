@@ -31,6 +31,7 @@ type Membership struct {
 	Etcd            Etcd
 	Kubernetes      Kubernetes
 	Token           string // as it is written: a reference
+	ManagerCertName string
 	ca              string
 	cert            string
 	key             string
@@ -64,6 +65,7 @@ const (
 	keyLabels          = "labels"
 	keyClusterCA       = "cluster-ca"
 	keyClusterCert     = "cluster-cert"
+	keyManagerCertName = "jobmanager-cert-name"
 	keyClusterKey      = "cluster-key"
 )
 
@@ -90,6 +92,7 @@ func memberFlags(role string) *pflag.FlagSet {
 	flags.String(keyClusterCA, "", "PEM file of the CA that signs the certificates of all cluster processes")
 	flags.String(keyClusterCert, "", "PEM file of this process's certificate")
 	flags.String(keyClusterKey, "", "PEM file of the certificate's unencrypted private key")
+	flags.String(keyManagerCertName, "", "DNS name that a peer's certificate must have to act as a JobManager or ResourceManager")
 	addResourceFlags(flags, role)
 	if role == RoleResourceManager {
 		flags.String(KeyRPC, defaultResources, "listen address for other cluster processes")
@@ -118,6 +121,7 @@ func memberOf(role string, value func(key string) string) (Membership, error) {
 	m := Membership{
 		Role: role, ID: value(keyCluster), Name: role, RPC: value(KeyRPC), rpcAddress: value(keyRPCAddress), Token: value(KeyJoinToken),
 		ca: value(keyClusterCA), cert: value(keyClusterCert), key: value(keyClusterKey), HA: value(KeyHA), ResourceManager: value(keyResourceManager),
+		ManagerCertName: value(keyManagerCertName),
 	}
 	var err error
 	if m.Labels, err = functions.ParseLabels(value(keyLabels)); err != nil {
@@ -184,6 +188,8 @@ func (m *Membership) check(checkpoints string) error {
 		return usererr.New("configuration: "+KeyCheckpoints+" is missing", "set it to storage that all processes share: a mounted directory, s3://bucket/prefix or kafka://topic")
 	case !secure && slices.ContainsFunc(tls, func(file string) bool { return file != "" }):
 		return usererr.New("configuration: one of "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey+" is missing", "set all three, or use "+KeyJoinToken+" instead")
+	case !secure && m.ManagerCertName != "":
+		return usererr.New("configuration: "+keyManagerCertName+" requires certificates", "set "+keyClusterCA+", "+keyClusterCert+" and "+keyClusterKey)
 	case !secure && m.Token == "":
 		return usererr.New("configuration: "+KeyJoinToken+" is missing", "write ${env:NAME} or ${file:PATH}, or use certificates: "+keyClusterCA+", "+keyClusterCert+", "+keyClusterKey)
 	case m.Token != "" && !isReference(m.Token):
@@ -271,7 +277,8 @@ func (m *Membership) addTo(values map[string]any) {
 	}
 	for key, value := range map[string]string{
 		keyCluster: m.ID, KeyRPC: m.RPC, keyRPCAddress: m.rpcAddress, KeyJoinToken: m.Token, keyClusterCA: m.ca, keyClusterCert: m.cert, keyClusterKey: m.key,
-		keyLabels: m.Labels.String(), KeyHA: m.HA, keyResourceManager: m.ResourceManager, keyEtcdCA: m.Etcd.ca, keyEtcdCert: m.Etcd.cert, keyEtcdKey: m.Etcd.key, keyEtcdUsername: m.Etcd.Username, keyEtcdPassword: m.Etcd.Password,
+		keyManagerCertName: m.ManagerCertName,
+		keyLabels:          m.Labels.String(), KeyHA: m.HA, keyResourceManager: m.ResourceManager, keyEtcdCA: m.Etcd.ca, keyEtcdCert: m.Etcd.cert, keyEtcdKey: m.Etcd.key, keyEtcdUsername: m.Etcd.Username, keyEtcdPassword: m.Etcd.Password,
 		keyPodTemplate: m.Kubernetes.PodTemplate, keyServiceAccount: m.Kubernetes.ServiceAccountDir,
 	} {
 		if value != "" {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"testing"
 )
@@ -14,11 +13,20 @@ import (
 func standbyOf(t *testing.T, leader http.Handler) *Handler {
 	server := httptest.NewServer(leader)
 	t.Cleanup(server.Close)
-	return &Handler{
-		Leader:    func(context.Context) *url.URL { return &url.URL{Scheme: "http", Host: server.Listener.Addr().String()} },
-		Transport: server.Client().Transport,
-		Local:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "local") }),
-		Failed:    func(w http.ResponseWriter, _ *http.Request, _ error) { fmt.Fprint(w, "failed") },
+	return New(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "local") }), nil,
+		func(context.Context) string { return server.Listener.Addr().String() })
+}
+
+func TestAddress(t *testing.T) {
+	for _, c := range [][3]string{
+		{"[::]:8088", "jm-0.weir:6123", "jm-0.weir:8088"},
+		{"192.0.2.1:8088", "jm-0.weir:6123", "192.0.2.1:8088"},
+		{"127.0.0.1:8088", "127.0.0.1:6123", "127.0.0.1:8088"},
+		{"127.0.0.1:8088", "jm-0.weir:6123", ""},
+	} {
+		if got := Address(c[0], c[1]); got != c[2] {
+			t.Errorf("Address(%q, %q) = %q, want %q", c[0], c[1], got, c[2])
+		}
 	}
 }
 
@@ -36,13 +44,15 @@ func TestForwarding(t *testing.T) {
 	}{
 		{standby, "/in/a/b/x%2F..?n=1", "/in/a/b/x%2F..?n=1 Bearer t body"},
 		{standby, "/readyz", "local"},
-		{standby, "/crash", "failed"},
+		{standby, "/crash", `"leader-lost"`},
+		{standby, "/in/a/b/{%2F?a;b", "/in/a/b/{%2F?a;b Bearer t body"},
+		{New(nil, nil, func(context.Context) string { return "127.0.0.1:invalid" }), "/v1/jobs", `"not-leader"`},
 		{standbyOf(t, standby), "/v1/jobs", "local"},
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, c.path, strings.NewReader("body"))
 		r.Header.Set("Authorization", "Bearer t")
 		c.handler.ServeHTTP(w, r)
-		if got := w.Body.String(); got != c.want {
+		if got := w.Body.String(); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.path, got, c.want)
 		}
 	}

@@ -74,6 +74,7 @@ func (a *Authority) issue(name string) (cert, key []byte, err error) {
 	template := certificate(name)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	template.DNSNames = []string{name + ".test"}
 	template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

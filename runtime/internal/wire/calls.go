@@ -25,6 +25,7 @@ type (
 		Redrive     bool   `json:"redrive,omitempty"`
 		ReadOnly    bool   `json:"readOnly,omitempty"`
 		Async       bool   `json:"async,omitempty"`
+		Anonymous   bool   `json:"anonymous,omitempty"`
 		// Parts are the body and the extensions, as they are.
 		Parts map[string][]byte `json:"-"`
 	}
@@ -59,7 +60,7 @@ func NewCall(call *router.Call, id uint64, replyTo string) *Call {
 	c := &Call{
 		ID: id, ReplyTo: replyTo, Namespace: call.Namespace, Type: call.Type, Key: call.Key, ContentType: call.ContentType,
 		Idempotency: call.Idempotency, Alone: call.Alone, Redrive: call.Redrive, Parts: parts(call.Body, call.Ext),
-		ReadOnly: call.ReadOnly, Async: call.Async,
+		ReadOnly: call.ReadOnly, Async: call.Async, Anonymous: call.Anonymous,
 	}
 	if call.Handler != "" {
 		c.Type += handlerSeparator + call.Handler
@@ -79,7 +80,7 @@ func (c *Call) Call() *router.Call {
 	return &router.Call{
 		Namespace: c.Namespace, Type: function, Key: c.Key, ContentType: c.ContentType, Idempotency: c.Idempotency, Alone: c.Alone, Redrive: c.Redrive,
 		Body: c.Parts[partBody], Ext: c.Parts[partExt],
-		Handler: handler, ReadOnly: c.ReadOnly, Async: c.Async, Query: string(c.Parts[partQuery]), Header: c.Parts[partHeader],
+		Handler: handler, ReadOnly: c.ReadOnly, Async: c.Async, Anonymous: c.Anonymous, Query: string(c.Parts[partQuery]), Header: c.Parts[partHeader],
 	}
 }
 

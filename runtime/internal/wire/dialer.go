@@ -142,7 +142,9 @@ func (d *dialer) greet(ctx context.Context, raw net.Conn) (l *link, err error) {
 	conn := raw
 	if h := d.host; h.certs != nil {
 		conf := h.certs.Client()
-		if conf.ServerName == "" {
+		if h.config.ManagerCertName != "" {
+			conf = h.certs.AnyName() // see checkRole
+		} else if conf.ServerName == "" {
 			conf = conf.Clone()
 			if conf.ServerName, _, err = net.SplitHostPort(d.address); err != nil {
 				return nil, fmt.Errorf("name of the process at %s: %w", d.address, err)

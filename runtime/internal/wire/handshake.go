@@ -206,7 +206,7 @@ func (s *session) readHello() error {
 		return &refusal{reason: reasonCluster, text: fmt.Sprintf("process %s belongs to cluster %s, and %s to cluster %s: check addresses and cluster ids",
 			s.hello.Name, s.hello.Cluster, s.host.config.Name, own)}
 	}
-	return nil
+	return s.checkRole()
 }
 
 // transcript is what both sides have said, the one who dialed first.

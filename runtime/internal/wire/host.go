@@ -38,6 +38,9 @@ type HostConfig struct {
 	TLS      *functions.TLS // certificates, of which none may miss: both sides show one
 	Token    Token          // shared by the cluster; without TLS it is all that keeps strangers out
 	Log      *slog.Logger
+	// ManagerCertName, if set, is the DNS name that the certificate of a JobManager or
+	// ResourceManager must have. Certificates then identify roles instead of addresses.
+	ManagerCertName string
 	// Dial is how addresses are reached; nil is TCP. For tests, which have networks of their own.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }

@@ -40,6 +40,7 @@ var (
 
 // link is one connection with another process, from the end of its handshake on.
 type link struct {
+	worker bool // the peer may act only as a TaskManager
 	host   *Host
 	peer   Peer
 	dialed bool          // by this side
@@ -64,7 +65,7 @@ func newLink(h *Host, s *session, raw net.Conn) *link {
 	out, in := s.sequences()
 	wake := make(chan struct{}, 1)
 	l := &link{
-		host: h, peer: s.hello.Peer, dialed: s.dialed, raw: raw, conn: s.conn, done: make(chan struct{}), wake: wake,
+		host: h, peer: s.hello.Peer, dialed: s.dialed, worker: !s.mayManage(), raw: raw, conn: s.conn, done: make(chan struct{}), wake: wake,
 		queue: NewInbox[packet](wake), active: NewInbox[*outlet](wake), failed: make(chan error, 1), pulse: make(chan struct{}, 1),
 		in: map[uint32]inlet{}, out: packetWriter{conn: s.conn, sequence: out},
 	}
@@ -243,6 +244,9 @@ func (l *link) takeControl(b []byte) error {
 	}
 	if !slices.Contains(l.peer.Endpoints, from) {
 		return fmt.Errorf("%w: message from %q, which is not an endpoint of that process", errPacket, from)
+	}
+	if l.worker && betweenManagers(message) {
+		return fmt.Errorf("%w: %T requires the certificate of a JobManager", errPacket, message)
 	}
 	l.host.mu.Lock()
 	target := l.host.endpoints[to]

@@ -1,0 +1,154 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// Jobs, savepoints and modules have cluster-wide names. This file finds their namespaces, and makes
+// those of other namespaces look absent.
+
+func (g *guard) lookUpNamespace(ctx context.Context, job string) (string, error) {
+	if m, ok := g.controller.(*jobmanager.Manager); ok {
+		return jobmanager.NamespaceOf(ctx, m, job)
+	}
+	view, err := g.controller.Job(ctx, job)
+	return view.Namespace, err
+}
+
+func (g *guard) jobNamespace(ctx context.Context, job string) (string, error) {
+	namespace, err := g.lookUpNamespace(ctx, job)
+	return reveal(ctx, namespace, err,
+		newProblem(http.StatusNotFound, "unknown-job", "no such job", fmt.Sprintf("job %.256q does not exist; see weir jobs", job)))
+}
+
+func (g *guard) savepointNamespace(ctx context.Context, name string) (string, error) {
+	view, err := g.controller.Savepoint(ctx, name)
+	return reveal(ctx, g.ownerOf(ctx, &view), err,
+		newProblem(http.StatusNotFound, "unknown-savepoint", "no such savepoint", fmt.Sprintf("savepoint %.256q does not exist; see weir savepoints list", name)))
+}
+
+// ownerOf returns the namespace of a savepoint. An incomplete one records only its job.
+func (g *guard) ownerOf(ctx context.Context, s *jobmanager.SavepointView) string {
+	if s.Namespace == "" && s.Job != "" && g.access != nil {
+		if job, err := g.controller.Job(ctx, s.Job); err == nil && job.UID == s.UID {
+			return job.Namespace
+		}
+	}
+	return s.Namespace
+}
+
+// reveal returns the result of a namespace lookup, or absent if the caller may not know it. A
+// cluster-wide role needs no result, so that an admin can delete what is too damaged to describe.
+func reveal(ctx context.Context, namespace string, err, absent error) (string, error) {
+	if canView(ctx, namespace) {
+		return cmp.Or(namespace, access.AllNamespaces), nil
+	}
+	if p, ok := errors.AsType[*router.Problem](err); err == nil || ok && p.Status < http.StatusInternalServerError {
+		return "", absent
+	}
+	return "", err
+}
+
+// checkSavepointParameters checks the savepoints that a state query reads instead of a checkpoint.
+func (g *guard) checkSavepointParameters(hc huma.Context) error {
+	for _, p := range hc.Operation().Parameters {
+		if !slices.Contains([]string{"at", "from", "to"}, p.Name) {
+			continue
+		}
+		name := hc.Query(p.Name)
+		if _, err := strconv.ParseUint(name, 10, 64); name != "" && err != nil {
+			if _, err := g.savepointNamespace(hc.Context(), name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// authorizeDeployment checks that the caller may use a job's name, namespace and savepoint. The
+// JobManager checks the namespace policy, and repeats the name check against concurrent requests.
+func (g *guard) authorizeDeployment(ctx context.Context, in *deployInput, job *functions.Job) error {
+	if g.access == nil {
+		return nil
+	}
+	c := callerOf(ctx)
+	if err := c.Require(access.Deployer, job.Namespace); err != nil {
+		return fmt.Errorf("%w; set namespace in module.yaml to %s", err, strings.Join(c.Namespaces(access.Deployer), " or "))
+	}
+	c.audit.Namespace = job.Namespace
+	if current, err := g.lookUpNamespace(ctx, in.Job); err == nil && current != job.Namespace {
+		return access.NameTaken(in.Job)
+	}
+	if in.Savepoint == "" {
+		return nil
+	}
+	_, err := g.savepointNamespace(ctx, in.Savepoint)
+	return err
+}
+
+// recordDeployment lets a job's namespace use its modules, which someone else may have uploaded.
+func (g *guard) recordDeployment(ctx context.Context, job *functions.Job, version int) {
+	if g.access == nil {
+		return
+	}
+	callerOf(ctx).audit.Detail = fmt.Sprintf("version %d", version)
+	for i := range job.Modules {
+		if m := &job.Modules[i]; !m.Remote() {
+			if err := g.access.Store.GrantModule(ctx, m.Digest, job.Namespace); err != nil {
+				g.log.Warn("cannot record the namespace of a module; its next deployment may need an upload", "job", job.Name, "err", err)
+			}
+		}
+	}
+}
+
+// checkModule returns ErrNoModule unless the module belongs to a namespace that the caller can view.
+func (g *guard) checkModule(ctx context.Context, digest string) error {
+	if g.access == nil {
+		return nil
+	}
+	owned, err := g.access.Store.HasModule(ctx, callerOf(ctx).Principal, digest)
+	if err == nil && !owned {
+		return ErrNoModule
+	}
+	return err
+}
+
+// describeOwn is Modules.Describe for the caller's modules.
+func (g *guard) describeOwn(ctx context.Context, digest string) (*functions.Description, error) {
+	if err := g.checkModule(ctx, digest); err != nil {
+		return nil, err
+	}
+	return g.modules.Describe(ctx, digest)
+}
+
+// upload stores a module for the namespaces in which the caller may deploy.
+func (g *guard) upload(ctx context.Context, module io.Reader) (Uploaded, error) {
+	uploaded, err := g.modules.Put(ctx, module)
+	if err != nil || g.access == nil {
+		return uploaded, err
+	}
+	c := callerOf(ctx)
+	c.audit.Detail = uploaded.Digest
+	uploaded.Existed = uploaded.Existed && g.checkModule(ctx, uploaded.Digest) == nil
+	for _, namespace := range c.Namespaces(access.Deployer) {
+		if err := g.access.Store.GrantModule(ctx, uploaded.Digest, namespace); err != nil {
+			return Uploaded{}, err
+		}
+	}
+	return uploaded, nil
+}

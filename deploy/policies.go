@@ -1,0 +1,85 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// PolicyView describes the resources that the jobs of a namespace may use.
+type PolicyView struct {
+	Namespace  string            `json:"namespace"`
+	Policy     access.Policy     `json:"policy" doc:"Patterns by resource kind, as set for this namespace."`
+	Effective  access.Policy     `json:"effective" doc:"The policy with defaults for the kinds that it omits."`
+	Violations map[string]string `json:"violations,omitempty" doc:"Deployed jobs that the policy would refuse, with the reasons. They are not stopped."`
+}
+
+// PolicyPath names a policy. It is exported because huma ignores unexported embedded types.
+type PolicyPath struct {
+	Namespace string `path:"namespace" maxLength:"255" example:"ads" doc:"Job namespace, or * for the default policy."`
+}
+
+func (g *guard) registerPolicies(api huma.API) {
+	const path = "/v1/policies/{namespace}"
+	registerAccessRoute(g, api, huma.Operation{
+		OperationID: "get-policy", Method: http.MethodGet, Path: path, Summary: "Get a namespace's policy",
+		Extensions: needs(access.Viewer, inNamespace),
+	}, g.policy)
+	registerAccessRoute(g, api, huma.Operation{
+		OperationID: "set-policy", Method: http.MethodPut, Path: path, Summary: "Replace a namespace's policy",
+	}, func(ctx context.Context, in *struct {
+		PolicyPath
+		Body access.Policy
+	}) (PolicyView, error) {
+		if err := g.access.Store.SetPolicy(ctx, in.Namespace, in.Body); err != nil {
+			return PolicyView{}, err
+		}
+		entry := &callerOf(ctx).audit
+		entry.Namespace, entry.Detail = in.Namespace, strings.TrimPrefix(fmt.Sprint(in.Body), "map")
+		return g.policy(ctx, &in.PolicyPath)
+	})
+}
+
+func (g *guard) policy(ctx context.Context, in *PolicyPath) (PolicyView, error) {
+	x := g.access
+	view := PolicyView{in.Namespace, x.Store.Policy(in.Namespace), x.Effective(in.Namespace), map[string]string{}}
+	jobs, err := g.controller.Jobs(ctx)
+	for i := range jobs {
+		if in.Namespace == access.AllNamespaces || in.Namespace == jobs[i].Namespace {
+			if err := g.checkPolicy(ctx, jobs[i].Name); err != nil {
+				view.Violations[jobs[i].Name] = err.Error()
+			}
+		}
+	}
+	return view, err
+}
+
+// checkPolicy checks the current version of a job against the current policy.
+func (g *guard) checkPolicy(ctx context.Context, job string) error {
+	versions, err := g.controller.Versions(ctx, job)
+	for i := range versions {
+		if versions[i].Current {
+			return g.access.Admit(&versions[i].Spec, nil)
+		}
+	}
+	return err
+}
+
+// withinPolicy keeps a deployer from starting a job again after its policy was tightened.
+func (g *guard) withinPolicy(start func(context.Context, string) (jobmanager.JobView, error)) func(context.Context, string) (jobmanager.JobView, error) {
+	if g.access == nil {
+		return start
+	}
+	return func(ctx context.Context, job string) (jobmanager.JobView, error) {
+		if err := g.checkPolicy(ctx, job); err != nil {
+			return jobmanager.JobView{}, err
+		}
+		return start(ctx, job)
+	}
+}

@@ -1,0 +1,24 @@
+package server
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/internal/server/forward"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// newStandby returns the control API of a JobManager that is not the leader.
+func (l *leading) newStandby(api deploy.Config) *forward.Handler {
+	leader := func(ctx context.Context) (*jobmanager.Leadership, error) {
+		return jobmanager.Leader(ctx, l.member.storage)
+	}
+	local := deploy.Standby(api, leader)
+	return forward.New(local, l.security.certs, func(ctx context.Context) string {
+		last, err := leader(ctx)
+		if err != nil || last == nil || last.RPC == l.member.address {
+			return "" // the local handler reports the reason
+		}
+		return forward.Address(last.Control, last.RPC)
+	})
+}

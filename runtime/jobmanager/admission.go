@@ -1,0 +1,30 @@
+package jobmanager
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+// NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
+func NamespaceOf(ctx context.Context, m *Manager, name string) (string, error) {
+	if h := m.env.jobs.get(name); h != nil {
+		if job := h.owned.Load().job; job != nil {
+			return job.Namespace, nil
+		}
+	}
+	view, err := m.Job(ctx, name)
+	return view.Namespace, err
+}
+
+// admit calls Config.Admit. current is nil for a new job.
+func (c *Config) admit(next *functions.Job, current *registry.Record) error {
+	switch {
+	case c.Admit == nil:
+		return nil
+	case current == nil:
+		return c.Admit(next, nil)
+	}
+	return c.Admit(next, &current.Version(current.Current).Job)
+}
