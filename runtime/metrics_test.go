@@ -11,6 +11,7 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
@@ -150,7 +151,9 @@ func TestMetricsTellWhatAJobDid(t *testing.T) {
 }
 
 func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
-	c, reader := measured(t, counter)
+	module := slices.Clone(counter)
+	module[0].EventTime = &functions.EventTimeSpec{}
+	c, reader := measured(t, module)
 	c.Deploy(c.Job("job", "v1", 1, "t/counter"))
 	c.Broker.Produce("in", "ann", []byte("1"))
 	declared := slices.Concat(taskmanager.Metrics(), jobmanager.Metrics())

@@ -11,7 +11,7 @@ import (
 
 //go:embed abi/batch.go abi/cursor.go abi/doc.go abi/layout.go abi/leaves.go abi/leaves_wasm.go abi/maps.go
 //go:embed abi/memory.go abi/pass.go abi/pass_wasm.s abi/put.go abi/put_wasm.s abi/reader.go abi/result.go abi/sets.go abi/single.go abi/values.go abi/writer.go
-//go:embed go/broadcast.go go/operator.go
+//go:embed go/broadcast.go go/operator.go abi/log.go
 //go:embed abi/eventtime.go go/eventtime.go go/step.go go/weirtest/eventtime.go go/weirtest/steps.go
 //go:embed abi/http.go go/config.go go/http.go go/named.go go/service.go go/terminal.go go/weirtest/http.go
 //go:embed go/aggregate.go go/call.go go/codec.go go/doc.go go/exports.go go/guest.go go/handle.go go/json.go go/later.go go/list.go go/map.go go/maphost.go go/maphost_module.go go/migrate.go

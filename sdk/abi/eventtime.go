@@ -8,11 +8,12 @@ const (
 	FeatureSteps = "steps"
 )
 
-// In these ops, Delay is an event time from 0 to [EndOfTime].
+// In these ops, Delay is an event time from 0 to [EndOfTime]. Kind 9 stays invalid, because a
+// published test vector uses it as an unknown kind.
 const (
 	At        OpKind = 8  // like Later, but due when the sender's watermark reaches the time
-	Stamp     OpKind = 9  // sets the event time of the invocation's following messages
 	Punctuate OpKind = 10 // in a step: advances the watermark of the record's partition
+	Stamp     OpKind = 11 // sets the event time of the invocation's following messages
 )
 
 // TagWatermark is on every message to an event-time function: its watermark as an i64.
