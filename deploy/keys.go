@@ -39,6 +39,9 @@ func guardKey(r *http.Request) *http.Request {
 func unguardKey(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.SetPathValue("key", strings.TrimPrefix(r.PathValue("key"), keyGuard))
+		if r.PathValue("key") == "-" && r.URL.Query().Has("key") { // see KeyPath
+			r.SetPathValue("key", r.URL.Query().Get("key"))
+		}
 		next(w, r)
 	}
 }

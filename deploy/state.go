@@ -50,6 +50,8 @@ func (p *FunctionPath) function() (functions.TypeName, error) {
 type KeyPath struct {
 	FunctionPath
 	Key string `path:"key" doc:"The key, percent-encoded. Any bytes are allowed."`
+	// QueryKey has already replaced Key when a handler runs.
+	QueryKey string `query:"key" doc:"Replaces the path key if that is a single hyphen. Browsers cannot send the keys . and .. in a path."`
 }
 
 // Cut says which checkpoint is read.

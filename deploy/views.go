@@ -30,6 +30,7 @@ func (a *API) registerViews(api huma.API) {
 	register(a, api, "list-checkpoints", "/v1/jobs/{job}/checkpoints", "List checkpoints", array(a.controller.Checkpoints))
 	a.registerEvents(api)
 	a.registerGraph(api)
+	a.registerObserver(api)
 	register(a, api, "list-lanes", "/v1/jobs/{job}/outbox", "List the lanes that publish exactly-once output", array(a.controller.Lanes))
 	huma.Register(api, huma.Operation{
 		OperationID: "list-dead-letters",

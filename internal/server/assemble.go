@@ -59,6 +59,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		Storage: storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Forget: a.Forget, Dispatch: tasks.Dispatch, Letters: a.Letters, Webhook: a.Webhook, Log: w.Log,
 		Admit:       w.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		Sample:      true,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})
 	return &Node{

@@ -139,6 +139,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		Storage: l.member.storage, Cores: runtime.GOMAXPROCS(0), Check: a.Check, ClusterID: a.ClusterID, Reach: a.Probe, Forget: a.Forget, Letters: a.Letters, Webhook: a.Webhook, Log: l.Log,
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		Sample:      true,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,
 	})

@@ -53,6 +53,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.trace.manifest(ctx, c.env.config.Tracing, started)
 	c.trace.end(m.Number, "")
 	c.measure(e)
+	c.handle.timings.committed(m.Number, e, started, c.committed)
 	if c.env.instruments != nil {
 		c.tally.commit(e.Acks, m)
 		c.env.instruments.phases(ctx, c.handle.name, e.Acks, c.committed.Sub(started), c.committed.Sub(e.Started))
@@ -88,6 +89,7 @@ func (c *checkpointer) complete(trigger uint64) {
 
 func (c *checkpointer) abort(a coordinator.Abort) {
 	c.tally.failed++
+	c.handle.timings.failed(a.Reason)
 	c.trace.end(0, a.Reason)
 	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
 	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
@@ -100,6 +102,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 	}
 	if since, ok := c.coordinator.CommittedAt(p.Lane, p.Number); ok {
 		c.env.instruments.phase(ctx, c.handle.name, "publish", time.Since(since))
+		c.handle.timings.published(p.Number, time.Since(since))
 	}
 }
 

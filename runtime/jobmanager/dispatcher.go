@@ -60,6 +60,7 @@ func (d *dispatcher) route(r wire.Received) {
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
 		h.logs.add(a)
+		d.env.watches.Add(h.uid, a.Captured)
 		h.questions.answer(a)
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
 
 // environment holds the configuration and services that all jobs share. Its fields never change
@@ -35,6 +36,7 @@ type environment struct {
 	savepoints *savepointCatalog
 	readers    *statequery.Pool
 	reaper     *reaper
+	watches    timeline.Hub
 }
 
 func newEnvironment(endpoint *wire.Endpoint, config Config) *environment {

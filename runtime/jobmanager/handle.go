@@ -41,6 +41,8 @@ type jobHandle struct {
 	questions questions
 	logs      jobLog
 	ledger    ledger
+	sampler   jobSampler
+	timings   checkpointTimings
 }
 
 func newHandle(env *environment, r *registry.Record) *jobHandle {

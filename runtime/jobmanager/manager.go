@@ -62,6 +62,8 @@ type Config struct {
 	Behind int64
 	// Reconcile is how long a new leader waits for a job's tasks to report. The default is 3 s.
 	Reconcile time.Duration
+	// Sample turns on the periodic sampling of all jobs, for History and Overview.
+	Sample bool
 	// Superseded, if set, reports whether another JobManager has become the leader.
 	Superseded func(ctx context.Context) (bool, error)
 	Meter      metric.Meter       // takes Metrics; nil measures nothing
@@ -80,6 +82,7 @@ type Letter struct {
 type Manager struct {
 	graphs
 	moduleRefs
+	observer
 	env        *environment
 	dispatcher dispatcher
 	deployer   deployer
@@ -97,6 +100,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m.env = newEnvironment(endpoint, config)
 	m.graphs, m.moduleRefs = graphs{m.env.jobs}, moduleRefs{m.env}
+	m.observer = observer{m.env}
 	m.env.scale = m.Scale
 	m.dispatcher.env, m.deployer.env = m.env, m.env
 	if config.Meter != nil {
@@ -127,6 +131,11 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	close(m.env.jobs.ready)
 	m.env.endpoint.Watch()
+	if m.env.config.Sample {
+		sampling, stop := context.WithCancel(inner)
+		defer stop()
+		group.Go(func() error { sampleJobs(sampling, m.env); return nil })
+	}
 	m.env.reaper.sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)
 	defer tombstones.Stop()

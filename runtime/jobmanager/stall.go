@@ -30,36 +30,44 @@ type progress struct {
 	idleFor        time.Duration // time since the last commit, less the checkpoint interval
 }
 
-// stall returns why the job makes no progress, or "" if it is healthy or not meant to run. Causes
-// are checked before their effects: an outage blocks output, and blocked output blocks checkpoints.
+// stall returns why the job makes no progress, or "" if it is healthy or not meant to run.
 func (p *progress) stall() string {
+	_, reason := p.diagnose()
+	return reason
+}
+
+// diagnose is stall with the code for a JobProblem. Causes are checked before their effects: an
+// outage blocks output, and blocked output blocks checkpoints.
+func (p *progress) diagnose() (code, reason string) {
 	delays := ""
 	if len(p.delays) > 0 {
 		delays = ": " + strings.Join(p.delays, "; ")
 	}
 	switch {
 	case lifecycle.Stopped(p.state) || p.state == Reconciling || p.state == Sleeping:
-		return ""
+		return "", ""
 	case p.outage != "":
-		return p.outage
+		return "broker", p.outage
+	case strings.HasPrefix(p.waitingFor, "slots: "):
+		return "slots", "waiting for " + p.waitingFor
 	case p.waitingFor != "":
-		return "waiting for " + p.waitingFor
+		return "waiting", "waiting for " + p.waitingFor
 	case p.unpublishedFor >= stallAfter:
-		return fmt.Sprintf("committed output has not been published to %s for %v%s",
+		return "output", fmt.Sprintf("committed output has not been published to %s for %v%s",
 			strings.Join(p.unpublishedTo, ", "), p.unpublishedFor.Round(time.Second), delays)
 	case p.unsentFor >= stallAfter:
-		return fmt.Sprintf("at-least-once output has not been acknowledged for %v%s", p.unsentFor.Round(time.Second), delays)
+		return "output", fmt.Sprintf("at-least-once output has not been acknowledged for %v%s", p.unsentFor.Round(time.Second), delays)
 	case p.checkpointFor >= stallAfter:
-		return fmt.Sprintf("a checkpoint has been waiting for %s for %v%s",
+		return "checkpoint", fmt.Sprintf("a checkpoint has been waiting for %s for %v%s",
 			strings.Join(p.unacknowledged, ", "), p.checkpointFor.Round(time.Second), delays)
 	case p.failures > 1:
-		return fmt.Sprintf("the last %d checkpoints failed: %s", p.failures, p.lastFailure)
+		return "checkpoint", fmt.Sprintf("the last %d checkpoints failed: %s", p.failures, p.lastFailure)
 	case p.state != Running && p.lastError != "":
-		return "the last attempt failed: " + p.lastError
+		return "restarting", "the last attempt failed: " + p.lastError
 	case p.idleFor >= stallAfter && delays != "":
-		return "no records are being processed" + delays
+		return "input", "no records are being processed" + delays
 	}
-	return ""
+	return "", ""
 }
 
 // manifestWrite is a write in progress, during which the master cannot describe its job.

@@ -121,6 +121,9 @@ func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
 
 func (t *taskSet) start() {
 	t.widest = max(t.widest, len(t.placeOf))
+	for _, watch := range t.env.watches.Requests(t.store.attempt.Job) {
+		t.broadcast(&wire.Query{Attempt: t.store.attempt, Watch: watch})
+	}
 	t.broadcast(&wire.Start{Attempt: t.store.attempt})
 }
 

@@ -46,6 +46,7 @@ type Cluster struct {
 	Inline    int           // jobmanager.Config's
 	Reconcile time.Duration // likewise
 	Settle    time.Duration // resourcemanager.Config's
+	Sample    bool          // jobmanager.Config's
 	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
 	Check func(*functions.Job)
 	// Reach and Forget are jobmanager.Config's.
@@ -120,6 +121,7 @@ func (c *Cluster) Start() {
 	}
 	jobs := jobmanager.Config{
 		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Reach: c.Reach, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
+		Sample: c.Sample,
 		AwaitInput: func(ctx context.Context, _ *functions.Job, in *functions.Ingress, positions []router.Position) error {
 			source, err := c.Broker.Ingress(&taskmanager.IngressRequest{Spec: in, Tasks: 1, Positions: positions})
 			if err != nil {

@@ -98,6 +98,7 @@ func (g *gateway) callee(name string) (uint16, bool) {
 
 // committed tells every task's history of a commit and releases the reads that waited for it.
 func (g *gateway) committed(trigger, number uint64) {
+	g.sendCaptured(trigger, number)
 	for _, t := range g.tasks() {
 		t.calls.Committed(trigger)
 		for _, r := range t.history.Commit(trigger, number) {

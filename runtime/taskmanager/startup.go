@@ -226,7 +226,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	t.output.SetJobLog(w.guestLog(id))
 	t.state = keyed.New(t.scope, state.Backend)
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
-	t.inspector = inspect.New(t.scope, t.state, t.output, t.history, ingress.PollRecords)
+	t.inspector = inspect.New(t.scope, t.state, t.timers, t.output, t.history, ingress.PollRecords)
 	t.calls = outbound.New(outbound.Config{
 		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
 		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,

@@ -15,6 +15,7 @@ func (w *worker) query(q *wire.Query) {
 			answer.Stats.Load = w.load(q.Load.Calls)
 		}
 	}
+	w.observe(q, answer)
 	if q.LogsFrom > 0 {
 		answer.Logs = w.logs.from(q.LogsFrom)
 	}

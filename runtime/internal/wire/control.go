@@ -142,6 +142,8 @@ type (
 		Stats    bool               `json:"stats,omitempty"`
 		Load     *LoadQuery         `json:"load,omitempty"`     // with Stats
 		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line wanted, from 1
+		Watch    *Watch             `json:"watch,omitempty"`
+		Heat     bool               `json:"heat,omitempty"`
 	}
 )
 
@@ -275,6 +277,10 @@ type (
 		Redrives []Redrive `json:"redrives,omitempty"`
 		Stats    *Stats    `json:"stats,omitempty"`
 		Logs     []Line    `json:"logs,omitempty"`
+
+		Watching bool       `json:"watching,omitempty"` // confirms Query.Watch
+		Captured []Captured `json:"captured,omitempty"`
+		Heat     []Heat     `json:"heat,omitempty"`
 		// TaskManager is who sent it, as its receiver knows.
 		TaskManager string `json:"-"`
 	}

@@ -62,6 +62,7 @@ const (
 	NodeSchedule                 // index into Job.Schedules
 	NodeEgress                   // index into Job.Egresses
 	NodeHTTP                     // always 0
+	NodeService                  // index into Job.Services
 	NodeKinds                    // number of kinds
 )
 

@@ -6,6 +6,17 @@ type Value struct {
 	Type    string `json:"type,omitempty"`
 	Present bool   `json:"present"`
 	Bytes   []byte `json:"bytes,omitempty"`
+	// Timer replaces the other fields in an edit, and must then be the only edit. An older
+	// TaskManager refuses it as an unknown state.
+	Timer *TimerEdit `json:"timer,omitempty"`
+}
+
+// TimerEdit changes a delayed message, provided that it is still due at Due.
+type TimerEdit struct {
+	Token  []byte `json:"token,omitempty"`
+	Number uint64 `json:"number,omitempty"`
+	Due    int64  `json:"due"`
+	NewDue int64  `json:"newDue,omitempty"` // 0 cancels the message
 }
 
 // Erased names a value that is to go, as backends know it.

@@ -75,6 +75,9 @@ func (b *builder) declare(v *wire.Version) {
 		b.node(at(wire.NodeSchedule, i), "schedule", s.ID)
 		b.edge(at(wire.NodeSchedule, i), function(s.Target))
 	}
+	for i := range v.Job.Services {
+		b.node(at(wire.NodeService, i), "service", v.Job.Services[i].ID)
+	}
 	b.node(at(wire.NodeHTTP, 0), "http", "calls")
 	for i, e := range v.Job.Egresses {
 		b.node(at(wire.NodeEgress, i), "egress", e.ID).Topics = e.Topics

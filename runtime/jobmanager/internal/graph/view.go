@@ -16,7 +16,7 @@ type GraphView struct {
 // GraphNode is a source, a processing stage or an egress.
 type GraphNode struct {
 	ID           string   `json:"id" doc:"Kind and name, separated by a colon. It is stable across versions."`
-	Kind         string   `json:"kind" enum:"ingress,schedule,http,step,function,egress"`
+	Kind         string   `json:"kind" enum:"ingress,schedule,http,step,function,egress,service"`
 	Name         string   `json:"name"`
 	Topics       []string `json:"topics,omitempty" doc:"Topics or patterns of an ingress or egress."`
 	InRate       float64  `json:"inRate" doc:"Sum of the rates of the incoming edges."`

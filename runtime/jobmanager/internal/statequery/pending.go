@@ -32,6 +32,9 @@ type PendingItem struct {
 	Key      string                 `json:"key" doc:"Receiving key."`
 	Call     *functions.PendingCall `json:"call,omitempty" doc:"Present for a service call."`
 
+	ID       string `json:"id,omitempty" doc:"Identifies a delayed message for an edit. Absent for a service call."`
+	KeyBytes []byte `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
+
 	EventTime bool `json:"eventTime,omitempty" doc:"True for an event-time timer, which fires when the watermark reaches due."`
 }
 
@@ -79,6 +82,9 @@ func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error
 		item.Function += "#" + item.Call.Handler
 	} else if handler := abi.PseudoHeader(d.Message.Ext, abi.HeaderHandler); handler != nil {
 		item.Function += "#" + string(handler)
+	}
+	if item.KeyBytes = BinaryKey(item.Key); item.Call == nil {
+		item.ID = timerID(&d)
 	}
 	at, _ := slices.BinarySearchFunc(v.Items, item, func(a, b PendingItem) int {
 		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Token, b.Token))

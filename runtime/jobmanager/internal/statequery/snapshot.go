@@ -51,19 +51,9 @@ func (c *Snapshot) Blocks(ctx context.Context, yield func(block []byte) (more bo
 
 // scan is Blocks for the key groups [from, to) and the entries that wanted accepts (all, if nil).
 func (c *Snapshot) scan(ctx context.Context, from, to functions.KeyGroup, wanted func(*statestore.Entry) bool, yield func(block []byte) (more bool, err error)) error {
-	turn := c.Pool.scans
-	if to-from == 1 {
-		turn = c.Pool.lookups
-	}
-	select {
-	case turn <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { <-turn }()
-	state, err := c.open(ctx, from, to)
+	state, release, err := c.reserve(ctx, from, to)
 	if err != nil {
-		return c.explain(ctx, err)
+		return err
 	}
 	state.Only(wanted)
 	more := true
@@ -73,7 +63,25 @@ func (c *Snapshot) scan(ctx context.Context, from, to functions.KeyGroup, wanted
 			more, err = yield(block)
 		}
 	}
-	return errors.Join(err, state.Close())
+	return errors.Join(err, release())
+}
+
+// reserve waits for room in the pool, and then opens the key groups [from, to).
+func (c *Snapshot) reserve(ctx context.Context, from, to functions.KeyGroup) (state *checkpoint.State, release func() error, err error) {
+	turn := c.Pool.scans
+	if to-from == 1 {
+		turn = c.Pool.lookups
+	}
+	select {
+	case turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	if state, err = c.open(ctx, from, to); err != nil {
+		<-turn
+		return nil, nil, c.explain(ctx, err)
+	}
+	return state, func() error { <-turn; return state.Close() }, nil
 }
 
 // open opens the files of the key groups [from, to).

@@ -67,6 +67,14 @@ func (b *Batch) Mixed() bool {
 // Has reports whether the batch has a message for the address of m.
 func (b *Batch) Has(m *functions.Message, hash uint64) bool { return *b.slot(m, hash) != 0 }
 
+// Find returns the group for the address of m, or nil.
+func (b *Batch) Find(m *functions.Message, hash uint64) *Group {
+	if at := *b.slot(m, hash); at != 0 {
+		return &b.Groups[at-1]
+	}
+	return nil
+}
+
 // Add appends a message whose key has the given hash. It copies field by field, because a struct
 // copy of freshly written fields stalls store forwarding, which costs 5% of BenchmarkEngine.
 func (b *Batch) Add(m *functions.Message, hash uint64) {

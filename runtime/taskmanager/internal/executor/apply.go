@@ -52,7 +52,7 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 	if x.maps.err != nil {
 		return x.maps.err
 	}
-	return x.state.Write(x.applier.writes)
+	return x.applier.write()
 }
 
 // applyAll applies the effects of all groups, in order.
@@ -60,7 +60,7 @@ func (x *Executor) applyAll(b *invocation) error {
 	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && !x.scope.Plan.HasWindows
 	end := 0 // end of the current range of groups that may take the fast path
 	for i := 0; i < b.NumGroups; {
-		if i >= end && quick {
+		if i >= end && quick && x.applier.captured == nil {
 			end = i + b.runCandidates(b.Groups[i:b.NumGroups])
 		}
 		n, err := x.applyRun(b, i, max(i, end))

@@ -51,6 +51,7 @@ func (x *Executor) callModule(i int) error {
 // callBatch runs a module's batch as it is, and then the messages that must run again.
 func (x *Executor) callBatch(i int) error {
 	b := &x.batches[i]
+	x.Heat.Add(b.Messages[:b.Len], x.scope.Now)
 	if x.scope.Watermarks != nil {
 		x.countLate(&b.Batch)
 	}
@@ -73,6 +74,9 @@ func (x *Executor) callBatch(i int) error {
 
 // call prepares, invokes and applies one batch. Messages that must run again go to leftovers.
 func (x *Executor) call(module int, b *invocation) error {
+	if x.Capture.Active() && mustCapture(x, b) {
+		return callCaptured(x, module, b)
+	}
 	p, err := x.prepare(module, b)
 	switch {
 	case err != nil:
@@ -149,6 +153,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	x.scope.Stats.Failures.Add(1)
 	x.meter.Failed(m.Target)
 	x.tracer.Failed(m, cause)
+	x.applier.captured.Failed(cause)
 	function := &x.scope.Plan.Functions[m.Target]
 	if m.Kind == functions.KindMigrate { // the values are unchanged, and the caller checks for remaining ones
 		x.logFailure(abi.LogError, m, "state migration failed", cause)

@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
@@ -35,6 +36,8 @@ type applier struct {
 	fuel    int64               // mean fuel per message of the current call
 	ext     []byte              // scratch for a sent message
 	record  router.EgressRecord // scratch; a local variable would escape to the heap
+
+	captured *capture.Record // nil unless the current call is being recorded
 }
 
 // effect is a validated op with its resolved target.
@@ -55,6 +58,9 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 			at = b.Next[at]
 		}
 		m := &b.Messages[at]
+		if a.captured != nil {
+			a.captured.Effect(&op.Op, op.target, op.handler, op.egress)
+		}
 		switch op.Kind {
 		case abi.Stamp:
 			stamped, stamp = n, op.Delay

@@ -14,7 +14,9 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
@@ -53,6 +55,10 @@ type Config struct {
 // Executor builds one batch per module and runs it. It belongs to the task's goroutine.
 type Executor struct {
 	Remote *remote.Dispatcher // nil unless the job has endpoints
+
+	// Other goroutines may use these as they document.
+	Capture capture.Recorder
+	Heat    heat.Sampler
 
 	scope     *scope.Scope
 	state     *keyed.Store

@@ -64,6 +64,10 @@ func (h *remoteHost) Check(function uint16, ops []abi.Op) error {
 
 // Apply attributes all effects to the last message, because the protocol merges those of a batch.
 func (h *remoteHost) Apply(messages []functions.Message, writes []statestore.Entry) error {
+	return h.recordRemote(&messages[len(messages)-1], len(messages), func() error { return h.apply(messages, writes) })
+}
+
+func (h *remoteHost) apply(messages []functions.Message, writes []statestore.Entry) error {
 	x, a, last := h.x, &h.x.applier, &messages[len(messages)-1]
 	x.scope.Expose()
 	x.scope.Stats.Invocations.Add(uint64(len(messages)))
@@ -83,7 +87,7 @@ func (h *remoteHost) Apply(messages []functions.Message, writes []statestore.Ent
 			}
 		}
 	}
-	return x.state.Write(a.writes)
+	return a.write()
 }
 
 func (h *remoteHost) Retrying(m *functions.Message, cause string) {
@@ -97,5 +101,5 @@ func (h *remoteHost) Retrying(m *functions.Message, cause string) {
 
 func (h *remoteHost) DeadLetter(m *functions.Message, cause string) error {
 	h.x.applier.fuel = 0
-	return h.x.failAttempt(m, cause, true)
+	return h.recordRemote(m, 1, func() error { return h.x.failAttempt(m, cause, true) })
 }

@@ -114,6 +114,7 @@ func (x *Executor) failWithCode(m *functions.Message, code uint16, cause string)
 		return x.failAttempt(m, cause, true)
 	}
 	x.tracer.Failed(m, cause)
+	x.applier.captured.Failed(cause)
 	x.logFailure(abi.LogInfo, m, "request rejected", cause)
 	answer := rejection(code, cause)
 	answer.Fuel = x.applier.fuel

@@ -41,6 +41,9 @@ func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.Stat
 	if err := json.Unmarshal(edits, &values); err != nil {
 		return nil, fmt.Errorf("decode state edit: %w", err)
 	}
+	if len(values) == 1 && values[0].Timer != nil {
+		return s.editTimer(m, values[0].Timer)
+	}
 	var writes []statestore.Entry
 	for _, v := range values {
 		at := stateIndex(specs, v.Name)

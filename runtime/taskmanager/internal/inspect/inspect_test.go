@@ -10,7 +10,7 @@ import (
 )
 
 func TestNoReadOvertakesInATaskThatHasNotHeardOfTheLastCommit(t *testing.T) {
-	s := New(&scope.Scope{Plan: &plan.Plan{Job: &functions.Job{}}}, nil, nil, NewHistory(0), 1)
+	s := New(&scope.Scope{Plan: &plan.Plan{Job: &functions.Job{}}}, nil, nil, nil, NewHistory(0), 1)
 	s.scope.Stats.Lag.Store(2)
 	read := &functions.Message{Kind: functions.KindRead, Value: binary.LittleEndian.AppendUint64(nil, 6)}
 	for trigger, number := range []uint64{5, 6, 7} {

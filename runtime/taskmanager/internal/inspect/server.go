@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -29,6 +30,7 @@ const MaxBytes = 32 << 20
 type Server struct {
 	scope   *scope.Scope
 	state   *keyed.Store
+	timers  *timers.Index
 	output  *output.Buffer
 	history *History
 	backlog int64
@@ -36,8 +38,8 @@ type Server struct {
 
 // New returns a Server. Reads may overtake uncommitted records while the ingress lag exceeds
 // backlog.
-func New(s *scope.Scope, state *keyed.Store, out *output.Buffer, history *History, backlog int64) *Server {
-	return &Server{scope: s, state: state, output: out, history: history, backlog: backlog}
+func New(s *scope.Scope, state *keyed.Store, alarms *timers.Index, out *output.Buffer, history *History, backlog int64) *Server {
+	return &Server{scope: s, state: state, timers: alarms, output: out, history: history, backlog: backlog}
 }
 
 // Serve handles a message of KindRead. All earlier messages must have run.

@@ -113,6 +113,7 @@ func (d *Dispatcher) Add(m *functions.Message, op *abi.Op) statestore.Entry {
 	entry := d.Timers.Schedule(d.Scope.GroupOf(m.Key), c.encode())
 	t := d.track(&entry, c)
 	t.created = d.Scope.Trigger
+	d.count(c, false)
 	d.uncommitted = append(d.uncommitted, t)
 	d.awaited.Store(true)
 	d.Account.Charge(quota.EgressBytes, int64(len(op.Key)+len(op.Value)))
@@ -272,6 +273,7 @@ func (d *Dispatcher) finish(r *result) error {
 	}
 	if !retry {
 		d.forget(t)
+		d.count(c, true)
 		d.Queue.Append(c.resultMessage(&r.response))
 		return d.State.Write([]statestore.Entry{t.entry()})
 	}

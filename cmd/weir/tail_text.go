@@ -1,0 +1,86 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/internal/recordtext"
+	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/runtime/jobmanager"
+)
+
+// invocationText formats an invocation as a heading and one indented line per item.
+func invocationText(in *jobmanager.Invocation) string {
+	var text strings.Builder
+	line := func(label string, parts ...string) {
+		if parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" }); len(parts) > 0 {
+			fmt.Fprintf(&text, "  %-7s %s\n", label, escaped(strings.Join(parts, " ")))
+		}
+	}
+	from := cmp.Or(addressText(in.Sender), in.Origin, in.Source)
+	if in.Attempt > 1 {
+		from += fmt.Sprintf(", attempt %d", in.Attempt)
+	}
+	if in.Batch > 1 {
+		from += fmt.Sprintf(", last of %d messages", in.Batch)
+	}
+	fmt.Fprintf(&text, "%s  %s  from %s  checkpoint %d\n", clock(in.Time), escaped(addressText(&in.KeyAddress)), escaped(from), in.Checkpoint)
+	line("handler", in.Handler)
+	line("input", payloadText(&in.Input))
+	for _, s := range in.States {
+		if s.Entry != nil {
+			s.Name += "[" + payloadText(s.Entry) + "]"
+		}
+		if before := cmp.Or(payloadText(s.Before), "(none)"); s.Changed {
+			line("state", s.Name+":", before, "->", cmp.Or(payloadText(s.After), "(none)"))
+		} else {
+			line("state", s.Name+":", before, "(unchanged)")
+		}
+	}
+	for _, e := range in.Effects {
+		due := ""
+		if !e.Due.IsZero() {
+			due = e.Due.Format(time.RFC3339)
+		}
+		line(e.Kind, addressText(e.To), e.Target, labeled("topic", e.Topic), labeled("key", payloadText(e.Key)),
+			labeled("token", e.Token), labeled("due", due), payloadText(e.Value))
+	}
+	for _, l := range in.Logs {
+		line("log", l.Level, l.Source, l.Text)
+	}
+	line("error", stacktrace.Strip(in.Error))
+	if in.Omitted > 0 {
+		line("omitted", plural(in.Omitted, "item"))
+	}
+	return text.String()
+}
+
+func labeled(label, text string) string {
+	if text == "" {
+		return ""
+	}
+	return label + "=" + text
+}
+
+func addressText(a *jobmanager.KeyAddress) string {
+	if a == nil {
+		return ""
+	}
+	return a.Function + " " + recordtext.FormatKey(cmp.Or(string(a.KeyBytes), a.Key))
+}
+
+// payloadText quotes empty and binary values. It returns "" only if p is nil.
+func payloadText(p *jobmanager.Payload) string {
+	if p == nil {
+		return ""
+	}
+	text := cmp.Or(p.Text, strconv.Quote(string(p.Bytes)))
+	if p.Truncated {
+		text += "… (" + size(int64(p.Size)) + ")"
+	}
+	return text
+}

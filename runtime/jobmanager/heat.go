@@ -1,0 +1,103 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+const (
+	// minHeatWindow is how long the first request measures.
+	minHeatWindow = time.Second
+	hotKeys       = 20
+)
+
+// KeyHeat estimates how a job's recent invocations are spread over its keys.
+type KeyHeat struct {
+	Seconds float64     `json:"seconds" doc:"Period that was measured. It is 0 if the tasks are not running or did not all respond."`
+	Groups  []GroupHeat `json:"groups" doc:"All key groups, in order."`
+	Keys    []HotKey    `json:"keys" doc:"Up to 20 keys, the hottest first. Under evenly spread load it may be empty."`
+}
+
+// GroupHeat is the load of a key group.
+type GroupHeat struct {
+	Group int     `json:"group"`
+	Task  int     `json:"task"`
+	Rate  float64 `json:"rate" doc:"Invocations per second."`
+}
+
+// HotKey is the load of an address.
+type HotKey struct {
+	KeyAddress
+	Group int     `json:"group"`
+	Rate  float64 `json:"rate" doc:"Invocations per second."`
+	Share float64 `json:"share" doc:"Share of the job's invocations, from 0 to 1."`
+}
+
+// Heat returns the load of a job's key groups and hottest keys. Tasks sample only while it is called.
+func (o observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
+	h, err := o.handle(name)
+	if err != nil {
+		return KeyHeat{}, err
+	}
+	tasks := pollHeat(ctx, h)
+	if len(tasks) > 0 && tasks[0].Seconds < minHeatWindow.Seconds() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(minHeatWindow):
+		}
+		tasks = pollHeat(ctx, h)
+	}
+	return ask(ctx, h, func(j *master) (KeyHeat, error) { return mergeHeat(&j.store.version().Version, tasks), nil })
+}
+
+// pollHeat returns the estimates of all tasks, or nil.
+func pollHeat(ctx context.Context, h *jobHandle) (tasks []wire.Heat) {
+	r := h.route.Load()
+	if r == nil {
+		return nil
+	}
+	for _, a := range r.poll(ctx, h, wire.Query{Heat: true}) {
+		tasks = append(tasks, a.Heat...)
+	}
+	if len(tasks) != len(r.places) {
+		return nil
+	}
+	return tasks
+}
+
+func mergeHeat(v *wire.Version, tasks []wire.Heat) KeyHeat {
+	groups, total := v.Job.KeyGroups, 0.0
+	heat := KeyHeat{Groups: make([]GroupHeat, groups), Keys: []HotKey{}}
+	for g := range heat.Groups {
+		heat.Groups[g] = GroupHeat{Group: g, Task: functions.Owner(functions.KeyGroup(g), groups, v.Job.Parallelism)}
+	}
+	for _, t := range tasks {
+		if t.Seconds <= 0 || t.FirstGroup+len(t.Groups) > groups {
+			continue
+		}
+		heat.Seconds = max(heat.Seconds, t.Seconds)
+		for i, n := range t.Groups {
+			heat.Groups[t.FirstGroup+i].Rate = float64(n) / t.Seconds
+			total += float64(n) / t.Seconds
+		}
+		for _, k := range t.Keys {
+			if int(k.Function) < len(v.Dictionary.Functions) {
+				heat.Keys = append(heat.Keys, HotKey{
+					KeyAddress: wire.NewKeyAddress(v.Dictionary.Functions[k.Function], k.Key),
+					Group:      int(functions.GroupOf(functions.Hash(k.Key), groups)), Rate: float64(k.Count) / t.Seconds,
+				})
+			}
+		}
+	}
+	slices.SortFunc(heat.Keys, func(a, b HotKey) int { return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(a.Key, b.Key)) })
+	heat.Keys = heat.Keys[:min(len(heat.Keys), hotKeys)]
+	for i, k := range heat.Keys {
+		heat.Keys[i].Share = k.Rate / max(total, k.Rate)
+	}
+	return heat
+}

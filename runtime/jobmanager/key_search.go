@@ -1,0 +1,31 @@
+package jobmanager
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+)
+
+type (
+	// KeySearch selects the keys of a function that contain a text.
+	KeySearch = statequery.KeySearch
+	// KeyMatches is the result of one step of a search.
+	KeyMatches = statequery.KeyMatches
+)
+
+// SearchKeys searches the last checkpoint for about a second. It does not involve the tasks.
+func (o observer) SearchKeys(ctx context.Context, job string, function functions.TypeName, search KeySearch) (KeyMatches, error) {
+	keys, release, err := readKeys(ctx, o.shared.jobs, job, function, KeyRange{})
+	if err != nil {
+		return KeyMatches{}, err
+	}
+	defer release()
+	matches, err := keys.Search(ctx, search)
+	if errors.Is(err, statequery.ErrCursor) {
+		err = refusal(http.StatusBadRequest, "bad-cursor", "invalid cursor", "pass the cursor of the previous response, or none to start again")
+	}
+	return matches, err
+}

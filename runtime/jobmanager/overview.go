@@ -1,0 +1,147 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// JobSummary is a job's current state with its latest sample.
+type JobSummary struct {
+	Name        string    `json:"name"`
+	Namespace   string    `json:"namespace"`
+	State       JobState  `json:"state"`
+	Since       time.Time `json:"since,omitzero" doc:"When the job entered its current state."`
+	Version     int       `json:"version"`
+	Parallelism int       `json:"parallelism"`
+	Restarts    int       `json:"restarts"`
+	Checkpoint  uint64    `json:"checkpoint"`
+	CommittedAt time.Time `json:"committedAt,omitzero"`
+	Gauges
+	Failures    uint64      `json:"failures" doc:"Failed invocations in this attempt."`
+	DeadLetters uint64      `json:"deadLetters" doc:"Dead letters written in this attempt."`
+	Keys        int64       `json:"keys" doc:"Number of state values."`
+	StateBytes  int64       `json:"stateBytes"`
+	SampledAt   time.Time   `json:"sampledAt,omitzero" doc:"Time of the measurements. Absent if the job is not running or has just started."`
+	Problem     *JobProblem `json:"problem,omitempty"`
+}
+
+// JobProblem says why a job needs attention, and what to do.
+type JobProblem struct {
+	Code     string `json:"code" enum:"failed,record-rejected,broker,slots,waiting,output,checkpoint,storage,restarting,input,quota,failures"`
+	Severity string `json:"severity" enum:"error,warning" doc:"A job with an error makes no progress."`
+	Reason   string `json:"reason"`
+	Advice   string `json:"advice"`
+}
+
+// advice is keyed by JobProblem.Code. JOB and NAMESPACE are placeholders.
+var advice = map[string]string{
+	"failed":          "Fix the cause, then deploy a new version or run: weir restart JOB",
+	"record-rejected": "Fix the topic and resume the job, or divert the record to the dead-letter topic. To see it, run: weir outbox list JOB",
+	"broker":          "Check that the Kafka brokers are running and that the TaskManagers can reach them. The job continues by itself.",
+	"slots":           "Start another TaskManager, pause another job, or deploy this one with a lower parallelism.",
+	"waiting":         "The job starts by itself when this is available. For details, run: weir events JOB",
+	"output":          "Check the output topics' leaders, in-sync replicas, ACLs and quotas. The output is kept and retried.",
+	"checkpoint":      "Check the TaskManagers' logs, and the free space and latency of the checkpoint storage.",
+	"storage":         "Check that the checkpoint storage is reachable and has free space.",
+	"restarting":      "The job restarts from its last checkpoint. If a new version caused this, run: weir rollback JOB",
+	"input":           "Check the input topics' leaders, ACLs and quotas.",
+	"quota":           "Reduce the load, or raise the limit with: weir quota set NAMESPACE",
+	"failures":        "Messages are retried and may become dead letters. To see the errors, run: weir logs JOB",
+}
+
+func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
+	text := strings.NewReplacer("JOB", job.Name, "NAMESPACE", job.Namespace).Replace(advice[code])
+	return &JobProblem{Code: code, Severity: severity, Reason: reason, Advice: text}
+}
+
+// Overview summarizes all jobs by name, or only the named one. It sends nothing to the tasks, and a
+// job whose master is blocked delays it by at most observeTimeout.
+func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, error) {
+	jobs := slices.DeleteFunc(slices.Clone(o.shared.jobs.all()), func(h *jobHandle) bool { return only != "" && h.name != only })
+	answers := make([]chan JobSummary, len(jobs))
+	for i, h := range jobs {
+		answers[i] = make(chan JobSummary, 1)
+		if _, blocked := h.writing.Load().stalled(); blocked {
+			answers[i] <- blockedSummary(h)
+			continue
+		}
+		h.post(func(_ context.Context, j *master) error {
+			answers[i] <- j.status.overview()
+			return nil
+		})
+	}
+	limited, cancel := context.WithTimeout(ctx, observeTimeout)
+	defer cancel()
+	summaries := make([]JobSummary, 0, len(jobs))
+	for i, h := range jobs {
+		switch s, err := reply(limited, h, answers[i]); {
+		case err == nil:
+			summaries = append(summaries, s)
+		case len(answers[i]) > 0:
+			summaries = append(summaries, <-answers[i])
+		case h.gone(err):
+		case limited.Err() != nil:
+			summaries = append(summaries, blockedSummary(h))
+		default:
+			return nil, err
+		}
+	}
+	return summaries, ctx.Err()
+}
+
+// blockedSummary describes a job without the help of its master, which blocks only on storage.
+func blockedSummary(h *jobHandle) JobSummary {
+	job, severity := h.owned.Load().job, "warning"
+	view := JobView{Name: h.name, Namespace: job.Namespace, Parallelism: job.Parallelism, State: cmp.Or(h.history.LastTransition().State, Created)}
+	w := h.writing.Load()
+	if stalled, overdue := w.stalled(); overdue {
+		view, severity = stalled, "error"
+	} else if w != nil {
+		view = w.job
+	}
+	s := summaryOf(&view)
+	s.Problem = newJobProblem(&view, severity, "storage", cmp.Or(view.Stalled, "the checkpoint storage is responding slowly"))
+	return s
+}
+
+func summaryOf(v *JobView) JobSummary {
+	return JobSummary{
+		Name: v.Name, Namespace: v.Namespace, State: v.State, Since: v.Since, Version: v.Version, Parallelism: v.Parallelism,
+		Restarts: v.Restarts, Checkpoint: v.Checkpoint, CommittedAt: v.CommittedAt, DeadLetters: v.DeadLetters, Keys: v.Keys, StateBytes: v.StateBytes,
+	}
+}
+
+func (s *jobStatus) overview() JobSummary {
+	view := s.summary()
+	s.events.showHistory(&view)
+	summary, r := summaryOf(&view), s.handle.sampler.latest()
+	if r == nil || r.attempt != s.store.attempt || view.State != Running {
+		r = &reading{}
+	} else {
+		summary.Gauges, summary.SampledAt, summary.Failures = r.gauges, r.at, r.stats.Failures
+		summary.DeadLetters, summary.Keys, summary.StateBytes = r.stats.DeadLetters, r.stats.Keys, r.stats.StateBytes
+	}
+	summary.Problem = s.problem(&view, r)
+	return summary
+}
+
+// problem returns the job's most serious problem, or nil.
+func (s *jobStatus) problem(view *JobView, r *reading) *JobProblem {
+	switch code, reason := s.progress(time.Now(), &r.stats).diagnose(); {
+	case view.State == Failed:
+		return newJobProblem(view, "error", "failed", cmp.Or(view.Error, view.Cause))
+	case view.State == Suspended && s.store.refusedRecord != nil:
+		return newJobProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.refusedRecord.Topic, s.store.refusedRecord.Cause))
+	case code != "":
+		return newJobProblem(view, "error", code, reason)
+	case len(r.held) > 0:
+		return newJobProblem(view, "warning", "quota", "throttled by the namespace's quota: "+strings.Join(r.held, ", "))
+	case r.gauges.FailureRate > 0:
+		return newJobProblem(view, "warning", "failures", fmt.Sprintf("%.1f invocations per second are failing", r.gauges.FailureRate))
+	}
+	return nil
+}

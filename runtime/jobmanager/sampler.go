@@ -1,0 +1,179 @@
+package jobmanager
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
+)
+
+const (
+	// historyBytes limits the metric history of all jobs together. It holds about 800 busy jobs at
+	// full resolution.
+	historyBytes = 32 << 20
+	// sleepingEntries limits the history of a sleeping job to 1.7 KB.
+	sleepingEntries = 30
+	// idlePoll is how often the tasks of an idle job are asked. A checkpoint ends the pause.
+	idlePoll = 30 * time.Second
+)
+
+type (
+	// MetricPoint is one sample of a job's metrics.
+	MetricPoint = series.MetricPoint
+	// Gauges are a job's measurements over one sampling step.
+	Gauges = series.Gauges
+)
+
+// MetricHistory holds a job's metrics of the last hour.
+type MetricHistory struct {
+	StepSeconds float64       `json:"stepSeconds"`
+	Points      []MetricPoint `json:"points" doc:"Oldest first. A step has no point if the tasks did not respond."`
+}
+
+// History returns a job's samples after a time. There are none unless Config.Sample is set.
+func (o observer) History(_ context.Context, name string, after time.Time) (MetricHistory, error) {
+	h, err := o.handle(name)
+	if err != nil {
+		return MetricHistory{}, err
+	}
+	h.sampler.mu.Lock()
+	defer h.sampler.mu.Unlock()
+	return MetricHistory{StepSeconds: series.Step.Seconds(), Points: h.sampler.series.Points(time.Now(), after)}, nil
+}
+
+// sampleJobs samples all jobs at every multiple of the step, until ctx ends.
+func sampleJobs(ctx context.Context, env *environment) {
+	for {
+		at := time.Now().Truncate(series.Step).Add(series.Step)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Until(at)):
+		}
+		env.watches.Expire()
+		jobs := env.jobs.all()
+		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
+		var polls sync.WaitGroup
+		for _, h := range jobs {
+			switch r, s := h.route.Load(), &h.sampler; {
+			case r == nil && h.holds.Load():
+				s.add(h, at, nil, min(limit, sleepingEntries))
+			case r == nil:
+				s.add(h, at, nil, limit)
+			case s.latest().stillIdle(h, r):
+				idle := *s.latest()
+				idle.at = time.Now()
+				s.add(h, at, &idle, limit)
+			default:
+				polls.Go(func() {
+					if now := takeReading(ctx, h, r, s.latest()); now != nil {
+						s.add(h, at, now, limit)
+					}
+				})
+			}
+		}
+		polls.Wait()
+	}
+}
+
+// jobSampler holds a job's latest reading and its history.
+type jobSampler struct {
+	mu     sync.Mutex // guards the fields below
+	last   *reading   // nil unless the job was running
+	series series.Series
+}
+
+func (s *jobSampler) latest() *reading {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
+}
+
+func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
+	var sample series.Sample
+	if now != nil {
+		sample.Running, sample.Gauges = true, now.gauges
+	}
+	if m := h.latest.Load(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
+		sample.Watermark = max(m.EventTime.Input, 0)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last = now
+	s.series.Add(at, sample, limit)
+}
+
+// reading is an immutable copy of the counters of an attempt.
+type reading struct {
+	attempt    wire.Attempt
+	at, polled time.Time // at is later if the job has been idle since it was polled
+	checkpoint uint64
+	stats      wire.Stats
+	held       []string
+	tasks      map[int]wire.TaskLoad // only the times
+	gauges     Gauges
+}
+
+// stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
+// fixed checkpoint interval, work may precede its checkpoint by long. last may be nil.
+func (last *reading) stillIdle(h *jobHandle, r *route) bool {
+	return last != nil && last.attempt == r.attempt && last.gauges == Gauges{} && last.checkpoint == h.offered.Load() &&
+		last.stats.UnsentFor == 0 && len(last.stats.Delays)+len(last.held) == 0 &&
+		time.Since(last.polled) < idlePoll && h.owned.Load().job.Checkpoints.Interval < series.Step
+}
+
+// takeReading asks the tasks for their counters. It returns nil unless all respond.
+func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
+	now := &reading{attempt: r.attempt, checkpoint: h.offered.Load(), tasks: map[int]wire.TaskLoad{}}
+	answers := r.poll(ctx, h, wire.Query{Stats: true, Load: &wire.LoadQuery{}})
+	if answers == nil {
+		return nil
+	}
+	now.at, now.polled = time.Now(), time.Now()
+	var uptime time.Duration
+	for _, a := range answers {
+		if a.Stats == nil {
+			return nil
+		}
+		now.stats.Add(a.Stats)
+		if now.held = union(now.held, a.Stats.Tenant.Held); a.Stats.Load == nil { // an older TaskManager
+			continue
+		}
+		for _, t := range a.Stats.Load.Tasks {
+			now.tasks[t.Task], uptime = wire.TaskLoad{Busy: t.Busy, Backpressured: t.Backpressured, Idle: t.Idle}, max(uptime, t.Elapsed())
+		}
+	}
+	switch {
+	case before != nil && before.attempt == now.attempt:
+		now.gauges = now.since(before, now.at.Sub(before.at))
+	case uptime > 0: // the counters started at 0, perhaps under another leader
+		now.gauges = now.since(&reading{}, max(uptime, series.Step))
+	}
+	return now
+}
+
+func (last *reading) since(before *reading, period time.Duration) Gauges {
+	period = max(period, time.Second)
+	rate := func(now, then uint64) float32 { return float32(float64(now-then) / period.Seconds()) }
+	// Shares are rounded so that the samples of an idle job are equal.
+	share := func(d time.Duration) float32 {
+		return float32(min(math.Round(100*d.Seconds()/period.Seconds())/100, 1))
+	}
+	s, b := &last.stats, &before.stats
+	g := Gauges{
+		InRate: rate(s.In, b.In), OutRate: rate(s.Out, b.Out), InvocationRate: rate(s.Invocations, b.Invocations),
+		FailureRate: rate(s.Failures, b.Failures), Lag: float32(s.Lag),
+	}
+	if g.InvocationRate > 0 {
+		g.P99Millis = float32(s.P99Millis)
+	}
+	for task, t := range last.tasks {
+		g.Busy = max(g.Busy, share(t.Busy-before.tasks[task].Busy))
+		g.Backpressure = max(g.Backpressure, share(t.Backpressured-before.tasks[task].Backpressured))
+	}
+	return g
+}

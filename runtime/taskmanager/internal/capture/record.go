@@ -1,0 +1,164 @@
+package capture
+
+import (
+	"bytes"
+	"cmp"
+	"log/slog"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+const (
+	// maxPayloadBytes is where a value is truncated.
+	maxPayloadBytes = 4 << 10
+	// sectionBytes limits each of an invocation's states, effects and logs, counting itemBytes of
+	// overhead per item.
+	sectionBytes = 32 << 10
+	itemBytes    = 256
+)
+
+// Record collects one invocation while it runs. It copies everything that it keeps.
+type Record struct {
+	scope      *scope.Scope
+	state      statestore.Backend
+	function   *plan.Function
+	key        []byte
+	invocation wire.Invocation
+
+	bytes                             int
+	stateBytes, effectBytes, logBytes int
+	hasStates                         bool
+}
+
+// Begin starts the record of m. batch is the number of messages in a remote call, and otherwise 0.
+func Begin(s *scope.Scope, state statestore.Backend, m *functions.Message, batch int) *Record {
+	r := &Record{scope: s, state: state, function: &s.Plan.Functions[m.Target], key: m.Key, bytes: 2 * itemBytes}
+	r.invocation = wire.Invocation{
+		KeyAddress: *r.address(m.Target, m.Key), Time: time.Now(), Handler: r.text(abi.PseudoHeader(m.Ext, abi.HeaderHandler)),
+		Source: sources[m.Kind], Origin: r.text([]byte(output.Origin(m.Ext))), EventTime: timeOf(m.Time),
+		Attempt: int(m.Attempts) + 1, Batch: batch, Input: *r.payload(m.Value),
+		States: []wire.StateChange{}, Effects: []wire.Effect{}, Logs: []wire.InvocationLog{},
+	}
+	if m.Sender != functions.NoSender {
+		r.invocation.Sender = r.address(m.Sender, m.SenderKey)
+	}
+	return r
+}
+
+var sources = map[functions.Kind]string{
+	functions.KindSend: "function", functions.KindIngress: "ingress", functions.KindRequest: "http", functions.KindMigrate: "migration",
+}
+
+var effectKinds = map[abi.OpKind]string{
+	abi.Send: "send", abi.Later: "timer", abi.At: "event-timer", abi.Cancel: "cancel", abi.Egress: "egress",
+	abi.Reply: "reply", abi.Respond: "reply", abi.Request: "call", abi.Hold: "hold", abi.Complete: "complete",
+}
+
+// Effect records a validated op, with the receiver or egress that it was resolved to.
+func (r *Record) Effect(op *abi.Op, receiver uint16, handler []byte, egress *plan.Egress) {
+	kind, visible := effectKinds[op.Kind]
+	if !visible {
+		return
+	}
+	r.item(&r.effectBytes, func() {
+		e := wire.Effect{Kind: kind}
+		switch op.Kind {
+		case abi.Send, abi.Later, abi.At:
+			e.To, e.Target, e.Token = r.address(receiver, op.Key), r.text(handler), r.text(op.Topic)
+		case abi.Egress:
+			if e.Target, e.Topic = egress.ID, cmp.Or(r.text(op.Topic), string(egress.Topic)); !op.NoKey {
+				e.Key = r.payload(op.Key)
+			}
+		case abi.Request:
+			e.Target, e.Key = r.text(op.Target), r.payload(bytes.Join([][]byte{op.Type, op.Key}, []byte(" ")))
+		default:
+			e.Token = r.text(op.Topic)
+		}
+		switch op.Kind {
+		case abi.Later:
+			e.Due = timeOf(r.scope.Now + op.Delay)
+		case abi.At:
+			e.Due = timeOf(op.Delay)
+		}
+		if !op.NoValue && op.Kind != abi.Cancel && op.Kind != abi.Hold {
+			e.Value = r.payload(op.Value)
+		}
+		r.invocation.Effects = append(r.invocation.Effects, e)
+	})
+}
+
+// Log records a line of the job's log.
+func (r *Record) Log(level int, line []byte) {
+	r.item(&r.logBytes, func() {
+		c, text := abi.CutLogContext(string(line))
+		r.invocation.Logs = append(r.invocation.Logs, wire.InvocationLog{
+			Level: strings.ToLower(slog.Level(level).String()), Text: r.text([]byte(text)), Source: r.text([]byte(c.Source)),
+		})
+	})
+}
+
+// Failed records why the invocation failed. r may be nil.
+func (r *Record) Failed(cause string) {
+	if r != nil {
+		r.invocation.Error = cmp.Or(r.text([]byte(cause)), "the function failed")
+	}
+}
+
+// item calls add and charges what it copies to a section, unless that is full.
+func (r *Record) item(section *int, add func()) {
+	if *section >= sectionBytes {
+		r.invocation.Omitted++
+		return
+	}
+	before := r.bytes
+	r.bytes += itemBytes
+	add()
+	*section += r.bytes - before
+}
+
+func (r *Record) address(function uint16, key []byte) *wire.KeyAddress {
+	a := wire.NewKeyAddress(r.scope.Plan.Functions[function].Name, key)
+	r.bytes += len(a.Function) + len(a.Key) + len(a.KeyBytes)
+	return &a
+}
+
+func (r *Record) text(b []byte) string {
+	b = head(b)
+	r.bytes += len(b)
+	return string(b)
+}
+
+func (r *Record) payload(value []byte) *wire.Payload {
+	kept := head(value)
+	r.bytes += len(kept)
+	p := &wire.Payload{Size: len(value), Truncated: len(kept) < len(value)}
+	if utf8.Valid(kept) && bytes.IndexByte(kept, 0) < 0 {
+		p.Text = string(kept)
+	} else {
+		p.Bytes = bytes.Clone(kept)
+	}
+	return p
+}
+
+// head truncates b to maxPayloadBytes without splitting a character.
+func head(b []byte) []byte {
+	n := min(len(b), maxPayloadBytes)
+	for n < len(b) && n > maxPayloadBytes-utf8.UTFMax && !utf8.RuneStart(b[n]) {
+		n--
+	}
+	return b[:n]
+}
+
+// timeOf clamps Unix milliseconds to the years that JSON can hold. Producers choose timestamps.
+func timeOf(millis int64) time.Time {
+	return time.UnixMilli(min(max(millis, 0), functions.EndOfTime)).UTC()
+}
