@@ -24,6 +24,9 @@ func eventTimeRows(t *table, e *jobmanager.EventTimeView) {
 	if e.Slowest != "" && !e.Ended {
 		watermark += ", waiting for " + printable(e.Slowest)
 	}
+	if e.Watermark.IsZero() {
+		watermark += " (every partition needs a record, or watermark.idleTimeout)"
+	}
 	t.row("watermark", watermark)
 	for _, function := range slices.Sorted(maps.Keys(e.Functions)) {
 		if at := e.Functions[function]; at.Before(e.Watermark) {

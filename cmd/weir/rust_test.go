@@ -14,6 +14,8 @@ func TestRustConformance(t *testing.T) { testConformance(t, "rust", "src/lib.rs"
 
 func TestRustHTTPConformance(t *testing.T) { testHTTPConformance(t, "rust", "src/lib.rs") }
 
+func TestRustEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "rust", "src/lib.rs") }
+
 func TestRustProject(t *testing.T) {
 	a := newApp(t, "rust")
 	cargoTest := func() {

@@ -51,6 +51,8 @@ const (
 	TornManifestTaken
 	LaneChangedWhileOwing
 	WarmUpSkipsAnEpoch
+	WatermarkIgnoresChannels
+	WatermarkIgnoresTimers
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -81,6 +83,7 @@ var Names = []string{
 	"a task takes a key group of the next", "the last delta is not restored", "a version is not compared with those before",
 	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"output changes its lane while one owes some", "state that was read ahead skips an epoch",
+	"the watermark ignores messages in flight", "the watermark ignores upstream timers",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 	"a claim counts that is older than the log", "a savepoint whose last sync has failed is taken as it is",

@@ -124,7 +124,7 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 		i.fetch = router.Fetch{Partition: p.Partition, Topic: topic, HighWater: int64(len(log))}
 		for len(i.fetch.Records) < min(limit, i.limit) && int(p.Offset) < len(log) {
 			r := log[p.Offset]
-			i.fetch.Records = append(i.fetch.Records, router.Record{Key: []byte(r.Key), Value: []byte(r.Value), Offset: p.Offset})
+			i.fetch.Records = append(i.fetch.Records, router.Record{Key: []byte(r.Key), Value: []byte(r.Value), Offset: p.Offset, Time: recordTime(p.Topic, r)})
 			p.Offset++
 		}
 		i.fetch.Next = *p

@@ -69,7 +69,7 @@ func (t *tally) input(source uint16, in workload.Input, by int) {
 // message takes what a message still causes out.
 func (t *tally) message(m *functions.Message) error {
 	t.under++
-	if isClerk(m.Key) { // the audit is for those
+	if isClerk(m.Key) || isSampleKey(m.Key) { // they have their own checks
 		return nil
 	}
 	switch m.Kind {

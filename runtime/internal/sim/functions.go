@@ -42,6 +42,9 @@ func (w *world) module() runtimetest.Module {
 	if w.plan.orders > 0 {
 		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: clerk})
 	}
+	if w.plan.samples > 0 {
+		m = slices.Concat(m, w.eventTimeFunctions())
+	}
 	return m
 }
 

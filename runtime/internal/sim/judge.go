@@ -24,6 +24,7 @@ func (w *world) judge() {
 		w.violate(a.Check, "%s", a.Violation)
 	}
 	w.judgeCopies()
+	w.judgeTotals()
 	w.judgeCheckpoints()
 	w.judgeEvents()
 }

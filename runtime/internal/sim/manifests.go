@@ -97,6 +97,7 @@ func (l *manifests) written(name string, content []byte) {
 			return
 		}
 	}
+	w.checkWatermarks(m, last)
 	l.holds(m, last)
 }
 

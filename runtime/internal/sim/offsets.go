@@ -75,7 +75,7 @@ func (w *world) redeploy(left *plan) {
 	}
 	job := w.job(1+w.random.IntN(4), 1+w.random.IntN(2))
 	named := job.Ingresses[0]
-	job.Ingresses = nil
+	job.Ingresses = job.Ingresses[1:]
 	for _, topic := range named.Topics {
 		in := named
 		in.ID, in.Topics, in.Start = topic.Topic, []functions.IngressTopic{topic}, functions.Start{}

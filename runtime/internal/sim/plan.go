@@ -67,6 +67,10 @@ type plan struct {
 	resolveTime time.Duration // how long the ingress takes to find that end
 	redeploys   int           // rollbacks, and deployments that change the ingress IDs
 
+	// Of EventTimeGeneration.
+	samples  int // rounds of event-time input
+	maxDrift time.Duration
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -100,6 +104,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 		if options.Generation == 0 || options.Generation >= later.generation {
 			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
 		}
+	}
+	if options.Generation == EventTimeGeneration {
+		p.eventTime(rand.New(rand.NewPCG(seed, 0x3b5a)))
 	}
 	p.latest = p.latest && options.Workload == 0 // a fixed workload must be produced whole
 	p.omit(options.Without)
@@ -213,6 +220,15 @@ func (p *plan) tenth(r *rand.Rand) {
 	if r.IntN(5) == 0 {
 		p.redeploys = 2 + r.IntN(5)
 	}
+}
+
+// EventTimeGeneration selects runs with the event-time workload. It is not part of generation 0,
+// because it replaces most of the other input. It needs the run's own broker.
+const EventTimeGeneration = 11
+
+func (p *plan) eventTime(r *rand.Rand) {
+	p.samples, p.maxDrift = 3+r.IntN(10), time.Duration(r.IntN(2)*(1+r.IntN(20)))*time.Millisecond
+	p.inputs, p.orders, p.latest = p.inputs/4, 0, false
 }
 
 // String tells everything that the seed has drawn ahead of the run.

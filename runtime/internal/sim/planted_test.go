@@ -55,7 +55,11 @@ func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) {
 	t.Helper()
 	if bug != planted.SlotGivenTwice && bug != planted.SlotGroupIgnored {
-		r := simulate(t, seed, sim.Options{})
+		var options sim.Options
+		if bug == planted.WatermarkIgnoresChannels || bug == planted.WatermarkIgnoresTimers {
+			options.Generation = sim.EventTimeGeneration
+		}
+		r := simulate(t, seed, options)
 		return r.Check, r.Violation
 	}
 	if seed > plantedSeeds/placingShare {

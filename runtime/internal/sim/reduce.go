@@ -9,7 +9,7 @@ import (
 // parts are what a run can do without, by name.
 func (p *plan) parts() map[string]*int {
 	return map[string]*int{
-		"inputs": &p.inputs, "calls": &p.calls, "orders": &p.orders, "reads": &p.reads,
+		"inputs": &p.inputs, "calls": &p.calls, "orders": &p.orders, "reads": &p.reads, "samples": &p.samples,
 		"kills": &p.kills, "pauses": &p.pauses, "takeovers": &p.takeovers, "losses": &p.losses,
 		"deploys": &p.deploys, "redeploys": &p.redeploys, "scales": &p.scales, "misfits": &p.misfits, "cancels": &p.cancels, "saves": &p.saves, "moves": &p.moves,
 		"blinks": &p.blinks, "full": &p.full, "tears": &p.tears, "storageFaults": &p.storageFaults, "brokerFaults": &p.brokerFaults,

@@ -41,7 +41,7 @@ func Run(seed uint64, options Options) *Result {
 	}
 	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
 	w.byPart = make([][]history.Input, MaxPartitions)
-	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead)
+	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead, samplesTopic, totalsTopic)
 	w.logs.published = w.leaves
 	w.disk = &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}}
 	w.manifests.world = w
@@ -204,6 +204,7 @@ func (w *world) event(left *plan) bool {
 		{&left.reads, w.read},
 		{&left.tears, w.tear},
 		{&left.redeploys, func() { w.redeploy(left) }},
+		{&left.samples, w.produceSamples},
 	}
 	total := 0
 	for _, c := range choices {
@@ -291,6 +292,7 @@ func (w *world) quiet() {
 	if w.plan.orders > 0 && w.options.Broker == nil && (!w.plan.latest || w.seenRunning.Load()) && w.until(func() bool { return len(w.audit().Owed) == 0 }) {
 		w.poisonOne()
 	}
+	w.closePeriods()
 	if !w.until(w.complete) {
 		w.liveness("inputs and calls")
 		return
@@ -354,8 +356,8 @@ func (w *world) liveness(what string) {
 	}
 	effects, acks := w.owed()
 	waiting, answered := w.callCounts()
-	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v, owed to clerks: %v", what,
-		w.count(workload.Effects), effects+answered, w.count(workload.Acks), acks, waiting, w.copied(), w.audit().Owed)
+	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v, owed to clerks: %v, %d of %d totals", what,
+		w.count(workload.Effects), effects+answered, w.count(workload.Acks), acks, waiting, w.copied(), w.audit().Owed, len(w.totals()), len(w.timeline.totals))
 }
 
 // settleDown brings the job to rest behind a final epoch, so that what comes twice has come.

@@ -126,6 +126,7 @@ type world struct {
 	inputs    []history.Input
 	byPart    [][]history.Input // as produced, by partition
 	orders    []Record
+	timeline  timeline
 	audited   *Audit // the last one,
 	auditedAt int    // and of how many records
 	seqs      map[uint16]uint32
@@ -218,7 +219,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		start.Type = "latest"
 	}
 	digest := fmt.Sprintf("proof-%d", version)
-	return &functions.Job{
+	return w.withEventTime(&functions.Job{
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: keyGroups, Delivery: functions.ExactlyOnce,
 		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
@@ -230,7 +231,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 			ID: "in", Cluster: cluster, Topics: topics, Start: start,
 			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: Dead},
 		}},
-	}
+	})
 }
 
 // noteDeploy checks that an attempt belongs to one process, and is in the log before anything of it runs.
@@ -314,7 +315,7 @@ func (w *world) complete() bool {
 	waiting, answered := w.callCounts()
 	effects, acks := w.owed()
 	return !w.moving && waiting == 0 && w.count(workload.Effects) >= effects+answered && w.count(workload.Acks) >= acks && w.copied() &&
-		len(w.audit().Owed) == 0 && w.consumed()
+		len(w.audit().Owed) == 0 && len(w.totals()) >= len(w.timeline.totals) && w.consumed()
 }
 
 // records are the outputs of a topic, by partition.

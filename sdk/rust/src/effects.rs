@@ -1,6 +1,6 @@
 //! Messages, timers, records and replies, which are encoded straight into the batch's result.
 
-use crate::{Context, Encode, Error, Result, wire};
+use crate::{Context, Encode, Error, Result, event_time::event_millis, wire};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const MAX_NAME: usize = u16::MAX as usize;
@@ -103,7 +103,13 @@ impl<'a> Context<'a> {
     /// Starts a message that is delayed by more than 0 and at most 10 years, and survives restarts.
     /// To set a timer, send it to the current address.
     pub fn after(&self, delay: Duration) -> Delayed<'_, 'a> {
-        Delayed { ctx: self, delay, token: None }
+        Delayed { ctx: self, due: Due::After(delay), token: None }
+    }
+
+    /// Starts a message that is sent when the function's watermark reaches `time`, which becomes
+    /// its event time. It shares its tokens with [`after`](Self::after).
+    pub fn at(&self, time: SystemTime) -> Delayed<'_, 'a> {
+        Delayed { ctx: self, due: Due::At(time), token: None }
     }
 
     /// Cancels the pending message that the current address sent with this token, if any.
@@ -125,11 +131,16 @@ fn check_token(token: &str) -> Result<&str> {
     }
 }
 
-/// Builds a delayed message. See [`Context::after`].
+enum Due {
+    After(Duration),
+    At(SystemTime),
+}
+
+/// Builds a delayed message. See [`Context::after`] and [`Context::at`].
 #[must_use = "call send to schedule the message"]
 pub struct Delayed<'c, 'a> {
     ctx: &'c Context<'a>,
-    delay: Duration,
+    due: Due,
     token: Option<&'c str>,
 }
 
@@ -142,10 +153,16 @@ impl<'c> Delayed<'c, '_> {
 
     /// Schedules the message.
     pub fn send(self, function: &str, key: impl AsRef<[u8]>, value: impl Encode) -> Result<()> {
-        let delay = delay_millis(self.delay)
-            .ok_or("a message delay must be more than 0 and at most 10 years")?;
+        let (kind, delay) = match self.due {
+            Due::At(time) => (wire::AT, self.ctx.watermark_millis().and(event_millis(time))?),
+            Due::After(delay) => (
+                wire::LATER,
+                delay_millis(delay)
+                    .ok_or("a message delay must be more than 0 and at most 10 years")?,
+            ),
+        };
         let topic = self.token.map_or(Ok(""), check_token)?;
-        Op { kind: wire::LATER, target: function, key: key.as_ref(), topic, delay, ..Op::default() }
+        Op { kind, target: function, key: key.as_ref(), topic, delay, ..Op::default() }
             .emit(self.ctx, value)
     }
 }

@@ -36,6 +36,7 @@ mod collections;
 mod context;
 mod effects;
 mod error;
+mod event_time;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub mod guest;
@@ -45,8 +46,10 @@ mod json;
 mod module;
 mod named;
 mod state;
+mod step;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod testing;
+mod window;
 mod wire;
 
 pub use codec::{Codec, Decode, Encode, Json, Payload, Typed};
@@ -57,6 +60,8 @@ pub use error::{Error, Result};
 pub use http::{Call, CallResult, Response};
 pub use module::{Function, Module};
 pub use state::{State, ValueState};
+pub use step::Collector;
+pub use window::{Timing, Window, Windows};
 
 /// Makes the crate a Weir module. The argument is a `fn(&mut Module)` that registers its functions.
 #[macro_export]

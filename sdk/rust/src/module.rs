@@ -2,7 +2,7 @@
 
 use crate::named::{Settings, no_default};
 use crate::state::{Kind, Spec};
-use crate::{Context, Decode, Error, Result, State};
+use crate::{Context, Decode, Error, Result, State, Windows};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +28,10 @@ pub struct Function {
     /// Maps and lists, which the ABI numbers separately.
     pub(crate) maps: Vec<&'static Spec>,
     topics: BTreeSet<String>,
+    /// The functions whose timers the watermark waits for, or `None` if there is no watermark.
+    pub(crate) upstream: Option<Vec<String>>,
+    pub(crate) step: bool,
+    pub(crate) windows: Option<Windows>,
 }
 
 impl Module {
@@ -74,6 +78,9 @@ impl Module {
             values: Vec::new(),
             maps: Vec::new(),
             topics: BTreeSet::new(),
+            upstream: None,
+            step: false,
+            windows: None,
         });
         &mut self.functions[index]
     }
@@ -87,10 +94,12 @@ impl Module {
     /// Returns the JSON description that Weir reads when the module is deployed.
     pub fn describe(&self) -> String {
         let topics = BTreeSet::from_iter(self.functions.iter().flat_map(|f| &f.topics));
+        let features = BTreeSet::from_iter(self.functions.iter().flat_map(Function::features));
         self.describe_http(json!({
             "abi": 1,
             "sdk": concat!("rust/", env!("CARGO_PKG_VERSION")),
             "functions": Value::from_iter(self.functions.iter().map(Function::describe)),
+            "features": features,
             "ingresses": topics,
             "egresses": self.egresses,
         }))
@@ -133,7 +142,29 @@ impl Function {
 
     fn describe(&self) -> Value {
         let states = Value::from_iter(self.states().map(Spec::describe));
-        json!({"type": self.name, "states": states, "ingress": self.topics})
+        let mut description = json!({"type": self.name, "states": states, "ingress": self.topics});
+        if let Some(upstream) = &self.upstream {
+            description["eventTime"] = json!({"after": upstream});
+        }
+        if self.step {
+            description["step"] = true.into();
+        }
+        if let Some((windows, index)) =
+            self.windows.zip(self.states().position(|s| s.name == crate::window::STATE))
+        {
+            description["states"][index]["windows"] = windows.describe();
+        }
+        description
+    }
+
+    fn features(&self) -> impl Iterator<Item = &'static str> {
+        [
+            self.upstream.as_ref().map(|_| "event-time"),
+            self.step.then_some("steps"),
+            self.windows.map(|_| "windows"),
+        ]
+        .into_iter()
+        .flatten()
     }
 
     /// Returns the ABI index of a state.

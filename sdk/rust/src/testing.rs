@@ -3,15 +3,19 @@
 //! The harness keeps state in memory, delivers messages, and has a clock that the test advances.
 //! It does not retry failures, or enforce the limits on fuel, memory and total state size.
 
+mod event_time;
 mod http;
 mod ops;
+mod steps;
 mod store;
+mod windows;
 
 pub use http::ServiceCall;
 pub use ops::{Input, Output};
 
 use crate::context::{Message, system_time};
-use crate::{Context, Decode, Encode, Error, Module, Result, wire};
+use crate::{Context, Decode, Encode, Error, Function, Module, Result, Timing, wire};
+use event_time::{Clock, EventClock};
 use ops::Op;
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, SystemTime};
@@ -34,13 +38,25 @@ pub struct Harness {
     /// Ordered by due time, and then by creation.
     timers: VecDeque<Timer>,
     http: http::Http,
+    events: EventClock,
+    windows: HashMap<Address, windows::KeyWindows>,
 }
 
+#[derive(Default)]
 struct Delivery {
     from: Address,
     to: Address,
     time: i64,
     input: Input,
+    /// Set on the timer of a window: its end, and why it fires.
+    firing: Option<(i64, Timing)>,
+}
+
+impl Delivery {
+    fn sent(from: &Address, output: Output, time: i64) -> Self {
+        let (to, input) = ((output.target, output.key), output.content);
+        Self { from: from.clone(), to, time, input, firing: None }
+    }
 }
 
 struct Timer {
@@ -62,6 +78,8 @@ pub struct Outcome {
     pub calls: Vec<ServiceCall>,
     /// The responses to held requests, in order.
     pub completed: Vec<Output>,
+    /// The outputs of the last step of [`Harness::run_steps`].
+    pub collected: Vec<Output>,
     reply: Option<Output>,
 }
 
@@ -78,6 +96,8 @@ impl Harness {
         let mut module = Module::default();
         register(&mut module);
         Self {
+            events: EventClock::new(&module),
+            windows: HashMap::new(),
             module,
             now: START_MILLIS,
             invocations: 0,
@@ -113,10 +133,8 @@ impl Harness {
         input: Input,
     ) -> Result<Outcome> {
         let to = (function.to_owned(), key.as_ref().to_vec());
-        self.run(
-            [Delivery { from: Address::default(), to, time: self.now, input }].into(),
-            self.now,
-        )
+        let time = self.events.input.unwrap_or(self.now);
+        self.run([Delivery { to, time, input, ..Delivery::default() }].into(), self.now)
     }
 
     /// Advances the clock, which fires timers and expires state.
@@ -136,14 +154,28 @@ impl Harness {
         self.transact(&address, None, &mut Vec::new(), access)
     }
 
-    fn run(&mut self, mut queue: VecDeque<Delivery>, until: i64) -> Result<Outcome> {
-        let (mut outcome, mut result) = (Outcome::default(), Ok(()));
+    fn find(&self, function: &str) -> Option<&Function> {
+        self.module.functions.iter().find(|f| f.name == function)
+    }
+
+    fn run(&mut self, queue: VecDeque<Delivery>, until: i64) -> Result<Outcome> {
+        self.resume(queue, until, Outcome::default())
+    }
+
+    fn resume(
+        &mut self,
+        mut queue: VecDeque<Delivery>,
+        until: i64,
+        mut outcome: Outcome,
+    ) -> Result<Outcome> {
+        let mut result = Ok(());
         for _ in 0..MAX_DELIVERIES {
-            let Some(delivery) = queue.pop_front().or_else(|| self.next_timer(until)) else {
+            let next = queue.pop_front().or_else(|| self.events.next_timer());
+            let Some(delivery) = next.or_else(|| self.next_timer(until)) else {
                 self.now = until;
                 return result.map(|()| outcome);
             };
-            result = result.and(self.step(delivery, &mut queue, &mut outcome));
+            result = result.and(self.dispatch(delivery, &mut queue, &mut outcome));
         }
         Err(Error::new(format_args!(
             "the functions are still sending after {MAX_DELIVERIES} messages"
@@ -162,9 +194,15 @@ impl Harness {
         outcome: &mut Outcome,
     ) -> Result<()> {
         let read_only = self.route(&mut delivery)?;
-        let Delivery { from, to, time, input } = delivery;
+        let Delivery { from, to, mut time, mut input, .. } = delivery;
+        if self.find(&to.0).is_some_and(|function| function.step) {
+            return Err(format!("{} is a step; use run_steps", to.0).into());
+        }
+        if let Some(watermark) = self.events.watermark(&to.0) {
+            input = input.extend(wire::TAG_WATERMARK, &[&watermark.to_le_bytes()]);
+        }
         let is_request = from.0.is_empty();
-        if !is_request && self.module.functions.iter().all(|f| f.name != to.0) {
+        if !is_request && self.find(&to.0).is_none() {
             outcome.sent.push(Output {
                 target: to.0,
                 key: to.1,
@@ -185,15 +223,10 @@ impl Harness {
             http::check_read_only(&ops, changed)?;
         }
         for Op { kind, delay, output } in ops::decode(&ops) {
-            if matches!(kind, wire::LATER | wire::CANCEL) && !output.topic.is_empty() {
-                self.timers
-                    .retain(|timer| timer.token != output.topic || timer.delivery.from != to);
-            }
-            let send = |o: Output| Delivery {
-                from: to.clone(),
-                to: (o.target, o.key),
-                time,
-                input: o.content,
+            let timer = |due, time, o: Output| Timer {
+                due,
+                token: o.topic.clone(),
+                delivery: Delivery::sent(&to, o, time),
             };
             match kind {
                 wire::EGRESS => outcome.records.push(output),
@@ -201,12 +234,13 @@ impl Harness {
                 wire::HOLD if is_request => self.http.hold(&to, output),
                 wire::COMPLETE => outcome.completed.extend(self.http.complete(&to, output)),
                 wire::REQUEST => outcome.calls.push(http::call(&to, output)),
-                wire::SEND => queue.push_back(send(output)),
+                wire::SEND => queue.push_back(Delivery::sent(&to, output, time)),
                 wire::LATER => {
-                    let (due, token) = (self.now + delay, output.topic.clone());
-                    let index = self.timers.partition_point(|timer| timer.due <= due);
-                    self.timers.insert(index, Timer { due, token, delivery: send(output) });
+                    self.schedule(Clock::Processing, timer(self.now + delay, time, output))
                 }
+                wire::AT => self.schedule(Clock::Event, timer(delay, delay, output)),
+                wire::CANCEL => self.cancel(&to, &output.topic),
+                wire::STAMP => time = delay,
                 _ => {}
             }
         }

@@ -5,6 +5,9 @@ pub const EGRESS: u8 = 2;
 pub const REPLY: u8 = 3;
 pub const LATER: u8 = 4;
 pub const CANCEL: u8 = 5;
+pub const AT: u8 = 8;
+pub const PUNCTUATE: u8 = 10;
+pub const STAMP: u8 = 11;
 pub const RESPOND: u8 = 18;
 pub const HOLD: u8 = 19;
 pub const COMPLETE: u8 = 20;
@@ -17,6 +20,7 @@ pub const TAG_HEADER: u8 = 2;
 pub const TAG_COORDINATES: u8 = 3;
 pub const TAG_TOMBSTONE: u8 = 11;
 pub const TAG_TIMESTAMP: u8 = 12;
+pub const TAG_WATERMARK: u8 = 16;
 
 pub const OP_HEADER: usize = 40;
 

@@ -9,6 +9,9 @@ if (all.length === 0) throw new Error("main.ts registers no function; call weir.
 const named = ({ handlers }: Definition) => [...handlers].flatMap(([name, { access }]) => (name ? { name, access } : []));
 const features: string[] = [];
 if (all.flatMap(named).length + declaredServices.length + declaredSettings.length > 0) features.push("http");
+if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
+if (all.some(({ step }) => step)) features.push("steps");
+if (all.some(({ window }) => window)) features.push("windows");
 
 engine.handlers = Array.from(all, (definition) => definition.bind(engine));
 engine.description = JSON.stringify({
@@ -21,7 +24,12 @@ engine.description = JSON.stringify({
     const { values, collections } = definition.layout();
     return {
       type: definition.type,
-      states: [...values, ...collections].map(({ name, type, expires }) => ({ name, type, expires })),
+      states: [...values, ...collections].map((state) => {
+        const { name, type, expires } = state;
+        return { name, type, expires, windows: state === definition.window ? definition.window.windows : undefined };
+      }),
+      eventTime: definition.eventTime,
+      step: definition.step,
       handlers: named(definition),
       ingress: definition.options.ingresses,
     };

@@ -1,4 +1,4 @@
-import { duration } from "./duration.ts";
+import { duration, endOfTime, eventMillis } from "./duration.ts";
 import { Effect, Format } from "./host.ts";
 import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
 import { httpDetails, isJson, pseudoHeader, queryValue, responseDetails, type ResponseOptions } from "./http.ts";
@@ -55,6 +55,21 @@ export class Context {
   /** The time of the record or request that led to this message, in Unix milliseconds. */
   get eventTime(): number {
     return this.host.eventTime();
+  }
+
+  /** The time up to which all on-time messages have been processed, or -1 at first. It needs the option eventTime. */
+  get watermark(): number {
+    return watermarkOf(this);
+  }
+
+  /** Whether the event time is at or before the watermark. That is always true of an event-time timer. */
+  get late(): boolean {
+    return this.eventTime <= this.watermark;
+  }
+
+  /** Whether bounded input has ended. All event-time timers are then due, so one that sets itself again must stop. */
+  get inputEnded(): boolean {
+    return this.watermark === endOfTime;
   }
 
   get origin(): "function" | "ingress" | "request" {
@@ -115,6 +130,18 @@ export class Context {
     this.host.effect(Effect.Later, type, key, value, [token, options?.valueType ?? "", delay, undefined]);
   }
 
+  /** Like sendAfter, but waits until the watermark reaches the time, which becomes the message's event time. */
+  sendAt(time: number | Date, type: string, key: Key, value: Payload, options?: TimerOptions): void {
+    watermarkOf(this);
+    const token = options?.token === undefined ? "" : checkToken(options.token);
+    this.host.effect(Effect.At, type, key, value, [token, options?.valueType ?? "", eventMillis(time), undefined]);
+  }
+
+  /** Sets the event time of the messages and step outputs that follow in this invocation. */
+  setEventTime(time: number | Date): void {
+    this.host.effect(Effect.Stamp, "", "", "", ["", "", eventMillis(time), undefined]);
+  }
+
   /** Cancels the delayed message that this function and key sent with that token, if there is one. */
   cancel(token: string): void {
     this.host.effect(Effect.Cancel, "", "", "", [checkToken(token), "", 0, undefined]);
@@ -141,6 +168,12 @@ export class Context {
   complete(token: string, value: Payload, options?: ResponseOptions): void {
     this.host.effect(Effect.Complete, "", "", value, responseDetails(checkToken(token, "reply"), value, options));
   }
+}
+
+function watermarkOf({ host, type }: Context): number {
+  const watermark = host.watermark();
+  if (watermark === undefined) throw new Error(`${type} has no watermark; add eventTime: true to its options`);
+  return watermark;
 }
 
 function checkToken(token: string, kind = "timer"): string {

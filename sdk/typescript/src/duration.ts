@@ -7,3 +7,17 @@ export function duration(what: string, ms: number): number {
   }
   return Math.ceil(ms);
 }
+
+export const noWatermark = -1;
+
+/** The watermark after bounded input has ended: the last millisecond of 9999. */
+export const endOfTime = 253402300799999;
+
+/** Checks an event time and rounds it down to Unix milliseconds. */
+export function eventMillis(time: number | Date): number {
+  const ms = time instanceof Date ? time.getTime() : time;
+  if (!(typeof ms === "number" && ms >= 0 && ms <= endOfTime)) {
+    throw new RangeError(`event time ${ms} must be a Date or Unix milliseconds in the years 1970 to 9999`);
+  }
+  return Math.floor(ms);
+}

@@ -21,6 +21,18 @@ export interface Source {
   offset: number;
 }
 
+/** How the messages of each key are grouped. Use weir.tumbling, sliding, session or count to make one. */
+export interface Windows {
+  kind: "sliding" | "session" | "count";
+  size: number;
+  slide: number;
+  offset: number;
+  lateness: number;
+  early: number;
+  processingTime: boolean;
+  full?: boolean;
+}
+
 /** How the host converts a value. Integers have 8 bytes, and an IntKey sorts in numeric order. */
 export enum Format {
   Bytes,
@@ -37,6 +49,9 @@ export enum Effect {
   Reply,
   Later,
   Cancel,
+  At = 8,
+  Punctuate = 10,
+  Stamp,
   Respond = 18,
   Hold,
   Complete,
@@ -64,6 +79,7 @@ export interface Host {
   key(format: Format): unknown;
   now(): number;
   eventTime(): number;
+  watermark(): number | undefined;
   kind(): 0 | 1 | 2;
   valueType(): string;
   sender(): Address | undefined;

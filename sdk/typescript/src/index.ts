@@ -2,7 +2,7 @@
 export { bigint, bytes, codec, int, json, nullable, string } from "./codec.ts";
 export type { Codec, Input, Schema } from "./codec.ts";
 export type { Context, EmitOptions, SendOptions, TimerOptions } from "./context.ts";
-export type { Address, Header, Key, Payload, Source } from "./host.ts";
+export type { Address, Header, Key, Payload, Source, Windows } from "./host.ts";
 export { TerminalError } from "./http.ts";
 export type { HttpHeaders, ResponseOptions } from "./http.ts";
 export { handleInternal, handleRead, handleResult } from "./named.ts";
@@ -13,3 +13,7 @@ export { config, service } from "./service.ts";
 export type { CallResult, Service, ServiceRequest, Setting } from "./service.ts";
 export { list, map, value } from "./state.ts";
 export type { Expiry, KeyRange, ListState, MapState, State, ValueState } from "./state.ts";
+export { filterStep, flatMapStep, mapStep, step } from "./step.ts";
+export type { Collector, StepOptions } from "./step.ts";
+export { count, handleFullWindow, handleWindow, session, sliding, tumbling } from "./window.ts";
+export type { Aggregation, TimeWindowOptions, Window, WindowOptions } from "./window.ts";

@@ -1,8 +1,8 @@
 import type { Input } from "./codec.ts";
 import { Context } from "./context.ts";
-import type { Host } from "./host.ts";
+import type { Host, Windows } from "./host.ts";
 import { pseudoHeader, TerminalError } from "./http.ts";
-import { declaredStates, type State, ValueState } from "./state.ts";
+import { declaredStates, type State, ValueState, WindowState } from "./state.ts";
 
 /** Handles one message. It may be async, but there is no I/O or timer to wait for. */
 export type Handler<T> = (ctx: Context, message: T) => void | Promise<void>;
@@ -16,6 +16,11 @@ export interface FunctionOptions<T> {
   ingresses?: readonly string[];
   /** Egresses that the function writes to. Without a module.yaml, each has a topic of its name. */
   egresses?: readonly string[];
+  /**
+   * Gives the function a watermark and lets it use ctx.sendAt. The watermark waits for the timers of the
+   * event-time functions that were registered earlier, and of those in `after`.
+   */
+  eventTime?: boolean | { after: readonly string[] };
 }
 
 /** The error of an invocation whose message does not match the input codec. */
@@ -30,11 +35,17 @@ type Bound = (typed: boolean) => void | Promise<void>;
 export class Definition {
   /** By name. The default handler's is "". */
   readonly handlers = new Map<string, { access: Access; input: Input<unknown>; handler: Handler<unknown> }>();
+  step?: true;
+  window?: State & { windows: Windows };
 
   constructor(
     readonly type: string,
     public options: FunctionOptions<unknown>,
   ) {}
+
+  get eventTime(): { after: readonly string[] } | undefined {
+    return this.options.eventTime === true ? { after: [] } : this.options.eventTime || undefined;
+  }
 
   /** Adds the states, ingresses and egresses of another handler. */
   merge(more: FunctionOptions<unknown>): void {
@@ -42,6 +53,7 @@ export class Definition {
     this.options = {
       ...more,
       ...this.options,
+      eventTime: typeof more.eventTime === "object" ? more.eventTime : this.options.eventTime || more.eventTime,
       states: states && more.states && [...states, ...more.states],
       ingresses: [...ingresses, ...(more.ingresses ?? [])],
       egresses: [...egresses, ...(more.egresses ?? [])],
@@ -50,7 +62,8 @@ export class Definition {
 
   /** Returns the function's states in slot order. States may be declared after the function. */
   layout(): { values: State[]; collections: State[] } {
-    const states = [...new Set(this.options.states ?? declaredStates)];
+    const states = [...new Set(this.options.states ?? declaredStates)].filter((s) => !(s instanceof WindowState));
+    if (this.window) states.unshift(this.window);
     const names = new Set<string>();
     for (const { name } of states) {
       if (names.has(name)) throw new Error(`${this.type} has two states named "${name}"; rename one`);
@@ -111,7 +124,7 @@ export function handle<T>(type: string, options: FunctionOptions<T>, handler: Ha
   register(type, "write", options, handler);
 }
 
-export function register<T>(type: string, access: Access, options: FunctionOptions<T>, handler: Handler<T>): void {
+export function register<T>(type: string, access: Access, options: FunctionOptions<T>, handler: Handler<T>): Definition {
   if (!/^[\w.-]{1,255}\/[\w.-]{1,255}(#[\w.-]{1,255})?$/.test(type)) {
     throw new TypeError(`function type "${type}" must be namespace/name, using letters, digits, ".", "_" and "-"`);
   }
@@ -125,4 +138,5 @@ export function register<T>(type: string, access: Access, options: FunctionOptio
   if (definitions.has(base)) definition.merge(options);
   definition.handlers.set(name, { access, input: options.input, handler: handler as Handler<unknown> });
   definitions.set(base, definition);
+  return definition;
 }

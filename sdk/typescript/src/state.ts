@@ -1,7 +1,7 @@
 import type { Codec } from "./codec.ts";
 import type { Context } from "./context.ts";
 import { duration } from "./duration.ts";
-import { type EntryKey, Format } from "./host.ts";
+import { type EntryKey, Format, type Windows } from "./host.ts";
 
 /** When a value, or each entry of a map, expires. Set at most one option. */
 export interface Expiry {
@@ -93,6 +93,16 @@ export class ValueState<T> extends State {
 
   clear(ctx: Context): void {
     ctx.host.clear(this.slot(ctx));
+  }
+}
+
+/** The state through which the host passes the accumulator of a message's pane. It belongs to one function. */
+export class WindowState<T> extends ValueState<T> {
+  constructor(
+    codec: Codec<T>,
+    readonly windows: Windows,
+  ) {
+    super("window", codec);
   }
 }
 

@@ -53,7 +53,7 @@ func (x *Executor) callBatch(i int) error {
 	b := &x.batches[i]
 	x.Heat.Add(b.Messages[:b.Len], x.scope.Now)
 	if x.scope.Watermarks != nil {
-		x.countLate(&b.Batch)
+		countLate(x.scope, &b.Batch)
 	}
 	var err error
 	switch {
@@ -120,7 +120,7 @@ func (x *Executor) runLeftovers(module int) error {
 	for i := 0; i < len(x.leftovers); i++ {
 		m := x.leftovers[i]
 		if x.queue.ParkIfBlocked(&m) {
-			x.uncountLate(&m)
+			uncountLate(x.scope, &m)
 			continue
 		}
 		b.Reset()

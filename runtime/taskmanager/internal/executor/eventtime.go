@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -36,23 +37,23 @@ func (x *Executor) addWatermark(m *functions.Message, to *abi.Message) {
 }
 
 // countLate counts the late messages of a batch.
-func (x *Executor) countLate(b *batch.Batch) {
+func countLate(s *scope.Scope, b *batch.Batch) {
 	for i := range b.Len {
-		if x.countsAsLate(&b.Messages[i]) {
-			x.scope.Late++
+		if countsAsLate(s, &b.Messages[i]) {
+			s.Late++
 		}
 	}
 }
 
 // uncountLate reverts countLate for a message that did not run, and will join another batch.
-func (x *Executor) uncountLate(m *functions.Message) {
-	if x.scope.Late > 0 && x.countsAsLate(m) {
-		x.scope.Late--
+func uncountLate(s *scope.Scope, m *functions.Message) {
+	if s.Late > 0 && countsAsLate(s, m) {
+		s.Late--
 	}
 }
 
 // countsAsLate excludes retries, and an address's messages to itself, such as timers.
-func (x *Executor) countsAsLate(m *functions.Message) bool {
-	return m.Time <= x.scope.Watermark(m.Target) && x.scope.Plan.Functions[m.Target].EventTime != nil &&
+func countsAsLate(s *scope.Scope, m *functions.Message) bool {
+	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
 		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key))
 }

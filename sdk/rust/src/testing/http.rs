@@ -63,7 +63,7 @@ impl Harness {
         let tag = request.header(":tag").unwrap_or_default();
         let input = body.header(":status", status.to_string()).header(":tag", tag);
         let to = (format!("{}#{}", from.0, request.topic), from.1.clone());
-        self.run([Delivery { from, to, time: self.now, input }].into(), self.now)
+        self.run([Delivery { from, to, time: self.now, input, firing: None }].into(), self.now)
     }
 
     /// Delivers the result of a call whose attempts all went unanswered.

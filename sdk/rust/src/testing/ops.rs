@@ -37,7 +37,25 @@ impl Input {
         )
     }
 
-    fn extend(mut self, tag: u8, parts: &[&[u8]]) -> Self {
+    /// Adds the headers and source of the record that a step has made this value from.
+    pub(super) fn inherit(self, record: &Self) -> Self {
+        self.copy(&record.extensions, &[wire::TAG_HEADER, wire::TAG_COORDINATES])
+    }
+
+    pub(super) fn without_source(mut self) -> Self {
+        let all = std::mem::take(&mut self.extensions);
+        self.copy(&all, &[wire::TAG_HEADER, wire::TAG_TOMBSTONE])
+    }
+
+    fn copy(mut self, extensions: &[u8], tags: &[u8]) -> Self {
+        for &tag in tags {
+            self =
+                wire::extensions(extensions, tag).fold(self, |to, value| to.extend(tag, &[value]));
+        }
+        self
+    }
+
+    pub(super) fn extend(mut self, tag: u8, parts: &[&[u8]]) -> Self {
         wire::push_extension(&mut self.extensions, tag, parts);
         self
     }

@@ -28,6 +28,15 @@ pub struct Store {
     pub written: bool,
 }
 
+impl Store {
+    /// Replaces a value state that has no TTL, and returns its old value.
+    pub fn replace(&mut self, state: &'static str, value: Option<Vec<u8>>) -> Option<Vec<u8>> {
+        let entries =
+            Entries::from_iter(value.map(|bytes| (Vec::new(), Stored { bytes, since: 0 })));
+        self.states.insert(state, entries)?.pop_first().map(|(_, old)| old.bytes)
+    }
+}
+
 pub struct Transaction<'a> {
     function: &'a Function,
     now: i64,

@@ -1,14 +1,18 @@
 // Runs functions in the test's own JavaScript runtime, without a server or a build.
 import type { Context } from "../context.ts";
+import { endOfTime, eventMillis } from "../duration.ts";
 import { Effect, type Header, type Key, type Payload, type Source } from "../host.ts";
 import { type Definition, definitions } from "../registry.ts";
 import type { State } from "../state.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
+import { type Route, runChain, type StepOutput } from "./steps.ts";
 import { type Entry, Table } from "./table.ts";
+import { Timers } from "./timers.ts";
+import { KeyWindows } from "./windows.ts";
 
-export type { Body, Reply, ServiceCall };
+export type { Body, Reply, Route, ServiceCall, StepOutput };
 
 export interface MessageOptions {
   headers?: Record<string, Key>;
@@ -28,13 +32,6 @@ export interface EgressRecord {
   timestamp: number;
 }
 
-interface Timer {
-  due: number;
-  owner: string;
-  token: string;
-  message: Message;
-}
-
 const maxMessages = 100_000;
 
 /**
@@ -46,7 +43,8 @@ export class Harness {
   private readonly stored = new Map<string, Map<State, Entry[]>>();
   private readonly output: { egress: string; record: EgressRecord }[] = [];
   private readonly queue: Message[] = [];
-  private timers: Timer[] = [];
+  private readonly timers = new Timers();
+  private readonly windows = new Map<string, KeyWindows>();
   private busy = false;
   private readonly config = new Map<string, string>();
   private readonly exchanges = new Exchanges((message) => this.deliver(message));
@@ -80,17 +78,42 @@ export class Harness {
 
   /** Like invoke, but for an ingress record. A null value is a tombstone. */
   async produce(type: string, key: Key, value: Payload, options: MessageOptions & Partial<Source> = {}): Promise<void> {
-    const { topic = "test", partition = 0, offset = 0 } = options;
-    const message = { ...this.message(type, key, value, options), source: { topic, partition, offset } };
-    await this.deliver(value === null ? { ...message, value: null } : message);
+    await this.deliver(this.record(type, key, value, options));
+  }
+
+  /**
+   * Passes a record through steps, delivers their outputs to the targets by key, and returns those outputs.
+   * A watermark that a step emits takes effect afterwards. If a step throws, the record has no effects.
+   */
+  async runSteps(
+    { steps, targets = [] }: Route,
+    key: Key,
+    value: Payload,
+    options: MessageOptions & Partial<Source> = {},
+  ): Promise<StepOutput[]> {
+    return this.settle(async () => {
+      const { outputs, effects } = await runChain(steps, this.record("", key, value, options), (m) => this.begin(m));
+      for (const [cause, effect] of effects) this.apply(cause, effect);
+      for (const output of outputs) this.queue.push(...targets.map((type) => ({ ...output, type })));
+      return outputs.map((o) => ({ key: text(o.key), value: new Body(o.value!), eventTime: o.eventTime }));
+    });
+  }
+
+  /** Moves the watermark forward, which fires event-time timers and windows. */
+  async advanceWatermark(time: number | Date): Promise<void> {
+    await this.settle(() => this.timers.advanceWatermark(eventMillis(time)));
+  }
+
+  /** Fires all event-time timers and windows, as the end of bounded input does. */
+  async endInput(): Promise<void> {
+    await this.advanceWatermark(endOfTime);
   }
 
   /** Moves the clock forward, which fires timers in order and expires state. */
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0 && Number.isSafeInteger(ms))) throw new RangeError(`cannot advance by ${ms} ms`);
     const end = this.time + ms;
-    while ((this.timers.sort((a, b) => a.due - b.due)[0]?.due ?? Infinity) <= end) {
-      const timer = this.timers.shift()!;
+    for (let timer; (timer = this.timers.nextByClock(end)); ) {
       this.time = timer.due;
       await this.deliver(timer.message);
     }
@@ -120,43 +143,75 @@ export class Harness {
     return { type, key: encodeKey(key), value: encodePayload(value), eventTime, valueType, headers };
   }
 
-  private async deliver(first: Message): Promise<Reply | undefined> {
+  private record(type: string, key: Key, value: Payload, options: MessageOptions & Partial<Source>): Message {
+    const { topic = "test", partition = 0, offset = 0 } = options;
+    const message = { ...this.message(type, key, value, options), source: { topic, partition, offset } };
+    return value === null ? { ...message, value: null } : message;
+  }
+
+  private deliver(message: Message): Promise<Reply | undefined> {
+    return this.settle(() => this.dispatch(message));
+  }
+
+  /** Calls first, and then runs messages and due event-time timers until there are none. */
+  private async settle<T>(first: () => T | Promise<T>): Promise<T> {
     if (this.busy) throw new Error("the harness is still running another call; await it first");
     this.busy = true;
     try {
-      const reply = await this.run(first);
+      const result = await first();
       const errors: unknown[] = [];
-      for (let n = 0; this.queue.length > 0; n++) {
+      for (let n = 0, next; (next = this.queue.shift() ?? this.timers.nextByWatermark()?.message); n++) {
         if (n === maxMessages) throw new Error(`one call caused ${maxMessages} messages; the functions may be looping`);
-        await this.run(this.queue.shift()!).catch((error: unknown) => errors.push(error));
+        await this.dispatch(next).catch((error: unknown) => errors.push(error));
       }
       if (errors.length > 0) throw errors[0];
-      return reply;
+      return result;
     } finally {
       this.queue.length = 0;
       this.busy = false;
     }
   }
 
-  private async run(addressed: Message): Promise<Reply | undefined> {
+  /** Runs a message, through its windows if its function has any. */
+  private async dispatch(message: Message): Promise<Reply | undefined> {
+    const spec = definitions.get(message.type)?.window?.windows;
+    if (!spec) return (await this.run(message)).reply;
+    const owner = addressOf(message);
+    if (!this.windows.has(owner)) this.windows.set(owner, new KeyWindows(spec, owner, this.timers));
+    let reply: Reply | undefined;
+    await this.windows.get(owner)!.receive(message, this.time, async (routed, accumulator) => {
+      const invocation = await this.run(routed, accumulator);
+      const data = invocation.values[0]!.get("");
+      reply = invocation.reply;
+      return data && text(data);
+    });
+    return reply;
+  }
+
+  private async run(addressed: Message, accumulator?: string): Promise<Invocation> {
     const message = route(addressed);
+    if (definition(message.type).step) throw new Error(`${message.type} is a step; use runSteps`);
     const invocation = this.begin(message);
+    if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
     await definition(message.type).bind(invocation)(Boolean(message.valueType));
     if (!message.readOnly) this.commit(invocation);
     else if (invocation.wrote || invocation.effects.length > 0) throw new Error("a read-only handler can only respond");
-    return invocation.reply;
+    return invocation;
   }
 
   private begin(message: Message): Invocation {
     const { values, collections } = definition(message.type).layout();
+    const { eventTime, window } = definition(message.type);
+    if (eventTime) message = { ...message, watermark: this.timers.watermark(message.type) };
     const stored = this.stored.get(addressOf(message));
+    if (window) stored?.delete(window); // it belongs to a pane, not to the key
     const open = (state: State) => new Table(state, stored?.get(state) ?? [], this.time);
     return new Invocation(message, this.time, values.map(open), collections.map(open), this.config);
   }
 
   private commit({ message, values, collections, effects, reply }: Invocation): void {
     for (const { kind, target } of effects) {
-      if (kind === Effect.Send || kind === Effect.Later) definition(target.split("#")[0]!); // throws if unknown
+      if ([Effect.Send, Effect.Later, Effect.At].includes(kind)) definition(target.split("#")[0]!); // throws if unknown
     }
     for (const table of values) table.get(""); // any invocation renews the idle TTL of a value
     const tables = [...values, ...collections];
@@ -175,11 +230,13 @@ export class Harness {
       return;
     }
     const sender = { type: cause.type, key: text(cause.key) };
-    const message = { type: target, key, value, valueType, sender, eventTime: cause.eventTime };
+    const message = { type: target, key, value, valueType, sender, eventTime: effect.eventTime };
     const owner = addressOf(cause);
     const token = effect.topicOrToken;
-    if (token) this.timers = this.timers.filter((timer) => timer.owner !== owner || timer.token !== token);
-    if (kind === Effect.Later) this.timers.push({ due: this.time + effect.delay, owner, token, message });
+    if (kind === Effect.Cancel) this.timers.cancel(owner, token);
+    if (kind === Effect.Punctuate) this.timers.advanceWatermark(effect.delay);
+    if (kind === Effect.At) this.timers.set({ due: effect.delay, watermarkOf: cause.type, owner, token, message });
+    if (kind === Effect.Later) this.timers.set({ due: this.time + effect.delay, owner, token, message });
     if (kind === Effect.Send) this.queue.push(message);
   }
 }

@@ -1,5 +1,6 @@
 import { configMap, Effect } from "../host.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
+import type { Window } from "../window.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
 import { fill, Reply } from "./http.ts";
 import { entryId, type Table } from "./table.ts";
@@ -13,6 +14,9 @@ export interface Message {
   sender?: Address;
   source?: Source;
   headers?: Header[];
+  watermark?: number;
+  /** Set on the timer of a window. */
+  firing?: Pick<Window, "end" | "timing">;
 }
 
 export interface PendingEffect {
@@ -24,6 +28,7 @@ export interface PendingEffect {
   valueType: string;
   delay: number;
   timestamp: number;
+  eventTime: number;
   headers: Header[];
 }
 
@@ -33,6 +38,8 @@ export class Invocation implements Host {
   reply?: Reply;
   /** Whether the invocation has set or deleted any state. */
   wrote = false;
+  /** The event time that the handler has set for its following messages. */
+  private stamp?: number;
 
   constructor(
     readonly message: Message,
@@ -50,6 +57,7 @@ export class Invocation implements Host {
   key = (format: Format) => decode(format, this.message.key);
   now = () => this.time;
   eventTime = () => this.message.eventTime;
+  watermark = () => this.message.watermark;
   kind = () => (this.message.sender ? 0 : this.message.source ? 1 : 2);
   valueType = () => this.message.valueType ?? "";
   sender = () => this.message.sender;
@@ -60,9 +68,12 @@ export class Invocation implements Host {
   effect(kind: Effect, target: string, key: Key, payload: Payload, details: Details = ["", "", 0, undefined]) {
     const value = kind === Effect.Egress && payload === null ? null : encodePayload(payload);
     const [topicOrToken, valueType, delay, timestamp = this.time, ...parts] = details;
+    if (kind === Effect.Stamp) return void (this.stamp = delay);
+    const eventTime = kind === Effect.At ? delay : (this.stamp ?? this.message.eventTime);
     const headers: Header[] = [];
     for (let i = 0; i < parts.length; i += 2) headers.push([parts[i] as string, encodeKey(parts[i + 1]!)]);
-    const effect = { kind, target, key: encodeKey(key), value, topicOrToken, valueType, delay, timestamp, headers };
+    const times = { delay, timestamp, eventTime };
+    const effect = { kind, target, key: encodeKey(key), value, topicOrToken, valueType, headers, ...times };
     if (kind === Effect.Reply || kind === Effect.Respond || kind === Effect.Hold) {
       if (this.reply) throw new Error("the invocation has already replied");
       this.reply = new Reply();

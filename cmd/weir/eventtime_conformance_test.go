@@ -1,0 +1,58 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestGoEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "go", "main.go") }
+
+func TestGoHarnessEventTimeConformance(t *testing.T) {
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "./testdata/eventtime").CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+func TestTypeScriptEventTimeConformance(t *testing.T) {
+	testEventTimeConformance(t, "typescript", "main.ts")
+}
+
+const eventTimeModuleYAML = `kind: weir.v1/job
+spec: {name: app, parallelism: 2, config: {prefix: k}}
+---
+kind: weir.v1/module
+spec: {file: app.wasm}
+---
+kind: io.statefun.kafka.v1/ingress
+spec:
+  id: in
+  address: embedded
+  startupPosition: {type: earliest}
+  watermark: {strategy: punctuated}
+  topics:
+    - {topic: in, create: 1, steps: [test/lower, test/split, test/filter, test/parse], targets: [test/sum]}
+---
+kind: io.statefun.kafka.v1/egress
+spec: {id: out, address: embedded, topic: out, create: 1}
+`
+
+// testEventTimeConformance is like testConformance for the guests in testdata/eventtime. Each line
+// of their script is a record and the output that it causes. The SDKs' harnesses run it too.
+func testEventTimeConformance(t *testing.T, language, source string) {
+	file := func(name string) string { return string(readFile(t, filepath.Join("testdata", "eventtime", name))) }
+	a := newApp(t, language)
+	write(t, a.dir, source, file(filepath.Base(source)))
+	write(t, a.dir, "module.yaml", eventTimeModuleYAML)
+	a.startDev(t)
+	for line := range strings.Lines(file("script.txt")) {
+		parts := strings.Split(strings.TrimSpace(line), " | ")
+		a.weir(t, "produce", "in", "unused", parts[0])
+		for _, want := range parts[1:] {
+			a.emitted(t, "k  "+want)
+		}
+	}
+	wantParts(t, a.weir(t, "jobs", "app"), "1970-01-01T00:00:00.099Z, waiting for in[0]", "1 late")
+	wantParts(t, a.weir(t, "dlq", "list", "app"), "step test/parse")
+}

@@ -1,0 +1,104 @@
+//! Watermarks and timers in the harness.
+
+use super::{Address, Delivery, Harness, Outcome, Timer};
+use crate::event_time::{END_OF_TIME, event_millis};
+use crate::{Function, Module, Result, context::system_time};
+use std::collections::{HashMap, VecDeque};
+use std::time::SystemTime;
+
+pub const NO_WATERMARK: i64 = -1;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Clock {
+    Processing,
+    Event,
+}
+
+#[derive(Default)]
+pub struct EventClock {
+    /// The event time of the following inputs.
+    pub input: Option<i64>,
+    /// The watermark of the input, which those of the functions catch up with.
+    pub target: Option<i64>,
+    watermarks: HashMap<String, i64>,
+    timers: VecDeque<Timer>,
+    /// The event-time functions, upstream first.
+    order: Vec<String>,
+    cyclic: bool,
+}
+
+impl EventClock {
+    pub fn new(module: &Module) -> Self {
+        let mut clock = Self::default();
+        module.functions.iter().for_each(|function| clock.add(module, function));
+        clock
+    }
+
+    fn add(&mut self, module: &Module, function: &Function) {
+        let Some(upstream) = &function.upstream else { return };
+        if self.watermarks.insert(function.name.clone(), NO_WATERMARK).is_some() {
+            self.cyclic |= !self.order.contains(&function.name);
+            return;
+        }
+        for other in module.functions.iter().filter(|other| upstream.contains(&other.name)) {
+            self.add(module, other);
+        }
+        self.order.push(function.name.clone());
+    }
+
+    pub fn watermark(&self, function: &str) -> Option<i64> {
+        self.watermarks.get(function).copied()
+    }
+
+    /// Advances the functions' watermarks, upstream first, until a timer is due.
+    pub(super) fn next_timer(&mut self) -> Option<Delivery> {
+        loop {
+            let is_due = |timer: &Timer| {
+                timer.due <= self.watermark(&timer.delivery.from.0).unwrap_or(NO_WATERMARK)
+            };
+            if let Some(index) = self.timers.iter().position(is_due) {
+                return self.timers.remove(index).map(|timer| timer.delivery);
+            }
+            let next = match self.timers.front() {
+                Some(first) if self.cyclic => self.target?.min(first.due),
+                _ => self.target?,
+            };
+            let behind = self.order.iter().find(|function| self.watermarks[*function] < next)?;
+            self.watermarks.insert(behind.clone(), next);
+        }
+    }
+}
+
+impl Harness {
+    /// Sets the event time of the following records and requests, without moving the watermark.
+    /// The default is [`now`](Self::now).
+    pub fn set_event_time(&mut self, time: SystemTime) -> Result<()> {
+        self.events.input = Some(event_millis(time)?);
+        Ok(())
+    }
+
+    /// Moves the watermark forward, which fires event-time timers and windows.
+    pub fn advance_watermark(&mut self, time: SystemTime) -> Result<Outcome> {
+        self.events.target = self.events.target.max(Some(event_millis(time)?));
+        self.run(VecDeque::new(), self.now)
+    }
+
+    /// Fires all event-time timers and windows, as the end of bounded input does.
+    pub fn end_input(&mut self) -> Result<Outcome> {
+        self.advance_watermark(system_time(END_OF_TIME))
+    }
+
+    pub(super) fn schedule(&mut self, clock: Clock, timer: Timer) {
+        if !timer.token.is_empty() {
+            self.cancel(&timer.delivery.from, &timer.token);
+        }
+        let timers = if clock == Clock::Event { &mut self.events.timers } else { &mut self.timers };
+        timers.insert(timers.partition_point(|other| other.due <= timer.due), timer);
+    }
+
+    pub(super) fn cancel(&mut self, owner: &Address, token: &str) {
+        for timers in [&mut self.timers, &mut self.events.timers] {
+            timers.retain(|timer| timer.token != token || timer.delivery.from != *owner);
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! A simple model of the server's windows, in which each window has its own copy of its panes.
+//! tests/event_time.rs compares it with the server's results.
+
+use super::event_time::{Clock, NO_WATERMARK};
+use super::{Address, Delivery, Harness, Input, Outcome, Timer};
+use crate::window::{COUNT, SESSION, STATE};
+use crate::{Result, Timing, Windows, event_time::END_OF_TIME};
+use std::collections::{BTreeMap, VecDeque};
+
+/// The windows of one address.
+#[derive(Default)]
+pub struct KeyWindows {
+    by_end: BTreeMap<i64, Contents>,
+    count: i64,
+}
+
+#[derive(Clone)]
+struct Contents {
+    /// The bounds to report. In a count window they are times, not positions.
+    bounds: (i64, i64),
+    panes: BTreeMap<i64, Vec<u8>>,
+}
+
+fn gcd(a: i64, b: i64) -> i64 {
+    if b == 0 { a } else { gcd(b, a % b) }
+}
+
+impl KeyWindows {
+    /// Returns the windows of a message by their ends, and the ends of the sessions that it merges.
+    fn assign(
+        &self,
+        spec: &Windows,
+        at: i64,
+        time: i64,
+        is_live: impl Fn(i64) -> bool,
+    ) -> (Vec<(i64, Contents)>, Vec<i64>) {
+        let (mut windows, mut merged) = (Vec::new(), Vec::new());
+        let empty = |bounds| Contents { bounds, panes: BTreeMap::new() };
+        if spec.kind == SESSION {
+            let mut session = empty((at, at + spec.size));
+            for (&end, other) in self.by_end.range(at..) {
+                if is_live(end) && other.bounds.0 <= at + spec.size {
+                    session.cover(other.bounds);
+                    session.panes.extend(other.panes.clone());
+                    merged.push(end);
+                }
+            }
+            windows.push((session.bounds.1, session));
+        } else {
+            let some_end = if spec.kind == COUNT { 0 } else { spec.offset + spec.size };
+            let mut end = at + spec.slide - (at - some_end).rem_euclid(spec.slide);
+            while end <= at + spec.size {
+                let bounds =
+                    if spec.kind == COUNT { (time, time + 1) } else { (end - spec.size, end) };
+                let mut window = self.by_end.get(&end).cloned().unwrap_or(empty(bounds));
+                window.cover(bounds);
+                windows.push((end, window));
+                end += spec.slide;
+            }
+        }
+        windows.retain(|(end, _)| is_live(*end));
+        (windows, merged)
+    }
+}
+
+impl Contents {
+    fn cover(&mut self, (start, end): (i64, i64)) {
+        self.bounds = (self.bounds.0.min(start), self.bounds.1.max(end));
+    }
+}
+
+impl Harness {
+    /// Runs a message, through its windows if its function has any.
+    pub(super) fn dispatch(
+        &mut self,
+        mut delivery: Delivery,
+        queue: &mut VecDeque<Delivery>,
+        outcome: &mut Outcome,
+    ) -> Result<()> {
+        let Some(spec) = self.find(&delivery.to.0).and_then(|function| function.windows) else {
+            return self.step(delivery, queue, outcome);
+        };
+        let Some((end, timing)) = delivery.firing else {
+            return self.add_to_windows(&spec, delivery, queue, outcome);
+        };
+        let is_open = end > self.closed_through(&spec, &delivery.to);
+        let window = self.windows[&delivery.to].by_end.get(&end);
+        let Some(window) = window.filter(|_| is_open || timing != Timing::Early) else {
+            return Ok(());
+        };
+        let ((start, end), timing) = (window.bounds, timing as u8);
+        let parts = String::from_utf8(Vec::from_iter(window.panes.values().cloned()).join(&b','))?;
+        let json =
+            format!(r#"{{"start":{start},"end":{end},"timing":{timing},"parts":[{parts}]}}"#);
+        (delivery.time, delivery.input) = (end - 1, Input::new(json)?.header(":handler", "fire"));
+        self.step(delivery, queue, outcome)
+    }
+
+    /// Returns the latest end of a window that has closed.
+    fn closed_through(&self, spec: &Windows, address: &Address) -> i64 {
+        match self.events.watermark(&address.0).unwrap_or(NO_WATERMARK) {
+            _ if spec.kind == COUNT => 0,
+            _ if spec.processing_time => self.now,
+            END_OF_TIME => i64::MAX,
+            watermark => watermark + 1,
+        }
+    }
+
+    fn add_to_windows(
+        &mut self,
+        spec: &Windows,
+        mut delivery: Delivery,
+        queue: &mut VecDeque<Delivery>,
+        outcome: &mut Outcome,
+    ) -> Result<()> {
+        if spec.size < 1 || spec.kind != SESSION && !(1..=spec.size).contains(&spec.slide) {
+            return Err("a window needs a positive size, and a slide of at most that size".into());
+        }
+        let (address, closed) = (delivery.to.clone(), self.closed_through(spec, &delivery.to));
+        let time = if spec.processing_time { self.now } else { delivery.time };
+        let stored = self.windows.entry(address.clone()).or_default();
+        let at = if spec.kind == COUNT { stored.count } else { time };
+        let (windows, merged) = stored.assign(spec, at, time, |end| end + spec.lateness > closed);
+        let Some((_, first)) = windows.first() else {
+            delivery.input = delivery.input.without_source().header(":handler", "late");
+            return self.step(delivery, queue, outcome);
+        };
+        let pane = (at - spec.offset).div_euclid(gcd(spec.size, spec.slide));
+        let (old, message) =
+            (first.panes.get(&pane).cloned(), delivery.input.payload().bytes.to_vec());
+        self.stores.entry(address.clone()).or_default().replace(STATE, old);
+        let result = self.step(delivery, queue, outcome);
+        let accumulator = self.stores.entry(address.clone()).or_default().replace(STATE, None);
+        result?;
+        let data =
+            Vec::from_iter(accumulator.into_iter().chain(spec.full.then_some(message))).join(&b',');
+        for (end, _) in windows.iter().filter(|(end, _)| spec.kind != COUNT || *end == at + 1) {
+            self.schedule_firings(spec, &address, *end);
+        }
+        let stored = self.windows.entry(address).or_default();
+        stored.count += 1;
+        merged.iter().for_each(|end| _ = stored.by_end.remove(end));
+        for (end, mut window) in windows {
+            window.panes.insert(pane, data.clone());
+            stored.by_end.insert(end, window);
+        }
+        Ok(())
+    }
+
+    fn schedule_firings(&mut self, spec: &Windows, address: &Address, end: i64) {
+        let (now, is_open) = (self.now, end > self.closed_through(spec, address));
+        let mut set = |timing, clock, due| {
+            let (from, to, firing) = (address.clone(), address.clone(), Some((end, timing)));
+            let delivery = Delivery { from, to, firing, ..Delivery::default() };
+            self.schedule(clock, Timer { due, token: format!("\0{firing:?}"), delivery });
+        };
+        if spec.kind == COUNT {
+            set(Timing::OnTime, Clock::Event, NO_WATERMARK); // due before any watermark advances
+        } else if spec.processing_time {
+            set(Timing::OnTime, Clock::Processing, end);
+        } else {
+            set(
+                if is_open { Timing::OnTime } else { Timing::Late },
+                Clock::Event,
+                END_OF_TIME.min(end - 1),
+            );
+        }
+        if spec.early > 0 && is_open {
+            set(Timing::Early, Clock::Processing, (now / spec.early + 1) * spec.early);
+        }
+    }
+}

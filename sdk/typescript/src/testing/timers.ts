@@ -1,0 +1,77 @@
+// Timers and watermarks in the harness.
+import { noWatermark } from "../duration.ts";
+import { type Definition, definitions } from "../registry.ts";
+import type { Message } from "./invocation.ts";
+
+export interface Timer {
+  due: number;
+  /** The function whose watermark fires the timer. Without it, the clock does. */
+  watermarkOf?: string;
+  owner: string;
+  token: string;
+  message: Message;
+}
+
+export class Timers {
+  /** Ordered by due time, and then by creation. */
+  private pending: Timer[] = [];
+  private readonly watermarks = new Map<string, number>();
+  /** The watermark of the input, which those of the functions catch up with. */
+  private target = noWatermark;
+
+  set(timer: Timer): void {
+    if (timer.token) this.cancel(timer.owner, timer.token);
+    this.pending.push(timer);
+    this.pending.sort((a, b) => a.due - b.due);
+  }
+
+  cancel(owner: string, token: string): void {
+    this.pending = this.pending.filter((timer) => timer.owner !== owner || timer.token !== token);
+  }
+
+  watermark(type: string): number {
+    return this.watermarks.get(type) ?? noWatermark;
+  }
+
+  advanceWatermark(time: number): void {
+    this.target = Math.max(this.target, time);
+  }
+
+  /** Removes the first processing-time timer that is due at that time. */
+  nextByClock(now: number): Timer | undefined {
+    return this.take((timer) => !timer.watermarkOf && timer.due <= now);
+  }
+
+  /** Advances the functions' watermarks, upstream first, until it can remove a due timer. */
+  nextByWatermark(): Timer | undefined {
+    const { order, cyclic } = eventTimeOrder();
+    for (;;) {
+      const timer = this.take(({ watermarkOf, due }) => !!watermarkOf && due <= this.watermark(watermarkOf));
+      if (timer) return timer;
+      const first = cyclic ? this.pending.find(({ watermarkOf }) => watermarkOf) : undefined;
+      const next = Math.min(this.target, first?.due ?? Infinity);
+      const behind = order.find((type) => this.watermark(type) < next);
+      if (!behind) return undefined;
+      this.watermarks.set(behind, next);
+    }
+  }
+
+  private take(isDue: (timer: Timer) => boolean): Timer | undefined {
+    const index = this.pending.findIndex(isDue);
+    return index < 0 ? undefined : this.pending.splice(index, 1)[0];
+  }
+}
+
+function eventTimeOrder(): { order: string[]; cyclic: boolean } {
+  const [order, seen] = [[] as string[], new Set<string>()];
+  let cyclic = false;
+  const visit = ({ type, eventTime }: Definition) => {
+    cyclic ||= seen.has(type) && !order.includes(type);
+    if (!eventTime || seen.has(type)) return;
+    seen.add(type);
+    for (const other of definitions.values()) if (eventTime.after.includes(other.type)) visit(other);
+    order.push(type);
+  };
+  definitions.forEach(visit);
+  return { order, cyclic };
+}

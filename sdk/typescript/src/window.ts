@@ -1,0 +1,121 @@
+// Window functions. The server assigns messages to windows and fires them.
+import { type Codec, json } from "./codec.ts";
+import type { Context } from "./context.ts";
+import { Format, type Windows } from "./host.ts";
+import { type FunctionOptions, type Handler, register } from "./registry.ts";
+import { WindowState } from "./state.ts";
+import { synchronous } from "./step.ts";
+
+export interface TimeWindowOptions {
+  /** Shifts tumbling or sliding windows. Days in UTC+8 have an offset of -8 hours. */
+  offsetMs?: number;
+  /** Keeps a window until the watermark is this far past its end. A message meanwhile fires it again. */
+  allowedLatenessMs?: number;
+  /** Also fires the open windows that have changed, at this interval of processing time. */
+  fireEarlyMs?: number;
+  /** Assigns and fires the windows by the server's clock instead of event time. */
+  processingTime?: boolean;
+}
+
+/** Consecutive windows of one size, aligned to the Unix epoch. */
+export function tumbling(sizeMs: number, options?: TimeWindowOptions): Windows {
+  return describe("sliding", sizeMs, sizeMs, options);
+}
+
+/** Overlapping windows of one size. A new one starts every slideMs. */
+export function sliding(sizeMs: number, slideMs: number, options?: TimeWindowOptions): Windows {
+  return describe("sliding", sizeMs, slideMs, options);
+}
+
+/** Windows that end when a key has had no message for gapMs. */
+export function session(gapMs: number, options?: Omit<TimeWindowOptions, "offsetMs">): Windows {
+  return describe("session", gapMs, 0, options);
+}
+
+/** Windows that fire every `slide` messages, with up to the last `size` messages. */
+export function count(size: number, slide: number = size): Windows {
+  return describe("count", size, slide);
+}
+
+function describe(kind: Windows["kind"], size: number, slide: number, options: TimeWindowOptions = {}): Windows {
+  const { offsetMs = 0, allowedLatenessMs = 0, fireEarlyMs = 0, processingTime = false, ...unknown } = options;
+  for (const name in unknown) throw new TypeError(`"${name}" is not an option of windows`);
+  for (const [name, n] of Object.entries({ size, slide, offsetMs, allowedLatenessMs, fireEarlyMs })) {
+    if (!Number.isSafeInteger(n)) throw new RangeError(`the window's ${name} is ${n}; it must be an integer`);
+  }
+  if (size < 1 || (kind !== "session" && (slide < 1 || slide > size))) {
+    throw new RangeError("a window needs a positive size, and a positive slide of at most that size");
+  }
+  return { kind, size, slide, offset: offsetMs, lateness: allowedLatenessMs, early: fireEarlyMs, processingTime };
+}
+
+export const timings = ["onTime", "early", "late"] as const;
+
+/** One firing of a window. It covers all of the window's messages so far. */
+export interface Window {
+  /** Unix milliseconds. A count window spans its messages' times. */
+  start: number;
+  /** Exclusive. */
+  end: number;
+  timing: (typeof timings)[number];
+}
+
+export interface WindowOptions<T, R> extends FunctionOptions<T> {
+  windows: Windows;
+  /** Receives a window's result. */
+  fire: (ctx: Context, window: Window, result: R) => void | Promise<void>;
+  /** Receives the messages whose windows have expired. By default they are only counted. */
+  late?: Handler<T>;
+}
+
+/** Folds messages into an accumulator, which is stored as JSON. */
+export interface Aggregation<T, A> extends WindowOptions<T, A> {
+  initial: () => A;
+  /** Returns the accumulator with one more message. */
+  add: (ctx: Context, accumulator: A, message: T) => A;
+  /** Combines two accumulators. Only sliding and session windows need it. */
+  merge?: (earlier: A, later: A) => A;
+}
+
+/** Registers a function that aggregates its messages. Register it before the window functions that it sends to. */
+export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): void {
+  const { windows, initial, add, merge } = options;
+  if (!initial || !add || (!merge && windows?.slide !== windows?.size)) {
+    throw new TypeError(`${type} needs initial and add, and for sliding or session windows also merge`);
+  }
+  const state = new WindowState(json<A>(), windows);
+  const combine = (parts: A[]) => parts.reduce((earlier, later) => synchronous(type, merge!(earlier, later)));
+  declare(type, options, state, combine, (ctx, message) => {
+    const stored = state.get(ctx);
+    state.set(ctx, synchronous(type, add(ctx, stored === undefined ? initial() : stored, message)));
+  });
+}
+
+/** Like handleWindow, but stores the messages, which must be JSON. fire receives them all, not sorted by time. */
+export function handleFullWindow<T>(type: string, options: WindowOptions<T, T[]> & { input: Codec<T> }): void {
+  if (options.input?.format !== Format.Json) throw new TypeError(`the input of ${type} must be weir.json()`);
+  const { load } = options.input;
+  const state = new WindowState(json<T>(), { ...options.windows, full: true });
+  // Decoding each message on arrival keeps a bad one from failing its whole window.
+  declare(type, options, state, (parts) => (load ? parts.map(load) : parts), ignore);
+}
+
+function ignore(): void {}
+
+function declare<T, P, R>(
+  type: string,
+  options: WindowOptions<T, R>,
+  state: WindowState<P>,
+  combine: (parts: P[]) => R,
+  add: Handler<T>,
+): void {
+  const { windows, input, states, fire, late = ignore } = options;
+  if (!windows || !fire) throw new TypeError(`${type} needs windows and fire`);
+  const eventTime = options.eventTime || (windows.kind !== "count" && !windows.processingTime);
+  register(type, "write", { ...options, eventTime }, add).window = state;
+  register(`${type}#late`, "internal", { input, states }, late);
+  const firing = json<{ start: number; end: number; timing: 0 | 1 | 2; parts: P[] }>();
+  register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, parts }) =>
+    fire(ctx, { start, end, timing: timings[timing] }, combine(parts)),
+  );
+}
