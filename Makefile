@@ -62,10 +62,10 @@ check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticchec
 .PHONY: vet staticcheck rules apidiff
 vet:
 	go vet ./...
-	go vet -tags e2e,statefun,docs,failpoint,planted ./...
+	go vet -tags e2e,kubernetes,statefun,docs,failpoint,planted ./...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
-	$(TOOL) staticcheck -tags e2e,statefun,docs,failpoint,planted ./...
+	$(TOOL) staticcheck -tags e2e,kubernetes,statefun,docs,failpoint,planted ./...
 apidiff:
 	sh tools/apidiff.sh
 rules:
@@ -90,6 +90,14 @@ e2e: build ## exactly-once under kill -9 against a real Apache Kafka (fetched wi
 .PHONY: test-statefun
 test-statefun: build ## remote functions on StateFun's own SDKs, under kill -9; needs Python 3, Node.js, a JDK and Maven
 	sh tools/test-statefun.sh
+
+.PHONY: test-kubernetes e2e-kubernetes e2e-upgrade
+test-kubernetes: build ## the chart, Lease and driver on a real API server, and the alerts on Prometheus; needs micromamba, and promtool or apt-get
+	sh tools/kubernetes.sh test
+e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local processes; needs Linux, micromamba, a JDK and Maven
+	sh tools/kubernetes.sh e2e
+e2e-upgrade: build ## exactly-once during a rolling upgrade from the last release; needs a full clone, a JDK and Maven
+	sh tools/e2e-upgrade.sh
 
 .PHONY: e2e-redis
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH

@@ -98,7 +98,7 @@ func (f *fleet) decide(now time.Time, s *slots) []order {
 		f.began, f.stepped = now, now
 	}
 	f.wake(now)
-	orders := append(f.review(now, s), f.adopt(now, s)...)
+	orders := slices.Concat(f.review(now, s), f.adopt(now, s), f.dropOutdatedPending(now, s))
 	if now.Sub(f.began) < explainAfter { // those that are there since before still register
 		return orders
 	}
@@ -152,8 +152,8 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 		case h.stage == coming && m != nil:
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
 			f.welcome(now, m)
-		case h.stage == coming && age > f.patience() && !h.calling:
-			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patience()) + f.problemOf(name)
+		case h.stage == coming && age > f.patienceFor(name) && !h.calling:
+			f.trouble = fmt.Sprintf("%s has not registered within %s", name, f.patienceFor(name)) + f.problemOf(name)
 			s.close(name, true) // it may register yet
 			orders = append(orders, f.tell(now, name, f.trouble))
 			f.fail(now, name)

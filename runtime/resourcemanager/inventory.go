@@ -12,6 +12,8 @@ const (
 	// replaceAfter is how long the fleet must be stable before an outdated TaskManager is stopped.
 	// It covers the time until the jobs of the previous one have requested new slots.
 	replaceAfter = 15 * time.Second
+	// pendingLimit leaves a platform time to add a node and pull an image.
+	pendingLimit = 10 * time.Minute
 )
 
 // Lister is a Driver that can list its TaskManagers. The ResourceManager then adopts those that
@@ -108,21 +110,57 @@ func (f *fleet) firstProblem() string {
 	return ""
 }
 
-// replace stops one outdated TaskManager; demand starts its successor. The rollout halts while new
-// TaskManagers fail, so that a broken image does not take down the rest.
+// patienceFor is how long a TaskManager may take to register.
+func (f *fleet) patienceFor(name string) time.Duration {
+	if instance := f.listed(name); instance.Problem != "" && !instance.Exited {
+		return max(f.patience(), pendingLimit)
+	}
+	return f.patience()
+}
+
+// dropOutdatedPending stops outdated TaskManagers that have not registered, so that a corrected
+// configuration takes effect at once.
+func (f *fleet) dropOutdatedPending(now time.Time, s *slots) (orders []order) {
+	for _, name := range f.outdated(coming) {
+		f.failures, f.trouble = 0, ""
+		s.close(name, true)
+		orders = append(orders, f.tell(now, name, name+" is outdated"))
+	}
+	return orders
+}
+
+func (f *fleet) outdated(in stage) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.hired)), func(name string) bool {
+		return f.hired[name].stage != in || !f.listed(name).Outdated
+	})
+}
+
+// replace advances a rollout by one TaskManager. If Max allows, it starts the successor first, so
+// that a broken image stops no job. The rollout halts while new TaskManagers fail.
 func (f *fleet) replace(now time.Time, s *slots) []order {
 	if f.count(there) < len(f.hired) || now.Before(f.resume) || f.failures > 0 && now.Sub(f.failed) < 2*steadyAfter {
 		f.unstable = now
 	}
+	outdated, room := f.outdated(there), 0
+	if len(outdated) == 0 {
+		return nil
+	}
+	for name, h := range f.hired {
+		if m := s.managers[name]; m != nil && !slices.Contains(outdated, name) {
+			h.busy = now // a successor must not be stopped as idle
+			room += m.free()
+		}
+	}
 	if now.Sub(f.unstable) < replaceAfter || now.Sub(f.began) < replaceAfter {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.hired)) {
-		if f.listed(name).Outdated {
-			f.unstable = now
-			s.close(name, true)
-			return []order{f.tell(now, name, name+" is outdated")}
-		}
+	f.unstable = now
+	old := outdated[0]
+	if room < s.managers[old].used() && len(f.hired) < f.Max {
+		name := f.vacant(now)
+		f.hired[name] = &hired{stage: coming, since: now, calling: true}
+		return []order{{name: name, why: "replacing " + old}}
 	}
-	return nil
+	s.close(old, true)
+	return []order{f.tell(now, old, old+" is outdated")}
 }

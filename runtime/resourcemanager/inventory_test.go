@@ -26,7 +26,7 @@ func TestInventoryPendingOrphanIsAdoptedAndExplained(t *testing.T) {
 	r.lists(orphan, Instance{Name: "other-1", Exited: true})
 	expects(t, "a job asks", r.tell("jm", ask("a", 1, 2)), "")
 	r.lists(orphan)
-	expects(t, "the orphan covers the demand", r.until(20), "")
+	expects(t, "the orphan covers the demand", r.until(590), "")
 	r.explained(t, "TaskManagers are starting: 1 (tm-3: Unschedulable)")
 	expects(t, "it never registers", r.nextOrder(20), "stop tm-3")
 }
@@ -65,4 +65,29 @@ func TestInventoryRolloutHaltsWhileStartsFail(t *testing.T) {
 		r.obeyed("tm-1", errors.New("quota exceeded"))
 		expects(t, "the successor fails", r.nextOrder(100), "start tm-1")
 	}
+}
+
+// startSurge returns a fleet that has started the successor of a busy, outdated TaskManager.
+func startSurge(t *testing.T) *troop {
+	r := newTroop(0, 3)
+	r.tell("jm", ask("a", 1, 2))
+	expects(t, "a job waits", r.nextOrder(10), "start tm-1")
+	r.comes("tm-1")
+	r.lists(Instance{Name: "tm-1", Outdated: true})
+	expects(t, "it is outdated", r.nextOrder(30), "start tm-2")
+	return r
+}
+
+func TestInventoryRolloutStartsTheSuccessorFirst(t *testing.T) {
+	r := startSurge(t)
+	expects(t, "the successor registers", r.comes("tm-2")+r.nextOrder(30), "stop tm-1")
+}
+
+func TestInventoryRollbackRemovesThePendingSuccessor(t *testing.T) {
+	r := startSurge(t)
+	r.obeyed("tm-2", nil)
+	r.lists(Instance{Name: "tm-1", Outdated: true}, Instance{Name: "tm-2", Problem: "ErrImagePull"})
+	expects(t, "the image is missing", r.until(300), "")
+	r.lists(Instance{Name: "tm-1"}, Instance{Name: "tm-2", Problem: "ErrImagePull", Outdated: true})
+	expects(t, "the template is restored", r.until(300), "1: stop tm-2")
 }

@@ -9,17 +9,25 @@ image:
 # s3://BUCKET/PREFIX or kafka://TOPIC. The default is a topic named after the namespace and release.
 checkpointStorage: ""
 
-# Existing Secrets. Without them the chart generates its own, and keeps them across upgrades. Set
-# both if you deploy with `helm template` or Argo CD, which would generate new ones each time.
-tokenSecret: "" # keys: admin-token, join-token
-tlsSecret: "" # keys: tls.crt, tls.key
+# An existing Secret with the first admin token, under the key "token". By default, the chart
+# generates this Secret and both tlsSecrets, and keeps them across upgrades. Set all three if you
+# deploy with `helm template` or Argo CD, which would generate new ones each time.
+adminSecret: ""
 
-# Further server settings for all pods, by flag name, and environment variables for their secrets.
+# Further server settings for all pods, by flag name, and the variables and files that they refer to.
 settings: {}
 env: []
+volumes: []
+volumeMounts: []
 
 jobManager:
   replicas: 2
+  # Cluster DNS may cache a replaced pod's address for 30 s. TaskManagers must find the new pod
+  # before the next one stops.
+  minReadySeconds: 35
+  tlsSecret: "" # keys: ca.crt, tls.crt, tls.key
+  settings: {}
+  podAnnotations: {}
   resources:
     requests: {cpu: 250m, memory: 512Mi}
   serviceAccountAnnotations: {}
@@ -30,6 +38,9 @@ taskManager:
   min: 0
   max: 8
   slots: 8
+  tlsSecret: ""
+  settings: {}
+  podAnnotations: {}
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}
@@ -40,4 +51,6 @@ taskManager:
 monitoring:
   conventionalNames: true # required by the rules and the dashboard
   prometheusRule: false # requires the Prometheus Operator
+  tokenSecret: "" # adds PodMonitors that scrape with the key "token" of this Secret
+  labels: {} # of the PrometheusRule and the PodMonitors
   dashboard: false # a ConfigMap for Grafana's sidecar

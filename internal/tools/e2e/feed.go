@@ -170,7 +170,11 @@ func (w *world) feedUntil(ctx context.Context, random *rand.Rand, fed *atomic.In
 			given = due // they never come
 		}
 		for ; given < due; given++ {
-			f.give(ctx, d.draw())
+			in := d.draw()
+			if (w.kubernetes || w.upgradeFrom != "") && given%waitEvery == 0 {
+				in.Wait = uint16(given % longestWait)
+			}
+			f.give(ctx, in)
 			fed.Add(1)
 		}
 		select {

@@ -116,7 +116,7 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 			return w, err
 		}
 	}
-	if err := w.writeJob(); err != nil {
+	if err := w.writeJob(); err != nil || w.kubernetes {
 		return w, err
 	}
 	if err := w.start(ctx); err != nil {
@@ -148,6 +148,9 @@ func (w *world) job() string { return filepath.Join(w.dir, "job") }
 func (w *world) build(ctx context.Context) error {
 	if err := os.MkdirAll(w.job(), 0o700); err != nil {
 		return fmt.Errorf("make the job's folder: %w", err)
+	}
+	if w.upgradeFrom != "" {
+		return w.installOldRelease()
 	}
 	if w.weir == "" {
 		say("building weir with failpoints")

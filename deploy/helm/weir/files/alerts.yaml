@@ -2,6 +2,13 @@
 groups:
   - name: weir
     rules:
+      - alert: WeirProcessDown
+        expr: up{container="weir"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          description: Check the pod, and that the scrape token has not expired.
       - alert: WeirJobFailed
         expr: >-
           max by (namespace, job, job_name) (weir_job_state{state="failed"}) == 1
@@ -28,9 +35,9 @@ groups:
           description: Run `weir events {{ $labels.job_name }}` for details.
       - alert: WeirCheckpointsFailing
         expr: >-
-          sum by (namespace, job, job_name) (increase(weir_checkpoint_failed_checkpoints_total[15m])) > 0
+          sum by (namespace, job, job_name) (increase(weir_checkpoint_failed_checkpoints_total[5m])) > 0
           unless sum by (namespace, job, job_name) (increase(weir_checkpoint_completed_checkpoints_total[5m])) > 0
-        for: 5m
+        for: 2m
         labels: {severity: critical}
         annotations:
           summary: Job {{ $labels.job_name }} cannot commit checkpoints.

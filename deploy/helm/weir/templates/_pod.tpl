@@ -17,12 +17,16 @@ app.kubernetes.io/component: {{ last . }}
 {{- define "weir.pod" -}}
 {{- $name := include "weir.name" .root }}
 {{- $all := .root.Values }}
+{{- $jobManager := eq .role "jobmanager" }}
+{{- $resources := default dict $all.taskManager.resources }}
+{{- $offer := merge dict (default dict $resources.limits) (default dict $resources.requests) }}
 {{- $labels := include "weir.labels" (list .root .role) -}}
 metadata:
   labels: {{- $labels | nindent 4 }}
+  annotations: {{ toJson .values.podAnnotations }}
 spec:
   serviceAccountName: {{ $name }}-{{ .role }}
-  automountServiceAccountToken: {{ eq .role "jobmanager" }}
+  automountServiceAccountToken: {{ $jobManager }}
   # A Service named weir would add WEIR_ variables, which the server reads as settings.
   enableServiceLinks: false
   terminationGracePeriodSeconds: 45
@@ -42,25 +46,33 @@ spec:
   containers:
     - name: weir
       image: {{ printf "%s:%s" $all.image.repository (default .root.Chart.AppVersion $all.image.tag) | quote }}
+      workingDir: /data
       args:
         - {{ .role }}
         - --cluster={{ $name }}
         - --listen=:8088
-        - --data-plane=:8089
         - --rpc=:6123
         - --log-format=json
         - --tls-cert=/etc/weir/tls/tls.crt
         - --tls-key=/etc/weir/tls/tls.key
-        - --admin-token-file=/etc/weir/tokens/admin-token
-        - --join-token=${file:/etc/weir/tokens/join-token}
+        - --cluster-ca=/etc/weir/tls/ca.crt
+        - --cluster-cert=/etc/weir/tls/tls.crt
+        - --cluster-key=/etc/weir/tls/tls.key
+        - --jobmanager-cert-name={{ $name }}-jobmanager
+        {{- with $offer.cpu }}
+        - --cores={{ divf (toString . | trimSuffix "m") (toString . | hasSuffix "m" | ternary 1000 1) }}
+        {{- end }}
+        {{- with $offer.memory }}
+        - --memory={{ . }}
+        {{- end }}
         - --slots={{ $all.taskManager.slots }}
-        - {{ print "--kafka=" $all.kafka.brokers | quote }}
+        - {{ required "kafka.brokers is missing; add --set kafka.brokers=HOST:PORT" $all.kafka.brokers | print "--kafka=" | quote }}
         - {{ $all.checkpointStorage | default (printf "kafka://%s.%s.checkpoints" .root.Release.Namespace $name) | print "--checkpoint-storage=" | quote }}
         {{- if $all.monitoring.conventionalNames }}
         - --conventional-metrics
         {{- end }}
-        {{- range $key, $value := merge (dict) $all.settings .args }}
-        - {{ printf "--%s=%v" $key $value | quote }}
+        {{- range $key, $value := mergeOverwrite dict .args $all.settings .values.settings }}
+        - {{ printf "--%s=%s" $key (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
         {{- end }}
       env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -70,8 +82,14 @@ spec:
         {{- end }}
       ports:
         - {name: control, containerPort: 8088}
+        {{- if not $jobManager }}
         - {name: data, containerPort: 8089}
+        {{- end }}
         - {name: rpc, containerPort: 6123}
+      {{- if semverCompare ">=1.30.0-0" .root.Capabilities.KubeVersion.Version }}
+      # Services stop routing to the pod before it closes its ports.
+      lifecycle: {preStop: {sleep: {seconds: 3}}}
+      {{- end }}
       startupProbe:
         httpGet: {path: /healthz, port: control, scheme: HTTPS}
         periodSeconds: 2
@@ -82,7 +100,7 @@ spec:
         failureThreshold: 6
       readinessProbe:
         # A standby JobManager fails /readyz, which would stall a rolling update.
-        httpGet: {path: {{ eq .role "jobmanager" | ternary "/healthz" "/readyz" }}, port: control, scheme: HTTPS}
+        httpGet: {path: {{ $jobManager | ternary "/healthz" "/readyz" }}, port: control, scheme: HTTPS}
         periodSeconds: 5
       resources: {{ toJson .values.resources }}
       terminationMessagePolicy: FallbackToLogsOnError
@@ -94,14 +112,20 @@ spec:
         - {name: data, mountPath: /data}
         - {name: tmp, mountPath: /tmp}
         - {name: tls, mountPath: /etc/weir/tls, readOnly: true}
-        - {name: tokens, mountPath: /etc/weir/tokens, readOnly: true}
+        {{- if $jobManager }}
+        - {name: admin, mountPath: /etc/weir/admin, readOnly: true}
+        {{- end }}
+        {{- range $all.volumeMounts }}
+        - {{ toJson . }}
+        {{- end }}
   volumes:
     - {name: data, emptyDir: {}}
     - {name: tmp, emptyDir: {}}
-    - name: tls
-      secret:
-        secretName: {{ default (print $name "-tls") $all.tlsSecret | quote }}
-    - name: tokens
-      secret:
-        secretName: {{ default (print $name "-tokens") $all.tokenSecret | quote }}
+    - {name: tls, secret: {secretName: {{ default (print $name "-" .role) .values.tlsSecret | quote }}}}
+    {{- if $jobManager }}
+    - {name: admin, secret: {secretName: {{ default (print $name "-admin") $all.adminSecret | quote }}}}
+    {{- end }}
+    {{- range $all.volumes }}
+    - {{ toJson . }}
+    {{- end }}
 {{- end }}

@@ -3,6 +3,8 @@
 {{- $args := dict "high-availability" "kubernetes" "driver" "kubernetes" "pod-template" (print $name "-taskmanager") }}
 {{- $_ := set $args "taskmanagers" (printf "%v..%v" .Values.taskManager.min .Values.taskManager.max) }}
 {{- $_ = set $args "rpc-address" (printf "$(POD_NAME).%s-jobmanager:6123" $name) }}
+{{- $_ = set $args "admin-token-file" "/etc/weir/admin/token" }}
+{{- $_ = set $args "tls-ca" "/etc/weir/tls/ca.crt" }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -11,9 +13,7 @@ spec:
   serviceName: {{ $name }}-jobmanager
   replicas: {{ .Values.jobManager.replicas }}
   podManagementPolicy: Parallel
-  # Cluster DNS may cache a replaced pod's address for 30 s. TaskManagers must find the new pod
-  # before the next one stops.
-  minReadySeconds: 35
+  minReadySeconds: {{ .Values.jobManager.minReadySeconds }}
   selector:
     matchLabels: {{- $labels | nindent 6 }}
   template: {{- include "weir.pod" (dict "root" . "role" "jobmanager" "values" .Values.jobManager "args" $args) | nindent 4 }}
@@ -37,7 +37,6 @@ spec:
   selector: {{- $labels | nindent 4 }}
   ports:
     - {name: control, port: 8088}
-    - {name: data, port: 8089}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

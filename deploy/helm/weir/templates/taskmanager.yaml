@@ -6,9 +6,18 @@
 {{- range until (int .Values.jobManager.replicas) }}
 {{- $seeds = append $seeds (printf "%s-jobmanager-%d.%s-jobmanager:6123" $name . $name) }}
 {{- end }}
-{{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) }}
+{{- $args := dict "name" "$(POD_NAME)" "rpc-address" "[$(POD_IP)]:6123" "jobmanager" (join "," $seeds) "data-plane" ":8089" "authenticate" true }}
 apiVersion: v1
 kind: PodTemplate
 metadata:
   name: {{ $name }}-taskmanager
 template: {{- include "weir.pod" (dict "root" . "role" "taskmanager" "values" .Values.taskManager "args" $args) | nindent 2 }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-data
+spec:
+  selector: {{- include "weir.labels" (list . "taskmanager") | nindent 4 }}
+  ports:
+    - {name: data, port: 8089}

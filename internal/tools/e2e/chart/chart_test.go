@@ -1,0 +1,153 @@
+//go:build kubernetes
+
+package chart
+
+import (
+	"log/slog"
+	"os/exec"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/internal/kubeapi"
+	"github.com/weir-run/weir/internal/testenv/kubecluster"
+	"github.com/weir-run/weir/runtime/election"
+	"github.com/weir-run/weir/runtime/election/electiontest"
+	"github.com/weir-run/weir/runtime/election/lease"
+	"github.com/weir-run/weir/runtime/resourcemanager"
+	"github.com/weir-run/weir/runtime/resourcemanager/drivertest"
+	"github.com/weir-run/weir/runtime/resourcemanager/kubernetes"
+)
+
+const (
+	root    = "../../../../"
+	chart   = root + "deploy/helm/weir"
+	brokers = "--set=kafka.brokers=kafka:9092"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func run(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+func TestOptionalValuesAreRendered(t *testing.T) {
+	run(t, exec.Command("helm", "lint", "--strict", chart, "--values=testdata/values.yaml"))
+	out := run(t, exec.Command("helm", "template", "weir", chart, "--values=testdata/values.yaml"))
+	for text, want := range map[string]int{
+		"kind: Secret": 0, "kind: PodMonitor": 2, "kind: PrometheusRule": 1, "grafana_dashboard": 1, "own-admin": 1,
+		"--cores=1.5": 2, "--state-memory=100000000": 2, "--spare-slots=2": 1, "--log-level=warn": 1, "--log-level=debug": 1, "/etc/kafka": 2,
+	} {
+		if got := strings.Count(out, text); got != want {
+			t.Errorf("%q appears %d times; want %d", text, got, want)
+		}
+	}
+}
+
+func TestInvalidValuesAreRefused(t *testing.T) {
+	for value, want := range map[string]string{
+		"kafka.brokers=":           "kafka.brokers is missing",
+		"kafka.brokers=kafka":      "brokers",
+		"taskManager.replicas=3":   "replicas",
+		"taskManager.min=9":        "greater than taskManager.max",
+		"checkpointStorage=/data":  "checkpointStorage",
+		"jobManager.tlsSecret=own": "set both",
+	} {
+		out, err := exec.Command("helm", "template", "weir", chart, brokers, "--set="+value).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("%s: %v, %.300s; want an error with %q", value, err, out, want)
+		}
+	}
+}
+
+// TestInstalledChart runs the election and the driver with the permissions of the chart's Role.
+func TestInstalledChart(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	cluster, err := kubecluster.Start(ctx, t.TempDir())
+	must(t, err)
+	defer func() { must(t, cluster.Stop()) }()
+	must(t, cluster.Command(ctx, "helm", "install", "weir", chart, brokers))
+	client, err := cluster.ServiceAccount(ctx, "weir-jobmanager", t.TempDir())
+	must(t, err)
+	driver := kubernetes.Driver{Client: client, Template: "weir-taskmanager"}
+	must(t, kubecluster.Eventually(ctx, func() error { _, err := driver.List(ctx); return err })) // RBAC is cached
+
+	t.Run("Lease", func(t *testing.T) {
+		electiontest.Run(t, func(*testing.T) election.Elector {
+			return lease.Elector{Client: client, Name: "weir-weir-jobmanager", Log: slog.Default()}
+		})
+	})
+	t.Run("Driver", func(t *testing.T) {
+		drivertest.Run(t, func(t *testing.T) drivertest.Platform { return platform(t, driver) })
+	})
+	t.Run("RoleIsLimited", func(t *testing.T) {
+		for resource, name := range map[kubeapi.Resource]string{"secrets": "weir-admin", kubeapi.Leases: "other", kubeapi.PodTemplates: "other"} {
+			if err := client.Get(ctx, resource, name, nil); err == nil || !strings.Contains(err.Error(), "forbidden") {
+				t.Errorf("get %s/%s: %v; want it forbidden", resource, name, err)
+			}
+		}
+	})
+	t.Run("Upgrade", func(t *testing.T) { testUpgrade(t, cluster, driver) })
+}
+
+// platform counts pods by UID. No scheduler runs, so a deleted pod is gone at once.
+func platform(t *testing.T, driver kubernetes.Driver) drivertest.Platform {
+	created, lastUID := map[string]int{}, map[string]string{}
+	exists := func(name string) bool {
+		var pod kubecluster.Pod
+		err := driver.Client.Get(t.Context(), kubeapi.Pods, name, &pod)
+		if kubeapi.IsNotFound(err) {
+			return false
+		}
+		must(t, err)
+		if pod.Metadata.UID != lastUID[name] {
+			lastUID[name] = pod.Metadata.UID
+			created[name]++
+		}
+		return true
+	}
+	return drivertest.Platform{
+		Open:  func() resourcemanager.Driver { return driver },
+		Begun: func(name string) int { exists(name); return created[name] },
+		Await: func(name string, running bool) {
+			if exists(name) != running {
+				t.Fatalf("pod %s exists = %t", name, !running)
+			}
+		},
+	}
+}
+
+// testUpgrade checks that upgrades keep the Secrets, and outdate pods only if their spec changes.
+func testUpgrade(t *testing.T, cluster *kubecluster.Cluster, driver kubernetes.Driver) {
+	ctx := t.Context()
+	secrets := func() (all []map[string][]byte) {
+		for _, name := range []string{"weir-admin", "weir-jobmanager", "weir-taskmanager"} {
+			data, err := cluster.Secret(ctx, name)
+			must(t, err)
+			all = append(all, data)
+		}
+		return all
+	}
+	before := secrets()
+	must(t, driver.Start(ctx, "weir-taskmanager-1"))
+	for i, value := range []string{"taskManager.max=3", "image.tag=next"} {
+		must(t, cluster.Command(ctx, "helm", "upgrade", "weir", chart, brokers, "--set="+value))
+		if pods, err := driver.List(ctx); err != nil || len(pods) != 1 || pods[0].Outdated != (i == 1) {
+			t.Errorf("after %s: pods = %+v, %v", value, pods, err)
+		}
+	}
+	if !reflect.DeepEqual(secrets(), before) {
+		t.Error("an upgrade changed the Secrets")
+	}
+}

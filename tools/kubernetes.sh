@@ -1,0 +1,35 @@
+#!/bin/sh
+# Tests bin/weir with a real Kubernetes control plane, Helm and Prometheus.
+#   test  the chart, the conformance suites, the alerts and the dashboard; arguments go to go test
+#   e2e   the exactly-once workload on the chart; arguments go to internal/tools/e2e
+# If any of the programs is not in PATH, micromamba installs them into the user cache (900 MB).
+set -eu
+cd "$(dirname "$0")/.."
+version=1.34.3
+prefix=${XDG_CACHE_HOME:-$HOME/.cache}/weir-kubernetes-$version
+export PATH="$prefix/bin:$PATH"
+
+for program in etcd kube-apiserver kube-controller-manager kube-scheduler kubectl helm prometheus; do
+  command -v $program >/dev/null && continue
+  command -v micromamba >/dev/null || { echo "$program is not in PATH; install it, or install micromamba" >&2; exit 1; }
+  micromamba create -q -y -p "$prefix" -c conda-forge \
+    kubernetes-server=$version kubernetes-client=$version kubernetes-helm=4 etcd=3 prometheus=2
+done
+
+# conda-forge has no promtool. Debian's package is only unpacked, as installing it starts a server.
+fetch_promtool() (
+  echo "promtool is not in PATH; fetching it with apt-get" >&2
+  mkdir -p "$prefix/bin"
+  cd "$prefix"
+  apt-cache show prometheus >/dev/null 2>&1 || apt-get update -q
+  apt-get download -q promtool 2>/dev/null || apt-get download -q prometheus # older releases
+  dpkg-deb --fsys-tarfile prom*.deb | tar -x --strip-components=2 ./usr/bin/promtool
+  rm prom*.deb
+)
+[ "${1-}" != test ] || command -v promtool >/dev/null || fetch_promtool
+
+case ${1-} in
+test) shift && go test -tags kubernetes -count=1 -timeout 9m ./internal/tools/e2e/chart "$@" ;;
+e2e) shift && go run ./internal/tools/e2e -kubernetes -weir bin/weir -rate 100 "$@" ;;
+*) echo "usage: tools/kubernetes.sh test|e2e [ARGUMENT...]" >&2; exit 2 ;;
+esac
