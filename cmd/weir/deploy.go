@@ -41,7 +41,7 @@ type deployed struct {
 
 func deployCommand(s *shell) *cobra.Command {
 	var file string
-	var noConfig bool
+	var noConfig, shadow bool
 	var options jobmanager.DeployOptions
 	cmd := &cobra.Command{
 		Use:   "deploy [PATH]",
@@ -57,17 +57,12 @@ checkpoint and keeps its state.`,
   weir deploy --savepoint before-the-sale`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := s.dir
-			switch {
-			case len(args) == 1 && file != "":
-				return usererr.Usagef("pass either PATH or --file, not both")
-			case len(args) == 1:
-				path = s.env().Abs(args[0])
-			case file != "":
-				path = s.env().Abs(file)
+			path, err := deployPath(s, args, file, noConfig)
+			if err != nil {
+				return err
 			}
-			if noConfig && !project.IsModule(path) {
-				return usererr.Usagef("--no-config requires a .wasm file")
+			if shadow && options != (jobmanager.DeployOptions{}) {
+				return usererr.Usagef("--shadow cannot be combined with --dry-run, --savepoint or --allow-non-restored-state")
 			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
@@ -88,6 +83,9 @@ checkpoint and keeps its state.`,
 			if err := s.withProgress("compiling", func() error { _, err := plan.Build(ctx, s.environ); return err }); err != nil {
 				return err
 			}
+			if shadow {
+				return deployShadow(ctx, s, api, plan)
+			}
 			var d deployed
 			err = s.withProgress("deploying", func() error { d, err = deployPlan(ctx, api, plan, &options, false); return err })
 			if err != nil {
@@ -102,15 +100,32 @@ checkpoint and keeps its state.`,
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the module.yaml to deploy, instead of PATH")
 	cmd.Flags().BoolVar(&noConfig, "no-config", false, "deploy a .wasm file without the module.yaml next to it")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "validate the job without deploying it")
+	cmd.Flags().BoolVar(&shadow, "shadow", false, "run the version next to the live one, without output; see weir shadow")
 	cmd.Flags().StringVar(&options.Savepoint, "savepoint", "", "savepoint to start a new job from")
 	cmd.Flags().BoolVar(&options.AllowNonRestoredState, "allow-non-restored-state", false,
 		"start even if the savepoint has functions or ingresses that the job lacks")
 	return cmd
 }
 
-// deployPlan uploads the modules, validates the job with a dry run, deploys it and waits for it to
-// start.
-func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
+// deployPath returns the file or folder that weir deploy was given.
+func deployPath(s *shell, args []string, file string, noConfig bool) (string, error) {
+	path := s.dir
+	switch {
+	case len(args) == 1 && file != "":
+		return "", usererr.Usagef("pass either PATH or --file, not both")
+	case len(args) == 1:
+		path = s.env().Abs(args[0])
+	case file != "":
+		path = s.env().Abs(file)
+	}
+	if noConfig && !project.IsModule(path) {
+		return "", usererr.Usagef("--no-config requires a .wasm file")
+	}
+	return path, nil
+}
+
+// uploadPlan uploads the modules and binds the job to them.
+func uploadPlan(ctx context.Context, api *apiclient.Client, p *project.Plan) (deployed, error) {
 	var d deployed
 	var digests []string
 	var descriptions []*functions.Description
@@ -124,10 +139,18 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 		descriptions = append(descriptions, uploaded.Description)
 	}
 	job, err := p.Bind(digests, descriptions, functions.EmbeddedCluster)
+	d.job = job
+	return d, err
+}
+
+// deployPlan uploads the modules, validates the job with a dry run, deploys it and waits for it to
+// start.
+func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, options *jobmanager.DeployOptions, stopOnError bool) (deployed, error) {
+	d, err := uploadPlan(ctx, api, p)
 	if err != nil {
 		return d, err
 	}
-	d.job = job
+	job := d.job
 	path, query := apiclient.Path("v1", "jobs", job.Name), url.Values{}
 	if options.Savepoint != "" {
 		query.Set("savepoint", options.Savepoint)
@@ -146,15 +169,21 @@ func deployPlan(ctx context.Context, api *apiclient.Client, p *project.Plan, opt
 		return d, err
 	}
 	d.Checked = checked
-	view, err := api.WaitForJob(ctx, settleTimeout, job.Name, stopOnError)
+	err = d.await(ctx, api, stopOnError)
+	return d, err
+}
+
+// await waits for the deployed version to start, and records its state.
+func (d *deployed) await(ctx context.Context, api *apiclient.Client, stopOnError bool) error {
+	view, err := api.WaitForJob(ctx, settleTimeout, d.Job, stopOnError)
 	if err != nil {
-		return d, err
+		return err
 	}
 	d.Waiting = view.Waiting
 	if d.Waiting == "" && view.State != jobmanager.Running {
 		d.State, d.Error = string(view.State), view.Error
 	}
-	return d, nil
+	return nil
 }
 
 // placed adds to a refusal because of a topic where module.yaml names that topic: the server has not seen the file.

@@ -124,36 +124,39 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 			detail.Outboxes = append(detail.Outboxes, OutboxView{Lane: c.Lanes[i].ID, Epoch: o.Number})
 		}
 	}
-	for _, ref := range c.Snapshots {
-		if err == nil {
-			err = readPositions(ctx, m.env.config.Storage, c, ref, &detail)
-		}
+	positions, err := readPositions(ctx, m.env.config.Storage, c)
+	for _, p := range positions {
+		detail.Positions = append(detail.Positions, PositionView{Ingress: p.Ingress, Topic: p.Topic, Partition: p.ID, Offset: p.Offset})
 	}
-	slices.SortFunc(detail.Positions, func(a, b PositionView) int {
-		return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
 	return detail, swept(ctx, log, name, number, err)
 }
 
-func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest, ref checkpoint.FileRef, detail *CheckpointDetail) error {
-	file, err := checkpoint.OpenSnapshot(ctx, c.Over(storage), ref)
-	if err != nil {
-		return err
+// readPositions returns the sorted ingress positions of a checkpoint.
+func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest) (all []router.Position, _ error) {
+	for _, ref := range c.Snapshots {
+		file, err := checkpoint.OpenSnapshot(ctx, c.Over(storage), ref)
+		if err != nil {
+			return nil, err
+		}
+		for _, section := range file.Sections() {
+			if section.Kind != checkpoint.KindPositions || err != nil {
+				continue
+			}
+			var body []byte
+			var positions []router.Position
+			if body, err = file.Read(section); err == nil {
+				err = json.Unmarshal(body, &positions)
+			}
+			all = append(all, positions...)
+		}
+		if err := errors.Join(err, file.Close()); err != nil {
+			return nil, err
+		}
 	}
-	for _, section := range file.Sections() {
-		if section.Kind != checkpoint.KindPositions || err != nil {
-			continue
-		}
-		var body []byte
-		var positions []router.Position
-		if body, err = file.Read(section); err == nil {
-			err = json.Unmarshal(body, &positions)
-		}
-		for _, p := range positions {
-			detail.Positions = append(detail.Positions, PositionView{Ingress: p.Ingress, Topic: p.Topic, Partition: p.ID, Offset: p.Offset})
-		}
-	}
-	return errors.Join(err, file.Close())
+	slices.SortFunc(all, func(a, b router.Position) int {
+		return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+	})
+	return all, nil
 }
 
 // VerifyCheckpoint reads every section of every file that a manifest names, and compares it with its checksum.

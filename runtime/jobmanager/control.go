@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -22,6 +23,9 @@ const (
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
 	for _, h := range m.env.jobs.all() {
+		if shadow.IsFork(h.name) {
+			continue
+		}
 		v, err := h.listed(ctx)
 		if h.gone(err) {
 			continue

@@ -83,6 +83,7 @@ type Manager struct {
 	graphs
 	moduleRefs
 	observer
+	*shadows
 	env        *environment
 	dispatcher dispatcher
 	deployer   deployer
@@ -101,6 +102,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.env = newEnvironment(endpoint, config)
 	m.graphs, m.moduleRefs = graphs{m.env.jobs}, moduleRefs{m.env}
 	m.observer = observer{m.env}
+	m.shadows = &shadows{manager: m, runs: map[string]*shadowRun{}}
 	m.env.scale = m.Scale
 	m.dispatcher.env, m.deployer.env = m.env, m.env
 	if config.Meter != nil {
@@ -119,6 +121,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		_ = m.env.background.Wait()
 	}()
 	defer close(m.env.surveys.over)
+	defer m.shadows.open(inner)()
 	m.env.jobs.runWith(func(j *master) { group.Go(func() error { return j.run(inner) }) })
 	if err := m.load(ctx); err != nil {
 		if ctx.Err() != nil { // canceled during startup
@@ -170,6 +173,7 @@ func (m *Manager) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer m.shadows.restore(ctx, records) // after the jobs are added
 	for _, r := range records {
 		if r.Deleted {
 			m.env.reaper.add(removal{record: r})

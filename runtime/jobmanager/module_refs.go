@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -30,13 +31,19 @@ func (m moduleRefs) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 	return digests, m.env.leading(ctx)
 }
 
-// SavepointModules returns the digests of the versions from which savepoints were taken.
+// SavepointModules returns the digests of the versions from which savepoints were taken, and
+// of the shadows that were forked from them.
 func (m moduleRefs) SavepointModules(ctx context.Context) (map[string]bool, error) {
 	savepoints, err := checkpoint.ListSavepoints(ctx, m.env.config.Storage)
 	digests := map[string]bool{}
 	for _, s := range savepoints {
 		if len(s.Versions) > 0 {
 			addDigests(digests, s.Spec())
+		}
+	}
+	for _, h := range m.env.jobs.all() {
+		if shadow.IsFork(h.name) {
+			addDigests(digests, h.owned.Load().job)
 		}
 	}
 	return digests, err

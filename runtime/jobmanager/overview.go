@@ -61,7 +61,7 @@ func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
 // Overview summarizes all jobs by name, or only the named one. It sends nothing to the tasks, and a
 // job whose master is blocked delays it by at most observeTimeout.
 func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, error) {
-	jobs := slices.DeleteFunc(slices.Clone(o.shared.jobs.all()), func(h *jobHandle) bool { return only != "" && h.name != only })
+	jobs := slices.DeleteFunc(slices.Clone(o.shared.jobs.all()), func(h *jobHandle) bool { return h.name != only && (only != "" || IsShadowJob(h.name)) })
 	answers := make([]chan JobSummary, len(jobs))
 	for i, h := range jobs {
 		answers[i] = make(chan JobSummary, 1)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -30,6 +31,9 @@ type ownedFunction struct{ namespace, function string }
 
 // functionsOf are the function types of a version.
 func functionsOf(job *functions.Job) (all []ownedFunction) {
+	if shadow.IsFork(job.Name) { // they belong to the live job
+		return nil
+	}
 	for _, name := range functionNames(job) {
 		all = append(all, ownedFunction{job.Namespace, name})
 	}

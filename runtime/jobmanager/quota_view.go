@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 )
 
 // QuotaView is what a namespace may use, and what it uses.
@@ -95,7 +96,7 @@ func (q *quotas) namespaces() []string {
 		all[namespace] = limit != functions.Quota{}
 	}
 	for _, c := range q.jobs {
-		all[c.uses.namespace] = true
+		all[shadow.LiveName(c.uses.namespace)] = true
 	}
 	maps.DeleteFunc(all, func(namespace string, shown bool) bool { return !shown || namespace == "" })
 	return slices.Sorted(maps.Keys(all))

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -34,7 +35,10 @@ type use struct {
 
 // useOf is what a job uses: slots and memory only while it is meant to run.
 func useOf(job *functions.Job, runs bool) use {
-	u := use{namespace: job.Namespace, Quota: functions.Quota{Functions: int64(len(functionNames(job))), Modules: int64(len(job.Modules))}}
+	if shadow.IsFork(job.Name) && !runs {
+		return use{namespace: shadow.Tenant(job)}
+	}
+	u := use{namespace: shadow.Tenant(job), Quota: functions.Quota{Functions: int64(len(functionNames(job))), Modules: int64(len(job.Modules))}}
 	if runs {
 		u.Slots = int64(job.Parallelism)
 		for i := range job.Modules {
@@ -130,7 +134,7 @@ func (q *quotas) check(job string, next use) (string, error) {
 
 // look is check for who holds mu.
 func (q *quotas) look(job string, next use) (string, error) {
-	limit, others := q.table.Limits[next.namespace], q.used(next.namespace, job)
+	limit, others := q.table.Limits[shadow.LiveName(next.namespace)], q.used(next.namespace, job)
 	var before functions.Quota
 	if h := q.jobs[job]; h != nil && h.uses.namespace == next.namespace {
 		before = h.uses.Quota
@@ -161,7 +165,7 @@ func refuseUse(job string, next *use, before, others, limit *functions.Quota) er
 		}
 		return refusal(http.StatusTooManyRequests, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
 			"namespace %s may use %d %s: its other jobs use %d, and job %s would use %d; nothing was changed\n%s, or raise the quota: see weir quota %s",
-			next.namespace, of.limit, of.what, of.others, job, of.next, of.instead, next.namespace))
+			next.namespace, of.limit, of.what, of.others, job, of.next, of.instead, shadow.LiveName(next.namespace)))
 	}
 	return nil
 }
@@ -184,7 +188,7 @@ func (q *quotas) place(job string, workers map[string][]int) {
 // share tells every TaskManager with tasks of a namespace its part of the quota. One that never had a quota needs no telling; one whose
 // quota was taken away stays in the table, since a TaskManager may remember it. The caller holds mu.
 func (q *quotas) share(namespace string) {
-	limit, known := q.table.Limits[namespace]
+	limit, known := q.table.Limits[shadow.LiveName(namespace)]
 	if !known {
 		return
 	}
@@ -223,6 +227,7 @@ func (q *quotas) adopt(table *quotaTable) {
 	for namespace, limit := range table.Limits {
 		if was, known := before[namespace]; !known || was != limit {
 			q.share(namespace)
+			q.share(namespace + shadow.Candidate)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -169,7 +170,7 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 
 func readLetters(ctx context.Context, env *environment, name string, which Selection) ([]Letter, error) {
 	job, err := with(ctx, env.jobs, name, func(j *master) (functions.Job, error) { return j.store.version().Job, nil })
-	if err != nil {
+	if err != nil || shadow.IsFork(name) { // a fork writes none
 		return nil, err
 	}
 	return env.config.Letters(ctx, &job, which)

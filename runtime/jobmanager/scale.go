@@ -42,6 +42,9 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 
 // outdated refuses to scale a version that is not the current one any more, or a job that is to come to rest.
 func (o *DeployOptions) outdated(r *registry.Record) error {
+	if o.promotes != nil {
+		return checkBase(o.promotes, r)
+	}
 	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == lifecycle.WantRunning {
 		return nil
 	}

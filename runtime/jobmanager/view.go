@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -176,6 +177,8 @@ type DeployOptions struct {
 	scales int
 	// automatic is set if the autoscaler requests the change.
 	automatic bool
+	// promotes is the shadow whose version this is, or nil.
+	promotes *registry.Shadow
 }
 
 // DeadLetterView is one message that failed for good, as its dead-letter topic holds it.

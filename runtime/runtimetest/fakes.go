@@ -168,7 +168,7 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 		p := &i.next[i.turn]
 		log := i.broker.topics[p.Topic][p.ID]
 		if i.request.Spec.Bounded != nil {
-			log = log[:p.End]
+			log = log[:max(p.End, 0)]
 		}
 		if int(p.Offset) >= len(log) {
 			continue

@@ -102,7 +102,7 @@ type StateRequest struct {
 func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.Logger) *StateRequest {
 	from, to := functions.Range(task, v.Job.KeyGroups, v.Job.Parallelism)
 	return &StateRequest{
-		Backend: v.Job.State.Kind(), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
+		Backend: backendOf(v), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
 		States: v.Dictionary.States, Undo: c.Host != nil, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,
 	}
 }

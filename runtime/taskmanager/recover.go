@@ -139,6 +139,9 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 	if err != nil {
 		return fmt.Errorf("read the positions in checkpoint %d: %w", s.deploy.Manifest.Number, err)
 	}
+	if s.plan.Shadow != nil {
+		stored.Live = s.plan.Shadow.Bound(stored.Live)
+	}
 	restored := s.deploy.Version.Offsets.Restore(s.plan.Job, stored.Live, stored.Retired)
 	byIngress := restored.Positions
 	if len(restored.Retired) > 0 {
@@ -149,7 +152,7 @@ func (s *startup) openIngresses(files snapshot.Files) error {
 	for _, t := range s.worker.tasks {
 		for i := range s.plan.Job.Ingresses {
 			spec := &s.plan.Job.Ingresses[i]
-			started := stored.Started(spec.ID, byIngress[spec.ID]) && !restored.Partial[spec.ID]
+			started := s.plan.Shadow != nil || stored.Started(spec.ID, byIngress[spec.ID]) && !restored.Partial[spec.ID]
 			source, err := s.config.Ingress(&IngressRequest{
 				Job: s.plan.Job.Name, Spec: spec, Task: t.scope.ID, Tasks: t.scope.Tasks, Positions: byIngress[spec.ID], Started: started, Log: t.scope.Log,
 			})

@@ -73,6 +73,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Output:     t.output.Seal(),
 		Links:      t.tracer.TakeLinks(),
 	}
+	t.limitToRound(t.sealed)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
@@ -110,6 +111,10 @@ func (s *startup) startSpiller(ctx context.Context) {
 
 func (s *startup) openEgresses(ctx context.Context) error {
 	for i, c := range s.plan.Clusters {
+		if s.plan.Shadow != nil {
+			c.Egress = dryrun.Egress{}
+			continue
+		}
 		request := egressRequest(s.plan, i)
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
 		egress, err := s.config.Egress(request)
@@ -224,6 +229,9 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	})
 	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
 	t.output.SetJobLog(w.guestLog(id))
+	if s.plan.Shadow != nil {
+		t.output.DryRun = dryrun.NewRecorder(t.scope, state.Backend, &s.deploy.Version.Dictionary)
+	}
 	t.state = keyed.New(t.scope, state.Backend)
 	t.broadcast = keyed.NewBroadcaster(t.state, t.exchange)
 	t.inspector = inspect.New(t.scope, t.state, t.timers, t.output, t.history, ingress.PollRecords)

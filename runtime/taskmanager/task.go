@@ -152,6 +152,10 @@ func (t *task) wait() time.Duration {
 
 // turn is one round of the loop: commands, frames, queued messages, ingresses, then output.
 func (t *task) turn() error {
+	wallClock := t.scope.Now
+	if target := t.scope.Plan.Shadow; target != nil {
+		t.scope.Now = target.Now
+	}
 	t.runCommands()
 	if err := t.serveCommittedReads(); err != nil {
 		return err
@@ -169,15 +173,18 @@ func (t *task) turn() error {
 	if err := t.reclaim(); err != nil {
 		return err
 	}
-	t.account.Settle(t.scope.Now, t.scope.Stats.StateBytes.Load())
+	t.account.Settle(wallClock, t.scope.Stats.StateBytes.Load())
 	if err := t.process(); err != nil {
 		return err
 	}
 	t.requestCheckpoint() // changes by the records below are reported next turn, after their messages have run
-	if t.hasRoom() {
+	if t.hasRoom() && !t.timersFirst() {
 		if err := t.ingress.Poll(t.blocked()); err != nil {
 			return err
 		}
+	}
+	if err := t.output.DryRun.Flush(); err != nil {
+		return err
 	}
 	t.tickEventTime()
 	t.output.UpdateStats()
@@ -230,6 +237,11 @@ func (t *task) runCommands() {
 
 // receive handles the frames that other tasks have sent.
 func (t *task) receive() error {
+	if t.timersFirst() {
+		t.scope.Worked = true
+		t.scope.Changed() // even a stale alarm keeps the round from ending
+		return nil
+	}
 	t.frames = t.inbox.Take(t.frames)
 	for i, b := range t.frames {
 		t.frames[i] = nil

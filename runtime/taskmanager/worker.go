@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
@@ -75,7 +76,7 @@ func newWorker(m *Manager, d *wire.Deploy) *worker {
 		epochs:    snapshot.NewTracker(len(d.Tasks), snapshot.CutOf(d.Manifest)),
 		gateway: &gateway{
 			attempt: d.Attempt, width: job.Parallelism, groups: job.KeyGroups, places: d.Places,
-			tenant: m.tenant(job.Namespace), front: m.front, send: m.toJobManager,
+			tenant: m.tenant(shadow.Tenant(job)), front: m.front, send: m.toJobManager,
 		},
 	}
 	w.term.Store(d.Term)

@@ -24,6 +24,7 @@ type Difference struct {
 	State         uint16
 	Key           string
 	Before, After []byte
+	Group         functions.KeyGroup
 }
 
 // Diff compares the state of two checkpoints of a job, by state id. It reads all of both, and holds a key group of each in memory.
@@ -73,7 +74,7 @@ func diffGroup(ctx context.Context, files [2]*blockFiles, group functions.KeyGro
 	}
 	differ := func(k entryKey, old, value []byte) {
 		if list {
-			found = append(found, Difference{State: k.state, Key: k.key, Before: old, After: value})
+			found = append(found, Difference{State: k.state, Key: k.key, Before: old, After: value, Group: group})
 		}
 	}
 	of := func(state uint16) *Change {

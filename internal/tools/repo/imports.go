@@ -45,12 +45,13 @@ var table = []row{
 	{"runtime", []string{"runtime/internal/wire"}},
 	{"runtime/internal/delayed", []string{"functions"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
-	{"runtime/internal/wire", []string{"runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
+	{"runtime/internal/shadow", []string{"functions", "router"}},
+	{"runtime/internal/wire", []string{"runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/delayed", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"runtime/internal/shadow", "runtime/internal/delayed", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -60,7 +61,7 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/offsets"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -28,6 +29,7 @@ type Version struct {
 	Job        functions.Job        `json:"job"`
 	Dictionary functions.Dictionary `json:"dictionary"`
 	Offsets    offsets.Carry        `json:"offsets,omitempty"`
+	Shadow     *shadow.Target       `json:"shadow,omitempty"` // nil unless the job is a fork of a shadow
 }
 
 // From JobManager to TaskManager.

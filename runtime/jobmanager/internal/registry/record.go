@@ -53,7 +53,8 @@ func (v *Version) Deployed() int { return cmp.Or(v.ScaledFrom, v.Number) }
 // Origin describes the savepoint that a job was started from.
 type Origin struct {
 	Savepoint string          `json:"savepoint"`
-	Versions  []functions.Job `json:"versions"` // whose states may be in it
+	Versions  []functions.Job `json:"versions"`         // whose states may be in it
+	Shadow    *Shadow         `json:"shadow,omitempty"` // set in the candidate fork of a shadow
 }
 
 // NewRecord returns the unsaved first record of a job. above is the result of Registry.Vacate.

@@ -73,7 +73,7 @@ func valueDiff(d *checkpoint.Difference, state functions.StateKey, kind string, 
 		}
 		name, state.State, kind = string(address), state.State+"["+mapKeyText(kind, key)+"]", value
 	}
-	v = ValueDiff{Function: state.Function.String(), KeyView: keyView(name), State: state.State}
+	v = ValueDiff{Function: state.Function.String(), KeyView: keyView(name), State: state.State, group: d.Group}
 	if d.Before != nil {
 		v.Before = readable(kind, d.Before)
 	}

@@ -1,5 +1,7 @@
 package statequery
 
+import "github.com/weir-run/weir/functions"
+
 // StateCounts reports how much state a job has in a checkpoint.
 type StateCounts struct {
 	Checkpoint uint64          `json:"checkpoint"`
@@ -58,6 +60,8 @@ type ValueDiff struct {
 	State  string `json:"state"`
 	Before any    `json:"before,omitempty" doc:"Old value. Absent if the value was added."`
 	After  any    `json:"after,omitempty" doc:"New value. Absent if the value was removed."`
+
+	group functions.KeyGroup // where it is stored
 }
 
 // CheckpointDiff summarizes the differences between two checkpoints.

@@ -57,7 +57,7 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 
 // applyAll applies the effects of all groups, in order.
 func (x *Executor) applyAll(b *invocation) error {
-	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && !x.scope.Plan.HasWindows
+	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && x.output.DryRun == nil && !x.scope.Plan.HasWindows
 	end := 0 // end of the current range of groups that may take the fast path
 	for i := 0; i < b.NumGroups; {
 		if i >= end && quick && x.applier.captured == nil {

@@ -74,6 +74,10 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		case abi.Egress:
 			a.emit(m, op)
 		case abi.Request:
+			if a.output.DryRun != nil {
+				a.output.DryRun.Call(m, &op.Op)
+				continue
+			}
 			a.writes = append(a.writes, a.calls.Add(m, &op.Op))
 		case abi.Complete:
 			if err := a.complete(m, &op.Op); err != nil {
@@ -117,6 +121,10 @@ func (a *applier) emit(m *functions.Message, op *effect) {
 	egress := op.egress
 	a.scope.Load.Sent(load.Function(m.Target), load.Egress(egress.Index), 1)
 	fillRecord(egress, &a.record, &op.Op)
+	if a.output.DryRun != nil {
+		a.output.DryRun.Emit(m, &a.record)
+		return
+	}
 	a.record.Time = recordTime(op.Ext, a.scope.Now)
 	if a.tracer != nil {
 		a.tracer.Emitted(m, egress.Delivery, &a.record, a.scope.Plan.Clusters[egress.Cluster].Egress)

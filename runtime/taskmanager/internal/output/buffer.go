@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 )
@@ -18,6 +19,9 @@ const epochSamples = 16
 
 // Buffer collects one task's output. It belongs to the task's goroutine.
 type Buffer struct {
+	// DryRun is set in a shadow. Records, dead letters and service calls then go to it instead.
+	DryRun *dryrun.Recorder
+
 	scope   *scope.Scope
 	account *quota.Account
 	limiter *LogLimiter

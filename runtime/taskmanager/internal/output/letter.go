@@ -72,6 +72,10 @@ func (o *Buffer) DeadLetter(l *Letter) error {
 		l.Cause = l.Cause[:MaxCauseBytes]
 	}
 	o.scope.Changed()
+	if o.DryRun != nil {
+		o.DryRun.DeadLetter(l.Function, l.Key, l.Value, Truncate(stacktrace.Strip(l.Cause)))
+		return nil
+	}
 	if l.Cluster < 0 {
 		return nil
 	}

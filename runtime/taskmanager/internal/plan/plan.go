@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -49,6 +50,8 @@ type Plan struct {
 	HasRemote         bool // the job has endpoints
 
 	EventTime []Stage // the event-time functions, upstream first
+
+	Shadow *shadow.Target // nil unless the job is a fork of a shadow
 }
 
 // ErrFatal marks an error that a restart cannot fix. The job fails whatever its restart strategy.
@@ -63,7 +66,7 @@ type Loader = func(context.Context, *functions.Module) (Module, error)
 // Link loads the modules of a version of the job with the given UID and resolves its names. The
 // caller must close the returned plan even if there is an error.
 func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan, error) {
-	p := &Plan{Version: v.Number, Job: &v.Job, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
+	p := &Plan{Version: v.Number, Job: &v.Job, Shadow: v.Shadow, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
 	for id, name := range v.Dictionary.Functions {
 		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), Module: -1})
 		p.IDs[name.String()] = uint16(id)

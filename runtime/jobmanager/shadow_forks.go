@@ -1,0 +1,250 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// shadowSavepoint, followed by the live job's UID, names the savepoint that the forks start from.
+	shadowSavepoint = "shadow-"
+	// forkPoll is the interval at which a running fork is checked.
+	forkPoll = 50 * time.Millisecond
+)
+
+// shadowForks creates, runs and removes the two jobs and the savepoint of a shadow.
+type shadowForks struct {
+	manager        *Manager
+	env            *environment
+	job, savepoint string
+}
+
+// create takes the savepoint and stores both forks as stopped jobs.
+func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registry.Shadow, error) {
+	if err := f.removeOnce(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := f.manager.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
+		return nil, err
+	}
+	saved, err := f.env.savepoints.startFrom(ctx, next, &DeployOptions{Savepoint: f.savepoint, AllowNonRestoredState: true})
+	if err != nil {
+		return nil, err
+	}
+	base := saved.Spec()
+	spec := &registry.Shadow{CreatedAt: time.Now(), LiveUID: saved.UID, BaseVersion: saved.Version, Base: *base, Next: *next}
+	if spec.Start, err = kafkaPositions(ctx, f.env, saved.Manifest(), base); err != nil {
+		return nil, err
+	}
+	names := shadow.WithDigests(&saved.Dictionary, next)
+	if err := cmp.Or(checkShadow(base, next), names.Room(next)); err != nil { // the job may have changed since the first check
+		return nil, err
+	}
+	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}
+	if err := f.add(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
+		return nil, err
+	}
+	from.Shadow = spec
+	if err := f.add(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
+		return nil, err
+	}
+	return spec, nil
+}
+
+func (f *shadowForks) add(ctx context.Context, fork *functions.Job, names *functions.Dictionary, from registry.Origin) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // as in deployer.create
+	defer cancel()
+	above, err := f.env.registry.Vacate(ctx, fork.Name)
+	if errors.Is(err, checkpoint.ErrExists) && f.env.leads {
+		return f.manager.deployer.pickUp(ctx, fork.Name, err)
+	}
+	if err != nil {
+		return err
+	}
+	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
+	r := registry.NewRecord(newUID(), above, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
+	r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true // round 0 is complete, and no task starts
+	if err := f.env.registry.Save(ctx, r); err != nil {
+		return err
+	}
+	j := newMaster(f.env, r, false)
+	j.store.created()
+	j.events.created()
+	f.env.jobs.add(j.handle)
+	return nil
+}
+
+// kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
+// topic has none, because the forks would then choose their own.
+func kafkaPositions(ctx context.Context, env *environment, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
+	all, err := readPositions(ctx, env.config.Storage, m)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range job.Ingresses {
+		if !in.Kafka() {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(all), func(p router.Position) bool { return p.Ingress != in.ID })
+		for _, t := range in.Topics {
+			if t.Topic != "" && !slices.ContainsFunc(own, func(p router.Position) bool { return p.Topic == t.Topic }) {
+				return nil, refusal(http.StatusConflict, "no-checkpoint", "the job has no offsets yet",
+					fmt.Sprintf("job %s has not started to read topic %s; see weir jobs %s, and try again", job.Name, t.Topic, job.Name))
+			}
+		}
+		positions = append(positions, own...)
+	}
+	return positions, nil
+}
+
+// target returns the target of the last round that was started.
+func (f *shadowForks) target(ctx context.Context) (*shadow.Target, error) {
+	return with(ctx, f.env.jobs, f.job+shadow.Baseline, func(j *master) (*shadow.Target, error) { return j.store.version().Shadow, nil })
+}
+
+// advance runs the forks to a target, unless they have reached it. They take turns, to need fewer
+// slots.
+func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progress func(string)) error {
+	for _, suffix := range []string{shadow.Baseline, shadow.Candidate} {
+		if err := f.run(ctx, f.job+suffix, target, progress); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startRound starts a fork that is neither at the target nor on its way there.
+func startRound(ctx context.Context, j *master, target *shadow.Target) error {
+	if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
+		r.Versions = slices.Clone(r.Versions)
+		r.Version(r.Current).Shadow, r.Exhausted = target, false
+		if err := j.save(ctx, &r); err != nil {
+			return err
+		}
+	}
+	if j.life.Phase() != lifecycle.Idle || roundComplete(j) {
+		return nil
+	}
+	return j.resume(ctx)
+}
+
+func roundComplete(j *master) bool {
+	return j.store.record.Exhausted && j.life.Phase() == lifecycle.Idle
+}
+
+// run runs one fork to a target. While the live job needs slots, the fork gives up its own.
+func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
+	for started, yielded := false, false; ; {
+		complete := false
+		starved, err := with(ctx, f.env.jobs, f.job, needsSlots)
+		switch {
+		case err != nil || starved && yielded:
+		case starved:
+			progress("the live job is waiting for slots")
+			_, err = f.manager.CancelDiscarding(ctx, name)
+		case !started:
+			err = f.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error { return startRound(ctx, j, target) })
+		default:
+			complete, err = with(ctx, f.env.jobs, name, func(j *master) (bool, error) { return checkRound(j, progress) })
+		}
+		if err != nil || complete {
+			return err
+		}
+		started, yielded = !starved, starved
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(forkPoll):
+		}
+	}
+}
+
+func needsSlots(j *master) (bool, error) {
+	return j.life.Phase() == lifecycle.Requesting || j.life.Phase() == lifecycle.Waiting && j.status.waitingFor != "", nil
+}
+
+// checkRound reports whether a fork has reached its target, or returns why it has stopped short.
+func checkRound(j *master, progress func(string)) (complete bool, _ error) {
+	switch reason := j.status.waitReason(); {
+	case roundComplete(j):
+		return true, nil
+	case j.life.Phase() == lifecycle.Idle:
+		return false, fmt.Errorf("%s is %s: %s", j.name, j.life.State(), cmp.Or(j.status.lastError, "see weir events "+j.name))
+	case reason != "":
+		progress(j.name + " is waiting for " + reason)
+	default:
+		progress(j.name + " is catching up")
+	}
+	return false, nil
+}
+
+// diff compares the forks' last checkpoints.
+func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
+	var snapshots []*statequery.Snapshot
+	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
+		h := f.env.jobs.get(name)
+		if h == nil {
+			return ShadowDiff{}, unknownJob(name)
+		}
+		c, err := h.cut(ctx, "")
+		if err != nil {
+			return ShadowDiff{}, err
+		}
+		defer c.release()
+		snapshots = append(snapshots, &c.Snapshot)
+	}
+	types, err := with(ctx, f.env.jobs, f.job+shadow.Candidate, func(j *master) (map[functions.StateKey]string, error) {
+		return j.store.record.StateTypes(), nil
+	})
+	if err != nil {
+		return ShadowDiff{}, err
+	}
+	return statequery.DiffForks(ctx, snapshots[0], snapshots[1], types)
+}
+
+// remove retries removeOnce until ctx ends, and reports whether it succeeded.
+func (f *shadowForks) remove(ctx context.Context) bool {
+	for ctx.Err() == nil {
+		err := f.removeOnce(ctx)
+		if err == nil {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(retryDelay):
+			f.env.config.Log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
+		}
+	}
+	return false
+}
+
+// removeOnce deletes whichever of the forks and the savepoint exist.
+func (f *shadowForks) removeOnce(ctx context.Context) error {
+	for _, name := range []string{f.job + shadow.Candidate, f.job + shadow.Baseline} {
+		_, err := f.manager.CancelDiscarding(ctx, name)
+		if err == nil {
+			err = f.manager.Delete(ctx, name)
+		}
+		if err != nil && !isProblem(err, "unknown-job") {
+			return err
+		}
+	}
+	if err := f.manager.DeleteSavepoint(ctx, f.savepoint); !isProblem(err, "unknown-savepoint") {
+		return err
+	}
+	return nil
+}

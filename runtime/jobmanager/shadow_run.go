@@ -1,0 +1,190 @@
+package jobmanager
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+// shadowPause is the time between a shadow's rounds. Each round restores and reads all state.
+const shadowPause = time.Minute
+
+// shadowRun keeps one shadow up with its job. All progress is in the forks' records, so a new
+// JobManager continues the round and repeats only the comparison.
+type shadowRun struct {
+	forks   *shadowForks
+	spec    atomic.Pointer[registry.Shadow] // nil unless both forks were created
+	wake    chan struct{}                   // capacity 1
+	cancel  context.CancelFunc
+	done    chan struct{}
+	removed bool // valid after done is closed
+
+	mu         sync.Mutex // guards the fields below
+	requested  bool       // a user is waiting for a round that has not started
+	state      string
+	detail     string
+	comparison *ShadowComparison
+}
+
+func newShadowRun(m *Manager, job, savepoint string) *shadowRun {
+	return &shadowRun{
+		forks: &shadowForks{manager: m, env: m.env, job: job, savepoint: savepoint},
+		wake:  make(chan struct{}, 1), done: make(chan struct{}), state: ShadowRunning,
+	}
+}
+
+// live returns the job that was forked, or nil if that is deleted or the shadow is incomplete.
+func (r *shadowRun) live() *jobHandle {
+	if spec := r.spec.Load(); spec != nil {
+		return r.forks.env.jobs.withUID(spec.LiveUID)
+	}
+	return nil
+}
+
+// follow runs rounds until ctx ends or there is no live job.
+func (r *shadowRun) follow(ctx context.Context) {
+	for live := r.live(); live != nil && ctx.Err() == nil; live = r.live() {
+		switch err := r.round(ctx, live); {
+		case isProblem(err, "shadow-outdated"):
+			r.report(ShadowOutdated, err.Error())
+		case err != nil:
+			r.report(ShadowFailed, err.Error())
+		default:
+			r.report(ShadowCompared, "")
+		}
+		select {
+		case <-ctx.Done():
+		case <-r.wake:
+		case <-time.After(shadowPause):
+		case <-live.over:
+			if r.live() != nil { // the JobManager is shutting down, so keep the shadow
+				<-ctx.Done()
+			}
+		}
+	}
+}
+
+// round brings both forks to the live job's last checkpoint and compares them.
+func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
+	r.mu.Lock()
+	needed := r.requested || r.state != ShadowCompared
+	r.requested, r.state, r.detail = false, ShadowRunning, ""
+	r.mu.Unlock()
+	if err := r.checkBase(ctx); err != nil {
+		return err
+	}
+	last, err := r.forks.target(ctx)
+	if err != nil {
+		return err
+	}
+	progress := func(detail string) { r.report(ShadowRunning, detail) }
+	if err := r.forks.advance(ctx, last, progress); err != nil { // finishes an interrupted round
+		return err
+	}
+	next, err := nextTarget(ctx, live, last)
+	if err != nil {
+		return err
+	}
+	sameOffset := func(a, b router.Position) bool { return a.Partition == b.Partition && a.Offset == b.Offset }
+	if !needed && next.Watermark == last.Watermark && slices.EqualFunc(next.Positions, last.Positions, sameOffset) {
+		return nil
+	}
+	if err := r.forks.advance(ctx, next, progress); err != nil {
+		return err
+	}
+	progress("comparing")
+	c := &ShadowComparison{Time: time.UnixMilli(next.Now), Checkpoint: next.Checkpoint, Partitions: []ShadowPartition{}}
+	for _, p := range next.Bound(r.spec.Load().Start) {
+		to := max(p.End, p.Offset)
+		c.Partitions = append(c.Partitions, ShadowPartition{Ingress: p.Ingress, Topic: p.Topic, Partition: p.ID, From: p.Offset, To: to})
+		c.Offsets += to - p.Offset
+	}
+	if c.ShadowDiff, err = r.forks.diff(ctx); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.comparison = c
+	return nil
+}
+
+// nextTarget reads the live job's last checkpoint. It does not involve the job's tasks.
+func nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*shadow.Target, error) {
+	c, err := live.cut(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer c.release()
+	next := &shadow.Target{Round: last.Round + 1, Checkpoint: c.Manifest.Number, Now: max(last.Now, time.Now().UnixMilli()), Watermark: functions.NoWatermark}
+	if c.Manifest.EventTime != nil {
+		next.Watermark = c.Manifest.EventTime.Input
+	}
+	next.Positions, err = kafkaPositions(ctx, live.env, c.Manifest, live.owned.Load().job)
+	return next, err
+}
+
+func (r *shadowRun) checkBase(ctx context.Context) error {
+	record, err := r.forks.env.jobs.current(ctx, r.forks.job)
+	if err != nil {
+		return err
+	}
+	return checkBase(r.spec.Load(), record)
+}
+
+func (r *shadowRun) report(state, detail string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.requested && state != ShadowRunning { // the result predates the request
+		state, detail = ShadowRunning, ""
+	}
+	r.state, r.detail = state, detail
+}
+
+// request starts a round now, or after the one in progress.
+func (r *shadowRun) request() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.requested, r.state, r.detail = true, ShadowRunning, ""
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (r *shadowRun) discard(ctx context.Context) error {
+	r.cancel()
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !r.removed {
+		return stopping("after it restarts, check the shadow with weir shadow status")
+	}
+	return nil
+}
+
+func (r *shadowRun) view(ctx context.Context) (ShadowView, error) {
+	spec, job := r.spec.Load(), r.forks.job
+	r.mu.Lock()
+	view := ShadowView{
+		Job: job, State: r.state, Detail: r.detail, Comparison: r.comparison, CreatedAt: spec.CreatedAt, BaseVersion: spec.BaseVersion,
+		CandidateJob: job + shadow.Candidate, BaselineJob: job + shadow.Baseline, NotCompared: shadow.Omitted(&spec.Next),
+	}
+	r.mu.Unlock()
+	for i := range spec.Next.Modules {
+		view.Modules = append(view.Modules, spec.Next.Modules[i].Digest)
+	}
+	err := r.checkBase(ctx)
+	if isProblem(err, "shadow-outdated") {
+		view.State, view.Detail, err = ShadowOutdated, err.Error(), nil
+	}
+	return view, err
+}

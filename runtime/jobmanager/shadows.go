@@ -1,0 +1,238 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// shadows is the part of the Manager's API that tries a version before it goes live. Package shadow
+// explains the design.
+type shadows struct {
+	manager *Manager
+	running sync.WaitGroup
+
+	mu   sync.Mutex            // guards the fields below
+	ctx  context.Context       // of Manager.Run
+	runs map[string]*shadowRun // by live job; an entry lasts until its forks are removed
+}
+
+// StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when
+// the shadow is durable.
+func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
+	if _, err := s.manager.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
+		return ShadowView{}, err
+	}
+	live := s.manager.env.jobs.get(next.Name)
+	if live == nil {
+		return ShadowView{}, unknownJob(next.Name)
+	}
+	base := live.owned.Load().job
+	if err := cmp.Or(checkShadow(base, next), s.manager.env.config.admit(base, nil)); err != nil {
+		return ShadowView{}, err
+	}
+	if err := s.DiscardShadow(ctx, next.Name); err != nil && !isProblem(err, "no-shadow") {
+		return ShadowView{}, err
+	}
+	created := make(chan error, 1)
+	r := newShadowRun(s.manager, next.Name, shadowSavepoint+live.uid)
+	if err := s.launch(r, func(ctx context.Context) {
+		spec, err := r.forks.create(ctx, next)
+		r.spec.Store(spec)
+		created <- err
+		r.follow(ctx)
+	}); err != nil {
+		return ShadowView{}, err
+	}
+	select {
+	case err := <-created:
+		if err != nil {
+			return ShadowView{}, err
+		}
+		return r.view(ctx)
+	case <-ctx.Done():
+		return ShadowView{}, fmt.Errorf("the shadow is still being created, see weir shadow status: %w", ctx.Err())
+	}
+}
+
+// Shadow describes a job's shadow and its last comparison.
+func (s *shadows) Shadow(ctx context.Context, job string) (ShadowView, error) {
+	r, err := s.find(ctx, job)
+	if err != nil {
+		return ShadowView{}, err
+	}
+	return r.view(ctx)
+}
+
+// CompareShadow starts a comparison at the job's current offsets. The shadow's state is
+// ShadowRunning until that has ended.
+func (s *shadows) CompareShadow(ctx context.Context, job string) (ShadowView, error) {
+	r, err := s.find(ctx, job)
+	if err != nil {
+		return ShadowView{}, err
+	}
+	r.request()
+	return r.view(ctx)
+}
+
+// PromoteShadow deploys the shadow's version and discards the shadow. The job keeps its own state.
+func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, error) {
+	r, err := s.find(ctx, job)
+	if err != nil {
+		return DeployedView{}, err
+	}
+	spec := r.spec.Load()
+	view, err := s.manager.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec})
+	if err != nil {
+		return view, err
+	}
+	return view, r.discard(ctx)
+}
+
+// DiscardShadow deletes a job's shadow. The deletion continues if ctx ends.
+func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
+	if err := errors.Join(s.manager.Ready(ctx), s.manager.env.leading(ctx)); err != nil {
+		return err
+	}
+	r := s.runOf(job)
+	if r == nil {
+		return noShadow(job)
+	}
+	return r.discard(ctx)
+}
+
+func (s *shadows) runOf(job string) *shadowRun {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.runs[job]
+}
+
+// find returns a job's complete shadow. That of a deleted job with the same name does not count.
+func (s *shadows) find(ctx context.Context, job string) (*shadowRun, error) {
+	switch r, err := s.runOf(job), s.manager.Ready(ctx); {
+	case err != nil:
+		return nil, err
+	case s.manager.env.jobs.get(job) == nil:
+		return nil, unknownJob(job)
+	case r == nil || r.live() == nil:
+		return nil, noShadow(job)
+	default:
+		return r, nil
+	}
+}
+
+// launch runs work in the background, and then removes the shadow unless the JobManager is stopping.
+func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	serving, job := s.ctx, r.forks.job
+	if serving.Err() != nil {
+		return stopping("try again after it restarts")
+	}
+	if s.runs[job] != nil {
+		return refusal(http.StatusConflict, "deploy-in-progress", "another shadow of this job is being created", "see weir shadow status "+job)
+	}
+	ctx, cancel := context.WithCancel(serving)
+	s.runs[job], r.cancel = r, cancel
+	s.running.Go(func() {
+		defer close(r.done)
+		defer cancel()
+		select {
+		case <-s.manager.env.jobs.ready:
+		case <-ctx.Done():
+		}
+		work(ctx)
+		r.removed = r.forks.remove(serving)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.runs, job)
+	})
+	return nil
+}
+
+// open lets shadows run until the returned function is called, which waits for them.
+func (s *shadows) open(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ctx = ctx
+	return func() {
+		s.mu.Lock()
+		cancel()
+		s.mu.Unlock()
+		s.running.Wait()
+	}
+}
+
+// restore resumes the complete shadows among the stored jobs, and removes the remains of others.
+func (s *shadows) restore(ctx context.Context, records []*registry.Record) {
+	found := map[string]*shadowRun{}
+	for _, record := range records {
+		if record.Deleted || !shadow.IsFork(record.Name) {
+			continue
+		}
+		job := shadow.LiveName(record.Name)
+		if found[job] == nil || record.From.Shadow != nil {
+			found[job] = newShadowRun(s.manager, job, record.From.Savepoint)
+			found[job].spec.Store(record.From.Shadow)
+		}
+	}
+	for _, r := range found {
+		_ = s.launch(r, r.follow) // fails only during a shutdown
+	}
+	s.running.Go(func() {
+		if err := s.removeOrphans(ctx); err != nil && ctx.Err() == nil {
+			s.manager.env.config.Log.Warn("cannot look for the savepoints of unfinished shadows", "err", err)
+		}
+	})
+}
+
+// removeOrphans removes the savepoints of shadows that have no fork.
+func (s *shadows) removeOrphans(ctx context.Context) error {
+	storage := s.manager.env.config.Storage
+	prefix := strings.TrimSuffix((&checkpoint.Savepoint{Name: shadowSavepoint}).Directory(), "/")
+	if files, err := storage.List(ctx, prefix); len(files) == 0 {
+		return err
+	}
+	savepoints, err := checkpoint.ListSavepoints(ctx, storage)
+	for _, savepoint := range savepoints {
+		if savepoint.Name == shadowSavepoint+savepoint.UID {
+			r := newShadowRun(s.manager, savepoint.Job, savepoint.Name)
+			_ = s.launch(r, r.follow) // refused if the job has a shadow, which then owns the savepoint
+		}
+	}
+	return err
+}
+
+func noShadow(job string) error {
+	return refusal(http.StatusNotFound, "no-shadow", "the job has no shadow", fmt.Sprintf("start one for job %s with weir deploy --shadow", job))
+}
+
+func checkShadow(live, next *functions.Job) error {
+	if err := shadow.Check(live, next); err != nil {
+		return refusal(http.StatusUnprocessableEntity, "shadow-unsupported", "this version cannot run as a shadow", err.Error()+"; nothing was changed")
+	}
+	return nil
+}
+
+// checkBase returns an error unless a job still has the version that was forked, at any parallelism.
+func checkBase(spec *registry.Shadow, live *registry.Record) error {
+	if live == nil || live.UID != spec.LiveUID {
+		return unknownJob(spec.Base.Name)
+	}
+	current := live.Version(live.Current).Job
+	if current.Parallelism = spec.Base.Parallelism; same(&current, &spec.Base) {
+		return nil
+	}
+	return refusal(http.StatusConflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(
+		"the shadow was forked from version %d, but job %s now has version %d; run weir deploy --shadow again", spec.BaseVersion, live.Name, live.Current))
+}
