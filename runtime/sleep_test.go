@@ -209,3 +209,34 @@ func TestAutoscalingFollowsTheLoadWithinTheQuota(t *testing.T) {
 		})
 	}
 }
+
+func TestSleepingJobsShareAQuota(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Modules["echo"] = shadowed(nil)
+		if _, err := c.Jobs.SetQuota(t.Context(), "default", functions.Quota{Slots: 2}); err != nil {
+			t.Fatal(err)
+		}
+		c.Deploy(sleepy(c.Job("job", "v1", 2, "t/counter")))
+		stateAfter(t, c, 10*time.Second, "job", jobmanager.Sleeping)
+		other := c.Job("other", "echo", 2)
+		c.Deploy(other)
+		c.Broker.Produce("in", "ann", []byte("1"))
+		for range 2 {
+			if view := stateAfter(t, c, 10*time.Second, "job", jobmanager.Sleeping); !strings.Contains(view.Stalled, "quota") {
+				t.Errorf("stalled: %q", view.Stalled)
+			}
+			c.Crash()
+			c.Start()
+			c.Ready()
+		}
+		c.Deploy(sleepy(other))
+		if view := stateAfter(t, c, 30*time.Second, "job", jobmanager.Sleeping); view.Stalled != "" {
+			t.Errorf("stalled: %q", view.Stalled)
+		}
+		increment(t, c, 2)
+		if _, err := c.Jobs.Resume(t.Context(), "other"); err == nil {
+			t.Error("both jobs run, beyond the quota")
+		}
+	})
+}

@@ -18,6 +18,8 @@ const (
 	wakeLead = 2 * time.Second
 	// clockCheck limits one wait for that time, because timers ignore changes of the wall clock.
 	clockCheck = time.Minute
+	// quotaRetry is the interval at which a job tries to wake while its namespace has no room.
+	quotaRetry = time.Second
 )
 
 // driver is the part of the master that components use to start and end attempts.
@@ -46,7 +48,7 @@ type sleeper struct {
 	preparing bool        // between prepare and confirm
 	requested bool        // a request is waiting for the job to run
 
-	autoscaler, watcher routine
+	autoscaler, watcher, retrier routine
 }
 
 // routine is a goroutine that runs while a condition holds.
@@ -138,13 +140,52 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	if s.life.State() != Sleeping {
 		return nil
 	}
+	release, err := s.handle.env.quotas.admit(s.handle.name, useOf(&s.store.version().Job, true))
+	if err != nil {
+		s.awaitQuota(ctx, why)
+		return nil
+	}
+	defer release()
+	s.setSleeping(false)
 	s.events.note(eventlog.Waking, why)
 	return s.driver.fire(ctx, lifecycle.Resume)
+}
+
+// awaitQuota repeats a wake that the quota has refused, for as long as the job sleeps.
+func (s *sleeper) awaitQuota(ctx context.Context, why string) {
+	if s.retrier.cancel != nil {
+		return
+	}
+	s.status.waitingFor = "room in the quota of namespace " + s.store.version().Job.Namespace + "; stop another job or raise the quota"
+	s.events.note(eventlog.Waiting, s.status.waitingFor)
+	s.retrier.start(ctx, s.handle.env, func(ctx context.Context) {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(quotaRetry):
+				s.handle.wake(why)
+			}
+		}
+	})
+}
+
+// setSleeping releases or takes the job's slots and memory in the namespace's quota.
+func (s *sleeper) setSleeping(sleeping bool) {
+	if !sleeping && s.retrier.cancel != nil {
+		s.retrier.stop()
+		s.status.waitingFor = ""
+	}
+	if s.store.sleeping != sleeping && !s.life.Done() {
+		s.store.sleeping = sleeping
+		s.store.countQuota()
+	}
 }
 
 // endTurn makes the goroutines and the held calls follow the job's state.
 func (s *sleeper) endTurn(ctx context.Context) {
 	h, job, state := s.handle, s.handle.owned.Load().job, s.life.State()
+	s.setSleeping(state == Sleeping)
 	if job.Autoscale == nil || s.life.Phase() == lifecycle.Idle {
 		s.autoscaler.stop()
 		s.preparing = false
@@ -169,6 +210,7 @@ func (s *sleeper) endTurn(ctx context.Context) {
 func (s *sleeper) close() {
 	s.autoscaler.stop()
 	s.watcher.stop()
+	s.retrier.stop()
 	s.handle.holds.Store(false)
 	s.handle.releaseCalls()
 }

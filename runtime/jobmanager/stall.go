@@ -44,7 +44,7 @@ func (p *progress) diagnose() (code, reason string) {
 		delays = ": " + strings.Join(p.delays, "; ")
 	}
 	switch {
-	case lifecycle.Stopped(p.state) || p.state == Reconciling || p.state == Sleeping:
+	case lifecycle.Stopped(p.state) || p.state == Reconciling || p.state == Sleeping && p.waitingFor == "":
 		return "", ""
 	case p.outage != "":
 		return "broker", p.outage

@@ -34,6 +34,7 @@ type jobStore struct {
 	claimedWith   uint64 // sequence of the record that made the claim
 	recordInDoubt bool   // a failed write may have created a newer record
 	deleteInDoubt bool   // that record would be a tombstone
+	sleeping      bool   // the job has no tasks until it wakes
 
 	manifests *checkpoint.Log
 	manifest  *checkpoint.Manifest // the latest; nil until the log is read in a new term
@@ -83,10 +84,17 @@ func (s *jobStore) created() { s.claimed, s.claimedWith = true, s.record.Sequenc
 // version returns the current version.
 func (s *jobStore) version() *registry.Version { return s.record.Version(s.record.Current) }
 
+// countQuota updates the job's use of its namespace's quota. A resume or a deployment ends a sleep
+// as soon as it is recorded.
+func (s *jobStore) countQuota() {
+	runs := s.record.Desired == lifecycle.WantRunning && (!s.sleeping || s.record.Sleep == nil)
+	s.env.quotas.enter(s.handle.name, useOf(&s.version().Job, runs))
+}
+
 // publish makes the current version's functions and quota use visible to other goroutines.
 func (s *jobStore) publish() {
 	job := s.version().Job
-	s.env.quotas.enter(s.handle.name, useOf(&job, s.record.Desired == lifecycle.WantRunning))
+	s.countQuota()
 	var kept []ownedFunction
 	if owned := s.handle.owned.Load(); owned != nil {
 		kept = owned.kept

@@ -16,6 +16,8 @@ import (
 const (
 	// A rescale aims for targetBusy in the busiest task. None happens between lowBusy and highBusy.
 	lowBusy, targetBusy, highBusy = 0.4, 0.7, 0.85
+	// settledBusy is the highest mean after a scale-up from which fluctuations rarely reach highBusy.
+	settledBusy = 0.75
 	// saturated is the busy time above which the demand may exceed the throughput.
 	saturated = 0.95
 	// maxBackpressure is the share of time above which low busy time does not indicate low demand.
@@ -68,9 +70,8 @@ func (w *Window) demand() float64 {
 
 // fit returns the lowest parallelism in a range that meets the target or, if none does, comes close
 // to the best.
-func (w *Window) fit(low, high int) int {
+func (w *Window) fit(demand float64, low, high int) int {
 	var peaks []float64
-	demand := w.demand()
 	for tasks := low; tasks <= high; tasks++ {
 		peak := w.peak(tasks) * demand
 		if peak <= targetBusy {
@@ -109,6 +110,14 @@ type Policy struct {
 	lowNeeds   int       // highest parallelism that the period needed
 	before     *Window   // the saturated window that caused the last scale-up
 	obstacle   string    // last reported reason for not scaling up
+	review     review    // of the last scale-up
+}
+
+// review measures the mean demand on the busiest task after a scale-up.
+type review struct {
+	tasks        int // 0 if there is nothing to review
+	due          time.Time
+	sum, windows float64
 }
 
 // NewPolicy returns a Policy without history.
@@ -122,6 +131,9 @@ func (p *Policy) Rescaled(now time.Time) {
 // Decide takes the next window.
 func (p *Policy) Decide(w *Window, limit Limit) Decision {
 	busy, demand := w.peak(w.Tasks), w.demand()
+	if d := p.correct(w, limit); d.Tasks != w.Tasks {
+		return d
+	}
 	if busy > highBusy && busy*demand > highBusy {
 		p.lowSince = time.Time{}
 		if p.overloaded++; p.overloaded < overloadWindows || w.End.Before(p.notBefore) {
@@ -139,8 +151,31 @@ func (p *Policy) Decide(w *Window, limit Limit) Decision {
 	return p.down(w)
 }
 
+// correct adds tasks once if a scale-up fell short. That was sized from one window and assumed linear
+// scaling, and a job that is left just below highBusy would rescale at some random later time.
+func (p *Policy) correct(w *Window, limit Limit) Decision {
+	r := &p.review
+	if r.tasks != w.Tasks {
+		*r = review{}
+		return Decision{Tasks: w.Tasks}
+	}
+	busy := w.peak(w.Tasks)
+	r.sum, r.windows = r.sum+busy*w.demand(), r.windows+1
+	if w.End.Before(r.due) || w.End.Before(p.notBefore) {
+		return Decision{Tasks: w.Tasks}
+	}
+	mean := r.sum / r.windows
+	if *r = (review{}); mean <= settledBusy || mean > highBusy || busy < lowBusy { // up and down handle the last two
+		return Decision{Tasks: w.Tasks}
+	}
+	return Decision{
+		Tasks:  w.fit(mean/busy, w.Tasks, max(w.Tasks, limit.Tasks)),
+		Reason: fmt.Sprintf("the busiest task has been %.0f%% busy on average since the last rescale", 100*mean),
+	}
+}
+
 func (p *Policy) up(w *Window, limit Limit) Decision {
-	tasks := w.fit(w.Tasks, max(w.Tasks, limit.Tasks))
+	tasks := w.fit(w.demand(), w.Tasks, max(w.Tasks, limit.Tasks))
 	hottest, obstacle := slices.Max(w.Groups), ""
 	switch b := p.before; {
 	case tasks == w.Tasks && hottest*minGain >= w.peak(w.Tasks):
@@ -153,6 +188,7 @@ func (p *Policy) up(w *Window, limit Limit) Decision {
 		if p.before = nil; w.peak(w.Tasks) > saturated {
 			p.before = w
 		}
+		p.review = review{tasks: tasks, due: w.End.Add(catchUp)}
 		return Decision{Tasks: tasks, Reason: w.describe()}
 	}
 	if obstacle == p.obstacle {
@@ -167,7 +203,7 @@ func (p *Policy) down(w *Window) Decision {
 	if p.lowSince.IsZero() {
 		p.lowSince, p.lowNeeds = w.End, 0
 	}
-	p.lowNeeds = max(p.lowNeeds, w.fit(min(p.spec.Clamp(1), w.Tasks), w.Tasks))
+	p.lowNeeds = max(p.lowNeeds, w.fit(w.demand(), min(p.spec.Clamp(1), w.Tasks), w.Tasks))
 	if p.lowNeeds >= w.Tasks {
 		p.lowSince = time.Time{}
 	} else if w.End.Sub(p.lowSince) >= p.spec.CoolDown {

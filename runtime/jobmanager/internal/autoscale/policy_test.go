@@ -73,8 +73,9 @@ func TestSettlesAfterATenfoldStep(t *testing.T) {
 		before := s.tasks
 		n := s.run(10*rate, 15*time.Minute)
 		lag := s.lag
-		if n += s.run(10*rate, 2*time.Hour); n > 3 || lag > rate { // later corrections count too
-			t.Fatalf("seed %d: not settled after %d rescales, with %d tasks and lag %.0f", seed, n, s.tasks, lag)
+		if late := s.run(10*rate, 2*time.Hour); n > 3 || late > 0 || lag > rate {
+			t.Errorf("seed %d: %d rescales in 15 minutes and %d later, with %d tasks and lag %.0f", seed, n, late, s.tasks, lag)
+			continue
 		}
 		up[n]++
 		if n = s.run(rate, time.Hour); n > 3 || float64(s.tasks) > float64(before)*highBusy/lowBusy {
