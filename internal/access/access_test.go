@@ -113,7 +113,7 @@ func TestMalformedAndExpiredTokens(t *testing.T) {
 func TestPolicy(t *testing.T) {
 	policy := Policy{Host: {"*.a.test:443", "db.test:*"}, File: {"/data/a"}, ReadTopic: {"a.*"}, Secret: {"file:/a/*"}}
 	for kind, cases := range map[Kind]map[string]bool{
-		Host:       {"X.a.test:443": true, "db.test:1": true, "xa.test:443": false, "x.a.test:80": false, "[::1%.a.test]:443": false},
+		Host:       {"X.a.test:443": true, "db.test:1": true, "xa.test:443": false, "b,x.a.test:443": false, "x.a.test:80": false, "[::1%.a.test]:443": false},
 		File:       {"/data/a/x": true, "/data/ab": false, "/data/a/../b": false, "x": false},
 		ReadTopic:  {"a.in": true, "b.in": false},
 		WriteTopic: {"a.in": false},

@@ -86,13 +86,16 @@ func (k Kind) matches(pattern, name string) bool {
 }
 
 func matchAddress(pattern, address string) bool {
+	if pattern == "*:*" { // includes addresses without a port, but not Unix sockets
+		return !strings.HasPrefix(address, "/")
+	}
 	wantHost, wantPort, err := net.SplitHostPort(pattern)
 	if err != nil {
 		return false
 	}
 	host, port, err := net.SplitHostPort(address)
-	// An IPv6 zone is free text, so it could imitate an allowed domain.
-	if err != nil || strings.Contains(host, "%") || wantPort != "*" && wantPort != port {
+	// An IPv6 zone, a path or a list could end with an allowed domain.
+	if err != nil || strings.ContainsAny(host, "%/,@ ") || wantPort != "*" && wantPort != port {
 		return false
 	}
 	if wantHost == "*" || strings.HasPrefix(wantHost, "*.") {

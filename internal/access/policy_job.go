@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	maxViolations    = 20
-	deadLetterSuffix = "-dead-letters"
-	markerTopic      = "weir-markers"
+	maxViolations = 20
+	markerTopic   = "weir-markers"
 )
 
 // CheckJob returns an error for each resource of a bound job that the policy does not allow.
@@ -41,8 +40,9 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 			c.check(WriteTopic, "*")
 		}
 	}
+	// Even the default dead-letter topic is checked: a deleted job of another namespace may have used it.
 	for _, module := range job.Modules {
-		c.deadLetters(module.DeadLetter)
+		c.check(WriteTopic, module.DeadLetter)
 	}
 	for _, endpoint := range job.Endpoints() {
 		c.url(strings.ReplaceAll(endpoint.URL, functions.NamePlaceholder, "*"))
@@ -94,17 +94,10 @@ func (c *jobChecker) report(err error) {
 	}
 }
 
-// deadLetters allows the topic that is named after the job without an entry in the policy.
-func (c *jobChecker) deadLetters(topic string) {
-	if own := c.job.Name + deadLetterSuffix; topic != own && topic != c.job.KafkaPrefix+own {
-		c.check(WriteTopic, topic)
-	}
-}
-
 func (c *jobChecker) ingress(in *functions.Ingress) {
 	c.cluster(in.Cluster)
 	c.registry(in.Registry)
-	c.deadLetters(in.Invalid.DeadLetter)
+	c.check(WriteTopic, in.Invalid.DeadLetter)
 	if in.File != nil {
 		c.check(File, in.File.Path)
 	}

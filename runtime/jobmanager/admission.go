@@ -28,3 +28,13 @@ func (c *Config) admit(next *functions.Job, current *registry.Record) error {
 	}
 	return c.Admit(next, &current.Version(current.Current).Job)
 }
+
+// admitted returns a job with its parallelism and Kafka prefix, if Config.Admit allows it. Scaling
+// is exempt because it uses no new resource.
+func (c *Config) admitted(job *functions.Job, current *registry.Record, scaling bool) (*functions.Job, error) {
+	job, err := withKafkaPrefix(sized(job, current, scaling), current, c.KafkaPrefix)
+	if err != nil || scaling {
+		return job, err
+	}
+	return job, c.admit(job, current)
+}

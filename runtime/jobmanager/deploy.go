@@ -34,10 +34,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	if err := cmp.Or(options.outdated(current), m.env.jobs.checkUpstream(job, current)); err != nil {
 		return DeployedView{}, err
 	}
-	if job, err = withKafkaPrefix(sized(job, current, options.scales != 0), current, m.env.config.KafkaPrefix); err != nil {
-		return DeployedView{}, err
-	}
-	if err := m.env.config.admit(job, current); err != nil && options.scales == 0 {
+	if job, err = m.env.config.admitted(job, current, options.scales != 0); err != nil {
 		return DeployedView{}, err
 	}
 	plan, err := m.deployer.plan(ctx, job, current, &options)
