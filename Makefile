@@ -56,6 +56,13 @@ test-typescript: ## tests, ESLint and tsc of the TypeScript SDK; needs Node.js 2
 typescript-engine: ## rebuild the embedded QuickJS engine; the script lists what it needs
 	bash tools/build-typescript-engine.sh
 
+.PHONY: console test-console
+console: build ## regenerate the web console's API types and rebuild its embedded assets; needs Node.js 20.19 or later
+	sh tools/console.sh build
+	$(MAKE) build
+test-console: build ## check that the console's assets are current, lint it, and test it in a browser; needs Node.js and Chromium
+	sh tools/console.sh test
+
 .PHONY: check
 check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticcheck and API compatibility
 

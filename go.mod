@@ -2,6 +2,8 @@ module github.com/weir-run/weir
 
 go 1.26.0
 
+ignore node_modules
+
 require (
 	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/anishathalye/porcupine v1.3.1

@@ -114,6 +114,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 	if cfg.Metrics != nil {
 		a.mux.ServeMux.Handle("GET /metrics", cfg.Metrics)
 	}
+	a.registerConsole()
 	a.mux.HandleFunc("/", notFound)
 	return a, nil
 }

@@ -11,6 +11,7 @@ rm -rf copies
 mkdir copies
 trap 'rm -rf copies' EXIT
 cp "$root/cmd/weir/testdata/conformance/main.ts" copies/conformance.ts
+cp "$root/deploy/console/web/test/shop/main.ts" copies/shop.ts
 (
 	cd copies
 	go run "$root/cmd/weir" new app --lang typescript >/dev/null

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/deploy"
+	"github.com/weir-run/weir/deploy/console"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/project"
@@ -68,6 +69,7 @@ func runDev(ctx context.Context, s *shell, folder string, set *config.Config) (e
 		shell: s, folder: folder, release: p.Release(),
 		api:    apiclient.New("http://" + p.Addr()),
 		banner: fmt.Sprintf("http://%s   data plane  http://%s   kafka  %s (embedded)", p.Addr(), p.Release().DataPlane, p.Release().Kafka),
+		ui:     "http://" + p.Addr() + console.Path,
 		data:   s.env().Rel(set.Data),
 		made:   []string{filepath.Clean(set.Data)},
 	}
@@ -88,6 +90,7 @@ type developer struct {
 	data   string
 	api    *apiclient.Client
 	banner string   // addresses of the API, of the data plane and of the broker
+	ui     string   // URL of the web console
 	job    string   // the folder's job, once it has been deployed in this run
 	said   string   // the last line of output
 	made   []string // folders that the server writes to
@@ -101,6 +104,7 @@ type developer struct {
 func (d *developer) run(ctx context.Context) error {
 	d.line("weir "+releaseVersion(), "dev mode: one process, data in "+d.data+", not for production")
 	d.line("api", d.banner)
+	d.line("console", d.ui)
 	defer d.logs.stop()
 	defer d.services.stop()
 	err := d.loop(ctx)

@@ -56,6 +56,7 @@ func TestDevDeploysTheFolderAndReloadsItWhenItIsSaved(t *testing.T) {
 	dev := devIn(t, dir)
 	dev.until(t, `^  weir +\S+ +dev mode: one process, data in \.weir, not for production$`)
 	dev.until(t, `^  api +http://127\.0\.0\.1:\d+ +data plane +http://127\.0\.0\.1:\d+ +kafka +127\.0\.0\.1:\d+ \(embedded\)$`)
+	dev.until(t, `^  console +http://127\.0\.0\.1:\d+/ui/$`)
 	dev.until(t, `^  built +counter\.wasm  14 B in .*; ready .* later$`)
 	dev.until(t, `^  deployed  job counter: example/counter <- topic clicks, http   -> topic counts, topic spent$`)
 	write(t, dir, "source.txt", "\x00asm counter 2")

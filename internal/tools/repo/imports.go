@@ -63,7 +63,8 @@ var table = []row{
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
 	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
-	{"deploy", []string{"runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
+	{"deploy/console", nil},
+	{"deploy", []string{"deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
 		"internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
 	{"internal/server", []string{"runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",

@@ -88,6 +88,9 @@ func walk(root string) ([]string, error) {
 		if err != nil {
 			return err
 		}
+		if d.IsDir() && d.Name() == "node_modules" {
+			return filepath.SkipDir
+		}
 		if d.Type().IsRegular() {
 			rel, err := filepath.Rel(root, p)
 			if err != nil {

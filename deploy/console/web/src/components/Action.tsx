@@ -1,0 +1,119 @@
+import { useMutation } from "@tanstack/preact-query";
+import type { LucideIcon } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { refresh, useRole } from "../api/queries";
+import { Failure, Notice } from "./Panel";
+
+interface Props {
+  label: string;
+  /** The text of the confirming button, if it is not the label. */
+  confirm?: string;
+  icon?: LucideIcon;
+  /** The namespace in which the user must be a deployer. */
+  namespace?: string;
+  /** The question that the dialog asks. */
+  title: string;
+  /** The consequences, and any form fields. */
+  children: ComponentChildren;
+  /** Makes the change and returns a message that reports it. */
+  run: (form: FormData) => Promise<string>;
+  primary?: boolean;
+  destructive?: boolean;
+  /** Why the action is not possible now. */
+  unavailable?: string | false;
+}
+
+export const field = (form: FormData, name: string): string => (form.get(name) as string | null) ?? "";
+
+/** A button that changes something on the server, after a confirmation. */
+export function Action(props: Props) {
+  // The dialog keeps the properties that it was opened with, so that polling cannot change what the user confirms.
+  const [opened, setOpened] = useState<Props>();
+  const reason = useRole("deployer", props.namespace) ? props.unavailable : "Requires the deployer role";
+  return (
+    <>
+      <button
+        class={props.primary ? "primary" : ""}
+        disabled={!!reason}
+        title={reason || undefined}
+        onClick={() => setOpened(props)}
+      >
+        {props.icon && <props.icon />}
+        {props.label}
+      </button>
+      {opened && <Confirmation {...opened} onClose={() => setOpened(undefined)} />}
+    </>
+  );
+}
+
+function Confirmation({
+  title,
+  label,
+  confirm = label,
+  children,
+  run,
+  destructive,
+  onClose,
+}: Props & { onClose: () => void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const change = useMutation({
+    mutationFn: run,
+    onSuccess: (message) => {
+      dialog.current?.close();
+      toast(message);
+    },
+    onError: (error) => {
+      if (!dialog.current) toast(error);
+    },
+    onSettled: () => refresh(),
+  });
+  return (
+    <dialog ref={dialog} onClose={onClose} aria-label={title}>
+      <form
+        class="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          change.mutate(new FormData(event.currentTarget));
+        }}
+      >
+        <h2>{title}</h2>
+        {children}
+        {change.error && <Failure error={change.error} />}
+        <div class="row end">
+          <button type="button" onClick={() => dialog.current?.close()}>
+            {change.isPending ? "Close" : "Cancel"}
+          </button>
+          <button class={destructive ? "danger" : "primary"} disabled={change.isPending}>
+            {change.isPending ? "Working…" : confirm}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+type Outcome = string | Error;
+const toastMillis = 8000;
+const toast = (detail: Outcome) => dispatchEvent(new CustomEvent("toast", { detail }));
+
+/** Shows the outcome of the last action. */
+export function Toasts() {
+  const [outcome, setOutcome] = useState<Outcome>();
+  useEffect(() => {
+    let timer: number;
+    const show = (event: Event) => {
+      setOutcome((event as CustomEvent<Outcome>).detail);
+      clearTimeout(timer);
+      timer = window.setTimeout(() => setOutcome(undefined), toastMillis);
+    };
+    addEventListener("toast", show);
+    return () => removeEventListener("toast", show);
+  }, []);
+  return (
+    <div class="toast" role="status">
+      {outcome instanceof Error ? <Failure error={outcome} /> : outcome && <Notice tone="good" title={outcome} />}
+    </div>
+  );
+}

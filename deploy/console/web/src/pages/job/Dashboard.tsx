@@ -1,0 +1,81 @@
+import { api, type JobProps } from "../../api/client";
+import { every, ofJob, usePoll, useSummary } from "../../api/queries";
+import { Legend, Meter, Stat, State } from "../../components/Figures";
+import { Loaded, Panel } from "../../components/Panel";
+import { Table } from "../../components/Table";
+import { bytes, compact, count, duration, percent, plural, rate, time } from "../../format";
+import { Charts } from "./Charts";
+import { Graph, loadColors } from "./Graph";
+
+export function Dashboard({ job }: JobProps) {
+  const summary = useSummary(job.name);
+  const graph = usePoll(["graph", job.name], every.fast, (signal) =>
+    api.GET("/v1/jobs/{job}/graph", ofJob(job.name, signal)),
+  );
+  const load = (task: number, kind: "busy" | "backpressure") =>
+    graph.data?.tasks?.find((t) => t.task === task)?.[kind] ?? 0;
+  const meter = (title: string, kind: "busy" | "backpressure") => ({
+    title,
+    sort: ({ task }: { task: number }) => load(task, kind),
+    cell: ({ task }: { task: number }) =>
+      graph.data?.seconds ? <Meter share={load(task, kind)}>{percent(load(task, kind))}</Meter> : "–",
+  });
+  return (
+    <>
+      <Loaded query={summary}>
+        {(list) =>
+          list?.map((s) => (
+            <dl class="stats" key={s.name}>
+              <Stat
+                label="Invocations"
+                value={rate(s.invocationRate)}
+                note={`${compact(job.invocations)} in this attempt`}
+              />
+              <Stat label="Lag" value={compact(s.lag)} note="unread records" />
+              <Stat label="Latency" value={s.p99Millis ? duration(s.p99Millis) : "–"} note="p99, arrival to commit" />
+              <Stat label="State" value={bytes(job.stateBytes)} note={plural(job.keys, "value")} />
+              <Stat
+                label="Checkpoint"
+                value={count(job.checkpoint)}
+                note={job.committedAt && `committed ${time(job.committedAt)}`}
+              />
+              <Stat
+                label="Dead letters"
+                value={compact(job.deadLetters)}
+                note="in this attempt"
+                alarm={job.deadLetters > 0}
+              />
+            </dl>
+          ))
+        }
+      </Loaded>
+      <Panel title="Dataflow" tools={<Legend items={Object.values(loadColors)} />}>
+        <Loaded query={graph}>{(view) => <Graph view={view} />}</Loaded>
+      </Panel>
+      <Charts job={job} />
+      <Panel title="Tasks" hint={`Attempt ${job.attempt}`}>
+        <Table
+          rows={job.taskStates}
+          pageSize={16}
+          empty="No tasks are scheduled"
+          columns={[
+            { title: "Task", cell: (t) => t.task },
+            { title: "State", cell: (t) => <State state={t.state} /> },
+            { title: "Since", cell: (t) => time(t.since) },
+            {
+              title: "TaskManager",
+              kind: "wide",
+              cell: (t) => (
+                <>
+                  {t.taskManager} <span class="muted">{t.cause}</span>
+                </>
+              ),
+            },
+            meter("Busy", "busy"),
+            meter("Backpressure", "backpressure"),
+          ]}
+        />
+      </Panel>
+    </>
+  );
+}

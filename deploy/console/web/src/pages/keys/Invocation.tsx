@@ -1,0 +1,110 @@
+import type { ComponentChildren } from "preact";
+import type { Schemas } from "../../api/client";
+import { fromBase64 } from "../../api/keys";
+import { Badge } from "../../components/Figures";
+import { KeyLink, preview } from "../../components/Value";
+import { bytes, count, sentence, time } from "../../format";
+
+/** One committed invocation, with links to the timelines of its sender and its receivers. */
+export function Invocation({ job, invocation: i }: { job: string; invocation: Schemas["Invocation"] }) {
+  const link = (to: { function: string; key: string }) => (
+    <>
+      {to.function} <KeyLink job={job} to={to} tab="timeline" />
+    </>
+  );
+  return (
+    <article class={`panel invocation ${i.downstream ? "downstream" : ""}`}>
+      <header>
+        <strong>{time(i.time)}</strong>
+        {i.downstream ? <span>{link(i)}</span> : <Badge tone="info">{i.source}</Badge>}
+        {i.handler && <Badge>{i.handler}</Badge>}
+        {i.error && <Badge tone="error">failed</Badge>}
+        <span class="muted grow">{i.sender ? <>from {link(i.sender)}</> : i.origin}</span>
+        <span class="muted">checkpoint {count(i.checkpoint)}</span>
+      </header>
+      <dl>
+        <Line label="Input">
+          <Payload of={i.input} />
+        </Line>
+        {i.states
+          ?.filter((s) => s.before ?? s.after ?? s.changed)
+          .map((s) => (
+            <Line label="State">
+              <strong>{s.name}</strong>
+              {s.entry && (
+                <>
+                  [<Payload of={s.entry} />]
+                </>
+              )}{" "}
+              {s.changed ? (
+                <>
+                  <del>
+                    <Payload of={s.before} />
+                  </del>{" "}
+                  →{" "}
+                  <ins>
+                    <Payload of={s.after} />
+                  </ins>
+                </>
+              ) : (
+                <>
+                  <Payload of={s.before} /> <span class="muted">unchanged</span>
+                </>
+              )}
+            </Line>
+          ))}
+        {i.effects?.map((e) => (
+          <Line label={e.kind === "egress" ? "Output" : sentence(e.kind)}>
+            {e.value && <Payload of={e.value} />}{" "}
+            <span class="muted">
+              {e.to && <>to {link(e.to)} </>}
+              {[
+                e.target && `to ${e.target}`,
+                e.topic && `topic ${e.topic}`,
+                e.token && `token ${e.token}`,
+                e.due && `due ${time(e.due)}`,
+              ]
+                .filter(Boolean)
+                .join(", ")}
+              {e.key && (
+                <>
+                  , key <Payload of={e.key} />
+                </>
+              )}
+            </span>
+          </Line>
+        ))}
+        {i.logs?.map((log) => (
+          <Line label="Log">
+            <code>{log.text}</code> <span class="muted">{log.level}</span>
+          </Line>
+        ))}
+        {i.error && (
+          <Line label="Error">
+            <code class="alarm">{i.error}</code>
+          </Line>
+        )}
+        {!!i.omitted && <Line label="Omitted">{i.omitted} more, over the capture limit</Line>}
+      </dl>
+    </article>
+  );
+}
+
+function Line({ label, children }: { label: string; children: ComponentChildren }) {
+  return (
+    <>
+      <dt>{label}</dt>
+      <dd>{children}</dd>
+    </>
+  );
+}
+
+function Payload({ of }: { of?: Schemas["Payload"] }) {
+  if (!of?.size) return <span class="muted">{of ? "empty" : "not set"}</span>;
+  return (
+    <>
+      {of.truncated && <Badge>start of {bytes(of.size)}</Badge>}
+      <code>{of.bytes ? preview(fromBase64(of.bytes)) : of.text}</code>
+    </>
+  );
+}

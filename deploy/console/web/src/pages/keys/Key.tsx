@@ -1,0 +1,143 @@
+import { RefreshCw } from "lucide-preact";
+import { api, functionPath, parseExact, rawBody, unwrap, type JobProps, type Schemas } from "../../api/client";
+import { refresh, useFunctions, usePoll } from "../../api/queries";
+import { Action, field } from "../../components/Action";
+import { Loaded, Panel } from "../../components/Panel";
+import { Table } from "../../components/Table";
+import { Value } from "../../components/Value";
+import { time } from "../../format";
+import { KeyFrame, type KeyProps } from "./KeyFrame";
+import { Timers } from "./Timers";
+
+export function Key({ job }: JobProps) {
+  return (
+    <KeyFrame job={job}>
+      {(address) => (
+        <>
+          <States job={job} address={address} />
+          <Timers job={job} address={address} />
+        </>
+      )}
+    </KeyFrame>
+  );
+}
+
+const route = "/v1/jobs/{job}/state/{namespace}/{function}/{key}";
+const maxEditLength = 1 << 20;
+
+/** A state, with its value as JSON unless it is absent. */
+interface Row {
+  name: string;
+  type: string;
+  json?: string;
+}
+
+// The key is in the query, because browsers remove "." and ".." from paths.
+const parameters = (
+  { job, function: type, key }: KeyProps["address"],
+  query: { state?: string; consistency?: "committed" },
+) => ({
+  path: { job, ...functionPath(type), key: "-" },
+  query: { key, ...query },
+});
+
+function parseRows(text: string): Row[] {
+  const { states } = parseExact(text) as Schemas["StateView"];
+  return (states ?? []).map(({ name, type, present, value }) => ({
+    name,
+    type,
+    json: present ? JSON.stringify(value ?? null, null, 2) : undefined,
+  }));
+}
+
+function States({ job, address }: KeyProps) {
+  const declared = useFunctions(job).find((f) => f.type === address.function)?.states;
+  const consistency = job.state === "running" ? undefined : "committed";
+  // Values can be large, so they are not polled.
+  const query = usePoll(["key", address, "state"], false, async (signal) => {
+    const result = await api.GET(route, { params: parameters(address, { consistency }), parseAs: "text", signal });
+    if (result.error?.type === "unknown-key") return { data: [], response: new Response() };
+    return { ...result, data: result.data ? parseRows(result.data) : [] };
+  });
+
+  return (
+    <Panel
+      title="State"
+      hint={query.data ? `As of ${time(query.dataUpdatedAt)}` : ""}
+      tools={
+        <button onClick={() => refresh("key", address)}>
+          <RefreshCw />
+          Refresh
+        </button>
+      }
+    >
+      <Loaded query={query}>
+        {(rows) => (
+          <Table<Row>
+            rows={rows.length ? rows : declared}
+            rowKey={(row) => row.name}
+            empty="The function declares no state"
+            columns={[
+              { title: "Name", cell: (row) => <strong>{row.name}</strong> },
+              { title: "Type", cell: (row) => <span class="muted">{row.type}</span> },
+              {
+                title: "Value",
+                kind: "wide",
+                cell: (row) =>
+                  row.json === undefined ? <span class="muted">not set</span> : <Value value={row.json} />,
+              },
+              { title: "Actions", cell: (row) => <Edits job={job} address={address} row={row} /> },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Panel>
+  );
+}
+
+function Edits({ job, address, row: { name, type, json } }: KeyProps & { row: Row }) {
+  const params = parameters(address, { state: name });
+  const set = async (form: FormData) => {
+    await unwrap(
+      api.PUT(route, { params, ...rawBody(JSON.stringify(parseExact(field(form, "value"))), "application/json") }),
+    );
+    return `Set ${name}`;
+  };
+  const remove = () => unwrap(api.DELETE(route, { params })).then(() => `Deleted ${name}`);
+  const readOnly = /^(map|list|broadcast|operator)\b/.test(type)
+    ? "Maps and lists cannot be edited"
+    : (json?.length ?? 0) > maxEditLength && "Values over 1 MiB cannot be edited";
+  return (
+    <div class="row">
+      <Action
+        label="Edit"
+        confirm="Save"
+        namespace={job.namespace}
+        title={`Edit ${name}`}
+        run={set}
+        unavailable={readOnly}
+      >
+        <p>
+          This replaces the value for <span class="key">{address.key}</span>, including any change since it was read.
+          The function is not invoked.
+        </p>
+        <label>
+          Value as JSON (bytes are a base64 string)
+          <textarea name="value" rows={8} spellcheck={false} defaultValue={json} required />
+        </label>
+      </Action>
+      <Action
+        label="Delete"
+        namespace={job.namespace}
+        title={`Delete ${name}?`}
+        run={remove}
+        unavailable={json === undefined && "The state is not set"}
+        destructive
+      >
+        <p>
+          The value for <span class="key">{address.key}</span> is deleted. This cannot be undone.
+        </p>
+      </Action>
+    </div>
+  );
+}
