@@ -247,3 +247,34 @@ func TestAnOversizedWindowIsDeadLetteredWhole(t *testing.T) {
 		j.finish()
 	})
 }
+
+func TestInvalidOrIncompatibleWindowsAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := deployWindows(t, start(t, windowSums(nil)), abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10})
+		j.send("k", "1 1")
+		j.expect()
+		for want, w := range map[string]abi.Windows{
+			"t/sum: the window size or gap is 0s": {Kind: abi.WindowSession},
+			"t/sum: the window size is -1":        {Kind: abi.WindowCount, Size: -1},
+			"the slide is 20ms":                   {Kind: abi.WindowSliding, Size: 10, Slide: 20},
+			"60000 panes of 1ms":                  {Kind: abi.WindowSliding, Size: 60_000, Slide: 7},
+			"an offset needs":                     {Kind: abi.WindowSession, Size: 10, Offset: 1},
+			"lateness needs event-time windows":   {Kind: abi.WindowCount, Size: 1, Slide: 1, Lateness: 1},
+			"is tumbling windows of 10ms in":      {Kind: abi.WindowSliding, Size: 20, Slide: 20},
+			"windows under another function name": {Kind: abi.WindowSliding, Size: 10, Slide: 10, Full: true},
+		} {
+			job := j.spec(w)
+			err := job.Validate() // the API does this before it deploys
+			if w.Validate() == nil {
+				_, err = j.Jobs.Deploy(t.Context(), job, jobmanager.DeployOptions{})
+			}
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%+v: got %v, want %q", w, err, want)
+			}
+		}
+		j.Deploy(j.spec(abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10, Lateness: 5}))
+		j.watermark(20)
+		j.expect("k 0-10/0 1")
+		j.finish()
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,7 +42,7 @@ var vectorWindows = []weir.Windows{
 	weir.Session(8 * ms).FireEarly(5 * ms),
 }
 
-func init() {
+var register = sync.OnceFunc(func() {
 	weir.Egresses("out")
 	fire := func(c *weir.Call, w weir.Window, sum int64) error {
 		c.Egress("out").PutString("", fmt.Sprint("fire ", w.Start.Sub(weirtest.Epoch).Milliseconds(), w.End.Sub(weirtest.Epoch).Milliseconds(), w.Timing, sum))
@@ -68,9 +69,10 @@ func init() {
 			},
 		})
 	}
-}
+})
 
 func TestVectors(t *testing.T) {
+	register()
 	var module struct {
 		Functions []struct {
 			Type   string

@@ -10,6 +10,7 @@ import org.apache.flink.connector.base.DeliveryGuarantee;
 import org.apache.flink.connector.kafka.sink.KafkaRecordSerializationSchema;
 import org.apache.flink.connector.kafka.sink.KafkaSink;
 import org.apache.flink.connector.kafka.source.KafkaSource;
+import org.apache.flink.connector.kafka.source.KafkaSourceBuilder;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import org.apache.flink.streaming.api.functions.KeyedProcessFunction;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -20,6 +21,13 @@ final class JsonJob {
       KeyedProcessFunction<String, T, Tuple2<String, byte[]>> update) throws Exception {
     Map<String, String> given = KeyedCounter.arguments(args);
     KeyedCounter.endWithInput();
+    var env = environment(given);
+    env.fromSource(source(given, read).build(), WatermarkStrategy.noWatermarks(), "in").keyBy(key, Types.STRING).process(update)
+        .sinkTo(sink(given, given.get("id"), new Write(given.get("out"))));
+    env.execute();
+  }
+
+  static StreamExecutionEnvironment environment(Map<String, String> given) {
     Configuration c = new Configuration();
     c.setString("pipeline.object-reuse", "true");
     c.setString("pipeline.generic-types", "false"); // fail rather than fall back to Kryo
@@ -28,23 +36,26 @@ final class JsonJob {
     c.setString("restart-strategy.type", "disable");
     c.setString("execution.checkpointing.interval", given.get("interval") + " ms");
     c.setString("execution.checkpointing.dir", "file://" + given.get("dir"));
-    var env = StreamExecutionEnvironment.createLocalEnvironment(Integer.parseInt(given.get("tasks")), c);
-    var source = KafkaSource.<T>builder()
+    return StreamExecutionEnvironment.createLocalEnvironment(Integer.parseInt(given.get("tasks")), c);
+  }
+
+  static <T> KafkaSourceBuilder<T> source(Map<String, String> given, DeserializationSchema<T> read) {
+    return KafkaSource.<T>builder()
         .setBootstrapServers(given.get("brokers"))
         .setTopics(given.get("in"))
-        .setValueOnlyDeserializer(read)
-        .build();
-    var sink = KafkaSink.<Tuple2<String, byte[]>>builder()
+        .setValueOnlyDeserializer(read);
+  }
+
+  static <T> KafkaSink<T> sink(Map<String, String> given, String id, KafkaRecordSerializationSchema<T> write) {
+    return KafkaSink.<T>builder()
         .setBootstrapServers(given.get("brokers"))
-        .setRecordSerializer(new Write(given.get("out")))
+        .setRecordSerializer(write)
         .setDeliveryGuarantee(DeliveryGuarantee.EXACTLY_ONCE)
-        .setTransactionalIdPrefix(given.get("id"))
+        .setTransactionalIdPrefix(id)
         .setProperty("transaction.timeout.ms", "900000") // the broker's default maximum
         .setProperty("batch.size", "262144")
         .setProperty("compression.type", "lz4")
         .build();
-    env.fromSource(source, WatermarkStrategy.noWatermarks(), "in").keyBy(key, Types.STRING).process(update).sinkTo(sink);
-    env.execute();
   }
 
   private record Write(String topic) implements KafkaRecordSerializationSchema<Tuple2<String, byte[]>> {

@@ -43,7 +43,7 @@ type response struct {
 func (x *Executor) callModule(i int) error {
 	x.scope.Worked = true
 	if x.scope.Plan.HasWindows {
-		return x.callWindows(i)
+		return windowerOf(x).call(i)
 	}
 	return x.callBatch(i)
 }

@@ -47,7 +47,7 @@ func (x *Executor) readStates(b *invocation) error {
 		groups = groups[n:]
 	}
 	if x.scope.Plan.HasWindows {
-		return x.windower().read(b)
+		return windowerOf(x).read(b)
 	}
 	err := x.state.Read(x.scope.Now, b.entries)
 	b.states = valueBytes(b.entries)

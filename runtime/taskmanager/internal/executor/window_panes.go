@@ -18,9 +18,10 @@ const maxPaneBytes = 4 << 20
 // windower connects the window operator to guest calls. The guest sees the accumulator of a group's
 // pane as an ordinary value state, whose reads and writes the windower redirects.
 type windower struct {
+	executor *Executor
 	store    paneStore
 	operator window.Operator
-	pending  batch.Batch // the messages that callWindows divides into rounds
+	pending  batch.Batch // the messages that call divides into rounds
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -28,10 +29,10 @@ type windower struct {
 	slots  [batch.MaxMessages]int         // where their accumulators are in invocation.entries
 }
 
-// windower returns the task's windower, which it creates on first use.
-func (x *Executor) windower() *windower {
+// windowerOf returns the task's windower, which it creates on first use.
+func windowerOf(x *Executor) *windower {
 	if x.windows == nil {
-		x.windows = &windower{store: paneStore{applier: &x.applier}}
+		x.windows = &windower{executor: x, store: paneStore{applier: &x.applier}}
 	}
 	return x.windows
 }

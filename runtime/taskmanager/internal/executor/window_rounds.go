@@ -13,18 +13,18 @@ import (
 // of Kafka's default record limit.
 const letterBytes = 512 << 10
 
-// callWindows runs a module's batch in rounds. In each round, an address of a window function
+// call runs a module's batch in rounds. In each round, an address of a window function
 // either adds messages to one pane or handles one other message. Timers and late messages become
 // messages for the fire and late handlers, which are retried and dead-lettered like any other.
-func (x *Executor) callWindows(module int) error {
-	w, b := x.windower(), &x.batches[module]
+func (w *windower) call(module int) error {
+	x, b := w.executor, &w.executor.batches[module]
 	w.pending = b.Batch
 	for left := uint64(1)<<b.Len - 1; left != 0; {
 		b.Reset()
 		b.Isolated, x.applier.writes = w.pending.Isolated, x.applier.writes[:0]
 		x.timers.Recycle()
 		for i := 0; i < w.pending.NumGroups && !b.Full(); i++ {
-			left &^= x.takeRound(b, &w.pending.Groups[i], left)
+			left &^= w.takeRound(b, &w.pending.Groups[i], left)
 		}
 		x.scope.Changed()
 		err := x.state.Write(x.applier.writes)
@@ -40,20 +40,20 @@ func (x *Executor) callWindows(module int) error {
 }
 
 // takeRound moves a group's next messages to b. left and taken have a bit for each pending message.
-func (x *Executor) takeRound(b *invocation, g *batch.Group, left uint64) (taken uint64) {
-	pending := &x.windows.pending
-	o := x.windows.open(pending, g)
+func (w *windower) takeRound(b *invocation, g *batch.Group, left uint64) (taken uint64) {
+	pending := &w.pending
+	o := w.open(pending, g)
 	var slot window.Slot
 	for at := g.First; at >= 0; at = pending.Next[at] {
 		switch m := &pending.Messages[at]; {
-		case left&(1<<at) == 0 || x.queue.ParkIfBlocked(m):
+		case left&(1<<at) == 0 || w.executor.queue.ParkIfBlocked(m):
 		case o == nil:
 			b.Add(m, g.Hash)
 		case !addsToPane(m) || o.Late(o.Time(m.Time)):
 			if slot.To != 0 {
 				return taken
 			}
-			if x.rewrite(o, m) {
+			if w.rewrite(o, m) {
 				b.Add(m, g.Hash)
 			}
 			return taken | 1<<at
@@ -75,8 +75,8 @@ func (x *Executor) takeRound(b *invocation, g *batch.Group, left uint64) (taken 
 
 // rewrite addresses a late message to the late handler, and turns a timer into its firing. It
 // reports whether there is a message to deliver.
-func (x *Executor) rewrite(o *window.Operator, m *functions.Message) bool {
-	s := &x.windows.store
+func (w *windower) rewrite(o *window.Operator, m *functions.Message) bool {
+	s := &w.store
 	at := len(s.memory)
 	if addsToPane(m) {
 		s.memory = window.AppendLateExt(s.memory, m.Ext)
@@ -97,7 +97,7 @@ func (x *Executor) rewrite(o *window.Operator, m *functions.Message) bool {
 	}
 	m.Time, m.Ext = f.Time(), fireExt
 	if partsWithin(f.Parts, maxSentBytes) < len(f.Parts) {
-		s.err = errors.Join(s.err, x.failOversized(*m, f))
+		s.err = errors.Join(s.err, w.failOversized(*m, f))
 		return false
 	}
 	at = len(s.memory)
@@ -107,12 +107,12 @@ func (x *Executor) rewrite(o *window.Operator, m *functions.Message) bool {
 }
 
 // failOversized dead-letters the contents of a window that does not fit in a message.
-func (x *Executor) failOversized(m functions.Message, f window.Firing) error {
+func (w *windower) failOversized(m functions.Message, f window.Firing) error {
 	cause := fmt.Sprintf("the window is larger than the limit of %d bytes, and this is one piece of it; use shorter windows or a smaller accumulator", maxSentBytes)
 	for rest := f.Parts; len(rest) > 0; rest = rest[len(f.Parts):] {
 		f.Parts = rest[:max(partsWithin(rest, letterBytes), 1)]
 		m.Value, m.Attempts = f.AppendJSON(nil), 0
-		if err := x.failAttempt(&m, cause, true); err != nil {
+		if err := w.executor.failAttempt(&m, cause, true); err != nil {
 			return err
 		}
 	}

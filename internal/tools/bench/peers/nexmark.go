@@ -1,0 +1,155 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/testenv/guest"
+	"github.com/weir-run/weir/internal/tools/bench/page"
+)
+
+var nexmarkQueries = []string{"q1", "q2", "q3", "q5", "q7", "q8", "q11"}
+
+// nexmarkBench runs jobs on one topic of Nexmark events.
+type nexmarkBench struct {
+	*contest
+	modes, queries string
+	events         int64
+
+	in         string // the topic, and the prefix of all other names
+	input      digest
+	inputBytes int
+	runs       int
+}
+
+// queryRun is the result of one query on one system.
+type queryRun struct {
+	Output             digest
+	CPUSeconds, PeakMB float64
+}
+
+func (c *contest) nexmarkFlags() *nexmarkBench {
+	b := &nexmarkBench{contest: c}
+	flag.StringVar(&b.modes, "nexmark", "", "run only Nexmark, in any of these modes: measure (beside Flink), faults (kill -9 and rescale), sliding (beside tumbling)")
+	flag.StringVar(&b.queries, "queries", strings.Join(nexmarkQueries, ","), "Nexmark queries")
+	flag.Int64Var(&b.events, "events", 3_000_000, "Nexmark events")
+	return b
+}
+
+func (b *nexmarkBench) newID(system string) string {
+	b.runs++
+	return fmt.Sprintf("%s-%s-%d", b.in, system, b.runs)
+}
+
+func (b *nexmarkBench) run(ctx context.Context, work, weir, kafka string) error {
+	modes := map[string]func(context.Context) error{"measure": b.measure, "faults": b.checkFaults, "sliding": b.compareSliding}
+	chosen := strings.Split(b.modes, ",")
+	if slices.ContainsFunc(chosen, func(m string) bool { return modes[m] == nil }) || b.events < 1 ||
+		slices.ContainsFunc(strings.Split(b.queries, ","), func(q string) bool { return nexmarkRoutes[q] == "" }) {
+		return fmt.Errorf("-nexmark takes measure, faults or sliding, -queries takes %v, and -events must be positive", nexmarkQueries)
+	}
+	if err := b.prepare(ctx, work, weir, nil, nil); err != nil {
+		return err
+	}
+	if err := guest.Build(ctx, filepath.Join(b.dir, "guest.wasm"), "./"+goGuests+"nexmark"); err != nil {
+		return err
+	}
+	b.in = fmt.Sprint("nexmark-", time.Now().Unix())
+	return b.withKafka(ctx, kafka, func() error {
+		if err := b.kafka.Create(ctx, b.in); err != nil {
+			return err
+		}
+		_, err := b.runWeir(ctx, weirQuery{route: nexmarkRoutes["q1"], backend: functions.MemoryState}) // compiles the module
+		if err == nil {
+			err = b.fill(ctx)
+		}
+		fmt.Printf("%d Nexmark events; weir %s; %s\n", b.input.Records, b.version, page.Machine())
+		for i := 0; i < len(chosen) && err == nil; i++ {
+			err = modes[chosen[i]](ctx)
+		}
+		return errors.Join(err, b.kafka.deleteAndWait(ctx, b.in))
+	})
+}
+
+// match runs a query on Weir, and fails unless its output equals Flink's.
+func (b *nexmarkBench) match(ctx context.Context, q weirQuery, flink digest) (queryRun, error) {
+	run, err := b.runWeir(ctx, q)
+	if err == nil && (run.Output != flink || flink.Records == 0) {
+		err = fmt.Errorf("the outputs differ or are empty: Weir %+v, Flink %+v", run.Output, flink)
+	}
+	return run, err
+}
+
+// measure compares CPU time and memory. Flink runs each query twice in a new JVM, and only the
+// second run's CPU time counts.
+func (b *nexmarkBench) measure(ctx context.Context) error {
+	program := b.flink("Nexmark")
+	version, err := program.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("\nFlink %s, heap %s\n\n| Query | Equal outputs | Weir, events/CPU-s | Flink, events/CPU-s | Ratio | Weir, peak MB | Flink, peak MB |\n|---|--:|--:|--:|--:|--:|--:|\n", version, b.heap)
+	queries, speed, memory := strings.Split(b.queries, ","), 1.0, 1.0
+	for _, name := range queries {
+		runs, err := b.runFlink(ctx, *program, name, name)
+		if err != nil {
+			return fmt.Errorf("%s on Flink: %w", name, err)
+		}
+		flink := runs[1]
+		weir, err := b.match(ctx, weirQuery{route: nexmarkRoutes[name], backend: functions.MemoryState}, flink.Output)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		events, ratio := float64(b.events), flink.CPUSeconds/weir.CPUSeconds
+		speed, memory = speed*ratio, memory*weir.PeakMB/flink.PeakMB
+		fmt.Printf("| %s | %d | %.0f | %.0f | %.2f | %.0f | %.0f |\n", name, weir.Output.Records, events/weir.CPUSeconds, events/flink.CPUSeconds, ratio, weir.PeakMB, flink.PeakMB)
+	}
+	root := 1 / float64(len(queries))
+	fmt.Printf("\nGeometric means: %.2fx Flink's events per CPU-second, with %.2fx its memory.\n", math.Pow(speed, root), math.Pow(memory, root))
+	return nil
+}
+
+func (b *nexmarkBench) checkFaults(ctx context.Context) error {
+	flink, err := b.reference(ctx)
+	if err != nil {
+		return err
+	}
+	for name := range strings.SplitSeq(b.queries, ",") {
+		for _, backend := range []string{functions.MemoryState, functions.DiskState} {
+			run, err := b.match(ctx, weirQuery{nexmarkRoutes[name], backend, true}, flink[slices.Index(nexmarkQueries, name)].Output)
+			if err != nil {
+				return fmt.Errorf("%s, %s state: %w", name, backend, err)
+			}
+			fmt.Printf("%s, %s state: %d outputs equal Flink's after kill -9 and a rescale\n", name, backend, run.Output.Records)
+		}
+	}
+	return nil
+}
+
+// compareSliding counts bids in windows of 60 s. Sliding by 1 s makes 60 times as many results, so
+// the ratio depends on the number of keys.
+func (b *nexmarkBench) compareSliding(ctx context.Context) error {
+	fmt.Print("\n| Keys | Tumbling, CPU-s | Sliding, CPU-s | Ratio | Events per sliding result |\n|--:|--:|--:|--:|--:|\n")
+	for _, keys := range []int{10, 100, 1000} {
+		var runs []queryRun
+		for _, function := range []string{"tumbling", "sliding"} {
+			route := fmt.Sprintf(`filter: has(value.Bid), key: "value.Bid.price %% %d", targets: [nexmark/%s]`, keys, function)
+			run, err := b.runWeir(ctx, weirQuery{route: route, backend: functions.MemoryState})
+			if err != nil {
+				return err
+			}
+			runs = append(runs, run)
+		}
+		tumbling, sliding := runs[0].CPUSeconds, runs[1].CPUSeconds
+		fmt.Printf("| %d | %.2f | %.2f | %.2f | %.0f |\n", keys, tumbling, sliding, sliding/tumbling, float64(b.events)/float64(runs[1].Output.Records))
+	}
+	return nil
+}

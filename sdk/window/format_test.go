@@ -1,0 +1,59 @@
+package window
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// These bytes are in checkpoints, so they must not change.
+const (
+	storedID    = "\x00\x00\x00\x00\x00\x00\x01\x02\x03"
+	storedPane  = "\xe8\x03\x00\x00\x00\x00\x00\x00\x05\xac\x02\x02[7]"
+	storedTimer = "\xfb\xd8\x04\x0e"
+)
+
+// lastWrite is a Store that only records a write.
+type lastWrite struct {
+	Store
+	value []byte
+}
+
+func (s *lastWrite) Write(_ ID, value []byte) { s.value = value }
+
+func encodePane(p *Pane) []byte {
+	s := &lastWrite{}
+	(&Operator{Spec: &abi.Windows{}, Store: s}).write(&Pane{}, p)
+	return s.value
+}
+
+func TestStoredFormats(t *testing.T) {
+	for want, got := range map[string][]byte{
+		storedID:    ID{258, 3}.Append(nil),
+		storedPane:  encodePane(&Pane{First: 1000, Last: 1005, Early: 300, Chunks: 2, Data: []byte("[7]")}),
+		storedTimer: Timer{Cleanup, 300, 7}.Append(nil),
+	} {
+		if string(got) != want {
+			t.Errorf("got %x, want %x", got, want)
+		}
+	}
+}
+
+func FuzzStoredFormats(f *testing.F) {
+	f.Add([]byte(storedPane))
+	f.Add([]byte(storedTimer))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var p, q Pane
+		if p.Parse(0, b); p.Exists {
+			if q.Parse(0, encodePane(&p)); !reflect.DeepEqual(p, q) {
+				t.Errorf("%+v became %+v", p, q)
+			}
+		}
+		if timer, ok := ParseTimer(b); ok {
+			if again, _ := ParseTimer(timer.Append(nil)); again != timer {
+				t.Errorf("%+v became %+v", timer, again)
+			}
+		}
+	})
+}
