@@ -249,7 +249,8 @@ func TestSecuredClusterForwardsAndFailsOver(t *testing.T) {
 		}{
 			{invoker, function, nil, 200}, {"", function, signed, 401}, {viewer, function, nil, 403}, {foreign, function, nil, 403},
 			{"", "/n/ads/hooks/billing/signed", signed, 200}, {"", "/n/ads/hooks/billing/signed", nil, 401},
-			{"", "/n/ads/hooks/billing/unsigned", signed, 401}, {invoker, "/n/ads/hooks/billing/unsigned", nil, 200},
+			{"", "/n/ads/hooks/billing/unsigned", signed, 401}, {"", "/n/ads/hooks/billing/unsigned", nil, 401},
+			{invoker, "/n/ads/hooks/billing/unsigned", nil, 200},
 		} {
 			if got := s.status(c.token, "POST", base+c.path, c.header, event); got != c.want {
 				t.Errorf("case %d, %s: got %d, want %d", i, base+c.path, got, c.want)
