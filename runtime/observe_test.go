@@ -91,6 +91,22 @@ func TestCheckpointStatsShowASlowManifest(t *testing.T) {
 	})
 }
 
+func TestHistoryShowsALatencySpikeOnce(t *testing.T) {
+	withObserved(t, nil, func(t *testing.T, c *runtimetest.Cluster) {
+		time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(11 * time.Second)))
+		c.Fault(func(string, string) error { time.Sleep(100 * time.Millisecond); return nil })
+		for range 10 {
+			c.Call("t/a", "ann", "")
+			c.Fault(nil)
+			time.Sleep(3 * time.Second)
+		}
+		h, err := c.Jobs.History(t.Context(), "job", time.Time{})
+		if slow := slices.DeleteFunc(h.Points, func(p jobmanager.MetricPoint) bool { return p.P99Millis < 100 }); err != nil || len(slow) != 1 {
+			t.Errorf("%+v, %v", slow, err)
+		}
+	})
+}
+
 func TestHeatFindsTheHotKey(t *testing.T) {
 	withObserved(t, nil, func(t *testing.T, c *runtimetest.Cluster) {
 		if heat, err := c.Jobs.Heat(t.Context(), "job"); err != nil || len(heat.Groups) != 16 || len(heat.Keys) != 0 {

@@ -2,6 +2,7 @@ package runtime_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -28,6 +30,7 @@ var observedModule = runtimetest.Module{
 			c.Send("t/b", rest, []byte("hello"))
 		case "put":
 			c.Put("out", c.Key, []byte(rest))
+			c.Reply(nil)
 		case "map":
 			c.SetEntry(0, "last", []byte(rest))
 		case "later":
@@ -179,6 +182,37 @@ func TestTimelineLimits(t *testing.T) {
 		}
 		if !next(time.Minute).Restarted {
 			t.Error("the watch did not expire")
+		}
+	})
+}
+
+// loggingModule logs the value of each message.
+type loggingModule struct{ runtimetest.Module }
+
+func (loggingModule) NewInvoker(log func(int, []byte)) (taskmanager.Invoker, error) {
+	return runtimetest.Module{{Type: "t/a", Run: func(c *runtimetest.Call) error { log(abi.LogWarn, c.Value); return nil }}}.NewInvoker(log)
+}
+
+func TestTimelineAttributesLogLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
+		c.Modules["m"] = runtimetest.Module{{Type: "t/a"}}
+		c.Configure = func(c *taskmanager.Config) {
+			c.Modules = func(context.Context, *functions.Module) (taskmanager.Module, error) { return loggingModule{}, nil }
+		}
+		c.Start()
+		c.Ready()
+		c.Deploy(c.Job("job", "m", 1, "t/a"))
+		next := tailKey(t, c, "ann")
+		produceTogether(c, "ann", "one", "two")
+		produceTogether(c, "bob", "three")
+		got := ""
+		for _, in := range next(2 * time.Second).Invocations {
+			got += fmt.Sprint(in.Logs)
+		}
+		err := c.Jobs.Logs(t.Context(), "job", false, func(l jobmanager.LogLine) bool { got += " " + l.Text; return true })
+		if err != nil || got != "[{warn one }][{warn two }] one two three" {
+			t.Error(got, err)
 		}
 	})
 }

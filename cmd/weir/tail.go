@@ -38,6 +38,9 @@ func tailCommand(s *shell) *cobra.Command {
 			if err != nil {
 				return usererr.Usagef("%v", err)
 			}
+			if args[1] == "" {
+				return usererr.Usagef("KEY must not be empty")
+			}
 			ctx, cancel := s.withTimeout(cmd)
 			defer cancel()
 			if !cmd.Flags().Changed("timeout") {

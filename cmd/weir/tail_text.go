@@ -18,7 +18,7 @@ func invocationText(in *jobmanager.Invocation) string {
 	var text strings.Builder
 	line := func(label string, parts ...string) {
 		if parts = slices.DeleteFunc(parts, func(p string) bool { return p == "" }); len(parts) > 0 {
-			fmt.Fprintf(&text, "  %-7s %s\n", label, escaped(strings.Join(parts, " ")))
+			fmt.Fprintf(&text, "  %-7s %s\n", label, escaped(strings.ReplaceAll(strings.Join(parts, " "), "\n", `\n`)))
 		}
 	}
 	from := cmp.Or(addressText(in.Sender), in.Origin, in.Source)

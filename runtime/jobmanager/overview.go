@@ -55,6 +55,11 @@ var advice = map[string]string{
 
 func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
 	text := strings.NewReplacer("JOB", job.Name, "NAMESPACE", job.Namespace).Replace(advice[code])
+	if code == "slots" { // the ResourceManager knows which remedies apply
+		if cause, remedies, ok := strings.Cut(reason, ": lower "); ok {
+			reason, text = cause, "Lower "+remedies+"."
+		}
+	}
 	return &JobProblem{Code: code, Severity: severity, Reason: reason, Advice: text}
 }
 

@@ -129,7 +129,7 @@ func (last *reading) stillIdle(h *jobHandle, r *route) bool {
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
 func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
 	now := &reading{attempt: r.attempt, checkpoint: h.offered.Load(), tasks: map[int]wire.TaskLoad{}}
-	answers := r.poll(ctx, h, wire.Query{Stats: true, Load: &wire.LoadQuery{}})
+	answers := r.poll(ctx, h, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (last *reading) since(before *reading, period time.Duration) Gauges {
 		InRate: rate(s.In, b.In), OutRate: rate(s.Out, b.Out), InvocationRate: rate(s.Invocations, b.Invocations),
 		FailureRate: rate(s.Failures, b.Failures), Lag: float32(s.Lag),
 	}
-	if g.InvocationRate > 0 {
+	if g.InvocationRate > 0 || len(last.tasks) > 0 { // an older TaskManager repeats its last value
 		g.P99Millis = float32(s.P99Millis)
 	}
 	for task, t := range last.tasks {

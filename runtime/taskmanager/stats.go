@@ -13,6 +13,9 @@ func (w *worker) query(q *wire.Query) {
 	if q.Stats {
 		if answer.Stats = w.stats(); q.Load != nil {
 			answer.Stats.Load = w.load(q.Load.Calls)
+			if q.Load.Recent > 0 {
+				answer.Stats.P99Millis = w.latency.p99(time.Now().Add(-q.Load.Recent))
+			}
 		}
 	}
 	w.observe(q, answer)
@@ -31,7 +34,7 @@ func (w *worker) query(q *wire.Query) {
 }
 
 func (w *worker) stats() *wire.Stats {
-	s := &wire.Stats{P99Millis: w.latency.p99(), Tenant: w.gateway.tenant.Usage(time.Now().UnixMilli())}
+	s := &wire.Stats{P99Millis: w.latency.p99(time.Time{}), Tenant: w.gateway.tenant.Usage(time.Now().UnixMilli())}
 	s.Delays, s.UnsentFor = w.delays(), w.unsent.waited()
 	s.Tasks, s.DeletedTopics = len(w.gateway.tasks()), w.deletedTopics()
 	for _, t := range w.tasks {
@@ -70,27 +73,36 @@ const latencySamples = 1024
 
 // latency holds the arrival-to-commit times of the most recently sampled messages.
 type latency struct {
-	millis []int64
-	next   int
+	samples []latencySample
+	next    int
 }
+
+// latencySample has times in Unix milliseconds.
+type latencySample struct{ arrived, committed int64 }
 
 func (l *latency) add(arrivals []int64) {
 	now := time.Now().UnixMilli()
 	for _, at := range arrivals {
-		if len(l.millis) < latencySamples {
-			l.millis = append(l.millis, max(now-at, 0))
+		if len(l.samples) < latencySamples {
+			l.samples = append(l.samples, latencySample{at, now})
 			continue
 		}
-		l.millis[l.next%latencySamples] = max(now-at, 0)
+		l.samples[l.next%latencySamples] = latencySample{at, now}
 		l.next++
 	}
 }
 
-func (l *latency) p99() float64 {
-	if len(l.millis) == 0 {
+// p99 returns the percentile of the samples committed since a time, or 0 if there are none.
+func (l *latency) p99(since time.Time) float64 {
+	var millis []int64
+	for _, s := range l.samples {
+		if s.committed >= since.UnixMilli() {
+			millis = append(millis, max(s.committed-s.arrived, 0))
+		}
+	}
+	if len(millis) == 0 {
 		return 0
 	}
-	sorted := slices.Clone(l.millis)
-	slices.Sort(sorted)
-	return float64(sorted[len(sorted)*99/100])
+	slices.Sort(millis)
+	return float64(millis[len(millis)*99/100])
 }

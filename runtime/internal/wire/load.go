@@ -9,6 +9,8 @@ import (
 // LoadQuery asks a TaskManager to add Load to its statistics.
 type LoadQuery struct {
 	Calls CallRouting `json:"calls,omitempty"` // applied first; empty changes nothing
+	// Recent, if set, restricts Stats.P99Millis to the commits of that period.
+	Recent time.Duration `json:"recent,omitempty"`
 }
 
 // CallRouting is how a TaskManager handles new calls to a job.

@@ -84,6 +84,9 @@ func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err 
 		if len(matches.Keys) < limit {
 			at = position{done: at.done + 1}
 		}
+		if len(keys) > 0 && string(keys[0]) == s.Contains { // probably all that the user wants
+			break
+		}
 	}
 	if matches.Progress = float64(at.done) / float64(groups); at.done < groups {
 		matches.Cursor = at.cursor()

@@ -66,7 +66,7 @@ var effectKinds = map[abi.OpKind]string{
 // Effect records a validated op, with the receiver or egress that it was resolved to.
 func (r *Record) Effect(op *abi.Op, receiver uint16, handler []byte, egress *plan.Egress) {
 	kind, visible := effectKinds[op.Kind]
-	if !visible {
+	if !visible || (kind == "reply" || kind == "hold") && r.invocation.Source != "http" { // only a request gets a reply
 		return
 	}
 	r.item(&r.effectBytes, func() {

@@ -22,7 +22,7 @@ const (
 	period = 10 * time.Second
 	// samplesPerStride is the number of samples after which the sampling rate halves. So low
 	// traffic is counted exactly, and the cost grows with the logarithm of the traffic.
-	samplesPerStride = 4096
+	samplesPerStride = 2048
 	// counters is the size of the Space-Saving summary (Metwally et al., 2005). It keeps every
 	// address that has more than 1/counters of the samples.
 	counters = 128
@@ -89,7 +89,7 @@ func (s *Sampler) sample(messages []functions.Message, now int64) {
 }
 
 func (w *window) count(m *functions.Message, hash, weight uint64) {
-	least := 0
+	least, lowest := 0, ^uint64(0)
 	for i := range w.keys {
 		c := &w.keys[i]
 		if c.hash == hash && c.Function == m.Target && bytes.Equal(c.Key, m.Key) {
@@ -97,8 +97,8 @@ func (w *window) count(m *functions.Message, hash, weight uint64) {
 			c.samples++
 			return
 		}
-		if c.Count < w.keys[least].Count {
-			least = i
+		if c.Count < lowest {
+			least, lowest = i, c.Count
 		}
 	}
 	if len(w.keys) < counters {
