@@ -43,7 +43,7 @@ var libraries = []home{
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
 	{"github.com/evanw/esbuild", []string{"internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"internal/tools/bench/feed"}, false},
-	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, false},
+	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},
 	{"golang.org/x/text", []string{"internal/recordtext", "internal/yamlfile", "router/fileio"}, true},
 	{"github.com/pavlo-v-chernykh/keystore-go/v4", []string{"internal/certs"}, true},
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}, true},

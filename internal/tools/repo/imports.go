@@ -30,7 +30,7 @@ var table = []row{
 	{"router/fileio", []string{"router", "router/internal/...", "functions"}},
 	{"router/webhook", []string{"router", "router/format", "router/internal/...", "functions"}},
 	{"router/cronio", []string{"router", "functions"}},
-	{"router/httpio", []string{"router", "functions", "internal/telemetry"}},
+	{"router/httpio", []string{"internal/access", "router", "functions", "internal/telemetry"}},
 
 	{"statestore", []string{"functions", "internal/short"}},
 	{"statestore/statestoretest", []string{"statestore", "functions"}},
@@ -64,13 +64,13 @@ var table = []row{
 	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy/console", nil},
-	{"deploy", []string{"deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
+	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},
 	{"cmd/weir", []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk", "sdk/abi", "internal/failpoint", "internal/flagfile", "internal/telemetry", "docs",
-		"internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
-	{"internal/server", []string{"runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
+		"internal/access", "internal/stacktrace", "internal/statefun/playground", "internal/apiclient", "internal/cgroup", "internal/hostenv", "internal/project/...", "internal/recordtext", "internal/server/...", "internal/usererr"}},
+	{"internal/server", []string{"internal/access", "runtime/...", "deploy", "statestore/...", "router/...", "functions", "internal/cgroup", "internal/flagfile", "internal/hostenv",
 		"internal/certs", "internal/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
-	{"internal/apiclient", []string{"deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
+	{"internal/apiclient", []string{"internal/hostenv", "deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
 	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
@@ -81,7 +81,7 @@ var table = []row{
 	{"sdk/go/weirtest", []string{"sdk/window", "sdk/go", "sdk/abi"}},
 	{"examples", []string{"sdk/go"}},
 
-	{"internal/access", []string{"functions", "statestore/checkpoint"}},
+	{"internal/access", []string{"internal/yamlfile", "router", "functions", "statestore/checkpoint"}},
 	{"internal/certs", []string{"functions"}},
 	{"internal/failpoint", nil},
 	{"internal/telemetry", []string{"functions"}},
