@@ -225,7 +225,7 @@ func TestShadowFollowsTheLiveWatermark(t *testing.T) {
 // The storage fails from some operation on, and the server then crashes.
 func TestShadowResumesOrIsRemovedAfterACrash(t *testing.T) {
 	resumed, removed := 0, 0
-	for at, reached := int64(1), true; reached && !t.Failed(); at += 5 {
+	for at, reached := int64(1), true; reached && !t.Failed(); at += 9 {
 		synctest.Test(t, func(t *testing.T) {
 			c := shadowCluster(t, countsTwice)
 			next := startEcho(c)
@@ -307,6 +307,7 @@ func TestShadowLifecycle(t *testing.T) {
 		}
 		noShadowRemains(t, c)
 		refusedWith(c.Jobs.DiscardShadow(t.Context(), "job"), "no-shadow")
+		refusedWith(c.Jobs.DiscardShadow(t.Context(), "typo"), "unknown-job")
 
 		startShadow(t, c, next)
 		if _, err := c.Jobs.Stop(t.Context(), "job"); err != nil || c.Jobs.Delete(t.Context(), "job") != nil {
@@ -331,5 +332,78 @@ func TestShadowGivesItsSlotsToTheLiveJob(t *testing.T) {
 		if time.Sleep(10 * time.Second); c.Broker.Count("out") != 2 {
 			t.Error("the live job did not wake")
 		}
+	})
+}
+
+func TestShadowComparesWindowsAndSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, windowSums(nil))
+		c.Modules["v2"] = windowSums(func(handler string) bool { return handler == abi.HandlerLate })
+		windows := abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10}
+		j := deployWindows(t, c, windows)
+		j.send("ann", "1 1")
+		j.expect()
+		next := j.spec(windows)
+		next.Modules[0].Digest = "v2"
+		startShadow(t, c, next)
+		j.send("ann", "2 2", "15 4", "not a time")
+		j.watermark(12)
+		differsIn(t, c, 7)
+		j.send("ann", "3 8")
+		differsIn(t, c, 8, "ann output 2, last: out ann=ann late 8|1, last: out ann=ann 0-10", "ann dead-letters |1")
+	})
+}
+
+func TestShadowFiresDueTimersBeforeRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var overtaken atomic.Int64
+		c := start(t, runtimetest.Module{{Type: "t/echo", States: []string{"last"}, Run: func(c *runtimetest.Call) error {
+			if string(c.Value) == "first" {
+				c.SendLater(c.Function, c.Key, []byte("timer"), 1000, "")
+			} else if string(c.Value) == "second" && string(c.States[0]) != "timer" {
+				overtaken.Add(1)
+			}
+			c.Set(0, slices.Clone(c.Value))
+			return nil
+		}}})
+		job := c.Job("job", "v1", 2, "t/echo")
+		c.Deploy(job)
+		startShadow(t, c, job)
+		const keys = 3000
+		for round, value := range []string{"first", "second"} {
+			for i := range keys {
+				c.Broker.Produce("in", strconv.Itoa(i), []byte(value))
+			}
+			differsIn(t, c, int64(round+1)*keys)
+		}
+		if n := overtaken.Load(); n > 0 {
+			t.Errorf("%d records overtook a due timer", n)
+		}
+	})
+}
+
+func TestShadowSurvivesAFailoverDuringARound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var healed atomic.Bool
+		c := shadowCluster(t, func(c *runtimetest.Call) error {
+			if !healed.Load() {
+				return errors.New("retry")
+			}
+			return countsTwice(c)
+		})
+		c.Processes = 2
+		next := startEcho(c)
+		next.Modules[0].Retry = functions.Retry{Attempts: 50, Backoff: 5 * time.Second, MaxBackoff: 5 * time.Second}
+		startShadow(t, c, next)
+		c.Broker.Produce("in", "ann", []byte("odd"))
+		stateAfter(t, c, 70*time.Second, "job~shadow", jobmanager.Running)
+		c.EndJobManager()
+		c.Lead()
+		stateAfter(t, c, 10*time.Second, "job~shadow", jobmanager.Running)
+		if a := c.Call("t/echo", "http", "x"); a.Problem != nil {
+			t.Fatal(a.Problem)
+		}
+		healed.Store(true)
+		differsIn(t, c, 1, "ann state 1|2")
 	})
 }

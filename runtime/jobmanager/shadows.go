@@ -103,6 +103,9 @@ func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
 	if err := errors.Join(s.manager.Ready(ctx), s.manager.env.leading(ctx)); err != nil {
 		return err
 	}
+	if s.manager.env.jobs.get(job) == nil {
+		return unknownJob(job)
+	}
 	r := s.runOf(job)
 	if r == nil {
 		return noShadow(job)
