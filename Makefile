@@ -106,6 +106,10 @@ e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local proc
 e2e-upgrade: build ## exactly-once during a rolling upgrade from the last release; needs a full clone, a JDK and Maven
 	sh tools/e2e-upgrade.sh
 
+.PHONY: test-registry
+test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven
+	sh tools/test-registry.sh
+
 .PHONY: e2e-redis
 e2e-redis: ## what e2e does with Redis, for trying another release of it, or Valkey: the first redis-server of PATH
 	redis-server --version

@@ -123,6 +123,8 @@ type Ingress struct {
 	Invalid Invalid        `json:"invalid"`
 	// ExplicitID is set if the user chose an ID that equals the name of the only topic.
 	ExplicitID bool `json:"explicitId,omitempty"`
+	// AwaitTopics lets the job deploy before its topics exist, as a StateFun job can.
+	AwaitTopics bool `json:"awaitTopics,omitempty"`
 
 	File     *FileSource  `json:"file,omitempty"`
 	Redis    *RedisSource `json:"redis,omitempty"`

@@ -45,6 +45,12 @@ type parsing struct {
 // the source in errors. References in values are resolved with env, those in credentials are kept (ResolveSecret); with a
 // nil env a reference is refused. The error is a *ParseError.
 func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
+	return ParseProjectJob(source, file, env, "")
+}
+
+// ParseProjectJob is ParseJob for a file next to the source code of a module. A StateFun file
+// without endpoints uses that module, which takes the place of embedded Java functions.
+func ParseProjectJob(source []byte, file string, env Lookup, module string) (*Job, error) {
 	p := &parsing{lookup: limited(env), found: findings{source: newSource(file)}, job: &Job{}}
 	p.job.source = p.found.source
 	documents, err := yamlfile.Parse(source)
@@ -55,6 +61,9 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 	var jobDocuments int
 	for _, d := range documents {
 		jobDocuments += p.document(d)
+	}
+	if writtenForStateFun(documents) {
+		p.completeStateFun(module)
 	}
 	if jobDocuments == 0 {
 		p.parseJobSpec(value{p: p}.object())
@@ -89,6 +98,10 @@ func (p *parsing) document(body *yamlfile.Node) int {
 	}
 	kindValue := root.field("kind")
 	kind := kindValue.text("")
+	if kind == "ConfigMap" {
+		kindValue.problem("save its module.yaml entry as a file, and deploy that", "this is a Kubernetes ConfigMap")
+		return 0
+	}
 	if !kindValue.present() {
 		kindValue.problem("use one of "+strings.Join(kinds, ", "), "kind is missing")
 	}

@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -64,7 +65,7 @@ func (e *Endpoint) readTransport(o *object) {
 	if name == asyncTransport { // StateFun ignores them for this transport
 		e.ReadTimeout, e.WriteTimeout = 0, 0
 	}
-	e.IdleTimeout = o.field("pool_ttl").duration(e.IdleTimeout)
+	e.IdleTimeout = cmp.Or(o.field("pool_ttl").duration(e.IdleTimeout), time.Hour) // StateFun's 0 is no limit
 	e.Connections = o.field("pool_size").integer(e.Connections)
 	e.MaxBytes = int(o.field("payload_max_bytes").size(int64(e.MaxBytes)))
 	tls := TLS{CA: resourcePath(o.field("trust_cacerts")), Cert: resourcePath(o.field("client_cert")), Key: resourcePath(o.field("client_key"))}
@@ -86,9 +87,10 @@ func (e *Endpoint) readTimeouts(o *object) {
 	o.done()
 }
 
-// resourcePath converts a Java resource location to a path. One on the class path becomes relative.
+// resourcePath converts a Java resource location to a path. One on the class path or in the home
+// directory becomes relative.
 func resourcePath(v value) string {
-	location := v.text("")
+	location := strings.TrimPrefix(v.text(""), "~/")
 	if name, ok := strings.CutPrefix(location, "classpath:"); ok {
 		return strings.TrimLeft(name, "/")
 	}

@@ -25,18 +25,39 @@ var legacyKinds = map[string]string{
 	"io.statefun.kinesis/egress":  "io.statefun.kinesis.v1/egress",
 }
 
-// defaultStart returns the start position of ingresses that set none. A file without any Weir
-// document was written for StateFun, and keeps StateFun's default.
+// defaultStart returns the start position of ingresses that set none.
 func defaultStart(documents []*yamlfile.Node) string {
+	if writtenForStateFun(documents) {
+		return latest
+	}
+	return earliest
+}
+
+// writtenForStateFun reports whether a file has no Weir document, and so keeps StateFun's defaults.
+func writtenForStateFun(documents []*yamlfile.Node) bool {
 	isWeirKind := func(f yamlfile.Field) bool {
 		return f.Key == "kind" && f.Value != nil && strings.HasPrefix(f.Value.Text, "weir.")
 	}
 	for _, d := range documents {
 		if d != nil && slices.ContainsFunc(d.Fields, isWeirKind) {
-			return earliest
+			return false
 		}
 	}
-	return latest
+	return true
+}
+
+// completeStateFun adds what a StateFun file cannot say. module is its project's module, or "".
+func (p *parsing) completeStateFun(module string) {
+	for i := range p.job.Ingresses {
+		p.job.Ingresses[i].AwaitTopics = p.job.Ingresses[i].Bounded == nil
+	}
+	if module != "" && len(p.endpoints) == 0 && len(p.job.Ingresses) > 0 {
+		at := yamlfile.Position{Line: 1, Column: 1}
+		file := yamlfile.Field{Position: at, Key: "file", Value: &yamlfile.Node{Position: at, Kind: yamlfile.Scalar, Text: module}}
+		spec := p.value(&yamlfile.Node{Position: at, Kind: yamlfile.Mapping, Fields: []yamlfile.Field{file}}, "modules[0]", placeOf(at))
+		p.warn(spec, "the file has no module or endpoint, so the job uses %s, and startupPosition defaults to latest as in StateFun", module)
+		p.module(spec.object())
+	}
 }
 
 // legacyDocument reads the single-root layout of StateFun 3.0.

@@ -114,6 +114,7 @@ func TestBadStateFunDocuments(t *testing.T) {
 		{statefunDocuments, "function.name", "function.id", "placeholder"},
 		{statefunDocuments, "3min", "0", "at least 1ms"},
 		{statefunDocuments, "kind", statefunDocuments + "---\nkind", "shop/* has two endpoints"},
+		{"apiVersion: v1\nkind: ConfigMap", "", "", "save its module.yaml entry"},
 		{statefunSingleRoot, "kind: http", "kind: grpc", `7:24: unknown meta.kind "grpc"`},
 		{statefunSingleRoot, "kafka/egress", "kinesis/egress", "15:24: kind io.statefun.kinesis.v1/egress"},
 		{statefunSingleRoot, "spec: {address: embedded}", "", "has no spec"},
@@ -122,5 +123,27 @@ func TestBadStateFunDocuments(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c[3]) {
 			t.Errorf("%.30q: got %v, want %q", c[2], err, c[3])
 		}
+	}
+}
+
+func TestStateFunTransportAsItsManualSpellsIt(t *testing.T) {
+	e := parsed(t, `kind: io.statefun.endpoints.v2/http
+spec: {functions: a/*, urlPathTemplate: "https://fn.invalid", transport: {pool_ttl: 0, trust_cacerts: ~/ca.pem}}`, nil).Endpoints()[0]
+	if e.IdleTimeout != time.Hour || e.TLS.CA != "ca.pem" {
+		t.Errorf("endpoint %+v with %+v", e, e.TLS)
+	}
+}
+
+func TestStateFunFileWithoutEndpointsUsesItsProject(t *testing.T) {
+	const source = "kind: io.statefun.kafka.v1/ingress\nspec: {id: a/in, address: embedded, topics: [{topic: in, targets: [a/b]}]}\n"
+	job, err := functions.ParseProjectJob([]byte(source), "module.yaml", nil, "demo.wasm")
+	if err != nil || job.Name != "demo" || len(job.Warnings) != 1 || !job.Ingresses[0].AwaitTopics || job.Ingresses[0].Start.Type != "latest" {
+		t.Errorf("job %+v, error %v", job, err)
+	}
+	if _, err := functions.ParseJob([]byte(source), "module.yaml", nil); err == nil || strings.Contains(err.Error(), "consumerGroupId") {
+		t.Errorf("without a project: %v", err)
+	}
+	if parsed(t, source+"---\nkind: weir.v1/module\nspec: {file: a.wasm}", nil).Ingresses[0].AwaitTopics {
+		t.Error("a Weir file may name a missing topic")
 	}
 }

@@ -194,7 +194,7 @@ func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 	checkCluster(f, path+".cluster", &in.Cluster)
 	checkSource(f, path, in)
 	checkWatermark(f, path, in)
-	if in.Group == "" || len(in.Group) > maxNameBytes {
+	if in.Group == "" && j.Name != "" || len(in.Group) > maxNameBytes {
 		f.add(path+".group", "", "consumerGroupId has %d bytes; it must have 1 to %d", len(in.Group), maxNameBytes)
 	}
 	if len(in.Topics) == 0 {

@@ -293,7 +293,8 @@ func TestServiceCallsAndTimersAreListedWithTheState(t *testing.T) {
 
 func TestServiceCallsAreMeasuredAndLogged(t *testing.T) {
 	runSaga(t, 1, func(t *testing.T, s *saga) {
-		s.send(router.Call{Handler: "call"}, "ann", "/busy", "status 429")
+		s.send(router.Call{Handler: "call", Async: true}, "ann", "/busy", "202")
+		time.Sleep(10 * time.Minute)
 		s.send(router.Call{Handler: "call"}, "bob", "/", "200 bob")
 		s.send(router.Call{Handler: "call", Async: true}, "cy", "/", "202")
 		points := collect(t, s.metrics)

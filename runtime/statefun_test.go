@@ -308,3 +308,23 @@ func TestRemoteRequestRepeatedInFlightRunsOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoteBacklogOfManyAddressesIsLimited(t *testing.T) {
+	withRemote(t, 1, "transport: {pool_size: 16}", func(t *testing.T, w *remoteWorld) {
+		w.override.Store(new(func() ([]byte, error) { return nil, statefun.ErrUnavailable }))
+		const keys = 50000
+		for i := range keys {
+			w.Broker.Produce("in", strconv.Itoa(i), []byte("count"))
+		}
+		time.Sleep(10 * time.Second)
+		if view, err := w.Jobs.Job(t.Context(), "job"); err != nil || view.In < 10000 || view.In == keys {
+			t.Errorf("%d records were read during the outage, %v", view.In, err)
+		}
+		const noEffects = "\xa2\x06\x00"
+		w.override.Store(new(func() ([]byte, error) { return []byte(noEffects), nil }))
+		time.Sleep(10 * time.Second)
+		if view, err := w.Jobs.Job(t.Context(), "job"); err != nil || view.In != keys {
+			t.Errorf("%d records were read after the outage, %v", view.In, err)
+		}
+	})
+}

@@ -159,7 +159,11 @@ func planDocument(env hostenv.Env, document string) (*Plan, error) {
 		return nil, err
 	}
 	folder := filepath.Dir(document)
-	job, err := functions.ParseJob(source, env.Rel(document), functions.FromHost(folder))
+	var own string
+	if usesSDK(folder) {
+		own = filepath.Base(defaultModule(folder))
+	}
+	job, err := functions.ParseProjectJob(source, env.Rel(document), functions.FromHost(folder), own)
 	if err != nil {
 		return nil, err
 	}

@@ -108,6 +108,8 @@ var spellings = map[string]string{
 	"Excel UTF-8":    "\uFEFFname,amount\r\nJosé,\"1,234.50\"\r\nBo,-2.00\r\n,\r\n",
 	"German Excel":   "Name;Amount;;\r\nJos\xe9;1.234,50;;\r\nBo;-2;;",
 	"Unicode text":   utf16("name\tamount\r\nJosé\t1.2345E+03\r\nBo\t-2\r\n"),
+	"accounting":     "name,amount\nJosé,1234.5\nBo,(2.00)",
+	"trailing minus": "name,amount\nJosé,1234.5\nBo,2-",
 	"Macintosh":      "name,amount\rJosé,1234.5\rBo,-2",
 	"title":          "Orders, 2026\n\nname,amount\nJosé,1234.5\n\nBo,-2\n",
 	"separator hint": "sep=|\nname|amount\nJosé|1234.5\nBo|-2\n",

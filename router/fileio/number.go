@@ -19,7 +19,7 @@ func notDigit(r rune) bool { return r < '0' || r > '9' }
 
 // parseNumber converts a lower-case cell to a JSON number without rounding it.
 func parseNumber(text, decimal string, delimiter byte) (string, error) {
-	sign, text := cutSign(text)
+	sign, text := cutSign(leadingMinus(text))
 	mantissa, exponent, scientific := strings.Cut(text, "e")
 	if decimal == "" {
 		decimal = guessDecimal(mantissa)
@@ -44,6 +44,17 @@ func parseNumber(text, decimal string, delimiter byte) (string, error) {
 		number += "e" + exponentSign + exponent
 	}
 	return number, nil
+}
+
+// leadingMinus rewrites the negative numbers of accounting formats: (12) and 12-.
+func leadingMinus(text string) string {
+	if strings.HasPrefix(text, "(") && strings.HasSuffix(text, ")") {
+		return "-" + text[1:len(text)-1]
+	}
+	if number, ok := strings.CutSuffix(text, "-"); ok {
+		return "-" + number
+	}
+	return text
 }
 
 func cutSign(text string) (sign, rest string) {

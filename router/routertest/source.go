@@ -18,7 +18,7 @@ type Source struct {
 	Create func(t *testing.T, partitions int) functions.Ingress
 	// Append adds the records' values to their partitions.
 	Append func(t *testing.T, in *functions.Ingress, records []Record)
-	// Delete removes the input.
+	// Delete removes the input. It may be nil if the caller tests lost input itself.
 	Delete func(t *testing.T, in *functions.Ingress)
 }
 
@@ -32,7 +32,9 @@ func TestSource(t *testing.T, s Source) {
 	t.Run("RecordsComeOnceInOrderAcrossRestartsAndRescales", s.resume)
 	t.Run("StartPositionsReplayEverything", s.replay)
 	t.Run("OnlyBoundedInputEnds", s.end)
-	t.Run("LostInputIsAnError", s.lost)
+	if s.Delete != nil {
+		t.Run("LostInputIsAnError", s.lost)
+	}
 }
 
 func (s Source) filled(t *testing.T) IngressSetup {
@@ -149,6 +151,5 @@ func (s ingressSuite) source(t *testing.T) {
 		Append: func(t *testing.T, in *functions.Ingress, records []Record) {
 			s.w.Write(t, in.Topics[0].Topic, records...)
 		},
-		Delete: func(t *testing.T, in *functions.Ingress) { s.w.Delete(t, in.Topics[0].Topic) },
 	})
 }

@@ -27,9 +27,17 @@ type topicNeed int
 
 const (
 	topicCreated  topicNeed = iota
+	topicAwaited            // see functions.Ingress.AwaitTopics
 	topicOptional           // the default topic of an egress that may write to any topic
 	topicRequired
 )
+
+func ingressNeed(in *functions.Ingress) topicNeed {
+	if in.AwaitTopics {
+		return topicAwaited
+	}
+	return topicRequired
+}
 
 // Check verifies a job's topics, credentials and state backend, and returns a summary for the user.
 func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
@@ -61,7 +69,7 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 			if !job.Ingresses[i].Kafka() {
 				continue
 			}
-			if err := add(job.Ingresses[i].Cluster, t.Topic, t.Create, topicRequired); err != nil {
+			if err := add(job.Ingresses[i].Cluster, t.Topic, t.Create, ingressNeed(&job.Ingresses[i])); err != nil {
 				return nil, err
 			}
 		}
@@ -122,6 +130,8 @@ func (a *Set) checkCluster(ctx context.Context, c functions.Cluster, topics map[
 		switch {
 		case err != nil:
 			return fmt.Sprintf("broker %s is unavailable: a new job waits for it, and a running job keeps its current version", c.Address), nil
+		case !there && topics[topic] == topicAwaited:
+			result += fmt.Sprintf(" (except %q, which the job waits for)", topic)
 		case !there && topics[topic] == topicOptional:
 			result += fmt.Sprintf(" (default egress topic %q is missing, so records sent to it will fail)", topic)
 		case !there && topics[topic] == topicRequired:

@@ -65,7 +65,8 @@ func New(config Config) *Client {
 	c.http = fasthttp.Client{
 		Name: "weir", DisablePathNormalizing: true, ReadBufferSize: headerBytes,
 		MaxConnsPerHost: e.Connections, MaxIdleConnDuration: e.IdleTimeout, MaxResponseBodySize: e.MaxBytes,
-		ReadTimeout: e.ReadTimeout, WriteTimeout: e.WriteTimeout,
+		ConnPoolStrategy: fasthttp.LIFO, // lets the connections of a burst expire
+		ReadTimeout:      e.ReadTimeout, WriteTimeout: e.WriteTimeout,
 		Dial: func(address string) (net.Conn, error) { return c.dial(ctx, address, scheme == "https") },
 		// The server may have closed idle connections, which is no sign of an outage.
 		MaxIdemponentCallAttempts: 2,

@@ -43,19 +43,20 @@ spec:
   properties: [linger.ms: "5", batch.size: "262144"]
 `
 
-func (c *contest) remote(ctx context.Context, work, weir, kafka string) error {
+func (c *contest) remote(ctx context.Context, work, weir, kafka, only string) error {
 	if min(c.records, c.keys, int64(c.seconds), int64(c.tasks)) < 1 {
 		return errors.New("-remote needs positive -records, -keys, -seconds and -tasks")
 	}
 	if err := c.prepare(ctx, work, weir, nil, nil); err != nil {
 		return err
 	}
-	return c.withKafka(ctx, kafka, func() error { return c.runRemote(ctx) })
+	return c.withKafka(ctx, kafka, func() error { return c.runRemote(ctx, only == weirName) })
 }
 
 // runRemote compares Weir and StateFun as hosts of one remote function, which this process serves.
-// StateFun checkpoints every second for throughput, and every 100 ms for latency.
-func (c *contest) runRemote(ctx context.Context) error {
+// StateFun checkpoints every second for throughput, and every 100 ms for latency. If alone is set, only
+// Weir runs.
+func (c *contest) runRemote(ctx context.Context, alone bool) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -67,8 +68,10 @@ func (c *contest) runRemote(ctx context.Context) error {
 	server := &http.Server{Handler: handler}
 	go func() { _ = server.Serve(listener) }() // a failure stalls the output, which is reported
 	defer server.Close()
-	if _, err := c.systems["statefun"].prepare(ctx); err != nil {
-		return err
+	if !alone {
+		if _, err := c.systems["statefun"].prepare(ctx); err != nil {
+			return err
+		}
 	}
 	c.rate = remoteRate
 	var rows [2]row
@@ -85,6 +88,9 @@ func (c *contest) runRemote(ctx context.Context) error {
 			return err
 		}
 		fmt.Println(row{entry: r.entry, Latency: r.Latency}.line())
+		if alone {
+			return nil
+		}
 	}
 	weir, peer := rows[0], rows[1]
 	fmt.Printf("Weir / StateFun: host CPU per record %.2fx, p99 at %d records/s %.2fx, memory %.2fx\n",

@@ -1,2 +1,3 @@
-// Package connectors tests files, Redis Streams and webhooks against the weir binary.
+// Package connectors tests formats, files, Redis Streams, webhooks and remote functions against
+// the weir binary.
 package connectors

@@ -31,6 +31,9 @@ const (
 	// messageCost is what a message counts towards queue.ParkedLimit in addition to its size. It
 	// limits a task's backlog, which every snapshot contains, to about 30,000 messages.
 	messageCost = 1 << 10
+	// addressCost limits the backlog to about 10,000 addresses. Reading further ahead rarely fills
+	// batches, and costs memory and snapshot time (make bench-peers PEERFLAGS=-remote).
+	addressCost = 2 << 10
 	// flightBytes is the size of an endpoint's requests in flight at which no more are started.
 	flightBytes = 64 << 20
 	// callsPerTurn limits the calls that one turn starts, so that barriers do not wait long.
@@ -157,6 +160,7 @@ func (d *Dispatcher) Add(m *functions.Message) error {
 		a = &address{function: f, key: slices.Clone(m.Key)}
 		d.addresses[name{m.Target, string(m.Key)}] = a
 		f.addresses++
+		d.Queue.AddHeld(addressCost)
 	}
 	a.pending = functions.AppendMessage(a.pending, m)
 	d.Queue.AddHeld(m.Size() + messageCost)
@@ -197,6 +201,7 @@ func (d *Dispatcher) schedule(a *address) {
 	f := a.function
 	if len(a.pending) == 0 {
 		delete(d.addresses, name{f.target, string(a.key)})
+		d.Queue.AddHeld(-addressCost)
 		if f.addresses--; f.addresses == 0 && len(f.schema) == 0 { // senders can make up names
 			delete(d.functions, f.name)
 		}
