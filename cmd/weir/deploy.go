@@ -260,7 +260,7 @@ func deployedRows(t *table, d *deployed) {
 		t.row("unchanged", fmt.Sprintf("%s version %d is already deployed", d.Job, d.Version))
 	case d.Waiting != "":
 		t.row("deployed", runningText(&d.DeployedView))
-		t.row("waiting", d.Waiting)
+		t.row("waiting for", d.Waiting)
 	case d.State != "":
 		t.row("deployed", runningText(&d.DeployedView))
 		t.row(d.State, d.Error)
