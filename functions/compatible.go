@@ -111,7 +111,7 @@ func (e *Incompatible) tell(old, new string) string {
 		}
 		if strings.TrimSuffix(c.Old, expiring) == strings.TrimSuffix(c.New, expiring) {
 			entries = true
-		} else if strings.Contains(c.Old+c.New, " windows of ") {
+		} else if IsWindowLayout(c.Old) || IsWindowLayout(c.New) {
 			windows = true
 		} else {
 			states = true

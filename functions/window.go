@@ -2,6 +2,7 @@ package functions
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -34,3 +35,6 @@ func checkWindows(f *findings, path string, spec *FunctionSpec) {
 		found = true
 	}
 }
+
+// IsWindowLayout reports whether a stored state type is the Layout of windows.
+func IsWindowLayout(storedType string) bool { return strings.Contains(storedType, " windows of ") }

@@ -278,3 +278,22 @@ func TestInvalidOrIncompatibleWindowsAreRefused(t *testing.T) {
 		j.finish()
 	})
 }
+
+func TestStateQueriesShowOpenWindows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := deployWindows(t, start(t, windowSums(nil)), abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10})
+		j.send("k", "1 1", "11 1")
+		j.expect()
+		if counts, err := j.Jobs.CountState(t.Context(), "job", ""); err != nil || counts.Functions[0].Keys != 1 {
+			t.Errorf("want 1 key: %+v, error %v", counts, err)
+		}
+		view, err := j.Jobs.State(t.Context(), "job", functions.TypeName{Namespace: "t", Name: "sum"}, "k", jobmanager.StateRead{Pending: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := view.Pending; p.Total != 2 || !strings.HasPrefix(p.Items[0].Token, "window-") || p.Items[0].ID != "" {
+			t.Errorf("want 2 window timers that cannot be edited: %+v", p)
+		}
+		j.Stop()
+	})
+}

@@ -40,7 +40,7 @@ func (c *contest) nexmarkFlags() *nexmarkBench {
 	b := &nexmarkBench{contest: c}
 	flag.StringVar(&b.modes, "nexmark", "", "run only Nexmark, in any of these modes: measure (beside Flink), faults (kill -9 and rescale), sliding (beside tumbling)")
 	flag.StringVar(&b.queries, "queries", strings.Join(nexmarkQueries, ","), "Nexmark queries")
-	flag.Int64Var(&b.events, "events", 3_000_000, "Nexmark events")
+	flag.Int64Var(&b.events, "events", 2_000_000, "Nexmark events")
 	return b
 }
 

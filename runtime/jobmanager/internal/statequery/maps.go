@@ -78,13 +78,14 @@ func (m mapRows) add(e *statestore.Entry) bool {
 }
 
 // whole reports whether an entry counts as a value, and for which key. A map counts once: by its
-// key list, or by its first entry if entries expire.
+// key list, or by its first entry if entries expire or are window panes.
 func (m mapRows) whole(e *statestore.Entry, types []string) (key []byte, counts bool) {
 	if e.State&functions.MapEntries == 0 {
 		return e.Key, e.Expires == 0 || int(e.State) >= len(types) || !IsCollection(types[e.State])
 	}
 	address, _, ok := functions.SplitMapEntry(e.Key)
-	if !ok || e.Expires == 0 {
+	id := int(e.State &^ functions.MapEntries)
+	if pane := id < len(types) && functions.IsWindowLayout(types[id]); !ok || e.Expires == 0 && !pane {
 		return nil, false
 	}
 	row := mapRow{e.State &^ functions.MapEntries, string(address)}

@@ -3,6 +3,7 @@ package statequery
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -32,7 +33,7 @@ type PendingItem struct {
 	Key      string                 `json:"key" doc:"Receiving key."`
 	Call     *functions.PendingCall `json:"call,omitempty" doc:"Present for a service call."`
 
-	ID       string `json:"id,omitempty" doc:"Identifies a delayed message for an edit. Absent for a service call."`
+	ID       string `json:"id,omitempty" doc:"Identifies a delayed message for an edit. Absent for a service call or a window timer."`
 	KeyBytes []byte `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
 
 	EventTime bool `json:"eventTime,omitempty" doc:"True for an event-time timer, which fires when the watermark reaches due."`
@@ -85,6 +86,9 @@ func (v *PendingView) add(e *statestore.Entry, names []functions.TypeName) error
 	}
 	if item.KeyBytes = BinaryKey(item.Key); item.Call == nil {
 		item.ID = timerID(&d)
+	}
+	if functions.Ext(d.Message.Ext, functions.TagWindowTimer) != nil {
+		item.Token, item.ID = "window-"+hex.EncodeToString(d.Token), "" // not editable, because only the timer removes its window
 	}
 	at, _ := slices.BinarySearchFunc(v.Items, item, func(a, b PendingItem) int {
 		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Token, b.Token))

@@ -51,7 +51,7 @@ const size, slide = 10 * time.Second, 2 * time.Second
 func init() {
 	weir.Step("nexmark/q1", func(c *weir.Call, e bidEvent, _ weir.Collector) error {
 		e.Bid.Price = e.Bid.Price * 908 / 1000
-		return emit(c, &e.Bid)
+		return emit(c, e.Bid)
 	})
 	weir.Step("nexmark/q2", func(c *weir.Call, e bidEvent, _ weir.Collector) error {
 		return emit(c, [2]int64{e.Bid.Auction, e.Bid.Price})
