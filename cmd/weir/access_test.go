@@ -114,12 +114,17 @@ func (s *secured) token(role, namespace string) string {
 	return s.weir(firstToken, fmt.Sprintf("token create %s --role %[1]s --namespace %s --expires 1d", role, namespace), `^weir_\w+\n$`)
 }
 
-// status returns the HTTP status of a request, with 200 for every success.
-func (s *secured) status(token, method, url string, header http.Header, body string) int {
+func (s *secured) client(token, url string) *apiclient.Client {
 	s.t.Helper()
 	api, err := apiclient.Context{Server: url, Token: token, CA: string(readFile(s.t, filepath.Join(s.dir, "https", "ca.pem")))}.Client()
 	s.check(err)
-	err = api.Do(s.t.Context(), method, "", header, strings.NewReader(body), nil)
+	return api
+}
+
+// status returns the HTTP status of a request, with 200 for every success.
+func (s *secured) status(token, method, url string, header http.Header, body string) int {
+	s.t.Helper()
+	err := s.client(token, url).Do(s.t.Context(), method, "", header, strings.NewReader(body), nil)
 	if p, ok := errors.AsType[*router.Problem](err); ok {
 		return p.Status
 	}
@@ -154,6 +159,15 @@ func TestNamespacesAreIsolated(t *testing.T) {
 	for _, line := range []string{"jobs billing", "logs billing", "cancel billing", "savepoints delete backup"} {
 		s.weir(shop, line, "error: no such")
 	}
+	for _, path := range []string{"/v1/overview", "/v1/overview?job=billing"} {
+		for token, want := range map[string]int{ads: 1, shop: 0} {
+			var jobs []any
+			s.check(s.client(token, s.url).Do(t.Context(), "GET", path, nil, nil, &jobs))
+			if len(jobs) != want {
+				t.Errorf("%s lists %v, want %d jobs", path, jobs, want)
+			}
+		}
+	}
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(small(t, "control")))
 	job := func(name, namespace, file string) string {
 		return fmt.Sprintf("kind: weir.v1/job\nspec: {name: %s, namespace: %s}\n---\nkind: weir.v1/module\nspec: {file: %q}\n", name, namespace, file)
@@ -182,6 +196,7 @@ func TestNamespacesAreIsolated(t *testing.T) {
 	s.weir(firstToken, "policy set ads --hosts ''", `job billing violates.*hosts +policy +\(none\)`)
 	s.weir(ads, "deploy", `error.*does not allow "127.0.0.1`)
 	s.weir(ads, "restart billing", "error: forbidden")
+	s.weir(ads, "dlq list billing", "error: forbidden")
 	write(t, s.dir, "module.yaml", job("billing", "ads", "control.wasm"))
 	s.weir(ads, "deploy", "billing")
 	s.weir(ads, "rollback billing", "error: forbidden")

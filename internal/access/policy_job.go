@@ -131,11 +131,21 @@ func (c *jobChecker) cluster(cluster functions.Cluster) {
 		}
 	}
 	c.tls(cluster.TLS)
-	if s := cluster.SASL; s != nil {
-		c.secrets(s.Username, s.Password, s.JAAS, s.Token, s.ClientID, s.ClientSecret, s.Scope, s.Extensions,
-			s.AccessKeyID, s.SecretAccessKey, s.SessionToken, s.TokenEndpoint)
+	if cluster.SASL != nil {
+		c.sasl(cluster.SASL)
+	}
+}
+
+func (c *jobChecker) sasl(s *functions.SASL) {
+	c.secrets(s.References()...) // includes a token file
+	if !strings.HasPrefix(s.TokenEndpoint, "file:") {
 		c.url(s.TokenEndpoint)
-		c.check(File, s.TokenEndpointCA)
+	}
+	c.check(File, s.TokenEndpointCA)
+	// A JAAS line can name a token endpoint. ParseJob splits it into fields, but a job in JSON may not.
+	whole := strings.HasPrefix(s.JAAS, "${") && strings.Index(s.JAAS, "}") == len(s.JAAS)-1
+	if s.Mechanism == "OAUTHBEARER" && s.JAAS != "" && !whole {
+		c.report(fmt.Errorf("%w: cannot check sasl.jaas against the namespace policy; use one reference to the whole line, or separate fields", ErrForbidden))
 	}
 }
 
@@ -158,7 +168,7 @@ func (c *jobChecker) secrets(values ...string) {
 	for _, value := range values {
 		_, err := functions.ResolveSecret(value, func(scheme, name string) (string, error) {
 			if scheme == "file" && c.SecretsDir != "" {
-				name = strings.TrimPrefix(name, filepath.Clean(c.SecretsDir)+"/")
+				name = strings.TrimPrefix(name, strings.TrimSuffix(filepath.Clean(c.SecretsDir), "/")+"/")
 			}
 			c.check(Secret, scheme+":"+name)
 			return "", nil
@@ -177,10 +187,10 @@ func (c *jobChecker) url(text string) {
 		c.check(Host, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")))
 	case err == nil && u.Scheme == "https":
 		c.check(Host, net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
-	case err == nil && (u.Scheme == "file" || u.Scheme == "http+unix") && u.Host == "" && u.Path != "" && !strings.Contains(u.Path, ".."):
+	case err == nil && (u.Scheme == "http+unix" || u.Scheme == "https+unix") && u.Host == "" && u.Path != "" && !strings.Contains(u.Path, ".."):
 		c.check(File, u.Path)
 	default:
 		// The URL is omitted because it can contain a password.
-		c.report(fmt.Errorf("%w: cannot check a URL against the namespace policy; use an absolute http, https, http+unix or file URL", ErrForbidden))
+		c.report(fmt.Errorf("%w: cannot check a URL against the namespace policy; use an absolute http, https, http+unix or https+unix URL", ErrForbidden))
 	}
 }

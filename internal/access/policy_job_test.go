@@ -9,7 +9,7 @@ import (
 func TestCheckJob(t *testing.T) {
 	policy := Policy{
 		Broker: {"a.test:9092"}, Host: {"a.test:443", "*.a.test:80"}, File: {"/a"},
-		ReadTopic: {"a-*"}, WriteTopic: {"a-*"}, Group: {"a-*"}, Secret: {"env:a*"},
+		ReadTopic: {"a-*"}, WriteTopic: {"a-*"}, Group: {"a-*"}, Secret: {"env:a*", "file:a/*"},
 	}
 	// Each job uses one resource that belongs to the owner.
 	jobs := func(owner string) map[string]f.Job {
@@ -21,6 +21,8 @@ func TestCheckJob(t *testing.T) {
 			"keystore":     in(f.Ingress{Cluster: f.Cluster{TLS: &f.TLS{Cert: path}}}),
 			"password":     in(f.Ingress{Cluster: f.Cluster{SASL: &f.SASL{Password: secret}}}),
 			"token file":   in(f.Ingress{Cluster: f.Cluster{SASL: &f.SASL{TokenEndpoint: "file:" + path}}}),
+			"token path":   in(f.Ingress{Cluster: f.Cluster{SASL: &f.SASL{TokenEndpoint: "file:/a/x%7D$%7Benv:" + owner}}}),
+			"TLS socket":   remote("https+unix://" + path + ".sock/f"),
 			"topic":        in(f.Ingress{Topics: []f.IngressTopic{{Topic: owner + "-in"}}}),
 			"pattern":      in(f.Ingress{Topics: []f.IngressTopic{{Pattern: "a-x|" + owner + "-.*"}}}),
 			"file":         in(f.Ingress{File: &f.FileSource{Path: path}}),
@@ -45,5 +47,20 @@ func TestCheckJob(t *testing.T) {
 				wantErr(t, policy.CheckJob(&job, Environment{SecretsDir: "/"}), want)
 			})
 		}
+	}
+}
+
+func TestJAASLineCannotHideATokenEndpoint(t *testing.T) {
+	for _, c := range []struct {
+		mechanism, line string
+		want            error
+	}{
+		{"OAUTHBEARER", `${env:a}`, nil},
+		{"PLAIN", `PlainLoginModule required username="a" password="${env:a}";`, nil},
+		{"OAUTHBEARER", `OAuthBearerLoginModule required oauth.token.endpoint.uri="https://b.test" clientId="a" clientSecret="${env:a}";`, ErrForbidden},
+		{"OAUTHBEARER", `${env:a} oauth.token.endpoint.uri="https://b.test" ${env:a}`, ErrForbidden},
+	} {
+		job := f.Job{Egresses: []f.Egress{{Cluster: f.Cluster{SASL: &f.SASL{Mechanism: c.mechanism, JAAS: c.line}}}}}
+		wantErr(t, Policy{Secret: {"env:a"}}.CheckJob(&job, Environment{}), c.want)
 	}
 }

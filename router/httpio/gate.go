@@ -90,6 +90,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 	case err == nil && answer.Problem != nil:
 		return response{status: answer.Problem.Status, problem: answer.Problem, answer: answer}
 	case err == nil:
+		answer.Header = confinedHeaders(&answer, r.path, call.Namespace)
 		return response{status: answer.Status, answer: answer, async: call.Async}
 	case ctx.Err() != nil:
 		return unavailable("shutting-down", "the server is shutting down", "the call may still take effect; retry with the same Idempotency-Key")

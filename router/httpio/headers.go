@@ -37,15 +37,17 @@ func (r *request) addHeaders(header http.Header) {
 // replyHeaders adds the headers of a function's response. Functions share their origin with the
 // control API, so the sandbox policy keeps a page that a function returns from calling that API.
 func (r *response) replyHeaders(add func(name, value string)) {
-	contentType := ""
+	contentType, sandbox := "", false
 	for _, h := range r.answer.Header {
+		// Any header counts, because a 304 without a content type can replace a cached page's policy.
+		sandbox = sandbox || h != [2]string{"content-type", "application/json"}
 		if h[0] == "content-type" {
 			contentType = h[1]
 		} else {
 			add(h[0], h[1])
 		}
 	}
-	if contentType != "" && contentType != "application/json" {
+	if sandbox {
 		add("Content-Security-Policy", "sandbox")
 	}
 	if contentType == "" && len(r.answer.Body) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -36,4 +37,51 @@ func TestHandlerQueryAndHeaders(t *testing.T) {
 			}
 		}
 	})
+}
+
+// respondWith returns the headers that a client gets if a function of namespace ads sets one.
+func respondWith(t *testing.T, status int, name, value string) http.Header {
+	handler, err := httpio.NewHandler(httpio.Config{}, func(context.Context, *router.Call) (router.Answer, error) {
+		return router.Answer{Status: status, Header: [][2]string{{name, value}}}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := httptest.NewRecorder()
+	if handler.ServeHTTP(w, httptest.NewRequest("POST", "http://localhost/n/ads/in/a/b/k", nil)); w.Code != status {
+		t.Fatalf("got %d %s", w.Code, w.Body)
+	}
+	return w.Header()
+}
+
+func TestRevalidationKeepsTheSandbox(t *testing.T) {
+	if got := respondWith(t, 304, "content-security-policy", "img-src *")["Content-Security-Policy"]; !slices.Contains(got, "sandbox") {
+		t.Errorf("a browser would replace the cached page's policy with %q", got)
+	}
+}
+
+func TestFunctionsCannotConfigureTheOrigin(t *testing.T) {
+	for _, name := range []string{"alt-svc", "clear-site-data", "nel", "report-to", "service-worker-allowed", "strict-transport-security", "x-accel-redirect"} {
+		if respondWith(t, 200, name, "x").Get(name) != "" {
+			t.Errorf("%s was sent", name)
+		}
+	}
+}
+
+func TestRedirectsCannotBorrowTheCallersToken(t *testing.T) {
+	for location, want := range map[string]bool{
+		"other": true, "/n/ads/in/a/c/k?q=/v1/": true, "https://shop.test/pay": true,
+		"/v1/jobs/cart:cancel": false, "http://localhost/%761/tokens": false, "../../../../../v1/tokens": false,
+		"/x/%2e%2e/v1/tokens": false, `\v1\tokens`: false, "///localhost/v1/tokens": false, "http:../v1": false, " /v1/tokens": false,
+		"/n/shop/in/a/b/k": false, "/in/a/b/k": false, "/hooks/cart/paid": false,
+	} {
+		for _, status := range []int{307, 308} {
+			if sent := respondWith(t, status, "location", location).Get("Location") != ""; sent != want {
+				t.Errorf("%d to %q: sent = %t", status, location, sent)
+			}
+		}
+	}
+	if respondWith(t, 201, "location", "/v1/orders/1").Get("Location") == "" {
+		t.Error("a location that repeats no request was removed")
+	}
 }

@@ -86,6 +86,10 @@ func (c *Client) send(ctx context.Context, r *router.ServiceRequest) (none route
 	for _, h := range r.Header {
 		request.Header.Add(h[0], h[1])
 	}
+	words := secretWords(r.Service, secret)
+	if len(words) > 0 {
+		request.Header.Del("Accept-Encoding") // so that the transport decompresses the body for mask
+	}
 	maps.Copy(request.Header, secret)
 	request.Header.Set("Idempotency-Key", r.IdempotencyKey)
 	if request.UserAgent() == "" {
@@ -93,10 +97,11 @@ func (c *Client) send(ctx context.Context, r *router.ServiceRequest) (none route
 	}
 	response, err := c.pool(r.Namespace).RoundTrip(request)
 	if err != nil {
-		return none, err
+		return mask(words, none, err)
 	}
 	defer response.Body.Close() // read-only
-	return read(response, secret)
+	result, err := read(response, secret)
+	return mask(words, result, err)
 }
 
 // read omits response headers that may carry credentials: cookies, and echoes of secret headers.

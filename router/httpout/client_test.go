@@ -1,6 +1,7 @@
 package httpout_test
 
 import (
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -89,4 +90,36 @@ func TestTimeout(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestEchoedSecretsAreHidden(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		echo := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ") + "," + r.Header.Get("Api-Version")
+		switch r.URL.Path {
+		case "/header":
+			w.Header().Set("X-Rejected", echo)
+		case "/body":
+			fmt.Fprint(w, echo)
+		case "/gzip":
+			w.Header().Set("Content-Encoding", "gzip")
+			compressed := gzip.NewWriter(w)
+			fmt.Fprint(compressed, echo)
+			compressed.Close()
+		case "/malformed":
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			fmt.Fprintln(conn, echo)
+			conn.Close()
+		}
+	}))
+	defer server.Close()
+	client := &httpout.Client{Secrets: func(value string) (string, error) {
+		return functions.ResolveSecret(value, func(string, string) (string, error) { return "the-api-key", nil })
+	}}
+	service := &functions.Service{URL: server.URL, Timeout: time.Minute, Headers: map[string]string{"Authorization": "Bearer ${file:key}", "Api-Version": "2026-01-01"}}
+	for _, path := range []string{"/header", "/body", "/gzip", "/malformed"} {
+		r, err := client.Call(t.Context(), &router.ServiceRequest{Service: service, Method: "GET", Path: path, Header: [][2]string{{"accept-encoding", "gzip"}}})
+		if got := fmt.Sprintf("%q %v %v", r.Body, r.Header, err); !strings.Contains(got, "***********,2026-01-01") {
+			t.Errorf("%s: got %s, want the secret masked and the literal kept", path, got)
+		}
+	}
 }

@@ -38,3 +38,12 @@ func (c *Config) admitted(job *functions.Job, current *registry.Record, scaling 
 	}
 	return job, c.admit(job, current)
 }
+
+// admittedClusterID calls Config.ClusterID if the namespace may use the cluster. The cluster of an
+// earlier version or a savepoint may no longer be allowed, and connecting sends its credentials.
+func (c *Config) admittedClusterID(ctx context.Context, namespace string, cluster functions.Cluster) (string, error) {
+	if err := c.admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
+		return "", err
+	}
+	return c.ClusterID(ctx, cluster)
+}

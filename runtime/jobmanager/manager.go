@@ -24,7 +24,8 @@ const resourceManager = "resourcemanager"
 
 // Config configures a Manager. Storage, Cores, Check, Letters and Log are required.
 type Config struct {
-	// Admit, if set, may refuse a deployment or rollback. current is nil for a new job.
+	// Admit, if set, may refuse a deployment, a rollback, or another use of a job's resources.
+	// current is nil unless next replaces it.
 	Admit func(next, current *functions.Job) error
 
 	Storage checkpoint.Storage

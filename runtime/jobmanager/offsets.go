@@ -19,7 +19,7 @@ type RereadView struct {
 // planOffsets decides which offsets next takes over from the current version of r. A new job has
 // no record, and from is its savepoint, if any.
 func planOffsets(ctx context.Context, config *Config, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {
-	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: sameCluster(ctx, config)}
+	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: sameCluster(ctx, config, next.Namespace)}
 	if r != nil {
 		current := r.Version(r.Current)
 		change.Current, change.Carry, from = &current.Job, current.Offsets, r.From
@@ -49,14 +49,14 @@ func planOffsets(ctx context.Context, config *Config, r *registry.Record, from *
 // sameCluster compares clusters by their IDs. A cluster that does not respond counts as the same:
 // if that is wrong, the ingress detects the different topic ID and fails, while the opposite
 // mistake would silently process records twice.
-func sameCluster(ctx context.Context, config *Config) func(a, b functions.Cluster) bool {
+func sameCluster(ctx context.Context, config *Config, namespace string) func(a, b functions.Cluster) bool {
 	ids := map[string]string{}
 	id := func(c functions.Cluster) string {
 		if config.ClusterID == nil {
 			return c.Address
 		}
 		if _, ok := ids[c.Address]; !ok {
-			found, err := config.ClusterID(ctx, c)
+			found, err := config.admittedClusterID(ctx, namespace, c)
 			if err != nil {
 				config.Log.Warn("cannot read the Kafka cluster ID; assuming that the cluster is unchanged", "address", c.Address, "err", err)
 			}

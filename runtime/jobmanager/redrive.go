@@ -173,5 +173,8 @@ func readLetters(ctx context.Context, env *environment, name string, which Selec
 	if err != nil || shadow.IsFork(name) { // a fork writes none
 		return nil, err
 	}
+	if err := env.config.admit(&job, nil); err != nil { // reading uses the job's brokers and secrets
+		return nil, err
+	}
 	return env.config.Letters(ctx, &job, which)
 }

@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -77,7 +78,7 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 	needed := r.requested || r.state != ShadowCompared
 	r.requested, r.state, r.detail = false, ShadowRunning, ""
 	r.mu.Unlock()
-	if err := r.checkBase(ctx); err != nil {
+	if err := cmp.Or(r.checkBase(ctx), r.admit()); err != nil {
 		return err
 	}
 	last, err := r.forks.target(ctx)
@@ -136,6 +137,12 @@ func (r *shadowRun) checkBase(ctx context.Context) error {
 		return err
 	}
 	return checkBase(r.spec.Load(), record)
+}
+
+// admit checks both forks against the namespace policy, which may have changed since the last round.
+func (r *shadowRun) admit() error {
+	config, spec := &r.forks.env.config, r.spec.Load()
+	return cmp.Or(config.admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), config.admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
 }
 
 func (r *shadowRun) report(state, detail string) {

@@ -49,7 +49,8 @@ type Cluster struct {
 	Sample    bool          // jobmanager.Config's
 	// Check, when it is set before Start, is called where a deployment looks at what is outside of Weir.
 	Check func(*functions.Job)
-	// Reach and Forget are jobmanager.Config's.
+	// Admit, Reach and Forget are jobmanager.Config's.
+	Admit  func(next, current *functions.Job) error
 	Reach  func(context.Context, functions.Cluster) error
 	Forget func(ctx context.Context, job string) error
 	// Superseded, when it is set, answers for the JobManager of a leadership whether another one leads. Else each one knows when it asks.
@@ -121,7 +122,7 @@ func (c *Cluster) Start() {
 	}
 	jobs := jobmanager.Config{
 		Storage: c.Storage, Cores: 2, Log: log, Inline: c.Inline, Reach: c.Reach, Forget: c.Forget, Reconcile: c.Reconcile, Meter: c.Meter, Tracing: c.Tracing,
-		Sample: c.Sample,
+		Sample: c.Sample, Admit: c.Admit,
 		AwaitInput: func(ctx context.Context, _ *functions.Job, in *functions.Ingress, positions []router.Position) error {
 			source, err := c.Broker.Ingress(&taskmanager.IngressRequest{Spec: in, Tasks: 1, Positions: positions})
 			if err != nil {
