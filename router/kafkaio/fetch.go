@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -56,6 +57,9 @@ type source struct {
 	problem    error       // the last of those failures
 	leaderless bool        // according to the last metadata
 	empty      emptyStreak // owned by the fetcher that holds the source busy
+
+	seenEnd atomic.Int64 // readableEnd of the last response, plus 1
+	polled  int64        // offset after the last record that Poll returned; owned by the task
 
 	missingSince time.Time // when its topic left the metadata or changed its ID; zero if it has not
 	deleted      bool      // it has been missing for deletedAfter
@@ -313,6 +317,7 @@ func (f *fetcher) read(ctx context.Context, resp *kmsg.FetchResponse, asked []as
 				continue
 			}
 			bytes += len(p.RecordBatches)
+			src.seenEnd.Store(readableEnd(p) + 1)
 			err := d.add(src, p)
 			if err != nil {
 				return nil, fmt.Errorf("fetch %s[%d] at offset %d: %w", src.start.Topic, src.start.ID, src.at.offset, err)

@@ -55,10 +55,7 @@ func (d *delivery) clear() {
 // add takes the batches of one partition, which may be none. Nothing of it changes the source.
 func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 	hidden := recordbatch.NewAborts(p.AbortedTransactions)
-	part := portion{src: src, first: len(d.batches), end: src.at, highWater: p.HighWatermark}
-	if p.LastStableOffset >= 0 {
-		part.highWater = p.LastStableOffset
-	}
+	part := portion{src: src, first: len(d.batches), end: src.at, highWater: readableEnd(p)}
 	limit := src.limit()
 	for b := p.RecordBatches; len(b) > 0 && part.end.offset < limit; {
 		var v recordbatch.View

@@ -57,6 +57,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 		return nil
 	}
 	r.seen = max(r.seen, len(r.records))
+	part.src.polled = end.offset
 	next := part.src.start
 	next.Offset, next.LeaderEpoch = end.offset, end.epoch
 	r.fetch = router.Fetch{Partition: next.Partition, Topic: part.src.rule, Records: r.records, Next: next, HighWater: part.highWater}

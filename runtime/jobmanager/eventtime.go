@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -57,4 +58,17 @@ func stayAwakeForTimers(e *coordinator.Epoch, before, after *checkpoint.EventTim
 			ack.Quiet = nil
 		}
 	}
+}
+
+// resumeEventTime returns the watermarks with which an attempt starts. If a job continues on
+// unbounded input after its bounded input has ended, they restart from those of the partitions.
+// Otherwise every further record would be late.
+func resumeEventTime(e *checkpoint.EventTime, job *functions.Job) *checkpoint.EventTime {
+	unbounded := func(in functions.Ingress) bool {
+		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
+	}
+	if e == nil || e.Input != functions.EndOfTime || !slices.ContainsFunc(job.Ingresses, unbounded) {
+		return e
+	}
+	return &checkpoint.EventTime{Input: functions.NoWatermark, Late: e.Late, Outliers: e.Outliers}
 }

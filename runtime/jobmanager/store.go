@@ -245,6 +245,7 @@ func (s *jobStore) nextAttempt() *checkpoint.Manifest {
 	s.attempt = wire.Attempt{Job: s.record.UID, Attempt: s.manifest.Attempt + 1}
 	next, job := s.repeated(), &s.version().Job
 	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
+	next.EventTime = resumeEventTime(next.EventTime, job)
 	next.Begin()
 	if job.State.Kind() != functions.DiskState { // only disk state outlives its attempt
 		next.Origins = nil

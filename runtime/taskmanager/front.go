@@ -40,6 +40,8 @@ type waiter struct {
 	expires time.Time // set if the client is in another process, which does not report that it left
 }
 
+func (w *waiter) expired(now time.Time) bool { return !w.expires.IsZero() && now.After(w.expires) }
+
 // sweepWaiters is the number of calls between two removals of expired waiters. A reply that is held
 // and never completed leaves one behind.
 const sweepWaiters = 1 << 14
@@ -147,7 +149,7 @@ func (f *front) wait(who waiter) uint64 {
 	defer f.mu.Unlock()
 	if f.next++; f.next%sweepWaiters == 0 {
 		now := time.Now()
-		maps.DeleteFunc(f.waiters, func(_ uint64, w waiter) bool { return !w.expires.IsZero() && now.After(w.expires) })
+		maps.DeleteFunc(f.waiters, func(_ uint64, w waiter) bool { return w.expired(now) })
 	}
 	f.waiters[f.next] = who
 	return f.next

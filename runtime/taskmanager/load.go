@@ -1,6 +1,8 @@
 package taskmanager
 
 import (
+	"time"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
@@ -28,8 +30,9 @@ func (f *front) pending(g *gateway, divert bool) (calls int) {
 	if divert {
 		f.disown(g)
 	}
+	now := time.Now()
 	for _, w := range f.waiters {
-		if w.gateway == g {
+		if w.gateway == g && !w.expired(now) {
 			calls++
 		}
 	}

@@ -61,7 +61,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
 		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final,
-		Done:      t.ingress.Done(),
+		Done:      t.ingress.Done() && len(t.scope.Plan.Job.Webhooks) == 0,
 		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
 		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
@@ -76,6 +76,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.limitToRound(t.sealed)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
+	t.clock.HoldFor(t.sealed.Progress, t.calls.Earliest)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger

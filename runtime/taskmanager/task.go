@@ -106,6 +106,9 @@ func (t *task) run(ctx context.Context) error {
 	defer t.yielder.close()
 	defer t.calls.Close()
 	defer t.executor.Remote.Close()
+	if err := t.calls.Restore(); err != nil {
+		return err
+	}
 	began := time.Now()
 	for ctx.Err() == nil {
 		t.scope.Worked = false

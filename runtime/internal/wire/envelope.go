@@ -100,6 +100,8 @@ type Peer struct {
 	Incarnation uint64   `json:"incarnation"`       // differs in every life of the process
 	Endpoints   []string `json:"endpoints"`         // that it has
 	Address     string   `json:"address,omitempty"` // where other processes can reach it
+
+	Features int `json:"features,omitempty"` // see featureLevel
 }
 
 // hello begins the handshake of either side. Fields that a later minor version adds are not read here.

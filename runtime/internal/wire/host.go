@@ -117,7 +117,7 @@ func (h *Host) Join(name string) *Endpoint {
 func (h *Host) self() Peer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := Peer{Role: h.config.Role, Name: h.config.Name, Incarnation: h.incarnation, Address: h.config.Address}
+	p := Peer{Role: h.config.Role, Name: h.config.Name, Incarnation: h.incarnation, Address: h.config.Address, Features: featureLevel}
 	for name := range h.endpoints {
 		p.Endpoints = append(p.Endpoints, name)
 	}
@@ -239,7 +239,7 @@ func (h *Host) secure(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 // send implements transport.
 func (h *Host) send(from, to string, message Message, needNot bool) bool {
 	h.mu.Lock()
-	target, l := h.endpoints[to], h.routes[to]
+	sender, target, l := h.endpoints[from], h.endpoints[to], h.routes[to]
 	h.mu.Unlock()
 	switch {
 	case target != nil:
@@ -247,6 +247,10 @@ func (h *Host) send(from, to string, message Message, needNot bool) bool {
 	case l == nil:
 		return false
 	default:
+		if response := l.peer.refuse(message); response != nil {
+			sender.inbox.Put(Delivery{From: to, Message: response})
+			return true
+		}
 		p := packet{kind: packetControl, payload: appendControl(nil, from, to, message)}
 		if needNot {
 			return l.offer(p)

@@ -52,7 +52,11 @@ func fill(v reflect.Value) {
 		case reflect.Uint64:
 			f.SetUint(uint64(i + 1))
 		case reflect.Slice:
-			f.SetBytes([]byte(v.Type().Field(i).Name))
+			if headers, ok := f.Addr().Interface().(*[][2]string); ok {
+				*headers = [][2]string{{"name", "value"}}
+			} else {
+				f.SetBytes([]byte(v.Type().Field(i).Name))
+			}
 		case reflect.Pointer:
 			f.Set(reflect.New(f.Type().Elem()))
 			fill(f.Elem())
@@ -69,12 +73,12 @@ func TestCallsAndTheirAnswersTravelWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	call.Async = false // the caller's own affair
 	if sent := got.(*wire.Call); sent.ID != 7 || sent.ReplyTo != "here" || !reflect.DeepEqual(sent.Call(), &call) {
 		t.Errorf("call %+v came as %+v", call, sent.Call())
 	}
 	var answer router.Answer
 	fill(reflect.ValueOf(&answer).Elem())
+	answer.Held = nil // only in stored responses
 	if got, err = wire.Decode(wire.Encode(wire.NewReply(7, &answer))); err != nil {
 		t.Fatal(err)
 	}

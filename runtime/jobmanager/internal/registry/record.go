@@ -66,9 +66,17 @@ func NewRecord(uid string, above uint64, first *Version, from *Origin) *Record {
 }
 
 const (
-	recordFormat = 1
+	recordFormat = 2          // the newest
 	recordWord   = "weir-job" // of checkpoint.SealText
 )
+
+// format returns 1 unless a release that knows only that format would run the job wrongly.
+func (r *Record) format() int {
+	if !r.Deleted && slices.ContainsFunc(r.Versions, func(v Version) bool { return !v.TakenBack && v.NewFeature() != "" }) {
+		return recordFormat
+	}
+	return 1
+}
 
 // encode returns one line of JSON and a trailer with the format, length and CRC32C.
 func (r *Record) encode() ([]byte, error) {
@@ -76,7 +84,7 @@ func (r *Record) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode record of job %s: %w", r.Name, err)
 	}
-	return checkpoint.SealText(recordWord, recordFormat, append(text, '\n')), nil
+	return checkpoint.SealText(recordWord, r.format(), append(text, '\n')), nil
 }
 
 // decodeRecord reverses encode. It returns checkpoint.ErrNewer for a later format, and

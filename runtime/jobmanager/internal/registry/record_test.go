@@ -15,7 +15,7 @@ import (
 
 func recorded() *Record {
 	return &Record{
-		Format: recordFormat, Sequence: 3, Name: "counts", UID: "ab12", Desired: lifecycle.WantRunning, Current: 1,
+		Format: 1, Sequence: 3, Name: "counts", UID: "ab12", Desired: lifecycle.WantRunning, Current: 1,
 		Versions: []Version{{
 			Version:   wire.Version{Number: 1, Job: functions.Job{Name: "counts", Namespace: "default", KeyGroups: 128, Parallelism: 2}},
 			CreatedAt: time.Date(2026, 11, 21, 10, 0, 0, 0, time.UTC),

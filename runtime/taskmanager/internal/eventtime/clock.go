@@ -162,7 +162,14 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 // function may forward them. Late messages do not count, or a stream of them would stop the clock.
 // p may be nil.
 func (c *Clock) Hold(p *wire.Progress, pending []queue.Part) {
-	if p == nil || len(pending) == 0 {
+	if len(pending) > 0 {
+		c.HoldFor(p, func(from int64) int64 { return queue.Earliest(pending, from) })
+	}
+}
+
+// HoldFor is Hold for other pending work. earliest has the contract of queue.Earliest.
+func (c *Clock) HoldFor(p *wire.Progress, earliest func(from int64) int64) {
+	if p == nil {
 		return
 	}
 	for function := range p.Limits {
@@ -171,7 +178,7 @@ func (c *Clock) Hold(p *wire.Progress, pending []queue.Part) {
 		if c.scope.Plan.InCycle(id) {
 			from-- // the messages of the timers that have just fired
 		}
-		p.Limit(function, queue.Earliest(pending, from)-1)
+		p.Limit(function, earliest(from)-1)
 	}
 }
 

@@ -17,6 +17,9 @@ const never = math.MaxInt64
 // need a checkpoint for every few records.
 const driftRecords = 50_000
 
+// idleRecheck is how often, in milliseconds, a busy ingress's silent partitions are checked.
+const idleRecheck = 10
+
 // Source tracks the watermarks, idleness and alignment of one task's partitions of an ingress.
 type Source struct {
 	spec       *functions.Ingress
@@ -26,10 +29,12 @@ type Source struct {
 	partitions map[router.Partition]*partition
 
 	// Idleness is measured in time spent polling, so that backpressure makes no partition idle.
-	polled   int64 // milliseconds
-	polling  bool
-	lastTick int64 // by Scope.Steady
-	nextIdle int64 // value of polled at which a partition may become idle
+	polled     int64 // milliseconds
+	polling    bool
+	drained    bool  // a poll since the last tick returned nothing
+	wasDrained bool  // drained at the last tick
+	lastTick   int64 // by Scope.Steady
+	nextIdle   int64 // value of polled at which a partition may become idle
 
 	driftLimit  int64 // watermark above which a partition is too far ahead
 	paused      int   // number of paused partitions
@@ -104,6 +109,29 @@ func (s *Source) Fetched(fetch *router.Fetch, now int64) {
 	}
 }
 
+// Drained notes that the ingress has no records at present. s may be nil.
+func (s *Source) Drained() {
+	if s != nil {
+		s.drained = true
+	}
+}
+
+// mayHaveRecords reports whether a partition's records could be waiting behind those of others.
+func (s *Source) mayHaveRecords(id router.Partition) bool {
+	return !s.wasDrained && !caughtUp(s.ingress, id)
+}
+
+// caughtUp reports whether an ingress knows that a partition has no unread records.
+func caughtUp(in router.Ingress, id router.Partition) bool {
+	switch in := in.(type) {
+	case interface{ Unwrap() router.Ingress }:
+		return caughtUp(in.Unwrap(), id)
+	case interface{ CaughtUp(router.Partition) bool }:
+		return in.CaughtUp(id)
+	}
+	return false
+}
+
 func atEnd(p *router.Position) bool { return p.End != 0 && p.Offset >= p.End }
 
 func (s *Source) pause(id router.Partition, paused bool) {
@@ -153,19 +181,22 @@ func (s *Source) tick(steady int64, polling bool) (changed bool) {
 		s.polled += steady - s.lastTick
 	}
 	s.lastTick, s.polling = steady, polling && !s.Paused()
+	s.wasDrained, s.drained = s.drained, false
 	if s.polled < s.nextIdle {
 		return false
 	}
 	s.nextIdle = never
 	in, ok := s.ingress.(interface{ Delay() string })
 	delayed := ok && in.Delay() != ""
-	for _, p := range s.partitions {
+	for id, p := range s.partitions {
 		switch deadline := p.activeAt + s.spec.Watermark.IdleTimeout.Milliseconds(); {
 		case p.idle:
 		case s.polled < deadline:
 			s.nextIdle = min(s.nextIdle, deadline)
 		case delayed || p.lagging || p.paused:
 			s.activate(p)
+		case s.mayHaveRecords(id):
+			s.nextIdle = min(s.nextIdle, s.polled+idleRecheck)
 		default:
 			p.idle, changed = true, true
 		}
@@ -184,6 +215,9 @@ func (s *Source) seal(progress *wire.Progress, positions []router.Position) {
 		sealed++
 		p := s.partition(position.Partition)
 		position.OnTimeFrom, p.ended = p.watermark+1, done || atEnd(position)
+		if p.idle && s.mayHaveRecords(position.Partition) {
+			p.idle, s.nextIdle = false, s.polled // tick decides again, without a new timeout
+		}
 		if !p.idle && !p.ended {
 			progress.Hold(p.watermark, p.name)
 		}

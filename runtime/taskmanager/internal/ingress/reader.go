@@ -120,6 +120,7 @@ func (rd *Reader) Poll(blocked bool) error {
 func (rd *Reader) poll(in *Source) error {
 	fetch := in.Ingress.Poll(rd.fetchLimit())
 	if fetch == nil {
+		in.watermarks.Drained()
 		return nil
 	}
 	rd.scope.Worked = true

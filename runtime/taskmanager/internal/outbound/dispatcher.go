@@ -73,6 +73,8 @@ type ticket struct {
 	line    *line
 	created uint64 // the last trigger sealed before the call was made
 	backoff bool   // it waits for the alarm of a retry
+
+	eventTime int64 // of its result
 }
 
 // line holds the calls to one service that are ready to be sent.
@@ -89,13 +91,13 @@ type result struct {
 	err      error
 }
 
-// New returns a Dispatcher without calls. Restored calls arrive through Due.
+// New returns a Dispatcher without calls. Restored calls arrive through Restore or Due.
 func New(c Config) *Dispatcher {
 	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, results: wire.NewInbox[result](c.Wake)}
 }
 
-// Pending returns the number of calls without a result. After a restore, it omits calls whose retry
-// is not yet due.
+// Pending returns the number of calls without a result. After a restore, it may omit calls whose
+// retry is not yet due.
 func (d *Dispatcher) Pending() int { return len(d.tickets) }
 
 // Bytes returns the size of the calls that Pending counts.
@@ -140,6 +142,7 @@ func (d *Dispatcher) Due(e *statestore.Entry) error {
 
 func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
+	t.eventTime = c.timer.Message.Time
 	d.tickets[t.key] = t
 	d.bytes += t.size
 	t.line.meter.AddPending(1)
@@ -303,6 +306,7 @@ func (d *Dispatcher) Close() {
 	}
 	d.requests.Wait()
 	for _, t := range d.tickets {
+		d.Timers.NoteCall(t.group, t.key)
 		if !t.backoff {
 			d.Timers.Requeue([]timers.Alarm{{Group: t.group, Due: t.due, Name: []byte(t.key)}})
 		}

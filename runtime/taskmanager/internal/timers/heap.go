@@ -40,6 +40,7 @@ type groupAlarms struct {
 	count  int                      // number of alarms
 	bytes  int                      // size of names and runs
 	number uint64                   // last number given to a message without a token
+	calls  []string                 // see Index.NoteCall
 }
 
 // alarmHeap is a binary min-heap. Slots are only swapped, so those past its length hold reusable

@@ -234,6 +234,8 @@ func (a *Index) LoadEntry(group functions.KeyGroup, e *statestore.Entry) error {
 	g.number = max(g.number, d.Number)
 	if d.Event {
 		g = a.loadingIndex(d.Message.Sender).group(group)
+	} else if functions.Ext(d.Message.Ext, functions.TagCall) != nil {
+		a.NoteCall(group, string(e.Key))
 	}
 	var tag [tagBytes]byte
 	g.add(d.Due, a.nameOf(e.Key, &tag))
