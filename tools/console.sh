@@ -3,7 +3,7 @@
 # the linters and browser tests. Both generate the API types from the OpenAPI document of bin/weir.
 set -eu
 cd "$(dirname "$0")/../deploy/console/web"
-npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
+npm ci --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error
 npm run -s generate
 
 if [ "${1-}" = build ]; then
@@ -20,5 +20,9 @@ if ! diff -rq "$built" ../assets; then
 	exit 1
 fi
 go test .. # includes the size limit
-npm run -s lint
-npm test
+npm run -s lint &
+lint=$!
+status=0
+npm test || status=$?
+wait "$lint"
+exit "$status"

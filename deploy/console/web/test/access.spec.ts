@@ -27,7 +27,7 @@ test("signing in keeps the deep link, and a viewer can change nothing", async ({
   await ui.signIn(secret);
   await expect(ui.button("Edit", ui.row("State", "items"))).toBeDisabled();
   for (const name of ["Pause", "Scale", "Deploy", "Send"]) await expect(ui.button(name)).toBeDisabled();
-  await ui.link("Cluster").click();
+  await ui.link("Cluster").press("Enter");
   await expect(ui.row("Quotas", "retail")).toBeVisible();
   await expect(page.getByText("requires the viewer role in all namespaces")).toBeVisible();
   await ui.button("Sign out").click();

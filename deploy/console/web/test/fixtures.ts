@@ -1,7 +1,7 @@
 import { test as base, expect, type Locator, type Page } from "@playwright/test";
 import { Cluster } from "./cluster";
 
-/** The steps that a user of the console takes. */
+/** The steps that a user takes. Tests use the keyboard where a refresh can move an element during a click. */
 class Console {
   constructor(
     private readonly page: Page,
@@ -36,7 +36,8 @@ class Console {
 
   async invoke(message: object, outcome: string): Promise<void> {
     await this.page.getByLabel("Message").fill(JSON.stringify(message));
-    await this.button("Send").click();
+    await expect(this.button("Send")).toBeEnabled();
+    await this.button("Send").press("Enter");
     await expect(this.panel("Invoke")).toContainText(outcome);
   }
 

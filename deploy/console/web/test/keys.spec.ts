@@ -46,10 +46,10 @@ test("binary and URL-like keys are found and opened", async ({ page, ui, cluster
     await page.getByLabel("Function").selectOption("shop/cart");
     await page.getByRole("searchbox").fill(key);
     await page.keyboard.press("Enter");
-    await ui.link(key, ui.panel("Find a key")).click();
+    await ui.link(key, ui.panel("Find a key")).press("Enter");
     await expect(ui.row("State", "items").locator("pre")).toHaveText(`${i + 70}`);
     await ui.invoke({ sku: "tea", qty: 1 }, key === ".." ? "Use the CLI" : `${i + 71} with tea`);
-    await ui.link("Keys").click();
+    await ui.link("Keys").press("Enter");
   }
 });
 
@@ -65,7 +65,7 @@ test("the timeline shows an invocation and follows its message", async ({ page, 
   }
   await expect(page.getByRole("article").nth(1)).toContainText(/total 1 → 3.*3 to shop\/totals/);
   await ui.screenshot("timeline");
-  await ui.link("saffron", latest).click();
+  await ui.link("saffron", latest).press("Enter");
   await expect(page.getByRole("heading", { name: "saffron" })).toBeVisible();
   await expect(page).toHaveURL(/timeline\?function=shop%2Fstock/);
 });
@@ -81,24 +81,24 @@ test("HTML stays text in keys, values, logs and errors, and a dead letter is red
   await ui.invoke({ sku: html, qty: 5, checkout: true }, `cannot check out ${html}`);
   await ui.invoke({ sku: html, qty: 1 }, `1 with ${html}`);
   await expectText(page.getByRole("article").first());
-  await ui.link("Logs").click();
+  await ui.link("Logs").press("Enter");
   await expectText(ui.row("Function logs", `added ${html}`));
   await ui.screenshot("logs");
 
-  await ui.link("Dead letters").click();
+  await ui.link("Dead letters").press("Enter");
   const letter = ui.row("Dead letters", "the cart is empty");
   await expect(async () => {
-    await ui.button("Refresh").click();
+    await ui.button("Refresh").press("Enter");
     await expect(letter).toBeVisible({ timeout: 5000 });
   }).toPass();
-  await letter.locator("summary").click();
+  await letter.locator("summary").press("Enter");
   await expect(letter.locator("pre").first()).toContainText("main.ts");
   await expectText(letter.locator("pre").last());
   await ui.screenshot("dead-letters");
-  await ui.button("Redrive", letter).click();
+  await ui.button("Redrive", letter).press("Enter");
   await ui.confirm("Redrove 1 message");
   await expect(letter).toContainText("redriven");
-  await ui.link(html, letter).click();
+  await ui.link(html, letter).press("Enter");
   await expect(ui.row("State", "items").locator("pre")).toHaveText("6");
   await expectText(ui.row("State", "note"));
 });
@@ -108,14 +108,14 @@ test("a 16 MiB value is previewed, downloaded whole and deleted", async ({ page,
   await expect(page.getByText("capturing")).toBeVisible();
   await ui.invoke({ sku: "tea", qty: 1, noteLength: 16 << 20 }, "1 with tea");
   await expect(page.getByRole("article").first()).toContainText("start of 16 MiB");
-  await ui.link("State and timers").click();
+  await ui.link("State and timers").press("Enter");
   const note = ui.row("State", "note");
   await expect(note).toContainText("First 16 KiB of 16 MiB");
   expect(await note.locator("pre").textContent()).toHaveLength(16 << 10);
   await expect(ui.button("Edit", note)).toBeDisabled();
-  const [download] = await Promise.all([page.waitForEvent("download"), ui.button("Download").click()]);
+  const [download] = await Promise.all([page.waitForEvent("download"), ui.button("Download").press("Enter")]);
   expect(statSync(await download.path()).size).toBe((16 << 20) + '""'.length);
-  await ui.button("Delete", note).click();
+  await ui.button("Delete", note).press("Enter");
   await ui.confirm("Deleted note");
   await expect(note).toContainText("not set");
 });

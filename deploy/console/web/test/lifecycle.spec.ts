@@ -13,11 +13,11 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await expect(page.getByRole("dialog")).toContainText("module.yaml needs shop.wasm");
   await page.getByLabel("Files").setInputFiles([`${first}/module.yaml`, `${first}/shop.wasm`]);
   await ui.confirm("Deployed outlet version 1");
-  await ui.link("outlet").click();
+  await ui.link("outlet").press("Enter");
   const state = page.locator("h1 + .badge");
   await expect(state).toHaveText("running");
 
-  await ui.link("Versions").click();
+  await ui.link("Versions").press("Enter");
   const current = ui.row("Versions", "current").getByRole("cell");
   const digest = await current.nth(3).innerText();
   await ui.button("Deploy").click();
@@ -36,7 +36,7 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await expect(state).toHaveText("running");
   await ui.screenshot("versions");
 
-  await ui.link("Checkpoints").click();
+  await ui.link("Checkpoints").press("Enter");
   await ui.button("Savepoint").click();
   await page.getByLabel("Name").fill("before-sale");
   await ui.confirm("Created savepoint before-sale");
@@ -44,6 +44,8 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await ui.button("Pause").click();
   await ui.confirm("Paused outlet");
   await expect(state).toHaveText("suspended");
+  await ui.link("Overview").press("Enter");
+  await expect(page.locator(".stats > div", { hasText: "Lag" }).locator(".figure")).toHaveText("–");
   await ui.button("Resume").click();
   await ui.confirm("Resumed outlet");
   await expect(state).toHaveText("running");

@@ -5,14 +5,14 @@ const positiveRate = /[1-9][\d.]*K?\/s/;
 
 test("a job under load shows its graph, charts, checkpoints and hot keys", async ({ page, ui }) => {
   await ui.open("/");
-  await expect(ui.row("All jobs", "shop")).toContainText(positiveRate);
-  await ui.link("shop").click();
+  await expect(ui.row("All jobs", "retail").first()).toContainText(positiveRate);
+  await ui.link("shop").press("Enter");
   await expect(page.locator(".node", { hasText: "shop/cart" })).toContainText("% busy");
   await expect(ui.panel("Throughput")).toContainText(positiveRate);
   await expect(ui.panel("Latency").locator("canvas")).toBeVisible();
   await expect(ui.panel("Watermark")).toContainText(/Behind the clock -?\d/);
   await ui.screenshot("job");
-  await ui.link("shop/cart").click();
+  await ui.link("shop/cart").press("Enter");
   await expect(ui.row("Hottest keys", "shop/cart").first()).toContainText("customer-0");
   await expect(ui.panel("Key groups").getByRole("img")).toHaveCount(2);
   await ui.screenshot("keys");
@@ -21,7 +21,7 @@ test("a job under load shows its graph, charts, checkpoints and hot keys", async
   const found = await matches.count();
   await ui.button("Find more").click();
   await expect(matches.nth(found)).toBeVisible();
-  await ui.link("Checkpoints").click();
+  await ui.link("Checkpoints").press("Enter");
   await expect(page.locator(".phases i").first()).toBeVisible();
   await ui.screenshot("checkpoints");
 });
@@ -82,11 +82,11 @@ test("killed TaskManagers leave the job stuck with advice, and a new one recover
   await ui.screenshot("cluster");
   await Promise.all(["tm-1", "tm-2"].map((name) => cluster.servers.get(name)!.kill()));
   await expect(ui.panel("TaskManagers")).toContainText("No TaskManager is connected");
-  await ui.link("Jobs").click();
+  await ui.link("Jobs").press("Enter");
   await expect(ui.row("All jobs", "retail").locator("+ .note")).toContainText(/slot.*TaskManager/s);
   await ui.screenshot("overview");
-  await ui.link("shop").click();
-  await ui.link("Events").click();
+  await ui.link("shop").press("Enter");
+  await ui.link("Events").press("Enter");
   const recovery = ui.row("Recoveries", "recovered").first();
   await expect(recovery).toContainText("not recovered");
   await Promise.all(["tm-1", "tm-2"].map((name) => cluster.startTaskManager(name)));

@@ -39,6 +39,7 @@ async function fromDocument(source: File, files: File[], job?: string) {
   const used = new Set<File>();
   // The server validates the text. The failsafe schema reads every scalar as a string.
   for (const document of parseAllDocuments(text, { schema: "failsafe" }).toReversed()) {
+    if (document.errors[0]) throw new Error(`${source.name}: ${document.errors[0].message}`);
     const kind = document.get("kind");
     if (kind === "weir.v1/job") job ??= document.getIn(["spec", "name"]) as string | undefined;
     const node = document.getIn(["spec", "file"], true);

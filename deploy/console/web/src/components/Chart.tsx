@@ -16,6 +16,13 @@ interface Props {
 
 const height = 150;
 
+/** Returns the indexes of values between two gaps, through which no line passes. */
+function isolatedPoints(plot: uPlot, series: number): number[] {
+  return [...(plot.data[series] ?? [])].flatMap((value, i, all) =>
+    value != null && all[i - 1] == null && all[i + 1] == null ? i : [],
+  );
+}
+
 function options({ series, format }: Props, element: HTMLElement, onCursor: (index?: number) => void): uPlot.Options {
   const style = getComputedStyle(element);
   const css = (name: string) => style.getPropertyValue(name);
@@ -59,7 +66,7 @@ function options({ series, format }: Props, element: HTMLElement, onCursor: (ind
         stroke: css(color),
         width: 1.75,
         fill: i ? undefined : `${css(color)}18`,
-        points: { show: false },
+        points: { show: false, filter: isolatedPoints, size: 5, fill: css(color) },
       })),
     ],
   };

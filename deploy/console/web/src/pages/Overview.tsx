@@ -29,7 +29,8 @@ const figure = (title: string, value: (job: Summary) => number, format: (n: numb
   title,
   kind: "number",
   sort: value,
-  cell: (job) => format(value(job)),
+  // Without a sample, 0 means unknown: a stopped job can have any lag.
+  cell: (job) => (job.sampledAt || value(job) ? format(value(job)) : "–"),
 });
 
 const columns: Column<Summary>[] = [
@@ -74,7 +75,7 @@ function Jobs({ jobs }: { jobs: Summary[] }) {
         />
         <Stat label="Need attention" value={count(problems)} alarm={problems > 0} />
         <Stat label="Invocations" value={rate(sum(jobs, (job) => job.invocationRate))} />
-        <Stat label="Lag" value={compact(sum(jobs, (job) => job.lag))} />
+        <Stat label="Lag of running jobs" value={compact(sum(jobs, (job) => job.lag))} />
         <Stat label="Failures" value={rate(sum(jobs, (job) => job.failureRate))} />
       </dl>
       <Panel

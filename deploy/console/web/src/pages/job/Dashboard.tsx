@@ -31,7 +31,7 @@ export function Dashboard({ job }: JobProps) {
                 value={rate(s.invocationRate)}
                 note={`${compact(job.invocations)} in this attempt`}
               />
-              <Stat label="Lag" value={compact(s.lag)} note="unread records" />
+              <Stat label="Lag" value={s.sampledAt ? compact(s.lag) : "–"} note="unread records" />
               <Stat label="Latency" value={s.p99Millis ? duration(s.p99Millis) : "–"} note="p99, arrival to commit" />
               <Stat label="State" value={bytes(job.stateBytes)} note={plural(job.keys, "value")} />
               <Stat

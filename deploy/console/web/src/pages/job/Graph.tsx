@@ -48,10 +48,12 @@ function route(graph: ReturnType<typeof arrange>, { from, to }: Schemas["GraphEd
   }
   const edge = graph.edge(from, to);
   const side = (Math.sign(target.x - source.x) * box.width) / 2;
+  // Opposite edges attach at different heights, so that their arrows stay apart.
+  const shift = graph.hasEdge(to, from) ? Math.sign(edge.y! - graph.edge(to, from).y!) * 18 : 0;
   const points = [
-    { x: source.x + side, y: source.y },
+    { x: source.x + side, y: source.y + shift },
     ...(edge.points ?? []).slice(1, -1),
-    { x: target.x - side * 1.12, y: target.y },
+    { x: target.x - side * 1.12, y: target.y + shift },
   ];
   const curves = points.map(({ x, y }, i) => {
     const previous = points[i - 1];
@@ -65,7 +67,14 @@ function route(graph: ReturnType<typeof arrange>, { from, to }: Schemas["GraphEd
   return { path: `${curves.join(" ")} h${Math.sign(side) * 4}`, label };
 }
 
-export function Graph({ view }: { view: View }) {
+/** Every job has an HTTP source. It is shown after its first use. */
+const withoutUnused = (view: View): View => ({
+  ...view,
+  nodes: (view.nodes ?? []).filter((n) => n.kind !== "http" || view.edges?.some((e) => e.from === n.id)),
+});
+
+export function Graph(props: { view: View }) {
+  const view = withoutUnused(props.view);
   const shape = JSON.stringify([view.nodes?.map((n) => n.id), view.edges?.map((e) => [e.from, e.to])]);
   const graph = useMemo(() => arrange(view), [shape]);
   if (!view.nodes?.length) return <Empty title="The job has no dataflow yet" />;

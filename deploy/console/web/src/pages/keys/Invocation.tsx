@@ -59,7 +59,7 @@ export function Invocation({ job, invocation: i }: { job: string; invocation: Sc
             <span class="muted">
               {e.to && <>to {link(e.to)} </>}
               {[
-                e.target && `to ${e.target}`,
+                e.target && `${e.to ? "handler" : "to"} ${e.target}`,
                 e.topic && `topic ${e.topic}`,
                 e.token && `token ${e.token}`,
                 e.due && `due ${time(e.due)}`,
@@ -68,7 +68,7 @@ export function Invocation({ job, invocation: i }: { job: string; invocation: Sc
                 .join(", ")}
               {e.key && (
                 <>
-                  , key <Payload of={e.key} />
+                  , {e.kind === "egress" && "key"} <Payload of={e.key} />
                 </>
               )}
             </span>

@@ -9,6 +9,7 @@ import { Invocation } from "./Invocation";
 import { KeyFrame } from "./KeyFrame";
 
 const maxInvocations = 100;
+const maxDownstream = 500;
 
 export function Timeline({ job }: JobProps) {
   return (
@@ -31,7 +32,11 @@ function useCapture({ job, ...address }: Address, following: boolean) {
       const known = queryClient.getQueryData<Schemas["Timeline"]>(queryKey);
       const params = { path: { job }, query: { ...address, cursor: known?.cursor } };
       const added = await unwrap(api.GET("/v1/jobs/{job}/timeline", { params, signal: withTimeout(signal) }));
-      const invocations = [...(known?.invocations ?? []), ...(added.invocations ?? [])].slice(-maxInvocations);
+      const all = [...(known?.invocations ?? []), ...(added.invocations ?? [])];
+      const invocations = [
+        ...all.filter((i) => !i.downstream).slice(-maxInvocations),
+        ...all.filter((i) => i.downstream).slice(-maxDownstream),
+      ];
       return {
         ...added,
         invocations,
@@ -42,11 +47,11 @@ function useCapture({ job, ...address }: Address, following: boolean) {
   });
 }
 
-/** Reverses the invocations, and moves a downstream one below the first that sent an equal message. */
+/** Reverses the key's own invocations, and follows each with those that received an equal message. */
 function newestFirst(invocations: Schemas["Invocation"][]): Schemas["Invocation"][] {
   const unmatched = invocations.filter((i) => i.downstream);
-  const takeReceiver = ({ kind, to, value }: Schemas["Effect"], sentIn: number) => {
-    if (kind !== "send" || !to) return [];
+  const takeReceiver = ({ to, value }: Schemas["Effect"], sentIn: number) => {
+    if (!to) return [];
     const at = unmatched.findIndex(
       (i) =>
         i.checkpoint >= sentIn &&
@@ -59,13 +64,10 @@ function newestFirst(invocations: Schemas["Invocation"][]): Schemas["Invocation"
     return at < 0 ? [] : unmatched.splice(at, 1);
   };
   return invocations
-    .map((i) => ({
-      first: i,
-      caused: (!i.downstream && i.effects?.flatMap((e) => takeReceiver(e, i.checkpoint))) || [],
-    }))
-    .filter(({ first }) => !first.downstream || unmatched.includes(first))
+    .filter((i) => !i.downstream)
+    .map((i) => [i, ...(i.effects ?? []).flatMap((e) => takeReceiver(e, i.checkpoint))])
     .reverse()
-    .flatMap(({ first, caused }) => [first, ...caused]);
+    .flat();
 }
 
 function Capture({ address }: { address: Address }) {
@@ -86,7 +88,7 @@ function Capture({ address }: { address: Address }) {
             </span>
             <button onClick={() => setFollowing(!following)}>{following ? "Freeze" : "Follow"}</button>
           </div>
-          {!invocations?.length && (
+          {!invocations?.some((i) => !i.downstream) && (
             <div class="panel">
               <Empty title="Waiting for an invocation">
                 Invocations are captured only while you watch. Send a message to see one.
