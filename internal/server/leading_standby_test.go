@@ -28,6 +28,15 @@ func (f electorFunc) Campaign(context.Context) (<-chan struct{}, func(), error) 
 	return lost, func() {}, err
 }
 
+func openCache(t *testing.T) *modulecache.Cache {
+	cache, err := modulecache.Open(modulecache.Config{ModuleDir: t.TempDir(), CodeDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cache.Close() })
+	return cache
+}
+
 func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	const terms = 3
 	addresses, err := loopback.Free(1)
@@ -40,11 +49,6 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cache, err := modulecache.Open(modulecache.Config{ModuleDir: t.TempDir(), CodeDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cache.Close()
 	reader := sdkmetric.NewManualReader()
 	var lost chan struct{}
 	l := &leading{
@@ -54,7 +58,7 @@ func TestJobManagerReplacedByKafkaBecomesAStandbyAndLeadsAgain(t *testing.T) {
 			Secrets:   func(string) (string, error) { return "a token that is long enough", nil },
 			Log:       slog.New(slog.DiscardHandler),
 		},
-		member:  &member{storage: &checkpoint.MemoryStorage{}, cache: cache, rpc: rpc, address: addresses[0]},
+		member:  &member{storage: &checkpoint.MemoryStorage{}, cache: openCache(t), rpc: rpc, address: addresses[0]},
 		standby: http.NotFoundHandler(),
 		serve: func(jobs *jobmanager.Manager) (*deploy.API, error) {
 			close(lost)

@@ -40,7 +40,7 @@ func TestWhoFollowsSomethingDoesNotHoldAJobManagerThatLeadsNoMore(t *testing.T) 
 			Config: config.Config{Member: config.Membership{ID: "test", Role: config.RoleJobManager}}, Telemetry: &exporter.Exporter{}, Log: slog.New(slog.DiscardHandler),
 			Secrets: func(string) (string, error) { return "a token that is long enough", nil },
 		},
-		member:  &member{storage: &checkpoint.MemoryStorage{}, rpc: rpc, address: rpc.Addr().String()},
+		member:  &member{cache: openCache(t), storage: &checkpoint.MemoryStorage{}, rpc: rpc, address: rpc.Addr().String()},
 		standby: http.NotFoundHandler(),
 		serve: func(*jobmanager.Manager) (*deploy.API, error) {
 			close(leads)

@@ -46,7 +46,7 @@ var table = []row{
 	{"runtime/internal/delayed", []string{"functions"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
 	{"runtime/internal/shadow", []string{"functions", "router"}},
-	{"runtime/internal/wire", []string{"runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
+	{"runtime/internal/wire", []string{"sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
