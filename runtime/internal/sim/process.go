@@ -231,6 +231,12 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		p.world.noteDeploy(fmt.Sprintf("%d/%s", p.number, from), m)
 	case *wire.Complete:
 		p.world.manifests.completes(m)
+	case *wire.Answer:
+		// Forwarded log lines are dropped. Go's scheduler decides whether a line makes the heartbeat
+		// of the same instant, so a step for them would not replay.
+		if m.ID == 0 && len(m.Logs) > 0 {
+			return
+		}
 	}
 	p.world.scheduler.add(&pending{
 		lane: fmt.Sprintf("%d/control/%s>%s", p.number, from, to), what: reflect.TypeOf(message).Elem().Name(), kind: control, process: p, between: [2]string{from, to}, rank: rankOf(message),
