@@ -27,7 +27,7 @@ type TLS struct {
 
 	TruststorePassword string `json:"truststorePassword,omitempty"`
 	KeystorePassword   string `json:"keystorePassword,omitempty"`
-	KeyPassword        string `json:"keyPassword,omitempty"` // JKS only; defaults to KeystorePassword
+	KeyPassword        string `json:"keyPassword,omitempty"` // for PKCS#8, and for JKS if it differs from KeystorePassword
 }
 
 // References returns the values that are resolved when connecting. t may be nil.

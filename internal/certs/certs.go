@@ -94,7 +94,7 @@ func readKeys(spec *functions.TLS) ([]tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
-		err = errors.New("encrypted PEM keys are not supported; decrypt the key or use a PKCS#12 keystore")
+		err = errors.New("the PEM key is encrypted; decrypt it, or use a PKCS#8 key in its own file and set its password")
 	}
 	return []tls.Certificate{pair}, err
 }

@@ -76,13 +76,13 @@ func (a *KafkaSecurity) settings() []accessSetting {
 		{oauth + "extensions", &s.Extensions, "extensions", false, "SASL extensions, as name=value,name=value"},
 		{keyCA, &t.CA, "", false, "PEM file of the brokers' CA (default: the system's CAs)"},
 		{keyCert, &t.Cert, "", false, "PEM file of the client certificate"},
-		{keyKey, &t.Key, "", false, "PEM file of the unencrypted client key"},
+		{keyKey, &t.Key, "", false, "PEM file of the client key"},
 		{keyServerName, &t.ServerName, "", false, "host name in the brokers' certificates, if it differs from their address"},
 		{keyTruststore, &a.truststore, "", false, "JKS or PKCS#12 file of the brokers' CA"},
 		{"kafka-ssl-truststore-password", &t.TruststorePassword, "", true, "truststore password"},
 		{keyKeystore, &a.keystore, "", false, "JKS or PKCS#12 file of the client certificate and key"},
 		{"kafka-ssl-keystore-password", &t.KeystorePassword, "", true, "keystore password"},
-		{"kafka-ssl-key-password", &t.KeyPassword, "", true, "password of the key in a JKS keystore, if it differs"},
+		{"kafka-ssl-key-password", &t.KeyPassword, "", true, "password of a PKCS#8 key, or of a JKS key if it differs"},
 	}
 }
 
