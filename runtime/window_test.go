@@ -145,6 +145,7 @@ func TestWindowsSurviveCrashesAndRescaling(t *testing.T) {
 	for _, w := range []abi.Windows{
 		{Kind: abi.WindowSliding, Size: 150, Slide: 150, Full: true},
 		{Kind: abi.WindowSliding, Size: 50, Slide: 20, Lateness: 30},
+		{Kind: abi.WindowSliding, Size: 100, Slide: 10}, // enough slides for the pane cache
 		{Kind: abi.WindowSession, Size: 6},
 	} {
 		t.Run(w.Layout(), func(t *testing.T) {

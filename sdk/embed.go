@@ -22,7 +22,7 @@ import (
 //go:embed go/internal/hostjson/fields.go go/internal/hostjson/host_module.go go/internal/hostjson/host_native.go
 //go:embed go/internal/hostjson/patch.go go/internal/hostjson/runtime.go go/internal/hostjson/tinygo.go
 //go:embed abi/window.go go/window.go go/weirtest/window.go
-//go:embed window/count.go window/message.go window/operator.go window/pane.go window/session.go window/sliding.go window/timer.go
+//go:embed window/cache.go window/count.go window/message.go window/operator.go window/pane.go window/session.go window/sliding.go window/timer.go
 var source embed.FS
 
 // GoMod is the go.mod of a local copy of the SDK.

@@ -38,12 +38,13 @@ const (
 	Immediate                   // in the order in which the timers were set
 )
 
-// Operator runs the windows of one address. It keeps only buffers between calls, so the exported
-// fields may change from one call to the next.
+// Operator runs the windows of one address. Apart from the Cache, it keeps only buffers between
+// calls, so the exported fields may change from one call to the next.
 type Operator struct {
 	Spec      *abi.Windows // must be valid
 	Store     Store
-	Now       int64 // processing time, in Unix milliseconds
+	Cache     *Cache // optional
+	Now       int64  // processing time, in Unix milliseconds
 	Watermark int64
 
 	values [][]byte
@@ -113,6 +114,7 @@ func (o *Operator) Add(old *Pane, u *Update) {
 	}
 	switch o.Spec.Kind {
 	case abi.WindowSliding:
+		o.Cache.invalidate(&p)
 		o.scheduleSliding(old, &p)
 	case abi.WindowSession:
 		o.scheduleSession(old, &p)

@@ -1,5 +1,7 @@
 package window
 
+import "slices"
+
 // Sliding and tumbling windows are identified by their end. Every window that contains a pane and
 // has not expired has a timer. The last window that contains a pane removes it.
 
@@ -63,13 +65,28 @@ func (o *Operator) expireSliding(t Timer) Firing {
 		return Firing{}
 	}
 	from := (end - s.Size - s.Offset) / length
-	panes := o.readRange(from, from+s.Size/length)
+	next, to := from+s.Slide/length, from+s.Size/length // next is the first pane of the next window
+	cached := o.Cache.take(t)
+	if len(cached.panes) > 0 {
+		from = to - s.Slide/length
+	}
+	panes := o.readRange(from, to)
 	f := o.firing(t, end-s.Size, end, panes)
+	if len(cached.panes) > 0 {
+		o.parts = slices.Insert(f.Parts, 0, cached.data[1:])
+		f.Parts = o.parts
+	}
 	for i := 0; i < len(panes) && t.Action == OnTime; i++ {
 		o.cancelEarly(end, &panes[i])
 	}
 	if o.finish(t, end) {
-		o.remove(panes, from+s.Slide/length)
+		for i := 0; i < len(cached.panes) && cached.panes[i].number < next; i++ {
+			o.Store.Write(ID{Pane: cached.panes[i].number}, nil)
+		}
+		o.remove(panes, next)
+	}
+	if t.Action == OnTime {
+		o.cacheOverlap(end, next, cached, panes)
 	}
 	return f
 }

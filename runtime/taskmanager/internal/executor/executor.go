@@ -119,6 +119,7 @@ func (x *Executor) Switch(next *Instances) {
 	x.scope.Plan, x.runner.invokers, x.runner.log = next.Plan, next.invokers, next.log
 	x.batches = make([]invocation, len(next.invokers))
 	x.applier.targets = targetCache{}
+	x.windows = nil // the new plan may drop states whose panes are cached
 	x.maps.shrink()
 	x.scope.Stats.Warm.Store(true)
 }

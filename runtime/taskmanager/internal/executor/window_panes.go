@@ -21,6 +21,7 @@ type windower struct {
 	executor *Executor
 	store    paneStore
 	operator window.Operator
+	cache    window.Cache
 	pending  batch.Batch // the messages that call divides into rounds
 
 	// These fields describe the current call.
@@ -46,6 +47,7 @@ func (w *windower) open(b *batch.Batch, g *batch.Group) *window.Operator {
 	}
 	w.store.message, w.store.group, w.store.state = b.First(g), functions.GroupOf(g.Hash, s.Groups), f.States[f.WindowState]
 	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(g.Target)
+	o.Cache, w.cache.State, w.cache.Key = &w.cache, w.store.state, w.store.message.Key
 	return o
 }
 
