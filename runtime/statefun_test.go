@@ -328,3 +328,35 @@ func TestRemoteBacklogOfManyAddressesIsLimited(t *testing.T) {
 		}
 	})
 }
+
+// At the crash, addresses are in flight, ready and waiting for a retry, with one or two messages.
+func TestRemoteBacklogSurvivesCrash(t *testing.T) {
+	withRemote(t, 1, "transport: {pool_size: 2}", func(_ *testing.T, w *remoteWorld) {
+		w.override.Store(new(func() ([]byte, error) { return []byte("malformed"), nil }))
+		w.produce("retried", "put first")
+		time.Sleep(13 * time.Second) // the backoff is now 10 seconds
+		w.override.Store(nil)
+		want := []string{"a/retried 1 first"}
+		const slowKeys = 16
+		for i := range slowKeys {
+			w.Broker.Produce("in", fmt.Sprint("slow", i), []byte("slow"))
+		}
+		for round, step := range []int{1, 7} {
+			time.Sleep(time.Second)
+			for i := 0; i < 600; i += step {
+				text := strings.Repeat("x", i)
+				w.Broker.Produce("in", strconv.Itoa(i), []byte("put "+text))
+				want = append(want, fmt.Sprintf("a/%d %d %s", i, round+1, text))
+			}
+		}
+		time.Sleep(time.Second)
+		w.wantOutput()
+		w.Crash()
+		w.Start()
+		time.Sleep(slowKeys * time.Minute)
+		w.wantOutput(want...)
+		for i := range slowKeys {
+			w.wantState(fmt.Sprint("slow", i), "count=1")
+		}
+	})
+}

@@ -108,7 +108,7 @@ func (c *Client) dial(open context.Context, address string, secure bool) (net.Co
 	if err != nil {
 		return nil, err
 	}
-	conn := &connection{raw, context.AfterFunc(open, func() { _ = raw.Close() })}
+	conn := &connection{withRawCalls(raw), context.AfterFunc(open, func() { _ = raw.Close() })}
 	if !secure {
 		return conn, nil
 	}

@@ -74,6 +74,7 @@ type Dispatcher struct {
 	waiting   []*function // those with ready addresses
 	retries   retryHeap
 	completed *wire.Inbox[*call]
+	chunk     []byte // what allocate has not handed out yet
 
 	// Scratch buffers.
 	done     []*call
@@ -107,6 +108,7 @@ type address struct {
 	function *function
 	key      []byte
 	pending  []byte // encoded messages; append-only, because snapshots share them
+	inChunk  bool   // the spare capacity of pending belongs to other addresses
 	retry    retryState
 }
 
@@ -129,7 +131,7 @@ func New(c Config) (*Dispatcher, error) {
 			d.Close()
 			return nil, fmt.Errorf("open endpoint %s: %w", spec.Functions, err)
 		}
-		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed, busy: map[chan *call]bool{}}
+		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed, busy: map[*call]bool{}}
 	}
 	c.Queue.SetHolder(d)
 	return d, nil
@@ -157,10 +159,12 @@ func (d *Dispatcher) Add(m *functions.Message) error {
 		if f == nil {
 			return d.Host.DeadLetter(m, "no endpoint in the job's current version has this function")
 		}
-		a = &address{function: f, key: slices.Clone(m.Key)}
+		a = &address{function: f, key: slices.Clone(m.Key), pending: d.allocate(m.Size()), inChunk: true}
 		d.addresses[name{m.Target, string(m.Key)}] = a
 		f.addresses++
 		d.Queue.AddHeld(addressCost)
+	} else if a.inChunk {
+		a.pending, a.inChunk = slices.Clip(a.pending), false
 	}
 	a.pending = functions.AppendMessage(a.pending, m)
 	d.Queue.AddHeld(m.Size() + messageCost)
@@ -211,15 +215,6 @@ func (d *Dispatcher) schedule(a *address) {
 		d.waiting = append(d.waiting, f)
 	}
 	f.ready = append(f.ready, a)
-}
-
-// Capture implements queue.Holder.
-func (d *Dispatcher) Capture() []queue.Part {
-	parts := make([]queue.Part, 0, len(d.addresses))
-	for _, a := range d.addresses {
-		parts = append(parts, queue.Part{Run: slices.Clip(a.pending)})
-	}
-	return parts
 }
 
 // Held implements queue.Holder.

@@ -27,7 +27,7 @@ type endpoint struct {
 
 	calls, bytes int // in flight
 	idle         []chan *call
-	busy         map[chan *call]bool
+	busy         map[*call]bool
 	workers      sync.WaitGroup
 }
 
@@ -47,7 +47,7 @@ func (e *endpoint) start(c *call) {
 		c.worker = worker
 		e.workers.Go(func() { e.work(worker) })
 	}
-	e.busy[c.worker] = true
+	e.busy[c] = true
 	e.calls++
 	e.bytes += len(c.request)
 	c.worker <- c
@@ -61,7 +61,7 @@ func (e *endpoint) work(calls <-chan *call) {
 }
 
 func (e *endpoint) finish(c *call) {
-	delete(e.busy, c.worker)
+	delete(e.busy, c)
 	e.idle = append(e.idle, c.worker)
 	e.calls--
 	e.bytes -= len(c.request)
@@ -77,8 +77,8 @@ func (e *endpoint) stopIdle() {
 func (e *endpoint) close() {
 	e.client.Close()
 	e.stopIdle()
-	for worker := range e.busy {
-		close(worker)
+	for c := range e.busy {
+		close(c.worker)
 	}
 	clear(e.busy)
 	e.workers.Wait()
