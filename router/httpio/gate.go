@@ -125,7 +125,7 @@ func (r *response) headers(set func(name, value string)) {
 		set("WWW-Authenticate", access.Challenge)
 	case r.status == http.StatusMethodNotAllowed:
 		set("Allow", http.MethodPost)
-	case r.problem.Type == "job-at-rest": // until somebody starts it
+	case r.problem.Type == "job-at-rest": // until it is resumed
 	case r.status == http.StatusServiceUnavailable || r.status == http.StatusTooManyRequests:
 		set("Retry-After", retryAfterSeconds)
 	}

@@ -174,7 +174,7 @@ func (m *Manager) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer m.shadows.restore(ctx, records) // after the jobs are added
+	defer m.shadows.restore(ctx, m.shadows.among(records)) // after the jobs are added
 	for _, r := range records {
 		if r.Deleted {
 			m.env.reaper.add(removal{record: r})

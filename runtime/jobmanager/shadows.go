@@ -176,8 +176,9 @@ func (s *shadows) open(ctx context.Context) (stop func()) {
 	}
 }
 
-// restore resumes the complete shadows among the stored jobs, and removes the remains of others.
-func (s *shadows) restore(ctx context.Context, records []*registry.Record) {
+// among returns the shadows among the stored jobs. It must run before their masters, which change
+// the records.
+func (s *shadows) among(records []*registry.Record) map[string]*shadowRun {
 	found := map[string]*shadowRun{}
 	for _, record := range records {
 		if record.Deleted || !shadow.IsFork(record.Name) {
@@ -189,6 +190,11 @@ func (s *shadows) restore(ctx context.Context, records []*registry.Record) {
 			found[job].spec.Store(record.From.Shadow)
 		}
 	}
+	return found
+}
+
+// restore resumes the complete shadows, and removes the remains of others.
+func (s *shadows) restore(ctx context.Context, found map[string]*shadowRun) {
 	for _, r := range found {
 		_ = s.launch(r, r.follow) // fails only during a shutdown
 	}
