@@ -77,7 +77,7 @@ func runSaga(t *testing.T, processes int, test func(*testing.T, *saga)) {
 		s.Configure = func(c *taskmanager.Config) { c.CallService, c.Meter = s.serve, meter }
 		s.Modules["m"] = runtimetest.Module{{Type: "t/saga", States: []string{"n:int64"}, Run: sagaFunction}}
 		s.Start()
-		s.Ready()
+		s.AwaitTaskManagers()
 		s.deploy(func(*functions.Job) {})
 		test(t, s)
 	})

@@ -50,7 +50,7 @@ func shadowCluster(t *testing.T, odd func(*runtimetest.Call) error) *runtimetest
 // startEcho starts the cluster, deploys v1 and returns the job for v2.
 func startEcho(c *runtimetest.Cluster) *functions.Job {
 	c.Start()
-	c.Ready()
+	c.AwaitTaskManagers()
 	job := c.Job("job", "v1", 2, "t/echo")
 	job.Restart.Delay = time.Second
 	c.Deploy(job)

@@ -86,7 +86,7 @@ func TestASleepingJobReleasesItsSlotsAndSurvivesAFailover(t *testing.T) {
 		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
 		c.Modules["v1"], c.Processes, c.Piped = counter, 2, true
 		c.Start()
-		c.Ready()
+		c.AwaitTaskManagers()
 		c.Deploy(sleepy(c.Job("job", "v1", 2)))
 		increment(t, c, 1)
 		stateAfter(t, c, 10*time.Second, "job", jobmanager.Sleeping)

@@ -1,10 +1,12 @@
 package runtime_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,6 +73,7 @@ func remoteFunction(ctx sdk.Context, m sdk.Message) error {
 // remoteWorld is a job with the endpoint t/* and the local function t/local.
 type remoteWorld struct {
 	*runtimetest.Cluster
+	logged  bytes.Buffer // read it only after Crash
 	t       *testing.T
 	handler sdk.RequestReplyHandler
 	calls   atomic.Int64
@@ -98,6 +101,7 @@ func (w *remoteWorld) open(string, *functions.Endpoint) (taskmanager.EndpointCli
 }
 
 func withRemote(t *testing.T, processes int, settings string, test func(*testing.T, *remoteWorld)) {
+	log.SetOutput(io.Discard) // the SDK logs every state registration
 	builder := sdk.StatefulFunctionsBuilder()
 	for _, name := range []string{"t/a", "t/b"} {
 		if err := builder.WithSpec(sdk.StatefulFunctionSpec{
@@ -119,9 +123,9 @@ func withRemote(t *testing.T, processes int, settings string, test func(*testing
 			return nil
 		}}}
 		w.Configure = func(c *taskmanager.Config) { c.Endpoint = w.open }
-		w.Log, w.Processes, w.Piped = io.Discard, processes, true
+		w.Log, w.Processes, w.Piped = &w.logged, processes, true
 		w.Start()
-		w.Ready()
+		w.AwaitTaskManagers()
 		job := w.Job("job", "m", 2, "t/a")
 		job.Egresses[0].ID, parsed.Modules[0].DeadLetter = "t/out", "dead"
 		job.Modules = append(job.Modules, parsed.Modules...)
@@ -357,6 +361,24 @@ func TestRemoteBacklogSurvivesCrash(t *testing.T) {
 		w.wantOutput(want...)
 		for i := range slowKeys {
 			w.wantState(fmt.Sprint("slow", i), "count=1")
+		}
+	})
+}
+
+func TestRemoteStateIsPrefetchedForARebalance(t *testing.T) {
+	withRemote(t, 2, "", func(t *testing.T, w *remoteWorld) {
+		w.produce("k", "count")
+		if _, err := w.Jobs.Scale(t.Context(), "job", 3, jobmanager.DeployOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		w.Add()
+		time.Sleep(time.Minute)
+		if job, err := w.Jobs.Job(t.Context(), "job"); err != nil || job.Attempt != 3 {
+			t.Fatalf("no rebalance: attempt %d, %v", job.Attempt, err)
+		}
+		w.wantState("k", "count=1")
+		if w.Crash(); strings.Contains(w.logged.String(), "prefetch failed") {
+			t.Error(w.logged.String())
 		}
 	})
 }

@@ -53,7 +53,7 @@ func withObserved(t *testing.T, change func(*functions.Job), test func(*testing.
 		c := runtimetest.New(t, runtimetest.NewBroker(1, "in", "out", "dead"))
 		c.Modules["m"], c.Processes, c.Piped, c.Sample, c.Log = observedModule, 2, true, true, io.Discard
 		c.Start()
-		c.Ready()
+		c.AwaitTaskManagers()
 		job := c.Job("job", "m", 2, "t/a")
 		if job.Restart.Delay = time.Second; change != nil {
 			change(job)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/weir-run/weir/internal/testenv/loopback"
 	"github.com/weir-run/weir/runtime"
@@ -67,6 +68,16 @@ func (c *Cluster) startProcesses(ctx context.Context, jobs jobmanager.Config, ta
 		c.add()
 	}
 	c.t.Cleanup(c.Crash)
+}
+
+// AwaitTaskManagers is like Ready, and also waits until the initial TaskManagers have registered. One
+// that registers after a deployment causes a rebalance.
+func (c *Cluster) AwaitTaskManagers() {
+	for c.Ready(); c.t.Context().Err() == nil; time.Sleep(10 * time.Millisecond) {
+		if registered, _ := c.Jobs.TaskManagers(c.t.Context()); len(registered) >= c.Processes {
+			return
+		}
+	}
 }
 
 // Add starts one more TaskManager.

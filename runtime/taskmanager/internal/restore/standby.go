@@ -122,6 +122,9 @@ func (s *Standby) open(ctx context.Context, order *wire.Warm) error {
 	w := &warm{Retained: Retained{groups: job.KeyGroups, width: job.Parallelism, states: map[int]*State{}, log: s.config.Log}}
 	s.state = w
 	for i := range job.Modules {
+		if job.Modules[i].Remote() {
+			continue
+		}
 		module, err := s.config.Modules(ctx, &job.Modules[i])
 		if err != nil {
 			return fmt.Errorf("load module %s: %w", job.Modules[i].File, err)
