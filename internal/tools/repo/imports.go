@@ -106,6 +106,7 @@ var table = []row{
 	// Test servers and tools may use everything. No row of the product lists them.
 	{"internal/testenv", everything},
 	{"internal/tools", everything},
+	{"internal/tools/e2e/statefun", append([]string{"internal/tools/bench/machine"}, everything...)},
 }
 
 var everything = []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}
