@@ -132,6 +132,14 @@ func TestAJobManagerThatWasReplacedAddsNoEvents(t *testing.T) {
 	led.Store(true)
 	c.Lead()
 	attemptOf(t, c, "job")
+	// The new leader takes over the history in the background. Until then, the old one (claim 1) owns it.
+	for claimed := false; !claimed; time.Sleep(time.Millisecond) {
+		files, err := c.Storage.List(t.Context(), "history/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		claimed = slices.ContainsFunc(files, func(name string) bool { return !strings.Contains(name, "/0000000000000001-") })
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	restarted := make(chan struct{})
 	late.Store(true)
