@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -101,7 +102,8 @@ type Peer struct {
 	Endpoints   []string `json:"endpoints"`         // that it has
 	Address     string   `json:"address,omitempty"` // where other processes can reach it
 
-	Features int `json:"features,omitempty"` // see featureLevel
+	Level    int      `json:"features,omitempty"` // 1 stands for the features in levelOne
+	Features []string `json:"supports,omitempty"` // all later ones, by name
 }
 
 // hello begins the handshake of either side. Fields that a later minor version adds are not read here.
@@ -136,7 +138,7 @@ func (h *hello) check() error {
 	case h.Address != "" && !plain(h.Address):
 		return fmt.Errorf("%w: address %q", errHandshake, h.Address)
 	}
-	for _, name := range append([]string{h.Cluster, h.Role, h.Name}, h.Endpoints...) {
+	for _, name := range slices.Concat([]string{h.Cluster, h.Role, h.Name}, h.Endpoints, h.Features) {
 		if !plain(name) {
 			return fmt.Errorf("%w: name %q: 1 to %d printable ASCII characters are allowed, without spaces, quotes, <, > and &", errHandshake, name, maxNameBytes)
 		}

@@ -1,104 +1,71 @@
 package wire
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// featureLevel is the Peer.Features of this release. Releases ignore the fields of a job that they
-// do not know, so a new field that changes a job's results needs a new level.
-const featureLevel = 1
-
-// NewFeature names a feature of the version that a release of feature level 0 would ignore, or
-// returns "". Autoscaling is not one, because a job gives the same results without it.
-func (v *Version) NewFeature() string {
-	job := &v.Job
-	switch {
-	case v.Shadow != nil:
-		return "a shadow deployment"
-	case job.KafkaPrefix != "":
-		return "a Kafka prefix"
-	case len(job.After) > 0:
-		return "upstream jobs"
-	case len(job.Webhooks) > 0:
-		return "webhooks"
-	case len(job.Services)+len(job.Config)+len(job.HTTP.RequestHeaders) > 0:
-		return "services, config or request headers"
-	case slices.ContainsFunc(job.Egresses, func(e functions.Egress) bool { return e.Encoding != functions.Encoding{} }):
-		return "egress formats"
-	}
-	for i := range job.Ingresses {
-		if feature := newIngressFeature(&job.Ingresses[i]); feature != "" {
-			return feature
-		}
-	}
-	for i := range job.Modules {
-		if feature := newModuleFeature(&job.Modules[i]); feature != "" {
-			return feature
-		}
-	}
-	return ""
+// feature is something that an older release would ignore or misread, and so give wrong results.
+// Its name is sent in the handshake and stored in job records, so it never changes.
+type feature struct {
+	name   string
+	used   func(*Version) bool             // optional
+	stored func(*checkpoint.Manifest) bool // optional: data that outlives the version that wrote it
 }
 
-func newIngressFeature(in *functions.Ingress) string {
-	if !in.Kafka() {
-		return "a file or Redis ingress"
-	}
-	for i := range in.Topics {
-		if t := &in.Topics[i]; len(t.Steps) > 0 || t.Decoding != (functions.Decoding{}) {
-			return "ingress formats, expressions or steps"
-		}
-	}
-	return ""
+// features lists what this release supports in addition to levelOne. A new setting that changes a
+// job's results needs a row. Autoscaling has none, because the results are the same without it.
+var features = []feature{}
+
+// levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.
+var levelOne = []feature{
+	{name: "shadows", used: func(v *Version) bool { return v.Shadow != nil }},
+	{name: "kafka-prefix", used: func(v *Version) bool { return v.Job.KafkaPrefix != "" }},
+	{name: "upstream-jobs", used: func(v *Version) bool { return len(v.Job.After) > 0 }},
+	{name: "webhooks", used: func(v *Version) bool { return len(v.Job.Webhooks) > 0 }},
+	{name: "services", used: func(v *Version) bool { return len(v.Job.Services) > 0 }},
+	{name: "config", used: func(v *Version) bool { return len(v.Job.Config) > 0 }},
+	{name: "request-headers", used: func(v *Version) bool { return len(v.Job.HTTP.RequestHeaders) > 0 }},
+	{name: "egress-formats", used: anyEgress(func(e functions.Egress) bool { return e.Encoding != functions.Encoding{} })},
+	{name: "file-and-redis-ingresses", used: anyIngress(func(in functions.Ingress) bool { return !in.Kafka() })},
+	{name: "ingress-formats-and-expressions", used: anyTopic(func(t functions.IngressTopic) bool { return t.Decoding != functions.Decoding{} })},
+	{name: "ingress-steps", used: anyTopic(func(t functions.IngressTopic) bool { return len(t.Steps) > 0 })},
+	{name: "remote-functions", used: anyModule(func(m functions.Module) bool { return m.Remote() })},
+	abiFeature(abi.FeatureHTTP), abiFeature(abi.FeatureEventTime), abiFeature(abi.FeatureSteps), abiFeature(abi.FeatureWindows),
+	{name: "named-handlers", used: anyFunction(func(f functions.FunctionSpec) bool { return len(f.Handlers) > 0 })},
+	{
+		name: "event-time", used: anyFunction(func(f functions.FunctionSpec) bool { return f.EventTime != nil }),
+		stored: func(m *checkpoint.Manifest) bool { return m.EventTime != nil },
+	},
 }
 
-func newModuleFeature(m *functions.Module) string {
-	if m.Remote() {
-		return "remote functions"
-	}
-	if m.Description == nil {
-		return ""
-	}
-	for _, feature := range m.Description.Features {
-		if feature != abi.FeatureValues { // its imports make an older release refuse the module
-			return "the ABI feature " + feature
-		}
-	}
-	if slices.ContainsFunc(m.Description.Functions, func(f functions.FunctionSpec) bool { return len(f.Handlers) > 0 || f.EventTime != nil }) {
-		return "named handlers or event time"
-	}
-	return ""
+func abiFeature(name string) feature {
+	return feature{name: "abi-" + name, used: anyModule(func(m functions.Module) bool {
+		return m.Description != nil && slices.Contains(m.Description.Features, name)
+	})}
 }
 
-// refuse returns the response of a peer that is too old for the job in a message, or nil if the
-// message may be sent. The peer cannot refuse by itself, because it does not see what it lacks.
-func (p *Peer) refuse(message Message) Message {
-	if p.Features >= featureLevel {
-		return nil
-	}
-	tooOld := func(feature string) string {
-		return fmt.Sprintf("the job uses %s, but taskmanager %s runs an older release of Weir; upgrade it", feature, p.Name)
-	}
-	switch m := message.(type) {
-	case *Deploy:
-		feature := m.Version.NewFeature()
-		if m.Manifest.EventTime != nil { // timers may remain from an earlier version
-			feature = "event time"
-		}
-		if feature != "" {
-			return &Failed{Attempt: m.Attempt, Error: tooOld(feature)} // not fatal: the job runs after the upgrade
-		}
-	case *Prepare:
-		if feature := m.Version.NewFeature(); feature != "" {
-			return &Prepared{Attempt: m.Attempt, ID: m.ID, Error: tooOld(feature)}
-		}
-	case *Warm:
-		if feature := m.Version.NewFeature(); feature != "" {
-			return &Warmed{Attempt: m.Attempt, ID: m.ID, Error: tooOld(feature)}
-		}
-	}
-	return nil
+func anyIngress(match func(functions.Ingress) bool) func(*Version) bool {
+	return func(v *Version) bool { return slices.ContainsFunc(v.Job.Ingresses, match) }
+}
+
+func anyTopic(match func(functions.IngressTopic) bool) func(*Version) bool {
+	return anyIngress(func(in functions.Ingress) bool { return slices.ContainsFunc(in.Topics, match) })
+}
+
+func anyEgress(match func(functions.Egress) bool) func(*Version) bool {
+	return func(v *Version) bool { return slices.ContainsFunc(v.Job.Egresses, match) }
+}
+
+func anyModule(match func(functions.Module) bool) func(*Version) bool {
+	return func(v *Version) bool { return slices.ContainsFunc(v.Job.Modules, match) }
+}
+
+func anyFunction(match func(functions.FunctionSpec) bool) func(*Version) bool {
+	return anyModule(func(m functions.Module) bool {
+		return m.Description != nil && slices.ContainsFunc(m.Description.Functions, match)
+	})
 }

@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,8 +30,8 @@ func TestAJobWithNewFeaturesIsNotSentToAnOlderRelease(t *testing.T) {
 		change(job)
 		v := Version{Job: *job}
 		for _, message := range []Message{&Deploy{Version: v, Manifest: &checkpoint.Manifest{}}, &Prepare{Version: v}, &Warm{Version: v}} {
-			for _, level := range []int{0, featureLevel} {
-				l := &link{peer: Peer{Name: "tm", Features: level}, queue: NewInbox[packet](nil)}
+			for _, level := range []int{0, 1} {
+				l := &link{peer: Peer{Name: "tm", Level: level}, queue: NewInbox[packet](nil)}
 				h := &Host{endpoints: map[string]*Endpoint{}, routes: map[string]*link{"tm": l}}
 				e := h.Join("jobmanager")
 				e.Send("tm", message)
@@ -44,6 +47,41 @@ func TestAJobWithNewFeaturesIsNotSentToAnOlderRelease(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAPeerIsRefusedOnlyForTheFeaturesThatItLacks(t *testing.T) {
+	defer func(all []feature) { features = all }(features)
+	features = []feature{
+		{name: "used", used: func(*Version) bool { return true }},
+		{name: "unused", used: func(*Version) bool { return false }},
+		{name: "stored", stored: func(*checkpoint.Manifest) bool { return true }},
+	}
+	deploy := &Deploy{Version: Version{Job: functions.Job{KafkaPrefix: "level-one"}}, Manifest: &checkpoint.Manifest{}}
+	for announced, want := range map[string]string{
+		`{}`:             "uses used, stored, kafka-prefix, but",
+		`{"features":1}`: "uses used, stored, but",
+		`{"features":1,"supports":["stored","future"]}`: "uses used, but",
+		`{"features":1,"supports":["stored","used"]}`:   "<nil>",
+	} {
+		var p Peer
+		if err := json.Unmarshal([]byte(announced), &p); err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(p.refuse(deploy)); !strings.Contains(got, want) {
+			t.Errorf("peer %s: %s, want %q", announced, got, want)
+		}
+	}
+}
+
+// Earlier releases refuse a larger hello, so the names must leave room for its other fields.
+func TestTheLargestHelloFitsWithAllFeatures(t *testing.T) {
+	long := strings.Repeat("x", maxNameBytes)
+	h := hello{Cluster: long, Nonce: make([]byte, nonceBytes), Peer: Peer{
+		Role: long, Name: long, Address: long, Endpoints: slices.Repeat([]string{long}, maxEndpoints), Level: 1, Features: SupportedFeatures(),
+	}}
+	if err := h.check(); err != nil || len(h.encode()) > maxEnvelopeBytes {
+		t.Errorf("%d bytes: %v", len(h.encode()), err)
 	}
 }
 

@@ -117,7 +117,7 @@ func (h *Host) Join(name string) *Endpoint {
 func (h *Host) self() Peer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := Peer{Role: h.config.Role, Name: h.config.Name, Incarnation: h.incarnation, Address: h.config.Address, Features: featureLevel}
+	p := Peer{Role: h.config.Role, Name: h.config.Name, Incarnation: h.incarnation, Address: h.config.Address, Level: 1, Features: SupportedFeatures()}
 	for name := range h.endpoints {
 		p.Endpoints = append(p.Endpoints, name)
 	}

@@ -34,6 +34,7 @@ type Record struct {
 	Discarded []eventlog.Event  `json:"discarded,omitempty"` // output dropped so far
 	Exhausted bool              `json:"exhausted,omitempty"` // the job stops because its bounded input has ended
 	Sleep     *Sleep            `json:"sleep,omitempty"`
+	Features  []string          `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
 
 	fresh bool // the job's first record, not yet written
 }
@@ -66,16 +67,26 @@ func NewRecord(uid string, above uint64, first *Version, from *Origin) *Record {
 }
 
 const (
-	recordFormat = 2          // the newest
+	recordFormat = 3          // the newest
 	recordWord   = "weir-job" // of checkpoint.SealText
 )
 
-// format returns 1 unless a release that knows only that format would run the job wrongly.
-func (r *Record) format() int {
-	if !r.Deleted && slices.ContainsFunc(r.Versions, func(v Version) bool { return !v.TakenBack && v.NewFeature() != "" }) {
-		return recordFormat
+// format returns the oldest format whose readers run the job correctly, and the features that they
+// need. Format 3 names these, so a further feature needs no new format.
+func (r *Record) format() (format int, features []string) {
+	format = 1
+	for i := range r.Versions {
+		if v := &r.Versions[i]; !r.Deleted && !v.TakenBack {
+			if features = append(features, v.Features()...); v.NeedsLevelOne() {
+				format = 2
+			}
+		}
 	}
-	return 1
+	if len(features) > 0 {
+		format = 3
+	}
+	slices.Sort(features)
+	return format, slices.Compact(features)
 }
 
 // encode returns one line of JSON and a trailer with the format, length and CRC32C.
@@ -84,7 +95,8 @@ func (r *Record) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode record of job %s: %w", r.Name, err)
 	}
-	return checkpoint.SealText(recordWord, r.format(), append(text, '\n')), nil
+	format, _ := r.format()
+	return checkpoint.SealText(recordWord, format, append(text, '\n')), nil
 }
 
 // decodeRecord reverses encode. It returns checkpoint.ErrNewer for a later format, and
@@ -97,6 +109,11 @@ func decodeRecord(b []byte) (*Record, error) {
 	r := &Record{}
 	if err := json.Unmarshal(text, r); err != nil {
 		return nil, fmt.Errorf("%w: %w", checkpoint.ErrDamaged, err)
+	}
+	for _, name := range r.Features {
+		if !slices.Contains(wire.SupportedFeatures(), name) {
+			return nil, fmt.Errorf("%w: job %s uses the feature %q", checkpoint.ErrNewer, r.Name, name)
+		}
 	}
 	return r, nil
 }

@@ -54,7 +54,7 @@ func recordName(job string, sequence uint64) string {
 // checkpoint.ErrExists if another JobManager has written or deleted the job.
 func (g *Registry) Save(ctx context.Context, r *Record) error {
 	next := *r
-	next.Format = next.format()
+	next.Format, next.Features = next.format()
 	err := error(checkpoint.ErrExists)
 	for errors.Is(err, checkpoint.ErrExists) {
 		next.Sequence++
