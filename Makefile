@@ -103,7 +103,7 @@ test-kubernetes: build ## the chart, Lease and driver on a real API server, and 
 	sh tools/kubernetes.sh test
 e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local processes; needs Linux, micromamba, a JDK and Maven
 	sh tools/kubernetes.sh e2e
-e2e-upgrade: build ## exactly-once during a rolling upgrade from the last release; needs a full clone, a JDK and Maven
+e2e-upgrade: build ## exactly-once during a rolling upgrade from each release; needs a full clone, a JDK and Maven
 	sh tools/e2e-upgrade.sh
 
 .PHONY: test-registry

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Fails if an exported Go API has changed incompatibly since the release commit.
+# Fails if an exported Go API has changed incompatibly since a release in tools/releases.txt.
 set -eu
 
-release=956d86a6
+if [ $# -eq 0 ]; then exec xargs -n 1 sh "$0" <tools/releases.txt; fi
+release=$1
 module=$(go list -m)
 baseline=$PWD/.cache/api-$release
 apidiff=$(go tool -modfile=tools/go.mod -n apidiff)
