@@ -71,7 +71,7 @@ type saga struct {
 func runSaga(t *testing.T, processes int, test func(*testing.T, *saga)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &saga{Cluster: runtimetest.New(t, runtimetest.NewBroker(1, "out", "dead")), t: t, keys: map[string][]string{}}
-		s.Processes, s.Piped, s.Log = processes, true, io.Discard
+		s.Processes, s.Piped, s.Sample, s.Log = processes, true, true, io.Discard
 		s.metrics = sdkmetric.NewManualReader()
 		meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(s.metrics)).Meter("test")
 		s.Configure = func(c *taskmanager.Config) { c.CallService, c.Meter = s.serve, meter }

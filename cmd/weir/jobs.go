@@ -43,6 +43,8 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 	for i := range jobs {
 		if j := &jobs[i]; j.Stalled != "" {
 			t.row(j.Name + " is stalled: " + printable(j.Stalled))
+		} else if j.Problem != nil && j.Problem.Code == "service" {
+			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
 	}
 }
@@ -92,6 +94,12 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Stalled != "" && d.Stalled != d.Waiting {
 		t.row("stalled", d.Stalled)
 	}
+	if p := d.Problem; p != nil && p.Code == "service" {
+		if d.Stalled == "" {
+			t.row("problem", p.Reason)
+		}
+		t.row("advice", p.Advice)
+	}
 	for _, delay := range d.Delays {
 		t.row("delayed by", delay)
 	}
@@ -112,6 +120,7 @@ func jobRows(t *table, d *jobDescription) {
 	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), count(d.Lag), count(d.DeadLetters)))
+	describeTotals(d.Totals, func(label, text string) { t.row(label, text) })
 	eventTimeRows(t, d.EventTime)
 	for _, next := range d.Schedules {
 		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -155,6 +156,7 @@ func (r *runner) execute(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(r.err, "finished  %s in %s: %s\n", job.Name, span(time.Since(started)), runTotals(job))
+	r.reportTotals(job.Totals)
 	return r.reportDeadLetters(ctx, job)
 }
 
@@ -170,6 +172,9 @@ func (r *runner) follow(ctx context.Context, name string) (*jobmanager.JobView, 
 			return job, nil
 		}
 		line := fmt.Sprintf("%-9s %s", job.State, escaped(cmp.Or(job.Stalled, runTotals(job))))
+		if job.Stalled == "" && job.Problem != nil {
+			line += "; " + escaped(job.Problem.Reason)
+		}
 		if line != shown && time.Since(shownAt) >= time.Second {
 			shown, shownAt = line, time.Now()
 			fmt.Fprintln(r.err, line)
@@ -191,6 +196,14 @@ func runTotals(job *jobmanager.JobView) string {
 		text += ", " + plural(int64(job.DeadLetters), "dead letter")
 	}
 	return text
+}
+
+// reportTotals accounts for every record, because no server remains for weir jobs.
+func (r *runner) reportTotals(totals *checkpoint.Totals) {
+	describeTotals(totals, func(label, text string) { fmt.Fprintf(r.err, "%-9s %s\n", label, text) })
+	if totals != nil && len(totals.Late) > 0 {
+		r.warn("late records are missing from the window results; to include them, raise watermark.outOfOrderness, or set watermark: {strategy: none}")
+	}
 }
 
 // printOutput prints the egress topics of the embedded broker, which stops with this process.

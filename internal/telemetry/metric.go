@@ -44,6 +44,7 @@ const (
 	Module   = attribute.Key("module")
 	Tenant   = attribute.Key("tenant")
 	Ingress  = attribute.Key("ingress")
+	Outcome  = attribute.Key("outcome")
 	Lane     = attribute.Key("lane")
 	Phase    = attribute.Key("phase")
 	State    = attribute.Key("state")

@@ -24,6 +24,7 @@ func repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
 	next := repeat(m, now)
 	next.Epoch, next.Sent = true, false
+	next.Totals = nextTotals(m, e)
 	next.EventTime = e.EventTime(m.EventTime)
 	if e.Request.Version != 0 {
 		next.Version = e.Request.Version

@@ -29,6 +29,8 @@ func Metrics() []telemetry.Metric {
 		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
 		{Name: "weir.job.currentInputWatermark", Kind: telemetry.Gauge, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Watermark of an event-time function as Unix time, or 0 if it has none yet.", Known: "Flink's currentInputWatermark, in seconds"},
 		{Name: "weir.job.numLateRecords", Kind: telemetry.Counter, Attributes: job, Help: "Messages that reached an event-time function at or behind its watermark."},
+		{Name: "weir.job.numLateRecordsDropped", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Messages that are in no result because their windows had expired.", Known: "Flink's numLateRecordsDropped"},
+		{Name: "weir.job.records", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Ingress), string(telemetry.Outcome)), Help: "Committed records of an ingress in all attempts: delivered, filtered, skipped or dead-lettered."},
 		{Name: "weir.job.numOutlierTimestamps", Kind: telemetry.Counter, Attributes: job, Help: "Timestamps that the watermark ignored because they were too far ahead."},
 		{Name: "weir.checkpoint.numberOfCompletedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints committed.", Known: "Flink's numberOfCompletedCheckpoints"},
 		{Name: "weir.checkpoint.numberOfFailedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints aborted. Their changes are included in the next checkpoint.", Known: "Flink's numberOfFailedCheckpoints"},
@@ -98,6 +100,7 @@ func (i *instruments) observe(o metric.Observer, h *jobHandle) {
 	gauge("weir.checkpoint.lastCheckpointDuration", l.took.Seconds())
 	gauge("weir.checkpoint.age", since(l.committed))
 	i.observeEventTime(o, job, l.eventTime)
+	i.observeTotals(o, job, l.totals)
 	for name, v := range map[string]int{
 		"weir.job.numRestarts": l.restarts, "weir.checkpoint.numberOfCompletedCheckpoints": l.completed,
 		"weir.checkpoint.numberOfFailedCheckpoints": l.failed,
@@ -147,6 +150,7 @@ type standing struct {
 	open, restarts     int
 	took               time.Duration
 	eventTime          *checkpoint.EventTime
+	totals             *checkpoint.Totals
 }
 
 // commit counts an epoch that is in the manifest.

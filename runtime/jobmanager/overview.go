@@ -31,7 +31,7 @@ type JobSummary struct {
 
 // JobProblem says why a job needs attention, and what to do.
 type JobProblem struct {
-	Code     string `json:"code" enum:"failed,record-rejected,broker,slots,waiting,output,checkpoint,storage,restarting,input,quota,failures"`
+	Code     string `json:"code" enum:"failed,record-rejected,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures"`
 	Severity string `json:"severity" enum:"error,warning" doc:"A job with an error makes no progress."`
 	Reason   string `json:"reason"`
 	Advice   string `json:"advice"`
@@ -48,6 +48,7 @@ var advice = map[string]string{
 	"checkpoint":      "Check the TaskManagers' logs, and the free space and latency of the checkpoint storage.",
 	"storage":         "Check that the checkpoint storage is reachable and has free space.",
 	"restarting":      "The job restarts from its last checkpoint. If a new version caused this, run: weir rollback JOB",
+	"service":         "Check that the service is running, keeps up, and can be reached from the TaskManagers. To see the errors, run: weir logs JOB",
 	"input":           "Check the input topics' leaders, ACLs and quotas.",
 	"quota":           "Reduce the load, or raise the limit with: weir quota set NAMESPACE",
 	"failures":        "Messages are retried and may become dead letters. To see the errors, run: weir logs JOB",
@@ -136,13 +137,16 @@ func (s *jobStatus) overview() JobSummary {
 
 // problem returns the job's most serious problem, or nil.
 func (s *jobStatus) problem(view *JobView, r *reading) *JobProblem {
-	switch code, reason := s.progress(time.Now(), &r.stats).diagnose(); {
+	p := s.progress(time.Now(), &r.stats)
+	switch code, reason := p.diagnose(); {
 	case view.State == Failed:
 		return newJobProblem(view, "error", "failed", cmp.Or(view.Error, view.Cause))
 	case view.State == Suspended && s.store.refusedRecord != nil:
 		return newJobProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.refusedRecord.Topic, s.store.refusedRecord.Cause))
 	case code != "":
 		return newJobProblem(view, "error", code, reason)
+	case p.services != "":
+		return newJobProblem(view, "warning", "service", p.services)
 	case len(r.held) > 0:
 		return newJobProblem(view, "warning", "quota", "throttled by the namespace's quota: "+strings.Join(r.held, ", "))
 	case r.gauges.FailureRate > 0:

@@ -20,6 +20,9 @@ type progress struct {
 	outage     string   // a Kafka cluster that a TaskManager cannot reach
 	delays     []string // reported by ingresses and egresses
 
+	services      string // see serviceTrouble
+	servicesStall bool
+
 	unpublishedFor time.Duration // age of the oldest unpublished outbox
 	unpublishedTo  []string      // addresses of the clusters with unpublished outboxes
 	unsentFor      time.Duration // age of unacknowledged at-least-once output
@@ -64,6 +67,8 @@ func (p *progress) diagnose() (code, reason string) {
 		return "checkpoint", fmt.Sprintf("the last %d checkpoints failed: %s", p.failures, p.lastFailure)
 	case p.state != Running && p.lastError != "":
 		return "restarting", "the last attempt failed: " + p.lastError
+	case p.servicesStall:
+		return "service", p.services
 	case p.idleFor >= stallAfter && delays != "":
 		return "input", "no records are being processed" + delays
 	}

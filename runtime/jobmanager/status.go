@@ -46,6 +46,7 @@ func (s *jobStatus) summary() JobView {
 	}
 	if s.store.manifest != nil {
 		view.Checkpoint, view.EventTime = s.store.manifest.Number, eventTimeView(s.store.manifest.EventTime)
+		view.Totals = s.store.manifest.Totals
 	}
 	if s.store.record.From != nil {
 		view.From = s.store.record.From.Savepoint
@@ -80,6 +81,7 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	p := s.progress(time.Now(), total)
 	view.Stalled, view.Delays = p.stall(), p.delays
 	s.events.showHistory(&view)
+	view.Problem = s.problem(&view, &reading{stats: *total, held: view.Held})
 	return view
 }
 
@@ -98,6 +100,7 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
 		state: s.life.State(), lastError: s.lastError, waitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), outage: s.outages.cause(),
 		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
 	}
+	p.services, p.servicesStall = serviceTrouble(stats)
 	if s.life.Blocked() && !s.upstreamStuck {
 		p.waitingFor = ""
 	}
@@ -181,6 +184,7 @@ func (s *jobStatus) standing() standing {
 	}
 	if s.store.manifest != nil {
 		now.number, now.eventTime = s.store.manifest.Number, s.store.manifest.EventTime
+		now.totals = s.store.manifest.Totals
 	}
 	if n := len(e.epochTook); n > 0 {
 		now.took = e.epochTook[n-1]

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // JobState is the state of a job. The names are Flink's.
@@ -70,9 +71,11 @@ type JobView struct {
 
 // ProgressView reports how a job is advancing, and what holds it back.
 type ProgressView struct {
-	Stalled   string         `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
-	Delays    []string       `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
-	EventTime *EventTimeView `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
+	Stalled   string             `json:"stalled,omitempty" doc:"Why the job is making no progress. Absent if the job is healthy or is not meant to run."`
+	Delays    []string           `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
+	EventTime *EventTimeView     `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
+	Totals    *checkpoint.Totals `json:"totals,omitempty" doc:"What became of the input in all attempts, as of the last checkpoint."`
+	Problem   *JobProblem        `json:"problem,omitempty" doc:"The job's most serious problem."`
 }
 
 // ScheduleView is a schedule of a job, and when it is due.

@@ -66,6 +66,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Positions: positions, Unsettled: unsettled, Settled: settled,
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
+		Totals:     t.scope.SealTotals(),
 		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),

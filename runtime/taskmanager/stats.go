@@ -38,6 +38,7 @@ func (w *worker) stats() *wire.Stats {
 	s.Delays, s.UnsentFor = w.delays(), w.unsent.waited()
 	s.Tasks, s.DeletedTopics = len(w.gateway.tasks()), w.deletedTopics()
 	for _, t := range w.tasks {
+		s.Services, s.RemoteError = append(s.Services, t.calls.Status()...), max(s.RemoteError, t.executor.Remote.Delay())
 		s.In += t.scope.Stats.In.Load()
 		s.Out += t.scope.Stats.Out.Load()
 		s.Invocations += t.scope.Stats.Invocations.Load()

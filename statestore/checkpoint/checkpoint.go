@@ -120,6 +120,8 @@ type Manifest struct {
 	Inline map[string][]byte `json:"-"`
 	// EventTime is nil unless the job has had an event-time function.
 	EventTime *EventTime `json:"eventTime,omitempty"`
+	// Totals is nil before the first epoch, and in the manifests of earlier releases.
+	Totals *Totals `json:"totals,omitempty"`
 }
 
 // Lane is one ordered publisher of exactly-once output.

@@ -123,6 +123,9 @@ func (w *world) readBack(ctx context.Context, r *result) error {
 	if err := w.readState(ctx, &r.history); err != nil {
 		return fmt.Errorf("read state: %w", err)
 	}
+	if err := w.checkTotals(ctx, len(r.history.Inputs)); err != nil {
+		return err
+	}
 	if w.embedded {
 		return w.readOutputs(ctx, &r.history)
 	}

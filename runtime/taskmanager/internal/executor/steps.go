@@ -35,9 +35,10 @@ type Timestamps interface {
 // Chain runs records through the steps of a route, one step at a time. Nothing takes effect before
 // the last step has run, so a record that fails anywhere has no effects and can be redriven whole.
 type Chain struct {
-	// Outputs and Failures are the results of Run. They are valid until it is called again.
+	// These fields are the results of Run. They are valid until it is called again.
 	Outputs  []Element
 	Failures [batch.MaxMessages]string // the cause by input, or ""
+	Passed   [batch.MaxMessages]bool   // the input led to an output, a message or an egress record
 
 	x       *Executor
 	route   *plan.Route
@@ -95,8 +96,21 @@ func (c *Chain) Run(route *plan.Route, inputs []functions.Message, times Timesta
 		}
 		c.Outputs = slices.DeleteFunc(c.Outputs, func(e Element) bool { return c.Failures[e.Input] != "" })
 	}
+	c.markPassed()
 	c.apply(times)
 	return true, nil
+}
+
+func (c *Chain) markPassed() {
+	clear(c.Passed[:])
+	for i := range c.Outputs {
+		c.Passed[c.Outputs[i].Input] = true
+	}
+	for i := range c.effects {
+		if op := &c.effects[i]; op.Kind == abi.Send || op.Kind == abi.Egress {
+			c.Passed[op.cause.Input] = true
+		}
+	}
 }
 
 // invoke runs the step at a position on one batch of the leading elements, and returns their number.

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // PollRecords limits one poll, so that barriers and replies never wait for more records than this.
@@ -52,6 +53,7 @@ type Reader struct {
 	meter    *monitor.Meter
 	tracer   *monitor.Tracer
 
+	counts   checkpoint.IngressTotals // of the current fetch
 	turnover turnover
 	done     bool // CheckEnd has seen the end of all sources
 
@@ -125,6 +127,7 @@ func (rd *Reader) poll(in *Source) error {
 	}
 	rd.scope.Worked = true
 	rd.scope.Changed()
+	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered), Filtered: uint64(fetch.Filtered)}
 	if err := rd.rejectAll(in, fetch); err != nil {
 		return err
 	}
@@ -135,7 +138,8 @@ func (rd *Reader) poll(in *Source) error {
 		rd.output.Sample(fetch.Records[n-1].Time)
 	}
 	in.consumed[fetch.Partition] = fetch.Next
-	rd.scope.Stats.In.Add(uint64(len(fetch.Records)))
+	rd.scope.Totals.AddIngress(in.spec.ID, rd.counts)
+	rd.scope.Stats.In.Add(rd.counts.Read)
 	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	rd.countFetch(in, fetch)

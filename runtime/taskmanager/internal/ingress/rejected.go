@@ -16,7 +16,6 @@ func (rd *Reader) rejectAll(in *Source, fetch *router.Fetch) error {
 	if fetch.Filtered+len(fetch.Rejected) == 0 {
 		return nil
 	}
-	rd.scope.Stats.In.Add(uint64(fetch.Filtered + len(fetch.Rejected)))
 	rd.account.Charge(quota.IngressBytes, int64(fetch.FilteredBytes))
 	for i := range fetch.Rejected {
 		r, policy := &fetch.Rejected[i], in.spec.Invalid.Malformed
@@ -33,6 +32,11 @@ func (rd *Reader) rejectAll(in *Source, fetch *router.Fetch) error {
 		}
 	}
 	return nil
+}
+
+func (rd *Reader) countSkipped() {
+	rd.counts.Skipped++
+	rd.scope.Stats.Skipped.Add(1)
 }
 
 // redrivable returns a copy of an undecoded record with the headers that a redrive needs.

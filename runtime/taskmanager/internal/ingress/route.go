@@ -31,6 +31,7 @@ func (rd *Reader) Route(in *Source, fetch *router.Fetch, direct bool) error {
 		}
 		var err error
 		if n > 0 {
+			rd.counts.Delivered += uint64(n)
 			rd.tracer.Pass(n)
 			err = rd.executor.RunIfFull(module)
 		} else {
@@ -77,7 +78,7 @@ func (rd *Reader) takeUsual(in *Source, fetch *router.Fetch, records []router.Re
 // takeAny converts a record to one message per target.
 func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record, direct bool) error {
 	if in.skipOverlap && rd.overlaps(in, record) {
-		rd.scope.Stats.Skipped.Add(1)
+		rd.countSkipped()
 		return nil
 	}
 	rd.account.Charge(quota.IngressBytes, int64(len(record.Key)+len(record.Value)))
@@ -102,6 +103,7 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 		bad := fmt.Sprintf("record with its headers needs a message of %d bytes; the limit is %d", message.Size(), functions.MaxMessageBytes)
 		return rd.reject(in, fetch, record, bad, in.spec.Invalid.Oversize)
 	}
+	rd.counts.Delivered++
 	return rd.send(route, &message, direct)
 }
 
@@ -160,11 +162,12 @@ func (rd *Reader) reject(in *Source, fetch *router.Fetch, record *router.Record,
 	where := output.Coordinates(fetch.Partition.Topic, fetch.Partition.ID, record.Offset)
 	switch policy {
 	case functions.InvalidSkip:
-		rd.scope.Stats.Skipped.Add(1)
+		rd.countSkipped()
 		return nil
 	case functions.InvalidFail:
 		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; the ingress's policy for such records is fail", in.spec.ID, where, bad))
 	}
+	rd.counts.DeadLettered++
 	letter := output.Letter{Topic: in.spec.Invalid.DeadLetter, Cluster: in.cluster, Key: record.Key, Value: record.Value, Cause: bad, Where: where}
 	for _, h := range record.Headers {
 		letter.Ext = functions.AppendHeader(letter.Ext, []byte(h.Key), h.Value)

@@ -73,6 +73,10 @@ func (rd *Reader) runInputs(in *Source, route *plan.Route, inputs []functions.Me
 			err = rd.runInputs(in, route, inputs[i:i+1], generator)
 		} else if cause := chain.Failures[i]; cause != "" {
 			err = rd.rejectInput(in, route, &inputs[i], cause)
+		} else if chain.Passed[i] {
+			rd.counts.Delivered++
+		} else {
+			rd.counts.Filtered++
 		}
 	}
 	if err != nil || !ran {
@@ -86,11 +90,12 @@ func (rd *Reader) runInputs(in *Source, route *plan.Route, inputs []functions.Me
 func (rd *Reader) rejectInput(in *Source, route *plan.Route, m *functions.Message, cause string) error {
 	switch in.spec.Invalid.Malformed {
 	case functions.InvalidSkip:
-		rd.scope.Stats.Skipped.Add(1)
+		rd.countSkipped()
 		return nil
 	case functions.InvalidFail:
 		return plan.Fatal(fmt.Errorf("ingress %s, %s: %s; the ingress's policy for such records is fail", in.spec.ID, output.Origin(m.Ext), cause))
 	}
+	rd.counts.DeadLettered++
 	return rd.output.DeadLetter(&output.Letter{
 		Topic: in.spec.Invalid.DeadLetter, Cluster: in.cluster, Key: m.Key, Value: m.Value, Cause: cause, Where: output.Origin(m.Ext),
 		Ext: output.WithEventTime(output.Headers(m.Ext), m.Time), ValueType: string(functions.Ext(m.Ext, functions.TagType)), Attempts: 1,

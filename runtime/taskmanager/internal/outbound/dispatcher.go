@@ -48,13 +48,15 @@ type Config struct {
 	Wake    chan struct{}      // the task's wake channel
 }
 
-// Dispatcher sends one task's calls. It belongs to the task's goroutine, except for Committed.
+// Dispatcher sends one task's calls. It belongs to the task's goroutine, except for Committed
+// and Status.
 type Dispatcher struct {
 	Config
 	tickets     map[string]*ticket // by entry key
 	uncommitted []*ticket          // in order of creation
 	lines       []*line
 	bytes       int
+	health      health
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
@@ -73,6 +75,7 @@ type ticket struct {
 	line    *line
 	created uint64 // the last trigger sealed before the call was made
 	backoff bool   // it waits for the alarm of a retry
+	failed  bool   // an attempt has failed
 
 	eventTime int64 // of its result
 }
@@ -96,8 +99,7 @@ func New(c Config) *Dispatcher {
 	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, results: wire.NewInbox[result](c.Wake)}
 }
 
-// Pending returns the number of calls without a result. After a restore, it may omit calls whose
-// retry is not yet due.
+// Pending returns the number of calls without a result.
 func (d *Dispatcher) Pending() int { return len(d.tickets) }
 
 // Bytes returns the size of the calls that Pending counts.
@@ -146,6 +148,9 @@ func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	d.tickets[t.key] = t
 	d.bytes += t.size
 	t.line.meter.AddPending(1)
+	if d.health.count(t, 1); c.LastError != "" {
+		d.health.attempted(t, c.LastError)
+	}
 	return t
 }
 
@@ -153,6 +158,7 @@ func (d *Dispatcher) forget(t *ticket) {
 	delete(d.tickets, t.key)
 	d.bytes -= t.size
 	t.line.meter.AddPending(-1)
+	d.health.count(t, -1)
 }
 
 func (d *Dispatcher) lineOf(service string) *line {
@@ -271,6 +277,7 @@ func (d *Dispatcher) finish(r *result) error {
 	d.Scope.Worked = true
 	d.Scope.Changed()
 	wait, retry := c.record(r, d.Scope.Plan.Job.Service(c.Service), d.Scope.Now)
+	d.health.attempted(t, c.LastError)
 	if c.LastError != "" {
 		d.reportFailure(c, retry)
 	}

@@ -8,12 +8,12 @@ import (
 // restoreBatch is the number of calls that Restore reads at once.
 const restoreBatch = 64
 
-// Restore tracks the restored calls of a job with event time, so that they hold the watermark back
-// while they wait for a retry. Call it before the first turn. A shadow skips this, because its clock
-// stands still.
+// Restore tracks the restored calls, so that they count for backpressure, the job's status and the
+// watermark while they wait for a retry. Call it before the first turn. A shadow skips this, because
+// its clock stands still.
 func (d *Dispatcher) Restore() error {
 	noted := d.Timers.TakeCalls()
-	if d.Scope.Watermarks == nil || d.Scope.Plan.Shadow != nil {
+	if d.Scope.Plan.Shadow != nil {
 		return nil
 	}
 	for entries := range slices.Chunk(noted, restoreBatch) {

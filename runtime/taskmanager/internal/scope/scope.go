@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // Scope belongs to the task's goroutine, except for Stats and the fields that never change.
@@ -35,6 +36,8 @@ type Scope struct {
 	Exposed uint64 // see Expose
 	Late    uint64 // late messages in the open epoch
 
+	Totals checkpoint.Totals // of the open epoch
+
 	Stats Stats
 	Load  load.Recorder
 }
@@ -50,6 +53,13 @@ type Stats struct {
 
 // Changed records that the open epoch has something to commit.
 func (s *Scope) Changed() { s.Dirty = true }
+
+// SealTotals returns the totals of the open epoch, and resets them.
+func (s *Scope) SealTotals() checkpoint.Totals {
+	totals := s.Totals
+	s.Totals = checkpoint.Totals{}
+	return totals
+}
 
 // Expose records that clients may observe work of the open epoch before it commits, for example
 // through at-least-once output. Until trigger Exposed commits, a linearizable read must not be

@@ -37,6 +37,7 @@ type Snapshot struct {
 	Began      time.Time         // start of the seal
 	Sealing    time.Duration     // duration of the seal
 	Progress   *wire.Progress    // nil in a job without event time
+	Totals     checkpoint.Totals // since the previous seal
 }
 
 // idle reports whether the task has no input left and no pending message.

@@ -58,6 +58,10 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 		ack.Error = err.Error()
 	}
 	ack.Quiet, ack.Progress = e.quiet(), e.progress()
+	ack.Totals = &checkpoint.Totals{}
+	for s := range e.All {
+		ack.Totals.Add(&s.Totals)
+	}
 	ack.Write = time.Since(started)
 	endSpan()
 	failpoint.Hit("file-written")

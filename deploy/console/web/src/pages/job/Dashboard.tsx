@@ -6,6 +6,7 @@ import { Table } from "../../components/Table";
 import { bytes, compact, count, duration, percent, plural, rate, time } from "../../format";
 import { Charts } from "./Charts";
 import { Graph, loadColors } from "./Graph";
+import { Totals } from "./Totals";
 
 export function Dashboard({ job }: JobProps) {
   const summary = useSummary(job.name);
@@ -53,6 +54,7 @@ export function Dashboard({ job }: JobProps) {
         <Loaded query={graph}>{(view) => <Graph view={view} />}</Loaded>
       </Panel>
       <Charts job={job} />
+      <Totals job={job} />
       <Panel title="Tasks" hint={`Attempt ${job.attempt}`}>
         <Table
           rows={job.taskStates}

@@ -1,0 +1,43 @@
+import type { JobProps } from "../../api/client";
+import { Panel } from "../../components/Panel";
+import { Table } from "../../components/Table";
+import { count } from "../../format";
+
+/** Totals shows what became of the records of each ingress, as of the last checkpoint. */
+export function Totals({ job }: JobProps) {
+  const ingresses = Object.entries(job.totals?.ingresses ?? {}).map(([id, totals]) => ({ id, ...totals }));
+  const late = Object.entries(job.totals?.late ?? {}).map(([name, dropped]) => ({ name, dropped }));
+  const hint = job.totals?.incomplete ? "Without those that an earlier release of Weir read" : "In all attempts";
+  return (
+    <>
+      {ingresses.length > 0 && (
+        <Panel title="Records" hint={hint}>
+          <Table
+            rows={ingresses}
+            empty="No records were read"
+            columns={[
+              { title: "Ingress", kind: "wide", cell: (i) => i.id },
+              { title: "Read", kind: "number", cell: (i) => count(i.read) },
+              { title: "Delivered", kind: "number", cell: (i) => count(i.delivered) },
+              { title: "Filtered", kind: "number", cell: (i) => count(i.filtered) },
+              { title: "Skipped", kind: "number", cell: (i) => count(i.skipped) },
+              { title: "Dead-lettered", kind: "number", cell: (i) => count(i.deadLettered) },
+            ]}
+          />
+        </Panel>
+      )}
+      {late.length > 0 && (
+        <Panel title="Late records" hint="Their windows had expired, so they are in no result">
+          <Table
+            rows={late}
+            empty="No records were late"
+            columns={[
+              { title: "Window function", kind: "wide", cell: (w) => w.name },
+              { title: "Dropped", kind: "number", cell: (w) => count(w.dropped) },
+            ]}
+          />
+        </Panel>
+      )}
+    </>
+  );
+}
