@@ -18,6 +18,11 @@ func decoding(o *object) Decoding {
 		Key:       o.field("key").text(""),
 		Filter:    o.field("filter").text(""),
 		EventTime: o.field("eventTime").text(""),
+
+		EventTimeUnit: o.field("eventTimeUnit").text(""),
+		ReaderSchema:  o.field("readerSchema").text(""),
+		ReaderSubject: o.field("readerSubject").text(""),
+		LogicalTypes:  o.field("logicalTypes").text(""),
 	}
 }
 
@@ -60,6 +65,15 @@ func (p *parsing) fileIngress(o *object) {
 		Encoding:  o.field("encoding").text(""),
 		Delimiter: o.field("delimiter").text(""),
 		Decimal:   o.field("decimal").text(""),
+	}
+	for _, name := range o.field("columnNames").list() {
+		in.File.ColumnNames = append(in.File.ColumnNames, name.text(""))
+	}
+	if trim := o.field("trim"); trim.present() {
+		on, ok := trim.boolean()
+		if in.File.Untrimmed = !on; !ok {
+			trim.problem("", "trim must be true or false")
+		}
 	}
 	if columns := p.pairs(o.field("columns")); len(columns) > 0 {
 		in.File.Columns = map[string]string{}
@@ -108,6 +122,7 @@ func (p *parsing) redisIngress(o *object) {
 // webhook reads the spec of weir.v1/webhook.
 func (p *parsing) webhook(o *object) {
 	w := Webhook{ID: o.required("id", "name the webhook, such as payments"), Secret: o.field("secret").secret(), Decoding: decoding(o)}
+	w.Signature = o.field("signature").text("")
 	target, unsigned := o.field("target"), o.field("unsigned")
 	if !target.present() {
 		target.problem("set the function to invoke, such as shop/payment", "target is missing")

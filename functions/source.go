@@ -19,7 +19,20 @@ type Decoding struct {
 	Key       string `json:"key,omitempty"`
 	Filter    string `json:"filter,omitempty"`
 	EventTime string `json:"eventTime,omitempty"`
+	// EventTimeUnit is the unit of a numeric EventTime: "s", "ms", "us" or "ns". The default is
+	// milliseconds, except that a number which looks like seconds is an error.
+	EventTimeUnit string `json:"eventTimeUnit,omitempty"`
+
+	ReaderSchema  string `json:"readerSchema,omitempty"`  // text of the schema to convert records to
+	ReaderSubject string `json:"readerSubject,omitempty"` // subject that has the reader schema
+	LogicalTypes  string `json:"logicalTypes,omitempty"`  // of Debezium; default: raw
 }
+
+// The values of Decoding.LogicalTypes.
+const (
+	LogicalTypesRaw     = "raw"
+	LogicalTypesConvert = "convert"
+)
 
 // Encoding says how an egress converts the JSON values that functions write. The zero value leaves
 // them unchanged.
@@ -58,6 +71,7 @@ type Registry struct {
 const (
 	ColumnString  = "string"
 	ColumnNumber  = "number"
+	ColumnInteger = "integer"
 	ColumnBoolean = "boolean"
 )
 
@@ -69,6 +83,10 @@ type FileSource struct {
 	Delimiter string            `json:"delimiter,omitempty"` // CSV; default: detected
 	Decimal   string            `json:"decimal,omitempty"`   // CSV decimal separator
 	Columns   map[string]string `json:"columns,omitempty"`   // required CSV columns and their types
+	// ColumnNames names the columns of CSV files that have no header.
+	ColumnNames []string `json:"columnNames,omitempty"`
+	// Untrimmed keeps the spaces around CSV cells, and the carriage returns in quoted ones.
+	Untrimmed bool `json:"untrimmed,omitempty"`
 }
 
 // RedisSource is the server of a Redis Streams ingress (kind weir.v1/redis-streams).
@@ -83,12 +101,22 @@ type RedisSource struct {
 	ValueField string `json:"valueField,omitempty"`
 }
 
+// The signature schemes of webhooks.
+const (
+	SignatureStandard = "standard" // Standard Webhooks, in webhook-* or svix-* headers
+	SignatureSvix     = "svix"     // the same as SignatureStandard
+	SignatureGitHub   = "github"
+	SignatureStripe   = "stripe"
+)
+
 // Webhook is an HTTP endpoint that passes events to a function (kind weir.v1/webhook).
 type Webhook struct {
 	ID     string   `json:"id"`
 	Target TypeName `json:"target"`
-	// Secret refers to one or more Standard Webhooks secrets, separated by white space.
+	// Secret refers to one or more secrets, each on its own line.
 	Secret string `json:"secret,omitempty"`
+	// Signature is the sender's signature scheme. The default is SignatureStandard.
+	Signature string `json:"signature,omitempty"`
 	// Unsigned accepts requests without a signature.
 	Unsigned bool `json:"unsigned,omitempty"`
 	Decoding

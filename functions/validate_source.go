@@ -29,6 +29,7 @@ func checkSource(f *findings, path string, in *Ingress) {
 		t, at := &in.Topics[i], fmt.Sprintf("%s.topics[%d]", path, i)
 		emptyOrOneOf(f, at+".format", t.Format, formats...)
 		emptyOrOneOf(f, at+".keyFormat", t.KeyFormat, FormatJSON, FormatAvro, FormatProtobuf)
+		checkEventTimeUnit(f, at, &t.Decoding)
 		if in.Registry == nil && (needsRegistry(t.Format) || needsRegistry(t.KeyFormat)) {
 			f.add(at+".format", addRegistry, "Avro and Protobuf need a schema registry")
 		}
@@ -38,6 +39,13 @@ func checkSource(f *findings, path string, in *Ingress) {
 		if !in.Kafka() && (t.Topic == "" || len(t.Topic) > maxTopicBytes) {
 			f.add(at, "", "the name has %d bytes; it must have 1 to %d", len(t.Topic), maxTopicBytes)
 		}
+	}
+}
+
+func checkEventTimeUnit(f *findings, path string, d *Decoding) {
+	emptyOrOneOf(f, path+".eventTimeUnit", d.EventTimeUnit, "s", "ms", "us", "ns")
+	if d.EventTimeUnit != "" && d.EventTime == "" {
+		f.add(path+".eventTimeUnit", "add an expression, such as eventTime: value.createdAt", "eventTimeUnit applies only to eventTime")
 	}
 }
 
@@ -61,16 +69,31 @@ func checkFile(f *findings, path string, in *Ingress) {
 	switch {
 	case format == "":
 		f.add(at+".path", "set format to json, csv or text; save a spreadsheet as CSV first", "the extension of %.200q is not a known format", file.Path)
-	case format != FormatCSV && (file.Delimiter != "" || file.Decimal != "" || len(file.Columns) > 0):
-		f.add(path, "remove them, or set format: csv", "delimiter, decimal and columns apply only to CSV")
+	case format != FormatCSV && (file.Delimiter != "" || file.Decimal != "" || len(file.Columns)+len(file.ColumnNames) > 0 || file.Untrimmed):
+		f.add(path, "remove them, or set format: csv", "delimiter, decimal, columns, columnNames and trim apply only to CSV")
 	}
 	if len(file.Delimiter) > 1 || strings.ContainsAny(file.Delimiter, "\"\r\n") {
 		f.add(at+".delimiter", `use one ASCII character, such as ";" or "\t" in double quotes`, "delimiter %.20q is invalid", file.Delimiter)
 	}
 	emptyOrOneOf(f, at+".decimal", file.Decimal, ".", ",")
+	checkColumns(f, at, file)
+}
+
+func checkColumns(f *findings, at string, file *FileSource) {
 	tooMany(f, at+".columns", len(file.Columns))
+	tooMany(f, at+".columnNames", len(file.ColumnNames))
+	named := map[string]bool{}
+	for _, name := range file.ColumnNames {
+		if name == "" || named[name] {
+			f.add(at+".columnNames", "give each column its own name", "column name %.80q is empty or repeated", name)
+		}
+		named[name] = true
+	}
 	for name, kind := range file.Columns {
-		oneOf(f, fmt.Sprintf("%s.columns[%s].type", at, name), kind, ColumnString, ColumnNumber, ColumnBoolean)
+		oneOf(f, fmt.Sprintf("%s.columns[%s].type", at, name), kind, ColumnString, ColumnNumber, ColumnInteger, ColumnBoolean)
+		if len(named) > 0 && !named[name] {
+			f.add(at+".columnNames", "list all columns in the order of the file", "columnNames lacks the column %.80q", name)
+		}
 	}
 }
 
@@ -137,6 +160,11 @@ func (j *Job) checkWebhooks(f *findings, seen map[string]string) {
 		}
 		checkType(f, path+".target", w.Target)
 		emptyOrOneOf(f, path+".format", w.Format, FormatJSON, FormatText, FormatCloudEvents)
+		checkEventTimeUnit(f, path, &w.Decoding)
+		emptyOrOneOf(f, path+".signature", w.Signature, SignatureStandard, SignatureSvix, SignatureGitHub, SignatureStripe)
+		if w.Unsigned && w.Signature != "" {
+			f.add(path+".signature", "replace unsigned with a secret", "signature does not apply to an unsigned webhook")
+		}
 		if w.KeyFormat != "" {
 			f.add(path+".keyFormat", "remove it", "keyFormat does not apply to webhooks")
 		}

@@ -55,6 +55,8 @@ type Scope struct {
 	Text bool
 	// JSON makes Load validate the value. Compile sets it if an expression uses the value.
 	JSON bool
+	// Type describes the value of the next record to be loaded. It may be nil.
+	Type *Type
 
 	picker    values.Picker
 	record    *router.Record
