@@ -8,7 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// pendingRows adds a key's timers and service calls below its states. pending may be nil.
+// pendingRows adds a key's timers, service calls and held replies below its states. pending may be nil.
 func pendingRows(t *table, pending *jobmanager.PendingView) {
 	if pending == nil {
 		return
@@ -29,7 +29,10 @@ func pendingRows(t *table, pending *jobmanager.PendingView) {
 		}
 		t.row(kind, cmp.Or(item.Token, "-"), due, to, failures)
 	}
-	if more := pending.Total - len(pending.Items); more > 0 {
+	for _, hold := range pending.Holds {
+		t.row("hold", hold.Token, "-", plural(hold.Requests, "request"), hold.Failure)
+	}
+	if more := pending.Total + pending.TotalHolds - len(pending.Items) - len(pending.Holds); more > 0 {
 		t.row(fmt.Sprintf("and %s more", count(more)))
 	}
 }

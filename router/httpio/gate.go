@@ -96,7 +96,7 @@ func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
 		return unavailable("shutting-down", "the server is shutting down", "the call may still take effect; retry with the same Idempotency-Key")
 	}
 	return response{status: http.StatusGatewayTimeout, problem: refuse(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
-		fmt.Sprintf("no checkpoint was committed within %v, or the function still holds the reply; check weir jobs and checkpoints.interval. The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
+		fmt.Sprintf("no checkpoint was committed within %v (check weir jobs and checkpoints.interval), or the function still holds the reply (weir state get lists holds). The call may still take effect; retry with the same Idempotency-Key", g.timeout))}
 }
 
 func unavailable(kind, title, detail string) response {

@@ -12,6 +12,8 @@ type (
 	PendingView = statequery.PendingView
 	// PendingItem is a delayed message or a service call.
 	PendingItem = statequery.PendingItem
+	// PendingHold is a token under which a function holds replies.
+	PendingHold = statequery.PendingHold
 )
 
 // readPending reads from a checkpoint, because a task has no index by address and would be blocked

@@ -44,6 +44,7 @@ var table = []row{
 
 	{"runtime", []string{"runtime/internal/wire"}},
 	{"runtime/internal/delayed", []string{"functions"}},
+	{"runtime/internal/held", []string{"functions", "router"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
 	{"runtime/internal/shadow", []string{"functions", "router"}},
 	{"runtime/internal/wire", []string{"sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
@@ -51,7 +52,7 @@ var table = []row{
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/shadow", "runtime/internal/delayed", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -61,7 +62,7 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy/console", nil},
 	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},

@@ -1,6 +1,7 @@
 package statequery
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -18,11 +20,14 @@ import (
 // maxPending limits the items of a PendingView.
 const maxPending = 100
 
-// PendingView lists the delayed messages and service calls that one address has made.
+// PendingView lists the delayed messages, service calls and held replies of one address.
 type PendingView struct {
 	Checkpoint uint64        `json:"checkpoint" doc:"Checkpoint that the list was read from."`
 	Total      int           `json:"total"`
 	Items      []PendingItem `json:"items" doc:"The earliest 100 items."`
+
+	TotalHolds int           `json:"totalHolds,omitempty"`
+	Holds      []PendingHold `json:"holds,omitempty" doc:"The first 100 tokens of held replies."`
 }
 
 // PendingItem is a delayed message or a service call.
@@ -45,14 +50,18 @@ func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key
 	if !known {
 		return nil, nil
 	}
+	holds := held.ResponseKey(id, []byte(key), held.TokenName(nil))
 	wanted := func(e *statestore.Entry) bool {
-		return e.State == functions.DelayedState && delayed.SentBy(e.Key, id, key)
+		return e.State == functions.DelayedState && delayed.SentBy(e.Key, id, key) ||
+			e.State == functions.AnswersState && bytes.HasPrefix(e.Key, holds)
 	}
-	view := &PendingView{Checkpoint: c.Manifest.Number}
+	view := &PendingView{Checkpoint: c.Manifest.Number, Items: []PendingItem{}}
 	group := functions.GroupOf(functions.Hash([]byte(key)), c.Manifest.KeyGroups)
 	err := c.scan(ctx, group, group+1, wanted, func(block []byte) (bool, error) {
 		for e, err := range statestore.EntriesThat(block, wanted) {
-			if err == nil {
+			if err == nil && e.State == functions.AnswersState {
+				err = view.addHold(e.Key[len(holds):], e.Value, time.Now().UnixMilli())
+			} else if err == nil {
 				err = view.add(&e, c.Dictionary.Functions)
 			}
 			if err != nil {
@@ -61,7 +70,7 @@ func (c *Snapshot) Pending(ctx context.Context, function functions.TypeName, key
 		}
 		return false, nil
 	})
-	if err != nil || view.Total == 0 {
+	if err != nil || view.Total+view.TotalHolds == 0 {
 		return nil, err
 	}
 	return view, nil

@@ -102,6 +102,7 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	if len(b.renewals.list) > 0 {
 		x.applier.renew(b, i, before)
 	}
+	x.applier.linkGroup(b, g)
 	answered, err := x.applier.applyOps(b, g)
 	if err != nil {
 		return err

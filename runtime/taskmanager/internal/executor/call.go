@@ -171,6 +171,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
 	}
+	x.applier.reportDeadLetter(m, cause)
 	name, key := functions.UserAddress(function.Name, m.Key)
 	if m.Kind == functions.KindRequest {
 		answer := failureAnswer(name.String(), m.Attempts, cause)

@@ -56,6 +56,7 @@ func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
 	for r.Ops() > 0 {
 		e := extend(&a.effects)
 		r.NextOp(&e.Op)
+		e.link = nil
 		if err := a.checkOp(function, e); err != nil {
 			return b.Nth(g, e.Message), err
 		}

@@ -37,6 +37,9 @@ type applier struct {
 	ext     []byte              // scratch for a sent message
 	record  router.EgressRecord // scratch; a local variable would escape to the heap
 
+	links       []byte // backs the links of effects
+	lastRequest uint64 // the last held.Link.Request; starts at a random number
+
 	captured *capture.Record // nil unless the current call is being recorded
 }
 
@@ -46,6 +49,7 @@ type effect struct {
 	target  uint16       // of Send and Later
 	handler []byte       // of Send and Later; nil for the default handler
 	egress  *plan.Egress // of Egress
+	link    []byte       // a held.Link as an extension, or nil
 }
 
 // applyOps carries out a group's staged ops. It returns a bit for each message that was answered.
@@ -78,7 +82,7 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 				a.output.DryRun.Call(m, &op.Op)
 				continue
 			}
-			a.writes = append(a.writes, a.calls.Add(m, &op.Op))
+			a.writes = append(a.writes, a.calls.Add(m, &op.Op, op.link))
 		case abi.Complete:
 			if err := a.complete(m, &op.Op); err != nil {
 				return answered, err
@@ -86,7 +90,7 @@ func (a *applier) applyOps(b *invocation, g *batch.Group) (answered uint64, err 
 		case abi.Reply, abi.Respond, abi.Hold:
 			if m.Kind == functions.KindRequest {
 				answered |= 1 << at
-				if err := a.respond(m, &op.Op); err != nil {
+				if err := a.respond(m, op); err != nil {
 					return answered, err
 				}
 			}
@@ -101,7 +105,7 @@ func (a *applier) send(m *functions.Message, op *effect, eventTime int64) {
 		Target: op.target, Sender: m.Target, Kind: functions.KindSend, Time: eventTime,
 		Key: op.Key, SenderKey: m.Key, Value: op.Value,
 	}
-	if len(op.Ext)+len(op.Type)+len(op.handler) > 0 {
+	if len(op.Ext)+len(op.Type)+len(op.handler)+len(op.link) > 0 {
 		a.ext = appendSentExt(a.ext[:0], op)
 		out.Ext = a.ext
 	}
@@ -203,5 +207,5 @@ func appendSentExt(ext []byte, op *effect) []byte {
 	if len(op.Type) > 0 {
 		ext = functions.AppendExt(ext, functions.TagType, op.Type)
 	}
-	return ext
+	return append(ext, op.link...)
 }

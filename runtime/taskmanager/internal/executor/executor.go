@@ -13,6 +13,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
@@ -96,6 +97,7 @@ func New(c Config) *Executor {
 		batches: make([]invocation, modules), baseSeed: c.Seed,
 	}
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
+	x.applier.lastRequest = c.Seed
 	x.maps = Maps{scope: c.Scope, state: c.State, seed: c.Seed, staged: &x.applier.writes}
 	x.runner = runner{
 		scope: c.Scope, account: c.Account, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
@@ -130,7 +132,7 @@ func (x *Executor) Release() {
 	clear(x.batches)
 	x.Remote.Shrink()
 	x.timerBytes, x.fired, x.chain, x.windows = nil, nil, nil, nil
-	x.applier.writes, x.applier.effects, x.applier.ext = nil, nil, nil
+	x.applier.writes, x.applier.effects, x.applier.ext, x.applier.links = nil, nil, nil, nil
 	x.maps.shrink()
 	x.scope.Stats.Warm.Store(false)
 }
@@ -247,6 +249,12 @@ func (x *Executor) collect() error {
 		if m.Kind != functions.KindIngress && (m.Kind != functions.KindRead || len(m.Value) == 0) {
 			x.scope.Expose()
 		}
+		if held.IsReport(&m) {
+			if err := x.applier.settle(&m); err != nil {
+				return err
+			}
+			continue
+		}
 		if m.Kind == functions.KindRead || m.Kind == functions.KindChange || isReadOnly(&m) || function.Step && m.Kind == functions.KindRequest {
 			x.control = append(x.control, m)
 			x.scope.Worked = true
@@ -291,7 +299,7 @@ func (x *Executor) deduplicate(b *invocation, m *functions.Message) (bool, error
 		return false, nil
 	}
 	for i := range b.Len {
-		if b.Messages[i].Target == m.Target && string(b.Messages[i].Key) == string(m.Key) && string(functions.Ext(b.Messages[i].Ext, functions.TagIdempotency)) == string(key) {
+		if keyed.SameRequest(&b.Messages[i], m) {
 			x.queue.Append(m)
 			return true, nil
 		}
@@ -304,9 +312,7 @@ func (x *Executor) deduplicate(b *invocation, m *functions.Message) (bool, error
 		return false, nil // the redrive of a failed request runs again
 	}
 	if answer.Held != nil && waits(m) {
-		if held, err := x.state.Hold(m, answer.Held, nil); held || err != nil {
-			return true, err
-		}
+		return true, x.state.Rejoin(m, key)
 	}
 	answer.Replayed = true
 	x.output.Reply(m, answer)

@@ -77,6 +77,8 @@ func (h *remoteHost) apply(messages []functions.Message, writes []statestore.Ent
 	h.batch.Reset()
 	h.batch.Add(last, functions.Hash(last.Key))
 	x.scope.Load.Called(&h.batch.Batch, 0)
+	a.links = a.links[:0]
+	a.link(last, a.effects)
 	if _, err := a.applyOps(&h.batch, &h.batch.Groups[0]); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/sdk/abi"
@@ -70,18 +71,20 @@ func responseOf(op *abi.Op, fuel int64) router.Answer {
 }
 
 // respond applies a Reply, Respond or Hold op to the request m.
-func (a *applier) respond(m *functions.Message, op *abi.Op) error {
+func (a *applier) respond(m *functions.Message, op *effect) error {
 	if op.Kind != abi.Hold {
-		return a.answer(m, responseOf(op, a.fuel))
+		return a.answer(m, responseOf(&op.Op, a.fuel))
 	}
 	accepted := router.Answer{Status: http.StatusAccepted, Fuel: a.fuel}
 	if keyed.Redriven(m) { // a redrive only waits for its own invocation
 		return a.answer(m, accepted)
 	}
-	switch held, err := a.state.Hold(m, op.Topic, functions.Ext(m.Ext, functions.TagIdempotency)); {
+	link, _ := held.LinkOf(op.link)
+	link.Token = op.Topic
+	switch ok, err := a.state.Hold(m, link); {
 	case err != nil:
 		return err
-	case !held:
+	case !ok:
 		return a.answer(m, accepted)
 	case !waits(m):
 		a.output.Reply(m, accepted)
@@ -97,11 +100,15 @@ func waits(m *functions.Message) bool {
 // complete responds to the requests that wait for a token at the address of m.
 func (a *applier) complete(m *functions.Message, op *abi.Op) error {
 	answer := responseOf(op, 0)
-	waiters, err := a.state.Complete(m, op.Topic, answer)
-	for _, w := range waiters {
-		a.output.ReplyAtCommit(output.Reply{Correlation: w.Correlation, Answer: answer})
-	}
+	clients, err := a.state.Complete(m, op.Topic, answer)
+	a.replyToAll(clients, answer)
 	return err
+}
+
+func (a *applier) replyToAll(correlations []uint64, answer router.Answer) {
+	for _, correlation := range correlations {
+		a.output.ReplyAtCommit(output.Reply{Correlation: correlation, Answer: answer})
+	}
 }
 
 // failWithCode handles a failure that the guest reported. A terminal failure is not retried: a
@@ -111,6 +118,9 @@ func (x *Executor) failWithCode(m *functions.Message, code uint16, cause string)
 		return x.fail(m, cause)
 	}
 	if m.Kind != functions.KindRequest || keyed.Redriven(m) {
+		if code != abi.CodeValue { // the client did not write the message that cannot be decoded
+			x.applier.reportFailure(m, *rejection(code, cause).Problem)
+		}
 		return x.failAttempt(m, cause, true)
 	}
 	x.tracer.Failed(m, cause)

@@ -46,10 +46,10 @@ func (x *Executor) encodeSingles(b *invocation, f *plan.Function, groups []batch
 const runBytes = output.ChunkBytes / 8
 
 // runCandidates returns the number of leading groups that share a function and do not start with a
-// request.
+// request or one of its steps.
 func (b *invocation) runCandidates(groups []batch.Group) int {
 	for i := range groups {
-		if g := &groups[i]; g.Target != groups[0].Target || b.First(g).Kind == functions.KindRequest {
+		if g := &groups[i]; g.Target != groups[0].Target || b.First(g).Kind != functions.KindIngress && mayLink(b.First(g)) {
 			return i
 		}
 	}

@@ -2,13 +2,15 @@ package keyed
 
 import (
 	"bytes"
-	"encoding/binary"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -21,42 +23,81 @@ const webhookTTL = 96 * time.Hour
 // answerEntry locates a stored response. It is in the key group of the request's address, so it
 // moves with that address.
 func (st *Store) answerEntry(m *functions.Message, key []byte) statestore.Entry {
-	name := make([]byte, 0, 4+len(m.Key)+len(key))
-	name = binary.LittleEndian.AppendUint16(name, m.Target)
-	name = binary.LittleEndian.AppendUint16(name, uint16(len(m.Key)))
-	name = append(append(name, m.Key...), key...)
+	name := held.ResponseKey(m.Target, m.Key, key)
 	return statestore.Entry{
 		Group: st.scope.GroupOf(m.Key), State: functions.AnswersState, Hash: functions.Hash(name), Key: name,
 	}
 }
 
-// Answer returns the stored response for an Idempotency-Key at the address of m. Its status is 0 if
-// there is none.
-func (st *Store) Answer(m *functions.Message, key []byte) (router.Answer, error) {
-	entries := []statestore.Entry{st.answerEntry(m, key)}
-	if err := st.Read(st.scope.Now, entries); err != nil || !entries[0].Present {
-		return router.Answer{}, err
+// storedAnswer is the stored form of a response.
+type storedAnswer struct {
+	router.Answer
+	// Handler is nil in the responses of earlier releases, which match every handler.
+	Handler *string `json:",omitempty"`
+}
+
+func handlerOf(m *functions.Message) string {
+	return string(abi.PseudoHeader(m.Ext, abi.HeaderHandler))
+}
+
+// SameRequest reports whether a and b have the same address, handler and Idempotency-Key.
+func SameRequest(a, b *functions.Message) bool {
+	return a.Target == b.Target && bytes.Equal(a.Key, b.Key) &&
+		bytes.Equal(functions.Ext(a.Ext, functions.TagIdempotency), functions.Ext(b.Ext, functions.TagIdempotency)) &&
+		handlerOf(a) == handlerOf(b)
+}
+
+// findAnswer returns the name for the response to m, and the response if it is stored.
+//
+// The first handler to use a key stores its response under the key itself, where earlier releases
+// look for it during a rolling upgrade. Other handlers use a hash of the handler and the key.
+func (st *Store) findAnswer(m *functions.Message, key []byte) (name []byte, _ router.Answer, _ error) {
+	handler := handlerOf(m)
+	names := [][]byte{fmt.Appendf(nil, "\x01%x", sha256.Sum256([]byte(handler+"\x00"+string(key)))), key}
+	entries := []statestore.Entry{st.answerEntry(m, names[0]), st.answerEntry(m, names[1])}
+	if err := st.Read(st.scope.Now, entries); err != nil {
+		return nil, router.Answer{}, err
 	}
-	return decodeAnswer(entries[0].Value)
+	// A query about a dead letter names no handler if an earlier release sent it.
+	anyHandler := m.Kind == functions.KindRead && abi.PseudoHeader(m.Ext, abi.HeaderHandler) == nil
+	name = key
+	for i := range entries {
+		if !entries[i].Present {
+			continue
+		}
+		stored, err := decodeAnswer(entries[i].Value)
+		if err != nil || stored.Handler == nil || *stored.Handler == handler || anyHandler {
+			return names[i], stored.Answer, err
+		}
+		name = names[0]
+	}
+	return name, router.Answer{}, nil
+}
+
+// Answer returns the stored response for an Idempotency-Key at the address and handler of m. Its
+// status is 0 if there is none.
+func (st *Store) Answer(m *functions.Message, key []byte) (router.Answer, error) {
+	_, answer, err := st.findAnswer(m, key)
+	return answer, err
 }
 
 // SaveAnswer stores the response to m under an Idempotency-Key. For a redriven dead letter, it also
 // sets answer.Redriven.
 func (st *Store) SaveAnswer(m *functions.Message, key []byte, answer *router.Answer) error {
-	entry := st.answerEntry(m, key)
+	name, before, err := st.findAnswer(m, key)
+	if err != nil {
+		return err
+	}
+	entry := st.answerEntry(m, name)
 	entry.Expires = st.scope.Now + idempotencyTTL.Milliseconds()
 	if bytes.HasPrefix(key, []byte(router.WebhookPrefix)) {
 		entry.Expires = st.scope.Now + webhookTTL.Milliseconds()
 	}
 	if Redriven(m) {
-		before, err := st.Answer(m, key)
-		if err != nil {
-			return err
-		}
 		answer.Redriven = before.Redriven + 1
 		entry.Expires = 0 // the dead-letter topic may keep the letter indefinitely
 	}
-	entry.Present, entry.Value = true, encodeAnswer(*answer)
+	entry.Present, entry.Value = true, encodeAnswer(*answer, new(handlerOf(m)))
 	if err := st.Write([]statestore.Entry{entry}); err != nil {
 		return fmt.Errorf("store the response to a request: %w", err)
 	}
@@ -68,16 +109,16 @@ func (st *Store) SaveAnswer(m *functions.Message, key []byte, answer *router.Ans
 func Redriven(m *functions.Message) bool { return functions.Ext(m.Ext, functions.TagRedrive) != nil }
 
 // encodeAnswer uses JSON, because responses are rare and people read them when debugging.
-func encodeAnswer(answer router.Answer) []byte {
-	b, err := json.Marshal(answer)
+func encodeAnswer(answer router.Answer, handler *string) []byte {
+	b, err := json.Marshal(storedAnswer{answer, handler})
 	if err != nil {
 		panic(fmt.Sprintf("taskmanager: encode answer: %v", err))
 	}
 	return b
 }
 
-func decodeAnswer(b []byte) (router.Answer, error) {
-	var answer router.Answer
+func decodeAnswer(b []byte) (storedAnswer, error) {
+	var answer storedAnswer
 	if err := json.Unmarshal(b, &answer); err != nil {
 		return answer, fmt.Errorf("decode the stored response to a request: %w", err)
 	}

@@ -1,6 +1,7 @@
 package keyed
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -18,84 +20,205 @@ const (
 	ConnectionTTL = 2 * time.Minute
 	// holdTTL is how long a held request with an Idempotency-Key can be completed.
 	holdTTL = 30 * 24 * time.Hour
-	// MaxWaiters limits the requests that wait for one token.
+	// MaxWaiters limits the Idempotency-Keys that wait for one token, and separately the
+	// connections in its entry.
 	MaxWaiters = 256
+	// maxOverflow limits the connections that a task keeps in memory. Beyond it, the oldest times
+	// out. A port admits a quarter as many at once.
+	maxOverflow = 16384
 )
 
-// Waiter is a request whose response a function holds.
-//
-// A token's waiters are one JSON entry among the stored responses. Each waiter's Idempotency-Key has
-// a placeholder response that names the token, so a retry waits too instead of running again.
-type Waiter struct {
-	Idempotency string `json:"idempotency,omitempty"`
-	Correlation uint64 `json:"correlation,omitempty"` // matches no client after a restart
-	Expires     int64  `json:"expires"`
+// overflowWaiter is a waiter without a stored response that did not fit into its token's entry. A
+// task cannot see which connections have closed, so it keeps them all until ConnectionTTL. Memory is
+// enough for that, because no connection outlives the task.
+type overflowWaiter struct {
+	held.Waiter
+	entry [sha256.Size]byte // hash of the entry's key
 }
 
-// holdEntry locates a token's waiters. No Idempotency-Key starts with a zero byte.
-func (st *Store) holdEntry(m *functions.Message, token []byte) statestore.Entry {
-	return st.answerEntry(m, append([]byte{0}, token...))
+// waitList is a token's entry with its decoded value.
+type waitList struct {
+	entry   statestore.Entry
+	waiters []held.Waiter
 }
 
-// Waiters returns the requests that wait for a token at the address of m.
-func (st *Store) Waiters(m *functions.Message, token []byte) ([]Waiter, error) {
-	entries := []statestore.Entry{st.holdEntry(m, token)}
-	if err := st.Read(st.scope.Now, entries); err != nil || !entries[0].Present {
-		return nil, err
+func (st *Store) readWaiters(m *functions.Message, token []byte) (list waitList, err error) {
+	list.entry = st.answerEntry(m, held.TokenName(token))
+	entries := []statestore.Entry{list.entry}
+	if err = st.Read(st.scope.Now, entries); err == nil && entries[0].Present {
+		list.waiters, err = held.ParseWaiters(entries[0].Value, st.scope.Now)
 	}
-	var waiters []Waiter
-	if err := json.Unmarshal(entries[0].Value, &waiters); err != nil {
-		return nil, fmt.Errorf("decode held requests: %w", err)
-	}
-	return slices.DeleteFunc(waiters, func(w Waiter) bool { return w.Expires <= st.scope.Now }), nil
+	return list, err
 }
 
-// Hold makes the request m wait for a token. If key is not nil, the response will be stored under
-// it. Hold returns false if the token already has MaxWaiters.
-func (st *Store) Hold(m *functions.Message, token, key []byte) (bool, error) {
-	waiters, err := st.Waiters(m, token)
-	if err != nil || len(waiters) >= MaxWaiters {
-		return false, err
+// takeOverflow moves the list's waiters from memory to the list, if they match.
+func (st *Store) takeOverflow(list *waitList, match func(*held.Waiter) bool) {
+	if st.trimOverflow(); len(st.overflow) == 0 {
+		return
 	}
-	waiter := Waiter{Expires: st.scope.Now + ConnectionTTL.Milliseconds()}
-	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
-		waiter.Correlation = binary.LittleEndian.Uint64(c)
-	}
-	var writes []statestore.Entry
-	if key != nil {
-		waiter.Idempotency, waiter.Expires = string(key), st.scope.Now+holdTTL.Milliseconds()
-		placeholder := st.answerEntry(m, key)
-		placeholder.Present, placeholder.Expires = true, waiter.Expires
-		placeholder.Value = encodeAnswer(router.Answer{Status: http.StatusAccepted, Held: token})
-		writes = append(writes, placeholder)
-	}
-	waiters = append(waiters, waiter)
-	entry := st.holdEntry(m, token)
-	if entry.Value, err = json.Marshal(waiters); err != nil {
-		return false, fmt.Errorf("encode held requests: %w", err)
-	}
-	entry.Present = true
-	for _, w := range waiters {
-		entry.Expires = max(entry.Expires, w.Expires)
-	}
-	st.scope.Changed()
-	return true, st.Write(append(writes, entry))
+	entry := sha256.Sum256(list.entry.Key)
+	st.overflow = slices.DeleteFunc(st.overflow, func(w *overflowWaiter) bool {
+		taken := w.entry == entry && match(&w.Waiter)
+		if taken {
+			list.waiters = append(list.waiters, w.Waiter)
+		}
+		return taken
+	})
 }
 
-// Complete removes and returns a token's waiters, and stores the response for their retries.
-func (st *Store) Complete(m *functions.Message, token []byte, answer router.Answer) ([]Waiter, error) {
-	waiters, err := st.Waiters(m, token)
-	if len(waiters) == 0 {
-		return nil, err
+func (st *Store) trimOverflow() {
+	for len(st.overflow) > maxOverflow || len(st.overflow) > 0 && st.overflow[0].Expires <= st.scope.Now {
+		st.overflow[0], st.overflow = nil, st.overflow[1:]
 	}
-	writes, encoded := []statestore.Entry{st.holdEntry(m, token)}, encodeAnswer(answer)
-	for _, w := range waiters {
-		if w.Idempotency != "" {
-			entry := st.answerEntry(m, []byte(w.Idempotency))
-			entry.Present, entry.Value, entry.Expires = true, encoded, st.scope.Now+idempotencyTTL.Milliseconds()
-			writes = append(writes, entry)
+}
+
+// writeWaiters writes a list together with other entries.
+func (st *Store) writeWaiters(list waitList, others []statestore.Entry) (err error) {
+	entry, excess := list.entry, len(list.waiters)-list.keys()-MaxWaiters
+	stored := list.waiters[:0]
+	for _, w := range list.waiters {
+		if excess > 0 && w.Idempotency == "" {
+			st.overflow = append(st.overflow, &overflowWaiter{w, sha256.Sum256(entry.Key)})
+			excess--
+			continue
+		}
+		stored, entry.Expires = append(stored, w), max(entry.Expires, w.Expires)
+	}
+	st.trimOverflow()
+	if entry.Present = len(stored) > 0; entry.Present {
+		if entry.Value, err = json.Marshal(stored); err != nil {
+			return fmt.Errorf("encode held requests: %w", err)
 		}
 	}
 	st.scope.Changed()
-	return waiters, st.Write(writes)
+	return st.Write(append(others, entry))
+}
+
+// keys returns the number of waiters that have a stored response.
+func (l *waitList) keys() (n int) {
+	for i := range l.waiters {
+		if l.waiters[i].Idempotency != "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (st *Store) newWaiter(m *functions.Message) held.Waiter {
+	w := held.Waiter{Expires: st.scope.Now + ConnectionTTL.Milliseconds()}
+	if c := functions.Ext(m.Ext, functions.TagCorrelation); len(c) == 8 {
+		w.Correlation = binary.LittleEndian.Uint64(c)
+	}
+	return w
+}
+
+// responseEntry returns the entry that stores a response for w until w expires.
+func (st *Store) responseEntry(m *functions.Message, w *held.Waiter, answer router.Answer) statestore.Entry {
+	entry := st.answerEntry(m, []byte(w.Idempotency))
+	entry.Present, entry.Value, entry.Expires = true, encodeAnswer(answer, w.Handler), w.Expires
+	return entry
+}
+
+// Hold makes the request m wait for the link's token and credit. It returns false if m has an
+// Idempotency-Key and the token already has MaxWaiters of them.
+func (st *Store) Hold(m *functions.Message, link held.Link) (bool, error) {
+	list, err := st.readWaiters(m, link.Token)
+	if err != nil {
+		return false, err
+	}
+	// The token now stands for new work, whose result must not replace an earlier failure.
+	list.waiters = slices.DeleteFunc(list.waiters, func(w held.Waiter) bool { return w.Failed() })
+	w := st.newWaiter(m)
+	w.Request, w.Credit = link.Request, link.Credit
+	var writes []statestore.Entry
+	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
+		name, _, err := st.findAnswer(m, key)
+		if err != nil || list.keys() >= MaxWaiters {
+			return false, err
+		}
+		w.Idempotency, w.Handler, w.Expires = string(name), new(handlerOf(m)), st.scope.Now+holdTTL.Milliseconds()
+		writes = append(writes, st.responseEntry(m, &w, router.Answer{Status: http.StatusAccepted, Held: link.Token}))
+	}
+	list.waiters = append(list.waiters, w)
+	return true, st.writeWaiters(list, writes)
+}
+
+// Rejoin makes m wait with the held request whose Idempotency-Key it repeats.
+func (st *Store) Rejoin(m *functions.Message, key []byte) error {
+	name, placeholder, err := st.findAnswer(m, key)
+	if err != nil {
+		return err
+	}
+	list, err := st.readWaiters(m, placeholder.Held)
+	if err != nil {
+		return err
+	}
+	w := st.newWaiter(m)
+	w.Retries = string(name)
+	list.waiters = append(list.waiters, w)
+	return st.writeWaiters(list, nil)
+}
+
+// Complete removes a token's waiters, stores the response for their retries, and returns their
+// correlations. It replaces a stored failure, as after a redrive, unless another request caused m.
+func (st *Store) Complete(m *functions.Message, token []byte, answer router.Answer) (clients []uint64, err error) {
+	list, err := st.readWaiters(m, token)
+	if err != nil {
+		return nil, err
+	}
+	if st.takeOverflow(&list, func(*held.Waiter) bool { return true }); len(list.waiters) == 0 {
+		return nil, nil
+	}
+	cause, linked := held.LinkOf(m.Ext)
+	var writes []statestore.Entry
+	for _, w := range list.waiters {
+		if !w.Failed() {
+			clients = append(clients, w.Correlation)
+		} else if linked && cause.Request != w.Request {
+			continue
+		}
+		if w.Idempotency != "" {
+			w.Expires = st.scope.Now + idempotencyTTL.Milliseconds()
+			writes = append(writes, st.responseEntry(m, &w, answer))
+		}
+	}
+	return clients, st.writeWaiters(waitList{entry: list.entry}, writes)
+}
+
+// Settle returns a link's credit to its request, with a failure or nil. If that makes the request
+// fail, Settle returns the response and the correlations that wait for it.
+func (st *Store) Settle(link held.Link, failure *router.Problem) (answer router.Answer, clients []uint64, err error) {
+	m := &functions.Message{Target: link.Function, Key: link.Key}
+	list, err := st.readWaiters(m, link.Token)
+	if err != nil {
+		return answer, nil, err
+	}
+	st.takeOverflow(&list, func(w *held.Waiter) bool { return w.Request == link.Request })
+	i := slices.IndexFunc(list.waiters, func(w held.Waiter) bool { return w.Request == link.Request && !w.Failed() })
+	if i < 0 {
+		return answer, nil, nil
+	}
+	w := &list.waiters[i]
+	if w.Credit -= min(w.Credit, link.Credit); w.Failure == nil {
+		w.Failure = failure
+	}
+	if !w.Failed() {
+		return answer, nil, st.writeWaiters(list, nil)
+	}
+	answer, clients = router.Answer{Status: w.Failure.Status, Problem: w.Failure}, []uint64{w.Correlation}
+	name := w.Idempotency
+	if name == "" {
+		list.waiters = slices.Delete(list.waiters, i, i+1)
+		return answer, clients, st.writeWaiters(list, nil)
+	}
+	w.Expires = st.scope.Now + idempotencyTTL.Milliseconds()
+	response := st.responseEntry(m, w, answer)
+	st.takeOverflow(&list, func(w *held.Waiter) bool { return w.Retries == name })
+	list.waiters = slices.DeleteFunc(list.waiters, func(w held.Waiter) bool {
+		if w.Retries == name {
+			clients = append(clients, w.Correlation)
+		}
+		return w.Retries == name
+	})
+	return answer, clients, st.writeWaiters(list, []statestore.Entry{response})
 }

@@ -24,6 +24,7 @@ type Store struct {
 	statestore.Backend
 	scope *scope.Scope
 
+	overflow     []*overflowWaiter  // oldest first
 	copies       [][]byte           // see copyKeys
 	prefetched   []statestore.Entry // scratch for Prefetch
 	prefetchFrom uint64             // Prefetch is disabled until this trigger has been sealed
@@ -35,7 +36,10 @@ func New(s *scope.Scope, backend statestore.Backend) *Store {
 }
 
 // Shrink releases scratch buffers.
-func (st *Store) Shrink() { st.prefetched = nil }
+func (st *Store) Shrink() {
+	st.prefetched = nil
+	st.trimOverflow()
+}
 
 // Trim lets the backend evict entries that reads have cached. Backends evict on writes, so a job
 // that is only queried would otherwise keep growing.

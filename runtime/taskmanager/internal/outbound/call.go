@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -68,6 +69,7 @@ type call struct {
 	functions.PendingCall
 	timer   timers.Delayed
 	headers []byte // as extensions
+	link    []byte // a held.Link as an extension, or nil
 }
 
 func newCall(m *functions.Message, op *abi.Op, idempotencyKey string, now int64) *call {
@@ -85,7 +87,7 @@ func (c *call) encode() *timers.Delayed {
 	if err != nil {
 		panic("outbound: encode call: " + err.Error()) // only strings and numbers
 	}
-	c.timer.Message.Ext = append(functions.AppendExt(nil, functions.TagCall, description), c.headers...)
+	c.timer.Message.Ext = slices.Concat(functions.AppendExt(nil, functions.TagCall, description), c.headers, c.link)
 	return &c.timer
 }
 
@@ -103,6 +105,9 @@ func decodeCall(e *statestore.Entry) (*call, error) {
 		return nil, fmt.Errorf("decode a pending call in key group %d: %w", e.Group, err)
 	}
 	c.headers = output.Headers(c.timer.Message.Ext)
+	if link, ok := held.LinkOf(c.timer.Message.Ext); ok {
+		c.link = link.Append(nil)
+	}
 	return c, nil
 }
 
@@ -132,5 +137,6 @@ func (c *call) resultMessage(response *router.ServiceResponse) *functions.Messag
 	for _, h := range response.Header {
 		m.Ext = abi.AppendHeader(m.Ext, h[0], h[1])
 	}
+	m.Ext = append(m.Ext, c.link...)
 	return &m
 }

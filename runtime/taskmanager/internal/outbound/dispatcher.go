@@ -112,8 +112,9 @@ func (d *Dispatcher) AwaitsCommit() bool {
 
 // Add registers the call that the invocation of m made with op, which has passed Check. The caller
 // must write the returned entry to the state.
-func (d *Dispatcher) Add(m *functions.Message, op *abi.Op) statestore.Entry {
+func (d *Dispatcher) Add(m *functions.Message, op *abi.Op, link []byte) statestore.Entry {
 	c := newCall(m, op, rand.Text(), d.Scope.Now)
+	c.link = link
 	entry := d.Timers.Schedule(d.Scope.GroupOf(m.Key), c.encode())
 	t := d.track(&entry, c)
 	t.created = d.Scope.Trigger

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/statefun"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -95,7 +96,7 @@ func (d *Dispatcher) startCalls() error {
 // selectBatch sets d.messages to an address's next batch. It drops repeated requests, whose
 // original may have been in flight when they arrived. A request with an Idempotency-Key therefore
 // always starts a batch. If the job uses event time, so does a new time, because a response does not
-// say which message caused which effect.
+// say which message caused which effect. For the same reason, a step of a held request runs alone.
 func (d *Dispatcher) selectBatch(a *address) error {
 	spec := a.function.endpoint.spec
 	limit, room := a.retry.batchLimit(spec.MaxBatch), min(batchBytes, spec.MaxBytes/2)
@@ -105,7 +106,8 @@ func (d *Dispatcher) selectBatch(a *address) error {
 		d.messages = append(d.messages, nextMessage(&rest))
 		m := &d.messages[n]
 		keyed := m.Kind == functions.KindRequest && functions.Ext(m.Ext, functions.TagIdempotency) != nil
-		if room -= m.Size(); n > 0 && (keyed || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
+		linked := functions.Ext(m.Ext, held.TagLink) != nil || functions.Ext(d.messages[0].Ext, held.TagLink) != nil
+		if room -= m.Size(); n > 0 && (keyed || linked || room < 0 || d.Scope.Watermarks != nil && m.Time != d.messages[0].Time) {
 			d.messages = d.messages[:n]
 			break
 		}

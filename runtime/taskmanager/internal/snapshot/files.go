@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -103,7 +104,7 @@ func readRun(section *checkpoint.Section, body []byte, wanted func([]byte) bool,
 			return fmt.Errorf("read the checkpointed messages of task %d: %w", section.Task, err)
 		}
 		body = body[n:]
-		if m.Kind == functions.KindRead || !wanted(m.Key) {
+		if m.Kind == functions.KindRead && !held.IsReport(&m) || !wanted(m.Key) {
 			continue // the caller of a read is gone
 		}
 		queue.ForgetCaller(&m)
