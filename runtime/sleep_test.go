@@ -120,6 +120,23 @@ func TestTimersAndSchedulesWakeAJobOnTime(t *testing.T) {
 	})
 }
 
+func TestACanceledTimerDoesNotKeepAJobAwake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, runtimetest.Module{{Type: "t/timeout", Run: func(c *runtimetest.Call) error {
+			if string(c.Value) == "set" {
+				c.SendLater(c.Function, c.Key, nil, 2000, "timeout")
+			} else {
+				c.Cancel("timeout")
+			}
+			return nil
+		}}})
+		c.Deploy(sleepy(c.Job("job", "v1", 1)))
+		c.Call("t/timeout", "ann", "set")
+		c.Call("t/timeout", "ann", "cancel")
+		stateAfter(t, c, time.Minute, "job", jobmanager.Sleeping)
+	})
+}
+
 func TestAJobDoesNotSleepThroughARetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, counter)

@@ -100,7 +100,9 @@ func (s *sleeper) undisturbed() bool {
 // prepare starts holding calls if the job can sleep, and reports whether confirm must follow.
 func (s *sleeper) prepare() bool {
 	s.preparing = s.undisturbed() && s.nothingDue()
-	if s.quiet == nil && s.undisturbed() { // the work may have ended without causing a checkpoint
+	// Work can end without causing a checkpoint. So does the alarm of a canceled or replaced timer.
+	outdated := s.quiet == nil || s.quiet.Due != 0 && s.quiet.Due < time.Now().UnixMilli()
+	if outdated && s.undisturbed() {
 		s.handle.inbox.Put(func(ctx context.Context) error { return s.driver.step(ctx, coordinator.Wanted{}) })
 	}
 	return s.preparing
