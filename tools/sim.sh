@@ -31,7 +31,7 @@ else
 fi
 for shard in $(seq 0 $((shards - 1))); do
 	"$dir/sim.test" -test.v -test.run "$tests" -test.timeout 0 -from "$FROM" -seeds "$SEEDS" -scenarios "$SCENARIOS" -shard "$shard" -shards "$shards" $search \
-		>"$dir/$shard" 2>&1 &
+		-generation "${GENERATION:-0}" >"$dir/$shard" 2>&1 &
 	pids="$pids $!"
 done
 failed=0

@@ -53,6 +53,17 @@ const (
 	WarmUpSkipsAnEpoch
 	WatermarkIgnoresChannels
 	WatermarkIgnoresTimers
+	// Bugs that need the parcel workload.
+	CallBeforeCommit
+	FinishedCallKept
+	HeldRequestRunsAgain
+	PaneRemovedEarly
+	WatermarkIgnoresCalls
+	FailedRecordHasEffects
+	RemoteCallNotCaptured
+	SleepIgnoresTimers
+	AbortedEpochNotCounted
+	DroppedCountsAsDelivered
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -84,6 +95,16 @@ var Names = []string{
 	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"output changes its lane while one owes some", "state that was read ahead skips an epoch",
 	"the watermark ignores messages in flight", "the watermark ignores upstream timers",
+	"a service is called before the commit",
+	"a finished call stays in the state",
+	"the retry of a held request runs again",
+	"a pane is removed before its last window",
+	"the watermark ignores pending service calls",
+	"a record that fails in a step keeps its effects",
+	"a checkpoint omits remote calls in flight",
+	"a job sleeps through its timers",
+	"the records of an aborted epoch are not counted",
+	"a record that a step drops counts as delivered",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 	"a claim counts that is older than the log", "a savepoint whose last sync has failed is taken as it is",

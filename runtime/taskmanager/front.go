@@ -48,7 +48,9 @@ const sweepWaiters = 1 << 14
 
 func newFront(endpoint *wire.Endpoint) *front {
 	// A late answer of another TaskManager to this one's life before must find nobody.
-	return &front{endpoint: endpoint, owners: map[string]*gateway{}, known: map[string]string{}, waiters: map[uint64]waiter{}, next: rand.Uint64()}
+	// Held requests store the number in decimal. With a fixed length, simulated runs replay exactly.
+	first := 1e19 + rand.Uint64N(8e18)
+	return &front{endpoint: endpoint, owners: map[string]*gateway{}, known: map[string]string{}, waiters: map[uint64]waiter{}, next: first}
 }
 
 func ownerKey(tenant, functionType string) string { return tenant + "\x00" + functionType }

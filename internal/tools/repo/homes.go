@@ -37,7 +37,7 @@ var libraries = []home{
 	{"go.opentelemetry.io/otel/sdk", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/otel/exporters", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/proto/otlp", nil, true},
-	{"google.golang.org/protobuf", []string{"internal/statefun", "router/internal/registry"}, true},
+	{"google.golang.org/protobuf", []string{"internal/statefun", "runtime/internal/sim", "router/internal/registry"}, true},
 	{"github.com/prometheus", []string{"internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},

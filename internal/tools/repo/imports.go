@@ -50,7 +50,7 @@ var table = []row{
 	{"runtime/internal/wire", []string{"sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
-		"internal/tools/e2e/history", "internal/tools/e2e/workload"}},
+		"internal/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
 	{"runtime/jobmanager", []string{"runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},

@@ -26,6 +26,7 @@ type logs struct {
 	holders map[string]int   // by lane: how often it was taken
 	newest  map[string]*lane // who took it last
 	readers []*ingress
+	parcels [MaxPartitions][]parcelRecord // describes the records of parcelsTopic
 }
 
 func newLogs(partitions int, topics ...string) *logs {
@@ -55,6 +56,16 @@ func (b *logs) produce(topic, key, value string) int {
 		r.signal()
 	}
 	return p
+}
+
+// produceTo is like produce for a given partition.
+func (b *logs) produceTo(topic string, partition int, record Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.topics[topic][partition] = append(b.topics[topic][partition], record)
+	for _, r := range b.readers {
+		r.signal()
+	}
 }
 
 // ingress implements router.Ingress over one task's partitions.
@@ -124,7 +135,12 @@ func (i *ingress) Poll(limit int) *router.Fetch {
 		i.fetch = router.Fetch{Partition: p.Partition, Topic: topic, HighWater: int64(len(log))}
 		for len(i.fetch.Records) < min(limit, i.limit) && int(p.Offset) < len(log) {
 			r := log[p.Offset]
-			i.fetch.Records = append(i.fetch.Records, router.Record{Key: []byte(r.Key), Value: []byte(r.Value), Offset: p.Offset, Time: recordTime(p.Topic, r)})
+			record := router.Record{Key: []byte(r.Key), Value: []byte(r.Value), Offset: p.Offset, Time: recordTime(p.Topic, r)}
+			if p.Topic == parcelsTopic {
+				i.logs.parcels[p.ID][p.Offset].addTo(&i.fetch, record)
+			} else {
+				i.fetch.Records = append(i.fetch.Records, record)
+			}
 			p.Offset++
 		}
 		i.fetch.Next = *p

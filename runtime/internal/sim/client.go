@@ -56,9 +56,7 @@ func (w *world) ask(c *callRecord) (count uint32, ok bool) {
 		if w.scheduler.hold(nil, client, fmt.Sprintf("client/%d", c.Client)) == died {
 			return 0, false
 		}
-		p := w.front.Load()
-		at := try % len(p.tasks)
-		answer, err := p.tasks[at].Dispatch(p.hosts[at].ctx, &router.Call{
+		answer, err := w.dispatch(try, requestTimeout+time.Duration(c.Client), &router.Call{
 			Namespace: "default", Type: workload.Counter, Key: []byte(workload.CounterKey(token.Target())), Body: body,
 			Idempotency: "client-" + strconv.Itoa(int(c.Client)),
 		})
@@ -75,6 +73,24 @@ func (w *world) ask(c *callRecord) (count uint32, ok bool) {
 		}
 		return uint32(n), true
 	}
+}
+
+// dispatch sends a call to one of the TaskManagers. The timeout applies only in runs with parcels.
+// If the job can sleep, the JobManager takes the calls that find no task, as in a server.
+func (w *world) dispatch(try int, timeout time.Duration, call *router.Call) (router.Answer, error) {
+	p := w.front.Load()
+	at := try % len(p.tasks)
+	ctx, send := p.hosts[at].ctx, p.tasks[at].Dispatch
+	if !w.plan.parcels.enabled {
+		return send(ctx, call)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if leader := p.leader.Load(); w.plan.parcels.lulls > 0 {
+		defer context.AfterFunc(leader.ctx, cancel)()
+		send = leader.jobs.Dispatch(send)
+	}
+	return send(ctx, call)
 }
 
 // wishFor runs what an operator does, one wish at a time.

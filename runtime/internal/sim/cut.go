@@ -69,7 +69,7 @@ func (t *tally) input(source uint16, in workload.Input, by int) {
 // message takes what a message still causes out.
 func (t *tally) message(m *functions.Message) error {
 	t.under++
-	if isClerk(m.Key) || isSampleKey(m.Key) { // they have their own checks
+	if isClerk(m.Key) || isSampleKey(m.Key) || isParcelKey(m.Key) { // they have their own checks
 		return nil
 	}
 	switch m.Kind {
@@ -140,6 +140,20 @@ func (w *world) counts(values map[stateKey][]byte) *tally {
 
 // positions calls yield with where every partition of the inputs resumes that a manifest knows of.
 func (w *world) positions(m *checkpoint.Manifest, yield func(router.Position)) error {
+	return w.allPositions(m, func(p router.Position) error {
+		if p.Topic != workload.Inputs {
+			return nil
+		}
+		if int(p.Offset) > len(w.byPart[p.ID]) {
+			return fmt.Errorf("position %d of partition %d, which has %d records", p.Offset, p.ID, len(w.byPart[p.ID]))
+		}
+		yield(p)
+		return nil
+	})
+}
+
+// allPositions calls yield with the positions of all topics.
+func (w *world) allPositions(m *checkpoint.Manifest, yield func(router.Position) error) error {
 	for _, ref := range m.Snapshots {
 		err := w.sections(m, ref, checkpoint.KindPositions, func(_ *checkpoint.Snapshot, _ functions.KeyGroup, body []byte) error {
 			var positions []router.Position
@@ -147,13 +161,9 @@ func (w *world) positions(m *checkpoint.Manifest, yield func(router.Position)) e
 				return err
 			}
 			for _, p := range positions {
-				if p.Topic != workload.Inputs {
-					continue
+				if err := yield(p); err != nil {
+					return err
 				}
-				if int(p.Offset) > len(w.byPart[p.ID]) {
-					return fmt.Errorf("position %d of partition %d, which has %d records", p.Offset, p.ID, len(w.byPart[p.ID]))
-				}
-				yield(p)
 			}
 			return nil
 		})

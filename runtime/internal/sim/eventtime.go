@@ -168,13 +168,7 @@ func (w *world) closePeriods() {
 
 func (w *world) produceSample(partition int, s sample) {
 	w.scheduler.note("sample in partition %d: %s", partition, s)
-	w.logs.mu.Lock()
-	defer w.logs.mu.Unlock()
-	log := &w.logs.topics[samplesTopic][partition]
-	*log = append(*log, Record{sampleKey(partition), s.String()})
-	for _, r := range w.logs.readers {
-		r.signal()
-	}
+	w.logs.produceTo(samplesTopic, partition, Record{sampleKey(partition), s.String()})
 }
 
 func (w *world) totals() []Record { return slices.Concat(w.logs.topics[totalsTopic]...) }

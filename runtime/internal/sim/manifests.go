@@ -51,6 +51,7 @@ func (l *manifests) get(number uint64) *checkpoint.Manifest {
 func (l *manifests) written(name string, content []byte) {
 	w := l.world
 	w.mentions(name, content)
+	w.checkSleep(name, content)
 	if strings.HasSuffix(name, "/savepoint") {
 		w.completed(name)
 		return
@@ -99,6 +100,7 @@ func (l *manifests) written(name string, content []byte) {
 	}
 	w.checkWatermarks(m, last)
 	l.holds(m, last)
+	w.checkAccounting(m)
 }
 
 // holds checks the state of a manifest that follows another one, or none.
@@ -119,6 +121,7 @@ func (l *manifests) holds(m, last *checkpoint.Manifest) {
 	}
 	if m.Epoch || last == nil {
 		w.custody.commits(m, values)
+		w.service.commit(values)
 		l.counted = w.counts(values).sources
 	}
 }

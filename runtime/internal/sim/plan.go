@@ -71,6 +71,8 @@ type plan struct {
 	samples  int // rounds of event-time input
 	maxDrift time.Duration
 
+	parcels parcelPlan
+
 	storageFaults int // refusals and doubts per thousand operations
 	brokerFaults  int
 
@@ -107,6 +109,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == EventTimeGeneration {
 		p.eventTime(rand.New(rand.NewPCG(seed, 0x3b5a)))
+	}
+	if options.Generation == ParcelGeneration {
+		p.drawParcels(rand.New(rand.NewPCG(seed, 0x3c5b)))
 	}
 	p.latest = p.latest && options.Workload == 0 // a fixed workload must be produced whole
 	p.omit(options.Without)

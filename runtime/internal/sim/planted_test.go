@@ -59,6 +59,9 @@ func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) 
 		if bug == planted.WatermarkIgnoresChannels || bug == planted.WatermarkIgnoresTimers {
 			options.Generation = sim.EventTimeGeneration
 		}
+		if bug >= planted.CallBeforeCommit {
+			options.Generation = sim.ParcelGeneration
+		}
 		r := simulate(t, seed, options)
 		return r.Check, r.Violation
 	}

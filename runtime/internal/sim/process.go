@@ -95,6 +95,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	end := p.network.Join(fmt.Sprintf("taskmanager-%d", p.joined))
 	t := taskmanager.New(end, taskmanager.Config{
 		Storage: &mount{w.disk, host}, Log: p.log(), Ingress: host.ingress, Egress: host.egress,
+		CallService: host.callService, Endpoint: host.endpoint,
 		//lint:ignore SA1019 these fields exist for this package
 		Link: p.link, LittleBytes: w.plan.little,
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
@@ -150,7 +151,8 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
 	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
 		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.tasks[0].Dispatch, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
-		Check: func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
+		AwaitInput: p.awaitInput,
+		Check:      func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
 		Letters: func(context.Context, *functions.Job, jobmanager.Selection) ([]jobmanager.Letter, error) {
 			return nil, errors.ErrUnsupported
 		},
@@ -231,6 +233,10 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		p.world.noteDeploy(fmt.Sprintf("%d/%s", p.number, from), m)
 	case *wire.Complete:
 		p.world.manifests.completes(m)
+	case *wire.Query:
+		if m.Load != nil && m.Load.Calls == wire.CallsViaJobManager {
+			p.world.sleep.drowsy.Store(true)
+		}
 	case *wire.Answer:
 		// Forwarded log lines are dropped. Go's scheduler decides whether a line makes the heartbeat
 		// of the same instant, so a step for them would not replay.

@@ -28,6 +28,7 @@ func Run(seed uint64, options Options) *Result {
 		seqs: map[uint16]uint32{}, deployed: map[wire.Attempt]string{},
 	}
 	w.drawn, w.custody = random, newCustody(w)
+	w.ledger, w.service, w.sleep.checked = newLedger(w), newService(w), map[wire.Attempt]bool{}
 	if options.Workload != 0 {
 		w.drawn = rand.New(rand.NewPCG(options.Workload, 0x494e))
 		w.plan.inputs, w.plan.sources, w.plan.calls = 1+w.drawn.IntN(maxInputs), 1+w.drawn.IntN(maxSources), 0
@@ -41,7 +42,8 @@ func Run(seed uint64, options Options) *Result {
 	}
 	w.states = new(functions.Dictionary).Extend(w.job(1, 1)).States
 	w.byPart = make([][]history.Input, MaxPartitions)
-	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead, samplesTopic, totalsTopic)
+	w.logs = newLogs(w.plan.partitions, workload.Inputs, workload.Effects, workload.Acks, Copies, Orders, Journal, Dead, samplesTopic, totalsTopic,
+		parcelsTopic, receiptsTopic, returnsTopic)
 	w.logs.published = w.leaves
 	w.disk = &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}}
 	w.manifests.world = w
@@ -78,6 +80,7 @@ func (w *world) trouble() {
 			w.cancel()
 		}
 		switch {
+		case w.lullStep():
 		case w.random.IntN(careSteps) == 0:
 			if w.idle() {
 				w.care()
@@ -104,6 +107,7 @@ func (w *world) look() {
 	w.disk.look()
 	w.atRest()
 	w.judgeReadings()
+	w.ledger.update()
 	if w.scheduler.steps > w.tearsTill {
 		w.disk.room.Store(0)
 	}
@@ -141,6 +145,8 @@ func (w *world) fault(k kind) verdict {
 		}
 	case broker, output:
 		rate = w.plan.brokerFaults
+	case external:
+		rate = w.plan.parcels.externalFaults
 	}
 	if rate == 0 || w.random.IntN(1000) >= rate {
 		return proceed
@@ -205,6 +211,9 @@ func (w *world) event(left *plan) bool {
 		{&left.tears, w.tear},
 		{&left.redeploys, func() { w.redeploy(left) }},
 		{&left.samples, w.produceSamples},
+		{&left.parcels.rounds, w.produceParcels},
+		{&left.parcels.holds, w.requestHeld},
+		{&left.parcels.lulls, w.beginLull},
 	}
 	total := 0
 	for _, c := range choices {
@@ -293,9 +302,13 @@ func (w *world) quiet() {
 		w.poisonOne()
 	}
 	w.closePeriods()
+	w.closeWindows()
 	if !w.until(w.complete) {
 		w.liveness("inputs and calls")
 		return
+	}
+	if w.plan.parcels.lulls > 0 && w.random.IntN(2) == 0 && !w.until(w.asleep) {
+		w.violate("sleep", "the job has no work, but does not go to sleep")
 	}
 	w.settleDown()
 	if w.violated() {
@@ -354,6 +367,7 @@ func (w *world) liveness(what string) {
 	if w.violated() {
 		return
 	}
+	w.ledger.judge()
 	effects, acks := w.owed()
 	waiting, answered := w.callCounts()
 	w.violate("liveness", "%s do not come to an end: %d of %d effects, %d of %d acknowledgements, %d calls wait, copies complete: %v, owed to clerks: %v, %d of %d totals", what,

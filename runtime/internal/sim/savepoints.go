@@ -89,7 +89,7 @@ func (w *world) move() {
 			return err
 		}
 		if !gone && strings.HasPrefix(view.From, prefix) {
-			if view.State != jobmanager.Running { // a first attempt that fails leaves nothing of it
+			if view.State != jobmanager.Running && view.State != jobmanager.Sleeping { // a first attempt that fails leaves nothing of it
 				return revived(ctx, jobs, view.State)
 			}
 			w.mu.Lock()

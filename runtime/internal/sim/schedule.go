@@ -28,13 +28,14 @@ const (
 type kind uint8
 
 const (
-	control kind = iota // a control message between roles
-	frame               // a frame between tasks
-	storage             // a step of a file's operation
-	broker              // a step of a lane's transaction
-	guest               // a guest call
-	client              // a client's or an operator's next try
-	output              // a request with at-least-once output
+	control  kind = iota // a control message between roles
+	frame                // a frame between tasks
+	storage              // a step of a file's operation
+	broker               // a step of a lane's transaction
+	guest                // a guest call
+	client               // a client's or an operator's next try
+	output               // a request with at-least-once output
+	external             // a request to a service or a remote function
 	kinds
 )
 

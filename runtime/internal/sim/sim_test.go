@@ -17,13 +17,14 @@ import (
 
 var (
 	seedFlag       = flag.Uint64("seed", 0, "replay this seed, with every step told")
-	generationFlag = flag.Int("generation", 0, "with seed: of this generation; 0 is the latest")
+	generationFlag = flag.Int("generation", 0, "run only this generation")
 	workloadFlag   = flag.Uint64("workload", 0, "with seed: the inputs are those of this workload")
 	withoutFlag    = flag.String("without", "", "with seed: parts of its plan that are left out, with commas between them")
 	scheduleFlag   = flag.Uint64("schedule", 0, "with seed: other steps of its plan")
 	fromFlag       = flag.Uint64("from", 1, "first seed")
 	seedsFlag      = flag.Uint64("seeds", 200, "how many seeds")
 	inputsFlag     = flag.Uint64("inputs", 5, "how many inputs are each run in several ways")
+	replaysFlag    = flag.Uint64("replays", 20, "how many seeds are run twice")
 	shardFlag      = flag.Uint64("shard", 0, "which part of the seeds is run here")
 	shardsFlag     = flag.Uint64("shards", 1, "in how many parts the seeds are run")
 )
@@ -44,6 +45,19 @@ func seeds(yield func(uint64) bool) {
 			return
 		}
 	}
+}
+
+// generationOf shares the seeds among the workloads. The modulus is prime, so shards get equal shares.
+func generationOf(seed uint64) int {
+	switch {
+	case *generationFlag != 0:
+		return *generationFlag
+	case seed%11 == 0:
+		return sim.EventTimeGeneration
+	case seed%11 <= 2:
+		return sim.ParcelGeneration
+	}
+	return 0
 }
 
 // simulate makes the run of a seed in a bubble of its own.
@@ -96,8 +110,12 @@ func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 		return
 	}
 	var runs, steps, epochs, folds, stale, rings, letters, reads, torn, back, elections, rivals int
+	coverage := map[string]int{}
 	for seed := range seeds {
-		r := simulate(t, seed, sim.Options{})
+		r := simulate(t, seed, sim.Options{Generation: generationOf(seed)})
+		for check, n := range r.Coverage {
+			coverage[check] += n
+		}
 		if !r.Good() {
 			report(t, r)
 		}
@@ -109,6 +127,7 @@ func TestNothingIsLostOrDoubledWhateverHappens(t *testing.T) {
 	t.Logf("%d seeds, %d steps, %d epochs, %d folds, %d late frames", runs, steps, epochs, folds, stale)
 	t.Logf("%d delayed messages, %d dead letters, %d reads, %d torn files, %d deleted files back", rings, letters, reads, torn, back)
 	t.Logf("%d elections, %d of a second leader ahead of the first epoch", elections, rivals)
+	t.Logf("parcel stops and sleeps: %v", coverage)
 }
 
 func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {
@@ -131,8 +150,9 @@ func TestTheSameInputsGiveTheSameStateAndOutputHoweverTheyAreRun(t *testing.T) {
 }
 
 func TestARunReplaysExactlyFromItsSeed(t *testing.T) {
-	for seed := *fromFlag; seed < *fromFlag+20; seed++ {
-		a, b := simulate(t, seed, sim.Options{}), simulate(t, seed, sim.Options{})
+	for seed := *fromFlag; seed < *fromFlag+*replaysFlag; seed++ {
+		options := sim.Options{Generation: generationOf(seed)}
+		a, b := simulate(t, seed, options), simulate(t, seed, options)
 		if a.Trace != b.Trace || a.Steps != b.Steps {
 			t.Errorf("seed %d: %d steps, trace %x; again: %d steps, trace %x", seed, a.Steps, a.Trace, b.Steps, b.Trace)
 		}

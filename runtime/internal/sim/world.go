@@ -41,7 +41,7 @@ type Options struct {
 	// Broker, when there is one, is where inputs come from and outputs go, instead of the run's own model.
 	Broker Broker
 	// Generation is which runs seeds make: 1 to 9 are those of before there was more to draw, 10 and 0 those of today. Seeds that
-	// are kept stay what they were.
+	// are kept stay what they were. EventTimeGeneration and ParcelGeneration add their workloads to generation 10.
 	Generation int
 	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
 	Without  []string
@@ -87,6 +87,8 @@ type Result struct {
 	Back      int // deleted files that a loss of power brought back
 	Elections int // behind a lease that ran out
 	Rivals    int // of those, ahead of the first epoch and beside one that believes that it leads
+
+	Coverage map[string]int // parcel stops and sleeps, by the check that covers them
 }
 
 // Good says that nothing was found.
@@ -127,6 +129,10 @@ type world struct {
 	byPart    [][]history.Input // as produced, by partition
 	orders    []Record
 	timeline  timeline
+	ledger    *ledger
+	service   *service
+	held      []*heldRequest
+	sleep     sleepState
 	audited   *Audit // the last one,
 	auditedAt int    // and of how many records
 	seqs      map[uint16]uint32
@@ -219,7 +225,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		start.Type = "latest"
 	}
 	digest := fmt.Sprintf("proof-%d", version)
-	return w.withEventTime(&functions.Job{
+	return w.withParcels(w.withEventTime(&functions.Job{
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: keyGroups, Delivery: functions.ExactlyOnce,
 		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
@@ -231,7 +237,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 			ID: "in", Cluster: cluster, Topics: topics, Start: start,
 			Invalid: functions.Invalid{NoKey: functions.InvalidDeadLetter, Tombstone: functions.InvalidDeadLetter, Oversize: functions.InvalidDeadLetter, DeadLetter: Dead},
 		}},
-	})
+	}))
 }
 
 // noteDeploy checks that an attempt belongs to one process, and is in the log before anything of it runs.
@@ -315,7 +321,7 @@ func (w *world) complete() bool {
 	waiting, answered := w.callCounts()
 	effects, acks := w.owed()
 	return !w.moving && waiting == 0 && w.count(workload.Effects) >= effects+answered && w.count(workload.Acks) >= acks && w.copied() &&
-		len(w.audit().Owed) == 0 && len(w.totals()) >= len(w.timeline.totals) && w.consumed()
+		len(w.audit().Owed) == 0 && len(w.totals()) >= len(w.timeline.totals) && w.ledger.complete() && w.consumed()
 }
 
 // records are the outputs of a topic, by partition.

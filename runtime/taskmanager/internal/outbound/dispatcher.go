@@ -11,6 +11,8 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -313,7 +315,8 @@ func (d *Dispatcher) Close() {
 		d.cancel()
 	}
 	d.requests.Wait()
-	for _, t := range d.tickets {
+	for _, key := range slices.Sorted(maps.Keys(d.tickets)) { // sorted, so that simulated runs replay
+		t := d.tickets[key]
 		d.Timers.NoteCall(t.group, t.key)
 		if !t.backoff {
 			d.Timers.Requeue([]timers.Alarm{{Group: t.group, Due: t.due, Name: []byte(t.key)}})

@@ -19,6 +19,7 @@ const batchBytes = 512 << 10
 type call struct {
 	address *address
 	worker  chan *call
+	index   int             // in endpoint.busy
 	count   int             // number of messages, from the start of the address's pending ones
 	schema  statefun.Schema // the states in the request
 	state   []byte          // the stored state that the request was built from

@@ -25,7 +25,7 @@ func (d *Dispatcher) allocate(size int) []byte {
 func (d *Dispatcher) Capture() []queue.Part {
 	var runs [][]byte
 	for _, e := range d.endpoints {
-		for c := range e.busy {
+		for _, c := range e.busy {
 			runs = append(runs, c.address.pending)
 		}
 	}

@@ -131,7 +131,7 @@ func New(c Config) (*Dispatcher, error) {
 			d.Close()
 			return nil, fmt.Errorf("open endpoint %s: %w", spec.Functions, err)
 		}
-		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed, busy: map[*call]bool{}}
+		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed}
 	}
 	c.Queue.SetHolder(d)
 	return d, nil

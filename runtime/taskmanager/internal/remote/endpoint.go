@@ -27,7 +27,7 @@ type endpoint struct {
 
 	calls, bytes int // in flight
 	idle         []chan *call
-	busy         map[*call]bool
+	busy         []*call // not a map, so that snapshots have a reproducible order
 	workers      sync.WaitGroup
 }
 
@@ -47,7 +47,7 @@ func (e *endpoint) start(c *call) {
 		c.worker = worker
 		e.workers.Go(func() { e.work(worker) })
 	}
-	e.busy[c] = true
+	c.index, e.busy = len(e.busy), append(e.busy, c)
 	e.calls++
 	e.bytes += len(c.request)
 	c.worker <- c
@@ -61,7 +61,10 @@ func (e *endpoint) work(calls <-chan *call) {
 }
 
 func (e *endpoint) finish(c *call) {
-	delete(e.busy, c)
+	last := len(e.busy) - 1
+	e.busy[last].index = c.index
+	e.busy[c.index] = e.busy[last]
+	e.busy[last], e.busy = nil, e.busy[:last]
 	e.idle = append(e.idle, c.worker)
 	e.calls--
 	e.bytes -= len(c.request)
@@ -77,9 +80,9 @@ func (e *endpoint) stopIdle() {
 func (e *endpoint) close() {
 	e.client.Close()
 	e.stopIdle()
-	for c := range e.busy {
+	for _, c := range e.busy {
 		close(c.worker)
 	}
-	clear(e.busy)
+	e.busy = nil
 	e.workers.Wait()
 }
