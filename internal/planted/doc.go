@@ -64,6 +64,7 @@ const (
 	SleepIgnoresTimers
 	AbortedEpochNotCounted
 	DroppedCountsAsDelivered
+	RetryMissesReply
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -105,6 +106,7 @@ var Names = []string{
 	"a job sleeps through its timers",
 	"the records of an aborted epoch are not counted",
 	"a record that a step drops counts as delivered",
+	"the retry of a held request misses its reply",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 	"a claim counts that is older than the log", "a savepoint whose last sync has failed is taken as it is",

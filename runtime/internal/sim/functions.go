@@ -45,9 +45,6 @@ func (w *world) module() runtimetest.Module {
 	if w.plan.samples > 0 {
 		m = slices.Concat(m, w.eventTimeFunctions())
 	}
-	if w.plan.parcels.enabled {
-		m = slices.Concat(m, w.parcelFunctions())
-	}
 	return m
 }
 

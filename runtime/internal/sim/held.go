@@ -13,7 +13,7 @@ import (
 // requestTimeout is longer than any route takes without faults.
 const requestTimeout = time.Minute
 
-// heldRequest is a request whose reply is held until its parcel returns. world.mu guards it.
+// heldRequest is a request whose reply is held until its parcel ends. world.mu guards it.
 type heldRequest struct {
 	parcel    parcel
 	responses []string
@@ -24,7 +24,8 @@ type heldRequest struct {
 // request may be asynchronous, or disconnect early.
 func (w *world) requestHeld() {
 	p := w.newParcel(stopHold)
-	p.Route += string(stopComplete)
+	last := []rune{stopComplete, stopComplete, stopComplete, stopReject, stopBrokenRemote}
+	p.Route += string(pick(w.random, last[:4+w.plan.parcels.remotes]...))
 	h := &heldRequest{parcel: p}
 	w.ledger.parcels, w.held = append(w.ledger.parcels, p), append(w.held, h)
 	async, times := w.random.IntN(3) == 0, 1+w.random.IntN(2)
@@ -38,9 +39,9 @@ func (w *world) requestHeld() {
 				timeout = requestTimeout
 			case http.StatusAccepted:
 				async = false
-			case http.StatusOK:
+			case http.StatusOK, http.StatusConflict, http.StatusInternalServerError:
 				w.mu.Lock()
-				h.responses = append(h.responses, string(answer.Body))
+				h.responses = append(h.responses, fmt.Sprint(answer.Status, string(answer.Body)))
 				h.done = len(h.responses) == times
 				w.mu.Unlock()
 			default:
@@ -88,7 +89,14 @@ func (w *world) compareResponses() string {
 		if !h.done {
 			return fmt.Sprintf("the client of parcel %d is still waiting", h.parcel.ID)
 		}
-		want := string(encode(w.ledger.receipts[visit{h.parcel.ID, len(h.parcel.Route) - 1}]))
+		last := w.ledger.receipts[visit{h.parcel.ID, len(h.parcel.Route) - 1}]
+		want := fmt.Sprint(http.StatusOK, string(encode(last)))
+		switch last.Parcel.stop() {
+		case stopReject:
+			want = fmt.Sprint(http.StatusConflict)
+		case stopBrokenRemote:
+			want = fmt.Sprint(http.StatusInternalServerError)
+		}
 		for _, got := range h.responses {
 			if got != want {
 				return fmt.Sprintf("a client got %s, but %s was committed", got, want)

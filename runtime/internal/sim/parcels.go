@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"time"
 
@@ -24,6 +25,7 @@ const (
 	returnsTopic   = "sim-returns" // dead letters
 	receiptsEgress = "sim/receipts"
 	hubType        = "sim/hub"
+	parcelModule   = "parcels"
 	parcelKeys     = 3
 )
 
@@ -34,6 +36,7 @@ const (
 	stopBrokenStep   = 'T' // fails the parcel's whole record
 	stopHold         = 'h'
 	stopComplete     = 'c'
+	stopReject       = 'C' // fails instead of completing
 	stopService      = 's'
 	stopBrokenCall   = 'S' // the service fails every attempt
 	stopRemote       = 'r'
@@ -41,6 +44,9 @@ const (
 	stopDelay        = 'd'
 	stopWindow       = 'w'
 )
+
+// errTerminal makes a message a dead letter without retries.
+const errTerminal = runtimetest.FailureCode(abi.CodeTerminal + http.StatusConflict - 400)
 
 // parcelPlan is the part of a plan that ParcelGeneration adds.
 type parcelPlan struct {
@@ -163,6 +169,8 @@ func (w *world) hub(c *runtimetest.Call) error {
 		return nil
 	case c.Now < p.Due:
 		w.violate("timers", "%+v arrives %d ms early", p, p.Due-c.Now)
+	case stop == stopReject:
+		return errTerminal
 	case stop == stopHold:
 		c.Effect(abi.Op{Kind: abi.Hold, Topic: encode(p.ID)})
 	case stop == stopComplete:
@@ -199,16 +207,19 @@ func (w *world) withParcels(job *functions.Job) *functions.Job {
 	job.Ingresses[0].Watermark.Strategy = functions.WatermarkNone
 	job.Ingresses, job.Egresses = append(job.Ingresses, plan.ingress(out.Cluster)), append(job.Egresses, out)
 	job.Services = []functions.Service{plan.service()}
-	module := &job.Modules[0]
+	module := functions.Module{
+		File: parcelModule, Digest: parcelModule + job.Modules[0].Digest, Description: w.parcelFunctions().Description(),
+		DeadLetter: returnsTopic, Retry: functions.Retry{Attempts: 100, Backoff: firingOutage, MaxBackoff: firingOutage},
+	}
 	for i := range module.Description.Functions {
 		switch spec := &module.Description.Functions[i]; spec.Type.String() {
 		case hubType:
 			spec.Handlers = []functions.HandlerSpec{{Name: resultHandler, Access: abi.AccessInternal}}
 		case windowType:
 			describeWindows(spec, plan.window)
-			module.Overrides = map[string]functions.Retry{windowType: {Attempts: 100, Backoff: firingOutage, MaxBackoff: firingOutage}}
 		}
 	}
+	job.Modules = append(job.Modules, module)
 	if plan.remotes > 0 {
 		job.Modules = append(job.Modules, plan.remoteModule())
 	}

@@ -101,7 +101,10 @@ func (w *world) newTaskManager(p *process) (start func()) {
 		State: func(_ context.Context, r *taskmanager.StateRequest) (statestore.Backend, error) {
 			return w.custody.open(end.Name(), r), nil
 		},
-		Modules: func(context.Context, *functions.Module) (taskmanager.Module, error) {
+		Modules: func(_ context.Context, m *functions.Module) (taskmanager.Module, error) {
+			if m.File == parcelModule {
+				return gated{w.parcelFunctions(), host}, nil
+			}
 			return gated{w.module(), host}, nil
 		},
 	})

@@ -24,7 +24,7 @@ func (p parcel) check() string {
 	switch p.stop() {
 	case stopStep:
 		return "steps"
-	case stopHold, stopComplete:
+	case stopHold, stopComplete, stopReject:
 		return "held"
 	case stopService, stopBrokenCall:
 		return "services"
@@ -114,7 +114,7 @@ func (l *ledger) addLetter(record Record) {
 		return
 	}
 	var p parcel
-	if err := json.Unmarshal([]byte(record.Value), &p); err != nil || p.stop() != stopBrokenRemote {
+	if err := json.Unmarshal([]byte(record.Value), &p); err != nil || p.stop() != stopBrokenRemote && p.stop() != stopReject {
 		l.world.violate("poison", "dead letter %v is unexpected or repeated", record)
 		return
 	}
