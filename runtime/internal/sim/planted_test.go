@@ -20,6 +20,16 @@ const (
 	plantedFinds = 5
 )
 
+// firstSeeds start the search for rare bugs at a seed that found them before. The search wraps
+// around, so an outdated entry only costs time.
+var firstSeeds = map[planted.Bug]uint64{
+	planted.MarkerReadBeforeFencing:  83,
+	planted.UnacknowledgedForgotten:  74,
+	planted.CancelAwaitsOneLane:      199,
+	planted.UnacknowledgedCalledSent: 796,
+	planted.TornManifestTaken:        104,
+}
+
 // TestEveryPlantedBugIsFoundByAGeneralCheck also compares what found it with the table of docs/testing.md.
 func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 	told := toldChecks(t)
@@ -35,7 +45,8 @@ func TestEveryPlantedBugIsFoundByAGeneralCheck(t *testing.T) {
 			planted.Plant(bug)
 			defer planted.Plant(planted.None)
 			var finds []string
-			for seed := uint64(1); seed <= plantedSeeds && len(finds) < plantedFinds && !slices.Contains(finds, told[bug.String()]); seed++ {
+			for n := uint64(0); n < plantedSeeds && len(finds) < plantedFinds && !slices.Contains(finds, told[bug.String()]); n++ {
+				seed := (max(firstSeeds[bug], 1)-1+n)%plantedSeeds + 1
 				if check, violation := hunt(t, bug, seed); check != "" {
 					finds = append(finds, check)
 					t.Logf("seed %d, check %q: %s", seed, check, violation)

@@ -133,7 +133,7 @@ func (l *ledger) compareWindows() string {
 	spec := &l.world.plan.parcels.window
 	got, want := map[span][]int{}, map[span][]int{}
 	for _, f := range l.firings {
-		if got[f.span] != nil {
+		if got[f.span] != nil && spec.Kind != abi.WindowCount { // count windows can cover the same times
 			return fmt.Sprintf("%+v follows the final result of its window", f)
 		}
 		if f.Timing != earlyTiming {

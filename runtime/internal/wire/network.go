@@ -1,6 +1,10 @@
 package wire
 
-import "sync"
+import (
+	"maps"
+	"slices"
+	"sync"
+)
 
 // Network is the in-memory transport: endpoints by name in one process.
 type Network struct {
@@ -40,8 +44,8 @@ func (n *Network) Leave(e *Endpoint) {
 
 // tell lets the others know of one. The caller holds mu.
 func (n *Network) tell(of string, event Message) {
-	for _, e := range n.endpoints {
-		e.tell(of, event)
+	for _, name := range slices.Sorted(maps.Keys(n.endpoints)) { // sorted, so that simulated runs replay
+		n.endpoints[name].tell(of, event)
 	}
 }
 
@@ -49,7 +53,7 @@ func (n *Network) tell(of string, event Message) {
 func (n *Network) introduce(e *Endpoint) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for name := range n.endpoints {
+	for _, name := range slices.Sorted(maps.Keys(n.endpoints)) {
 		if _, number := ParseLeader(name); number > 0 {
 			e.tell(name, &Here{})
 		}
