@@ -1,8 +1,11 @@
 // Package expr evaluates CEL expressions over the value, key and headers of a record.
 //
-// cel-go defines the semantics. Common expressions also get a fast path that reads the JSON text in
-// place (fast.go). If a record is unusual in any way, the fast path declines and cel-go evaluates
-// it, so all errors come from one place.
+// cel-go interprets expressions. Each function call passes through calls.go, which charges its work
+// in advance (budget.go) and extends CEL's rules for numbers (number.go, compare.go).
+//
+// Common expressions also get a fast path that reads the JSON text in place (fast.go). If a record
+// is unusual in any way, the fast path declines and cel-go evaluates it, so all errors come from
+// one place.
 package expr
 
 import (
@@ -10,21 +13,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
-	"sync"
 
 	"cel.dev/cel-go/cel"
-	"cel.dev/cel-go/ext"
+	"cel.dev/cel-go/common/ast"
 
 	"github.com/weir-run/weir/internal/values"
 	"github.com/weir-run/weir/router"
-)
-
-const (
-	maxSourceBytes = 4096
-	// maxCost limits one evaluation, in CEL's units of about one operation, because it blocks a task.
-	maxCost = 100_000
 )
 
 // Result describes what an expression must return.
@@ -40,14 +34,6 @@ var (
 	Time      = Result{"Unix milliseconds, a timestamp or RFC 3339 text", []*cel.Type{cel.IntType, cel.DoubleType, cel.StringType, cel.TimestampType}}
 )
 
-var environment = sync.OnceValues(func() (*cel.Env, error) {
-	return cel.NewEnv(
-		cel.Variable("value", cel.DynType), cel.Variable("key", cel.StringType),
-		cel.Variable("headers", cel.MapType(cel.StringType, cel.StringType)),
-		cel.CrossTypeNumericComparisons(true), cel.OptionalTypes(), ext.Strings(),
-		cel.ASTValidators(cel.ValidateRegexLiterals(), cel.ValidateTimestampLiterals(), cel.ValidateDurationLiterals()))
-})
-
 // Scope is a group of expressions that share one parse of the current record. It is not safe for
 // concurrent use.
 type Scope struct {
@@ -57,7 +43,10 @@ type Scope struct {
 	JSON bool
 	// Type describes the value of the next record to be loaded. It may be nil.
 	Type *Type
+	// TimeUnit is the eventTimeUnit setting.
+	TimeUnit string
 
+	budget    budget // of the current evaluation
 	picker    values.Picker
 	record    *router.Record
 	picked    bool           // the fast path may run
@@ -69,6 +58,7 @@ type Scope struct {
 type Expr struct {
 	scope   *Scope
 	source  string
+	tree    ast.Expr
 	program cel.Program
 	fast    node // nil if there is no fast path
 }
@@ -78,29 +68,23 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 	if source == "" {
 		return nil, nil
 	}
-	if len(source) > maxSourceBytes {
-		return nil, fmt.Errorf("the expression has %d bytes; the limit is %d", len(source), maxSourceBytes)
-	}
 	env, err := environment()
 	if err != nil {
 		return nil, err
 	}
-	tree, issues := env.Compile(source)
-	if issues.Err() != nil {
-		first := issues.Errors()[0]
-		return nil, fmt.Errorf("%.200q, column %d: %s", source, max(first.Location.Column(), 0)+1, first.Message)
+	tree, err := env.check(source, want)
+	if err != nil {
+		return nil, err
 	}
-	if got := tree.OutputType(); !got.IsExactType(cel.DynType) && !slices.ContainsFunc(want.types, got.IsExactType) {
-		return nil, fmt.Errorf("%.200q has type %s, but must be %s", source, got, want.name)
-	}
-	program, err := env.Program(tree, cel.CostLimit(maxCost), cel.EvalOptions(cel.OptOptimize))
+	s.budget = maxWork // for constants
+	program, err := env.Program(tree, cel.CostLimit(maxSteps), cel.EvalOptions(cel.OptOptimize), cel.CustomDecoratorV2(env.intercept(&s.budget)))
 	if err != nil {
 		return nil, fmt.Errorf("%.200q: %w", source, err)
 	}
 	for _, reference := range tree.NativeRep().ReferenceMap() {
 		s.JSON = s.JSON || reference.Name == "value" && !s.Text
 	}
-	return &Expr{scope: s, source: source, program: program, fast: s.compile(tree.NativeRep().Expr())}, nil
+	return &Expr{scope: s, source: source, tree: tree.NativeRep().Expr(), program: program, fast: s.compile(tree.NativeRep().Expr())}, nil
 }
 
 // Load makes r the current record. The value of a tombstone is null.
@@ -134,9 +118,10 @@ func (e *Expr) interpret() (value, error) {
 	if err := e.scope.bind(); err != nil {
 		return value{}, err
 	}
+	e.scope.budget = budget(maxWork + workPerByte*len(e.scope.record.Value))
 	result, _, err := e.program.Eval(e.scope.variables)
 	if err != nil {
-		return value{}, err
+		return value{}, fmt.Errorf("%.400s", err) // it may quote a whole value
 	}
 	return fromCEL(result), nil
 }
@@ -151,6 +136,9 @@ func (s *Scope) bind() error {
 	case s.Text:
 		parsed = string(s.record.Value)
 	case s.JSON:
+		if err := checkElements(s.record.Value); err != nil {
+			return err
+		}
 		decoder := json.NewDecoder(bytes.NewReader(s.record.Value))
 		decoder.UseNumber()
 		if err := decoder.Decode(&parsed); err != nil {
@@ -161,30 +149,27 @@ func (s *Scope) bind() error {
 	for _, h := range s.record.Headers {
 		headers[h.Key] = string(h.Value)
 	}
-	s.variables = map[string]any{"value": convertNumbers(parsed), "key": string(s.record.Key), "headers": headers}
+	s.variables = map[string]any{"value": convertNumbers(parsed, s.Type), "key": string(s.record.Key), "headers": headers}
 	return nil
 }
 
-// convertNumbers keeps integers exact. CEL's own JSON mapping uses doubles, which would merge the
-// keys of different 64-bit IDs.
-func convertNumbers(v any) any {
+// convertNumbers keeps every digit. CEL's own JSON mapping uses doubles, which would merge the keys
+// of different 64-bit IDs.
+func convertNumbers(v any, t *Type) any {
 	switch v := v.(type) {
 	case json.Number:
-		if n, err := v.Int64(); err == nil {
-			return n
+		return parseNumber(string(v), t)
+	case string:
+		if t.double() && nonFinite(v) {
+			return newExact(v, true)
 		}
-		if n, err := strconv.ParseUint(string(v), 10, 64); err == nil {
-			return n
-		}
-		f, _ := v.Float64() // infinite if out of range
-		return f
 	case map[string]any:
 		for name, member := range v {
-			v[name] = convertNumbers(member)
+			v[name] = convertNumbers(member, t.at(name))
 		}
 	case []any:
 		for i, element := range v {
-			v[i] = convertNumbers(element)
+			v[i] = convertNumbers(element, t.element())
 		}
 	}
 	return v

@@ -2,7 +2,6 @@ package expr
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -60,7 +59,12 @@ func (s *Scope) compilePath(path []string) node {
 	switch variable, fields := path[0], path[1:]; {
 	case variable == "value" && !s.Text:
 		field := s.picker.Add(fields)
-		return func() value { return fromJSON(field.JSON) }
+		return func() value {
+			if s.Type != nil && s.Type.at(fields...).double() {
+				return asDouble(fromJSON(field.JSON))
+			}
+			return fromJSON(field.JSON)
+		}
 	case variable == "value" && len(fields) == 0:
 		return func() value { return value{kind: text, s: view(s.record.Value)} }
 	case variable == "key" && len(fields) == 0:
@@ -164,10 +168,11 @@ func member(element node, list []node) node {
 		v := element()
 		for _, candidate := range list {
 			c := candidate()
-			if c.kind != v.kind || v.kind != text && v.kind != integer {
+			order, ok := compare(v, c)
+			if !ok {
 				return value{}
 			}
-			found = fromBool(found.n != 0 || c == v)
+			found = fromBool(found.n != 0 || order == 0)
 		}
 		return found
 	}
@@ -180,24 +185,23 @@ var binaryOperators = map[string]func(a, b value) value{
 	operators.LessEquals:    ordering(-1, 0),
 	operators.Greater:       ordering(1, 1),
 	operators.GreaterEquals: ordering(0, 1),
-	operators.Subtract:      arithmetic(func(a, b int64) (int64, bool) { return a - b, (a-b < a) == (b > 0) }),
-	operators.Multiply:      arithmetic(func(a, b int64) (int64, bool) { return a * b, b > 0 && a*b/b == a }),
-	operators.Divide:        arithmetic(func(a, b int64) (int64, bool) { return a / max(b, 1), b > 0 }),
-	operators.Modulo:        arithmetic(func(a, b int64) (int64, bool) { return a % max(b, 1), b > 0 }),
+	operators.Subtract:      arithmetic(operators.Subtract, func(a, b int64) (int64, bool) { return a - b, (a-b < a) == (b > 0) }),
+	operators.Multiply:      arithmetic(operators.Multiply, func(a, b int64) (int64, bool) { return a * b, b > 0 && a*b/b == a }),
+	operators.Divide:        arithmetic(operators.Divide, func(a, b int64) (int64, bool) { return a / max(b, 1), b > 0 }),
+	operators.Modulo:        arithmetic(operators.Modulo, func(a, b int64) (int64, bool) { return a % max(b, 1), b > 0 }),
 	"startsWith":            textTest(strings.HasPrefix),
 	"endsWith":              textTest(strings.HasSuffix),
 	"contains":              textTest(strings.Contains),
 }
 
 func compare(a, b value) (order int, ok bool) {
-	exact := func(v value) bool { return (v.kind == integer || v.kind == double) && math.Abs(v.float()) < maxExact }
 	switch {
 	case a.kind == b.kind && (a.kind == integer || a.kind == boolean):
 		return cmp.Compare(a.n, b.n), true
 	case a.kind == text && b.kind == text:
 		return strings.Compare(a.s, b.s), true
 	}
-	return cmp.Compare(a.float(), b.float()), exact(a) && exact(b)
+	return cmp.Compare(a.float(), b.float()), a.small() && b.small()
 }
 
 func equality(want bool) func(a, b value) value {
@@ -221,13 +225,22 @@ func ordering(low, high int) func(a, b value) value {
 	}
 }
 
-func arithmetic(apply func(a, b int64) (n int64, ok bool)) func(a, b value) value {
+func arithmetic(operator string, apply func(a, b int64) (n int64, ok bool)) func(a, b value) value {
 	return func(a, b value) value {
 		if n, ok := apply(a.n, b.n); ok && a.kind == integer && b.kind == integer {
 			return value{kind: integer, n: n}
 		}
-		return value{}
+		return doubleArithmetic(operator, a, b)
 	}
+}
+
+func doubleArithmetic(operator string, a, b value) value {
+	if a.small() && b.small() && (a.kind == double || b.kind == double) {
+		if v := fromFloat(calculateFloat(operator, a.float(), b.float())); v.small() {
+			return v
+		}
+	}
+	return value{}
 }
 
 func textTest(test func(s, part string) bool) func(a, b value) value {
@@ -250,7 +263,7 @@ func (s *Scope) add(a, b value) value {
 		s.scratch = append(append(s.scratch, a.s...), b.s...)
 		return value{kind: text, s: view(s.scratch[start:])}
 	}
-	return value{}
+	return doubleArithmetic(operators.Add, a, b)
 }
 
 func (s *Scope) toString(v value) value {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"time"
 	"unsafe"
 
 	"cel.dev/cel-go/common/types"
@@ -23,6 +22,7 @@ const (
 	double
 	text
 	unsigned  // only from cel-go
+	decimal   // only from cel-go; s has the digits of a number that no other kind can hold
 	binary    // only from cel-go
 	timestamp // only from cel-go; n is Unix milliseconds
 )
@@ -67,6 +67,11 @@ func fromCEL(v ref.Val) value {
 		return value{kind: unsigned, n: int64(v)}
 	case types.Double:
 		return fromFloat(float64(v))
+	case exact:
+		if v.whole() && math.Abs(float64(v.Double)) < maxExact {
+			return fromFloat(float64(v.Double))
+		}
+		return value{kind: decimal, n: fromFloat(float64(v.Double)).n, s: v.digits}
 	case types.String:
 		return value{kind: text, s: string(v)}
 	case types.Bytes:
@@ -98,11 +103,30 @@ func fromJSON(raw []byte) value {
 	return value{}
 }
 
+// asDouble converts the value of a field whose type is double.
+func asDouble(v value) value {
+	switch {
+	case v.small():
+		return fromFloat(v.float())
+	case v.kind == null:
+		return v
+	}
+	return value{}
+}
+
+// small reports whether v is a number in the range where doubles can hold every integer.
+func (v value) small() bool {
+	return (v.kind == integer || v.kind == double) && math.Abs(v.float()) < maxExact
+}
+
 func fromNumber(s string) value {
 	var n int64
 	for i := range len(s) {
 		if s[i] == '.' || s[i] > '9' {
 			f, _ := strconv.ParseFloat(s, 64) // infinite if out of range
+			if math.Abs(f) >= maxExact || rounded(s, f) {
+				return value{}
+			}
 			return fromFloat(f)
 		}
 		n = n*10 + int64(s[i]-'0')
@@ -133,6 +157,8 @@ func (v value) String() string {
 		return strconv.FormatUint(uint64(v.n), 10)
 	case double:
 		return strconv.FormatFloat(v.float(), 'g', -1, 64)
+	case decimal:
+		return fmt.Sprintf("%.80s", v.s)
 	case text, binary:
 		return fmt.Sprintf("%.80q", v.s)
 	}
@@ -154,6 +180,19 @@ func (e *Expr) Bool() (bool, error) {
 
 // AppendKey evaluates a Key and appends it to b. Integers become decimal text.
 func (e *Expr) AppendKey(b []byte) ([]byte, error) {
+	key, err := e.appendKey(b)
+	if s, t := e.scope, e.scope.Type; err != nil && t.table() {
+		// A fraction cannot be a key, so value.id / 100 on a number column means integer division.
+		s.Type, s.variables = nil, nil
+		if whole, failure := e.appendKey(b); failure == nil {
+			key, err = whole, nil
+		}
+		s.Type, s.variables = t, nil
+	}
+	return key, err
+}
+
+func (e *Expr) appendKey(b []byte) ([]byte, error) {
 	v, err := e.eval()
 	if err != nil {
 		return b, err
@@ -163,6 +202,10 @@ func (e *Expr) AppendKey(b []byte) ([]byte, error) {
 		return append(b, v.s...), nil
 	case integer:
 		return strconv.AppendInt(b, v.n, 10), nil
+	case decimal:
+		if isInteger(v.s) {
+			return append(b, v.s...), nil
+		}
 	case boolean, unsigned:
 		return append(b, v.String()...), nil
 	case double:
@@ -171,54 +214,4 @@ func (e *Expr) AppendKey(b []byte) ([]byte, error) {
 		}
 	}
 	return b, Key.mismatch(v)
-}
-
-// Time evaluates a Time and returns Unix milliseconds.
-func (e *Expr) Time() (int64, error) {
-	v, err := e.eval()
-	if err != nil {
-		return 0, err
-	}
-	switch v.kind {
-	case text:
-		return ParseTime(v.s)
-	case integer, timestamp:
-		return checkTime(v.n)
-	case double:
-		if f := v.float(); math.Abs(f) < maxExact {
-			return checkTime(int64(f))
-		}
-	}
-	return 0, Time.mismatch(v)
-}
-
-// timeLayouts start with the year, so the order of day and month is never a guess.
-var timeLayouts = []string{
-	time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04:05Z07:00",
-	"2006-01-02 15:04:05Z07", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05 Z0700",
-	"2006-01-02 15:04:05 UTC", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly,
-}
-
-// ParseTime reads Unix milliseconds or an ISO 8601 time. A time without an offset is UTC.
-func ParseTime(s string) (int64, error) {
-	// Other digit strings are more likely seconds, YYYYMMDD or a spreadsheet's day number.
-	if len(s) == 12 || len(s) == 13 {
-		if v := parseInt(s); v.kind == integer {
-			return checkTime(v.n)
-		}
-	}
-	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, s); err == nil {
-			return checkTime(t.UnixMilli())
-		}
-	}
-	return 0, fmt.Errorf("%.80q is not a timestamp; use the form 2026-01-31T09:30:00Z, or an int of Unix milliseconds", s)
-}
-
-func checkTime(millis int64) (int64, error) {
-	const year10000 = 253402300800000
-	if millis < 0 || millis >= year10000 {
-		return 0, fmt.Errorf("%d ms is outside the years 1970 to 9999; check the unit", millis)
-	}
-	return millis, nil
 }

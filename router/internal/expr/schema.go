@@ -11,7 +11,29 @@ type Type struct {
 	Fields map[string]*Type
 	// Elem describes the elements of an array, and the members that Fields does not list.
 	Elem *Type
+
+	column string // the type of a CSV column or of a stream entry's field
 }
 
 // Marked describes JSON in which a decoder has appended ".0" to each whole double.
 var Marked = &Type{}
+
+func (t *Type) double() bool { return t != nil && t.Double }
+
+func (t *Type) element() *Type {
+	if t == nil || t == Marked {
+		return t
+	}
+	return t.Elem
+}
+
+func (t *Type) at(path ...string) *Type {
+	for i := 0; t != nil && i < len(path); i++ {
+		if field, listed := t.Fields[path[i]]; listed {
+			t = field
+		} else {
+			t = t.element()
+		}
+	}
+	return t
+}
