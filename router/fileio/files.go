@@ -82,7 +82,9 @@ func (c *Config) list(known []file) (files []file, err error) {
 	pattern := c.Ingress.File.Path
 	paths := []string{pattern}
 	if _, err := os.Stat(pattern); err != nil {
-		paths, _ = filepath.Glob(pattern) // the job's validation covers the syntax
+		if paths, err = glob(pattern, new(maxGlobEntries)); err != nil {
+			return nil, fmt.Errorf("%s: %w", pattern, err)
+		}
 		paths = slices.DeleteFunc(paths, hidden)
 	}
 	if len(paths) > maxFiles {

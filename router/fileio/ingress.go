@@ -57,7 +57,7 @@ func Check(c Config) (int, error) {
 	c.Task, c.Tasks = 0, 1
 	files, err := c.ownFiles()
 	for i := range files {
-		r, err := openReader(&c, &files[i])
+		r, err := openReader(context.Background(), &c, &files[i])
 		if err != nil {
 			return 0, fmt.Errorf("%s: %w", files[i].Path, err)
 		}
@@ -75,7 +75,7 @@ func (in *Ingress) Run(ctx context.Context) error {
 	}
 	for i := 0; i < len(unread) && ctx.Err() == nil; i++ {
 		later -= unread[i].Size
-		if err := in.read(ctx, &unread[i], later); err != nil {
+		if err := in.read(ctx, &unread[i], later); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("ingress %s: %s: %w", in.config.Ingress.ID, unread[i].Path, err)
 		}
 	}
@@ -84,7 +84,7 @@ func (in *Ingress) Run(ctx context.Context) error {
 }
 
 func (in *Ingress) read(ctx context.Context, f *file, later int64) error {
-	r, err := openReader(&in.config, f)
+	r, err := openReader(ctx, &in.config, f)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,9 @@ func readBatch(r *reader, f *file) (_ *feed.Batch, last bool, _ error) {
 		} else if err != nil {
 			return nil, false, err
 		}
-		if row.invalid != nil {
+		if end := r.lines.at.line - 1; row.invalid != nil && end > row.line {
+			row.invalid = fmt.Errorf("%s, lines %d to %d: %w", f.Path, row.line, end, row.invalid)
+		} else if row.invalid != nil {
 			row.invalid = fmt.Errorf("%s, line %d: %w", f.Path, row.line, row.invalid)
 		}
 		start := len(data)

@@ -79,7 +79,7 @@ func readText(t *testing.T, format, text string, source functions.FileSource, re
 	must(0, os.WriteFile(source.Path, []byte(text), 0o600))
 	c := &Config{Ingress: ingressOf(format, source), Tasks: 1}
 	f := &must(c.ownFiles())[0]
-	r, err := openReader(c, f)
+	r, err := openReader(t.Context(), c, f)
 	for err == nil {
 		var row row
 		if row, err = r.next(); err != nil {
@@ -92,7 +92,7 @@ func readText(t *testing.T, format, text string, source functions.FileSource, re
 		if rows += string(row.value); reopen {
 			r.close()
 			c.Positions = []router.Position{f.position(r.lines.at, false)}
-			r, err = openReader(c, &must(c.ownFiles())[0])
+			r, err = openReader(t.Context(), c, &must(c.ownFiles())[0])
 		}
 	}
 	if !errors.Is(err, io.EOF) {
@@ -148,6 +148,7 @@ func FuzzResumedCSVIsTheSame(f *testing.F) {
 	for _, text := range spellings {
 		f.Add(text)
 	}
+	f.Add("name,amount\n\"a,1.250\nb,\"2,5\"\n\"c\nd\",1.250\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if whole, resumed := readText(t, "csv", text, orders, false), readText(t, "csv", text, orders, true); whole != resumed {
 			t.Errorf("at once: %s\nresumed: %s", whole, resumed)

@@ -18,16 +18,9 @@ func digits(s string) bool { return !strings.ContainsFunc(s, notDigit) }
 func notDigit(r rune) bool { return r < '0' || r > '9' }
 
 // parseNumber converts a lower-case cell to a JSON number without rounding it.
-func parseNumber(text, decimal string, delimiter byte) (string, error) {
+func parseNumber(text, decimal string) (string, error) {
 	sign, text := cutSign(leadingMinus(text))
 	mantissa, exponent, scientific := strings.Cut(text, "e")
-	if decimal == "" {
-		decimal = guessDecimal(mantissa)
-		// Spreadsheets use semicolons in locales where 1.234 is an integer.
-		if (decimal == "," || delimiter == ';') && ambiguousNumber.MatchString(text) {
-			return "", errors.New(`may have a decimal or a thousands separator; set decimal to "." or ","`)
-		}
-	}
 	whole, fraction, _ := strings.Cut(mantissa, decimal)
 	if !digits(whole) && groupedDigits.MatchString(whole) {
 		whole = strings.Join(strings.FieldsFunc(whole, notDigit), "")

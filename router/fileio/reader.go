@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -46,15 +47,29 @@ func unreadable(format string, args ...any) error {
 
 var errChanged = unreadable("the file was changed or removed after the job started; restore it, or change the ingress id to read it from the start")
 
+// interruptible ends reading with its context, because a small compressed file can hold gigabytes
+// without a row.
+type interruptible struct {
+	ctx  context.Context
+	file *os.File
+}
+
+func (f interruptible) ReadAt(b []byte, offset int64) (int, error) {
+	if err := f.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return f.file.ReadAt(b, offset)
+}
+
 // openReader opens a file at its start position.
-func openReader(c *Config, f *file) (_ *reader, err error) {
+func openReader(ctx context.Context, c *Config, f *file) (_ *reader, err error) {
 	opened, fingerprint, err := c.open(f)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errChanged
 	} else if err != nil {
 		return nil, err
 	}
-	r := &reader{file: opened, raw: io.NewSectionReader(opened, 0, f.Size)}
+	r := &reader{file: opened, raw: io.NewSectionReader(interruptible{ctx, opened}, 0, f.Size)}
 	defer func() {
 		if err != nil {
 			r.close()
@@ -70,14 +85,23 @@ func openReader(c *Config, f *file) (_ *reader, err error) {
 	if err := r.readHeader(c.Ingress.Topics[0].Format, c.Ingress.File); err != nil {
 		return nil, classify(err)
 	}
+	if r.table != nil {
+		whole := *f
+		whole.Byte = 0
+		r.table.survey.open = func() (*reader, error) { return openReader(ctx, c, &whole) }
+	}
 	return r, r.seek(cursor{line: f.start.Offset, byte: f.Byte})
 }
 
-func (r *reader) close() { r.file.Close() }
+func (r *reader) close() {
+	if r.file.Close(); r.table != nil && r.table.survey.rows != nil {
+		r.table.survey.rows.close()
+	}
+}
 
 // classify marks damaged compression as permanent. Errors of the file system may pass.
 func classify(err error) error {
-	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, router.ErrUnreadable) {
+	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, router.ErrUnreadable) {
 		return err
 	}
 	return unreadable("the file is damaged: %v", err)
@@ -147,6 +171,9 @@ func (r *reader) readHeader(format string, spec *functions.FileSource) (err erro
 
 // seek moves forward to a checkpointed position.
 func (r *reader) seek(to cursor) (err error) {
+	for len(r.lines.replayEnds) > 0 && r.lines.at.byte < to.byte {
+		r.lines.replayed()
+	}
 	switch {
 	case to.byte <= r.lines.at.byte:
 		return nil
@@ -171,14 +198,20 @@ func (r *reader) estimateLines(more int64) int64 {
 	return 1 + int64(float64(r.raw.Size()-read+more)*float64(r.lines.at.line)/float64(read))
 }
 
+// split returns the text of the next row, and splits it into cells if the format is CSV.
+func (r *reader) split() ([]byte, error) {
+	text, err := r.lines.next()
+	if err != nil || r.table == nil {
+		return text, err
+	}
+	return r.table.cells.readRow(text, &r.lines, len(r.table.columns))
+}
+
 // next returns the next row that is not blank, or io.EOF. Its value is valid until the next call.
 func (r *reader) next() (row, error) {
 	for {
 		number := r.lines.at.line
-		text, err := r.lines.next()
-		if err == nil && r.table != nil {
-			text, err = r.table.cells.read(text, &r.lines)
-		}
+		text, err := r.split()
 		switch {
 		case errors.Is(err, io.EOF) && r.bytesRead() < r.raw.Size():
 			return row{}, errChanged
@@ -198,7 +231,7 @@ func (r *reader) next() (row, error) {
 			if invalid != nil {
 				value = text
 			}
-			return row{number, value, invalid}, nil
+			return row{number, value, invalid}, r.table.survey.err
 		}
 	}
 }

@@ -16,8 +16,9 @@ import (
 
 const (
 	// maxTitleRows limits the search for the header.
-	maxTitleRows = 20
-	maxColumns   = 16384 // as in Excel
+	maxTitleRows  = 20
+	maxBlankLines = 10_000
+	maxColumns    = 16384 // as in Excel
 )
 
 type column struct {
@@ -26,19 +27,30 @@ type column struct {
 	kind   string
 }
 
+func (c column) numeric() bool {
+	return c.kind == functions.ColumnNumber || c.kind == functions.ColumnInteger
+}
+
 // table converts CSV rows to JSON objects.
 type table struct {
 	cells   cells
 	columns []column
 	decimal string
 	object  []byte
+	survey  survey // used if decimal is not set
 }
 
 // readTable reads up to the header: the first row that has all declared columns.
 func readTable(text *lines, spec *functions.FileSource) (*table, error) {
-	t, delimiter := &table{decimal: spec.Decimal}, spec.Delimiter
+	t, delimiter := &table{decimal: spec.Decimal, cells: cells{untrimmed: spec.Untrimmed}}, spec.Delimiter
+	text.until = int64(4*text.maxBytes + 1<<20)
+	defer func() { text.until = 0 }()
 	var missing []string // from the closest row
 	for rows := 0; rows <= maxTitleRows; {
+		start := text.at
+		if start.line > maxBlankLines {
+			return nil, unreadable("the first %d lines have no header; remove them", maxBlankLines)
+		}
 		line, err := text.next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -49,13 +61,22 @@ func readTable(text *lines, spec *functions.FileSource) (*table, error) {
 			delimiter = cmp.Or(delimiter, string(hint))
 			continue
 		}
-		if t.cells.detect(line); delimiter != "" {
+		if t.cells.detect(line, len(spec.ColumnNames)); delimiter != "" {
 			t.cells.delimiter = delimiter[0]
+		}
+		if len(spec.ColumnNames) > 0 && len(bytes.TrimSpace(line)) > 0 {
+			text.unread(start, line, []lineEnd{text.end()})
+			for _, name := range spec.ColumnNames {
+				t.columns = append(t.columns, column{name, appendString(nil, []byte(name)), spec.Columns[name]})
+			}
+			return t, nil
 		}
 		if line, err = t.cells.read(line, text); err != nil {
 			return nil, err
+		} else if t.cells.unclosed || t.cells.malformed && len(t.cells.continued) > 0 {
+			return nil, unclosedQuote(start.line, text.maxBytes)
 		}
-		if len(t.cells.filled()) == 0 || bytes.HasPrefix(line, []byte("#TYPE ")) { // PowerShell
+		if len(t.cells.filled()) == 0 || len(bytes.TrimSpace(line)) == 0 || bytes.HasPrefix(line, []byte("#TYPE ")) { // PowerShell
 			continue
 		}
 		if len(line) > text.maxBytes || len(t.cells.values) > maxColumns {
@@ -70,7 +91,7 @@ func readTable(text *lines, spec *functions.FileSource) (*table, error) {
 		}
 	}
 	if missing != nil {
-		return nil, unreadable("the header lacks the columns %q; check columns and delimiter", missing)
+		return nil, unreadable("the header lacks the columns %q; check columns and delimiter, or set columnNames if there is no header", missing)
 	}
 	return t, nil
 }
@@ -78,14 +99,16 @@ func readTable(text *lines, spec *functions.FileSource) (*table, error) {
 // setColumns takes the last row as the header, and returns the declared columns that it lacks.
 func (t *table) setColumns(declared map[string]string) (missing []string) {
 	t.columns = nil
+	var folded []string
 	for i, cell := range t.cells.filled() {
+		folded = append(folded, fold(string(cell)))
 		name := cmp.Or(strings.TrimSpace(string(cell)), fmt.Sprint("column", i+1))
 		t.columns = append(t.columns, column{header: string(cell), name: appendString(nil, []byte(name))})
 	}
 	for _, name := range slices.Sorted(maps.Keys(declared)) {
 		i := slices.IndexFunc(t.columns, func(c column) bool { return c.header == name })
 		if i < 0 {
-			i = slices.IndexFunc(t.columns, func(c column) bool { return fold(c.header) == fold(name) })
+			i = slices.Index(folded, fold(name))
 		}
 		if i < 0 {
 			missing = append(missing, name)
@@ -120,7 +143,10 @@ func (t *table) checkNames(line int64) error {
 // skips reports whether the last row is empty, or repeats the header as in concatenated files.
 func (t *table) skips() bool {
 	values := t.cells.filled()
-	return len(values) == 0 && !t.cells.malformed ||
+	if t.cells.malformed || t.cells.unclosed {
+		return false
+	}
+	return len(values) == 0 ||
 		len(values) > 1 && slices.EqualFunc(values, t.columns, func(v []byte, c column) bool { return string(v) == c.header })
 }
 
@@ -128,14 +154,16 @@ func (t *table) skips() bool {
 func (t *table) toJSON() (b []byte, err error) {
 	values := t.cells.values
 	switch {
+	case t.cells.unclosed:
+		return nil, errors.New("a quote is not closed; close it, and double each quote inside a quoted cell")
 	case t.cells.malformed:
 		return nil, errors.New("text follows the closing quote of a cell; double each quote inside a quoted cell")
-	case len(values) < len(t.columns) || len(t.cells.filled()) > len(t.columns):
+	case !t.cells.fits(len(t.columns)):
 		return nil, fmt.Errorf("the row has %d cells, but the header has %d; if the file starts with a title, declare columns", len(values), len(t.columns))
 	}
 	b = append(t.object[:0], '{')
 	for i, c := range t.columns {
-		if b, err = t.appendCell(append(append(b, c.name...), ':'), c.kind, values[i]); err != nil {
+		if b, err = t.appendCell(append(append(b, c.name...), ':'), i, values[i]); err != nil {
 			return nil, fmt.Errorf("column %s: %.80q %w", c.name, values[i], err)
 		}
 		b = append(b, ',')
@@ -144,7 +172,8 @@ func (t *table) toJSON() (b []byte, err error) {
 	return t.object, nil
 }
 
-func (t *table) appendCell(b []byte, kind string, cell []byte) ([]byte, error) {
+func (t *table) appendCell(b []byte, column int, cell []byte) ([]byte, error) {
+	kind := t.columns[column].kind
 	if kind == "" || kind == functions.ColumnString {
 		return appendString(b, cell), nil
 	}
@@ -152,8 +181,15 @@ func (t *table) appendCell(b []byte, kind string, cell []byte) ([]byte, error) {
 	switch {
 	case slices.Contains([]string{"", "null", "na", "n/a", "#n/a", `\n`}, text):
 		return append(b, "null"...), nil
-	case kind == functions.ColumnNumber:
-		number, err := parseNumber(text, t.decimal, t.cells.delimiter)
+	case t.columns[column].numeric():
+		decimal, err := t.decimalFor(column, text)
+		if err != nil {
+			return nil, err
+		}
+		number, err := parseNumber(text, decimal)
+		if kind == functions.ColumnInteger && strings.ContainsAny(number, ".e") {
+			err = errors.New("is not an integer; declare the column as number")
+		}
 		return append(b, number...), err
 	case slices.Contains([]string{"true", "t", "yes", "y", "1"}, text):
 		return append(b, "true"...), nil

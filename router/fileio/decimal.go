@@ -1,0 +1,104 @@
+package fileio
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/router"
+)
+
+// surveyCells is the number of unambiguous cells that decide the decimal mark of a column.
+const surveyCells = 1000
+
+var (
+	errAmbiguous = errors.New(`may have a decimal or a thousands separator; set decimal to "." or ","`)
+	errOtherMark = errors.New(`has another decimal mark than the rest of its column; correct it, or set decimal to "." or ","`)
+)
+
+// marks counts the cells of a column that show their decimal mark.
+type marks struct{ points, commas int }
+
+func (m marks) decided() bool { return m.points+m.commas >= surveyCells }
+
+// survey finds the decimal marks of a file's columns. It reads from the start of the file, and only
+// as far as needed, so the result does not depend on where the ingress resumed.
+type survey struct {
+	open    func() (*reader, error)
+	rows    *reader // nil until first needed
+	columns []marks
+	ended   bool
+	err     error
+}
+
+func (s *survey) marks(column int) marks {
+	if s.rows == nil {
+		if s.rows, s.err = s.open(); s.err != nil {
+			return marks{}
+		}
+		s.columns = make([]marks, len(s.rows.table.columns))
+	}
+	for !s.ended && !s.columns[column].decided() {
+		_, err := s.rows.split()
+		if s.ended = err != nil; !s.ended {
+			s.count(s.rows.table)
+		} else if !errors.Is(err, io.EOF) && !errors.Is(classify(err), router.ErrUnreadable) {
+			s.err = err // damage is reported when the ingress reaches it
+		}
+	}
+	return s.columns[column]
+}
+
+func (s *survey) count(t *table) {
+	if t.cells.malformed || t.cells.unclosed || !t.cells.fits(len(t.columns)) {
+		return
+	}
+	for i, c := range t.columns {
+		if !c.numeric() || s.columns[i].decided() || !bytes.ContainsAny(t.cells.values[i], ".,") {
+			continue
+		}
+		text := strings.ToLower(string(bytes.TrimSpace(t.cells.values[i])))
+		mark, ambiguous := markOf(text)
+		switch _, err := parseNumber(text, mark); {
+		case ambiguous || err != nil:
+		case mark == ",":
+			s.columns[i].commas++
+		default:
+			s.columns[i].points++
+		}
+	}
+}
+
+// markOf returns the decimal mark that a cell suggests, and whether it could group thousands instead.
+func markOf(text string) (mark string, ambiguous bool) {
+	_, text = cutSign(leadingMinus(text))
+	return guessDecimal(text), ambiguousNumber.MatchString(text)
+}
+
+// decimalFor returns the decimal mark with which to read a cell. A column has only one.
+func (t *table) decimalFor(column int, text string) (string, error) {
+	if t.decimal != "" || !strings.ContainsAny(text, ".,") {
+		return cmp.Or(t.decimal, "."), nil
+	}
+	seen, usual := t.survey.marks(column), "."
+	if seen.commas > seen.points {
+		usual = ","
+	}
+	switch own, ambiguous := markOf(text); {
+	case !ambiguous && own != usual:
+		_, err := parseNumber(text, own)
+		return "", cmp.Or(err, errOtherMark)
+	case !ambiguous:
+	case seen.points > 0 && seen.commas > 0:
+		return "", errAmbiguous
+	case seen == marks{}:
+		// Spreadsheets use semicolons in locales where 1.234 is an integer.
+		if own == "," || t.cells.delimiter == ';' || slices.ContainsFunc(t.survey.columns, func(m marks) bool { return m.commas > 0 }) {
+			return "", errAmbiguous
+		}
+	}
+	return usual, nil
+}
