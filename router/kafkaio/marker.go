@@ -202,7 +202,7 @@ func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start,
 				}
 			})
 		}
-		return v.EachRecord(decompressor, func(_ int64, key, _ []byte) {
+		return v.EachRecord(recordbatch.Decompressor(), func(_ int64, key, _ []byte) {
 			var control kmsg.ControlRecordKey
 			if number, ours := open[v.Producer.ID]; ours && control.ReadFrom(key) == nil {
 				if control.Type == kmsg.ControlRecordKeyTypeCommit {
@@ -218,11 +218,9 @@ func (m *markerLog) searchUnstable(ctx context.Context, key partitionKey, start,
 	return marker, err
 }
 
-var decompressor = kgo.DefaultDecompressor()
-
 // eachMarker visits the lane's markers in a batch.
 func (m *markerLog) eachMarker(v *recordbatch.View, visit func(number int64)) error {
-	return v.EachRecord(decompressor, func(_ int64, key, value []byte) {
+	return v.EachRecord(recordbatch.Decompressor(), func(_ int64, key, value []byte) {
 		if string(key) == m.lane && len(value) == 8 {
 			visit(int64(min(binary.BigEndian.Uint64(value), math.MaxInt64)))
 		}

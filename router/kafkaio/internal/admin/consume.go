@@ -93,7 +93,8 @@ func (c *Client) latest(ctx context.Context, topic string, count, maxBytes int, 
 func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo.Offset, until map[int32]int64, visit func(*ConsumedRecord) error) error {
 	opts := append(c.opts[:len(c.opts):len(c.opts)],
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{what.Topic: from}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords())
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(recordbatch.MaxPlainBytes/16))
+	opts = append(opts, recordbatch.ConsumerLimits()...)
 	if !what.Uncommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -210,7 +211,7 @@ func skipEmptyBatches(ctx context.Context, cl *kgo.Client, t *topiclog.Topic, pa
 	for next = from; next < end && !more; {
 		before := next
 		next, err = topiclog.ScanOnce(ctx, cl, t, partition, isolation, before, end, func(v *recordbatch.View) error {
-			return v.EachRecord(kgo.DefaultDecompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
+			return v.EachRecord(recordbatch.Decompressor(), func(offset int64, _, _ []byte) { more = more || offset >= from })
 		})
 		if err != nil || next == before {
 			break
