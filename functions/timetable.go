@@ -59,6 +59,9 @@ func parseZone(name string) (*time.Location, error) {
 }
 
 func parseTimes(text string) (times, error) {
+	if len(text) > cron.MaxSpecLength {
+		return times{}, fmt.Errorf("it has %d bytes; the limit is %d", len(text), cron.MaxSpecLength)
+	}
 	if interval, ok := strings.CutPrefix(text, "@every "); ok {
 		every, err := parseDuration(interval)
 		switch {

@@ -54,6 +54,9 @@ func (j *Job) Bind(descriptions []*Description) error {
 }
 
 func (j *Job) check(f *findings) {
+	if !j.checkCost(f) {
+		return
+	}
 	j.checkSettings(f)
 	j.checkHTTP(f)
 	j.checkConfig(f)

@@ -46,6 +46,9 @@ func (r *request) call() (router.Call, *router.Problem) {
 		return call, problem
 	}
 	call.ReadOnly = call.Handler != "" && (r.method == http.MethodGet || r.method == http.MethodHead)
+	if _, _, webhook := call.Webhook(); webhook && r.handshake() {
+		call.ReadOnly, call.Async = true, false
+	}
 	if r.method != http.MethodPost && !call.ReadOnly {
 		return call, refuse(http.StatusMethodNotAllowed, "method-not-allowed", "method not allowed",
 			"use POST to invoke a function, GET with the name of a read-only handler, or GET /v1/jobs/{job}/state/{namespace}/{name}/{key} to read its state")
@@ -156,7 +159,7 @@ func (r *request) fromElsewhere(loopback bool) *router.Problem {
 		return refuse(http.StatusForbidden, "foreign-host", "request for another host",
 			"this listener is local; use localhost or an IP address as the host")
 	}
-	if r.origin == "" || r.site == "same-origin" {
+	if r.origin == "" || r.site == "same-origin" || r.fromEventSender() {
 		return nil
 	}
 	origin, err := url.Parse(r.origin)

@@ -6,7 +6,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,5 +108,43 @@ func TestStreamsSurviveARestartAndNoticeATrim(t *testing.T) {
 	}
 	if _, err := run(t, spec, start)(); !errors.Is(err, router.ErrTruncated) {
 		t.Errorf("after an unread entry was trimmed: %v", err)
+	}
+}
+
+func TestStreamsAccountForRemovedEntries(t *testing.T) {
+	s := startServer(t)
+	for commands, want := range map[string]string{
+		"XDEL 6-0; XTRIM MAXLEN 2":        "57, 3 missing",
+		"XDEL 4-0":                        "3567, 1 missing",
+		"XDEL 7-0":                        "3456, 1 missing",
+		"XDEL 1-0; XTRIM MAXLEN 5":        "34567, 0 missing",
+		"DEL; XADD 8-0 v 8; XADD 9-0 v 9": "the stream was deleted",
+	} {
+		spec := s.create(t, 1)
+		stream := spec.Topics[0].Topic
+		for id := range strings.SplitSeq("1234567", "") {
+			must(s.Command("XADD", stream, id+"-0", "v", id))
+		}
+		next := run(t, spec)
+		must(next())
+		at := must(next()).Next
+		for command := range strings.SplitSeq(commands, ";") {
+			must(s.Command(slices.Insert(strings.Fields(command), 1, stream)...))
+		}
+		got, missing := "", 0
+		for !strings.HasPrefix(string(at.State), "7-0 7-0") { // restart after each fetch
+			fetch, err := run(t, spec, at)()
+			if err != nil {
+				got = err.Error()
+				break
+			}
+			for _, r := range fetch.Records {
+				got += string(r.Value)
+			}
+			at, missing = fetch.Next, missing+fetch.Missing
+		}
+		if got = fmt.Sprintf("%s, %d missing", got, missing); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", commands, got, want)
+		}
 	}
 }

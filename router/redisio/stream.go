@@ -103,6 +103,7 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 		return false, err
 	}
 	batch, cursors, largest := &feed.Batch{Topic: s.topic, HighWater: info.EntriesAdded}, []cursor{*at}, 1
+	missing := max(at.missing(info), 0)
 	for _, entry := range entries {
 		record, size, invalid := s.record(entry)
 		record.Offset, largest = at.offset, max(largest, size)
@@ -112,8 +113,14 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 	}
 	changed := first || len(entries) > 0 || *at != endOf(info)
 	if idle = len(entries) < s.count; idle {
+		missing = max(info.EntriesAdded-at.offset, 0)
 		*at = endOf(info)
-		cursors[len(entries)] = *at
+	} else {
+		at.offset += missing
+	}
+	if cursors[len(entries)], batch.Missing = *at, int(missing); missing > 0 {
+		s.retry.Log.Warn("stream entries were deleted or trimmed before the job read them, and count as skipped",
+			"ingress", s.spec.ID, "stream", s.partition.Topic, "entries", missing)
 	}
 	if changed {
 		s.count = min(max(fetchBytes/largest, 1), feed.BatchRecords)

@@ -1,7 +1,7 @@
 // Package webhook verifies a request to a webhook and converts it to a call of a function.
 //
-// Signatures follow the Standard Webhooks specification. The event's ID becomes the idempotency key
-// of the call, so duplicates are detected in the job's checkpointed state.
+// The event's ID becomes the idempotency key of the call, so duplicates are detected in the job's
+// checkpointed state.
 package webhook
 
 import (
@@ -25,14 +25,15 @@ import (
 
 // Endpoint is one webhook of a job.
 type Endpoint struct {
-	spec      *functions.Webhook
-	headers   []string // further request headers that the function may see
-	verifiers []*standard.Webhook
+	spec    *functions.Webhook
+	headers []string // further request headers that the function may see
+	scheme  scheme
+	secrets []string
 }
 
 // New resolves the secrets of a webhook. requestHeaders is the job's http.requestHeaders.
 func New(spec *functions.Webhook, requestHeaders []string, secrets func(reference string) (string, error)) (*Endpoint, error) {
-	e := &Endpoint{spec: spec, headers: requestHeaders}
+	e := &Endpoint{spec: spec, headers: requestHeaders, scheme: schemeNamed(spec.Signature)}
 	if spec.Unsigned {
 		return e, nil
 	}
@@ -40,24 +41,30 @@ func New(spec *functions.Webhook, requestHeaders []string, secrets func(referenc
 	if err != nil {
 		return nil, fmt.Errorf("secret: %w", err)
 	}
-	for secret := range strings.FieldsSeq(text) {
-		verifier, err := standard.NewWebhook(secret)
-		if err != nil {
-			return nil, fmt.Errorf("secret %s must be whsec_ followed by base64", spec.Secret)
-		}
-		e.verifiers = append(e.verifiers, verifier)
-	}
-	if len(e.verifiers) == 0 {
-		return nil, fmt.Errorf("secret %s is empty", spec.Secret)
+	if e.secrets, err = e.scheme.secrets(text); err != nil {
+		return nil, fmt.Errorf("secret %s %w", spec.Secret, err)
 	}
 	return e, nil
 }
 
-// Receive returns the call that delivers the event in request, or nil if the filter drops it.
+func badSignature(detail string) *router.Problem {
+	return &router.Problem{Type: "bad-signature", Title: "the webhook signature is not valid", Status: http.StatusUnauthorized,
+		Detail: detail, Docs: "docs/errors.md#bad-signature"}
+}
+
+// Receive returns the call that delivers the event in request, or nil if the filter drops it. A
+// read-only request is a handshake. Its result is read-only too, and holds the response's headers.
 func (e *Endpoint) Receive(request *router.Call) (*router.Call, *router.Problem) {
-	if err := e.verify(request); err != nil {
-		return nil, &router.Problem{Type: "bad-signature", Title: "the webhook signature is not valid", Status: http.StatusUnauthorized,
-			Detail: err.Error(), Docs: "docs/errors.md#bad-signature"}
+	header := http.Header{}
+	for name, value := range functions.HTTPHeaders(request.Header) {
+		header.Set(string(name), string(value)) // the last one counts, as it does in expressions
+	}
+	if request.ReadOnly || header.Get(standard.HeaderWebhookChallenge) != "" {
+		return e.handshake(header)
+	}
+	id, err := e.verify(request, header)
+	if err != nil {
+		return nil, badSignature(err.Error())
 	}
 	event, err := e.decode(request)
 	if err != nil {
@@ -73,7 +80,7 @@ func (e *Endpoint) Receive(request *router.Call) (*router.Call, *router.Problem)
 	for _, h := range event.Headers {
 		call.Ext, headers[h.Key] = functions.AppendHeader(call.Ext, []byte(h.Key), h.Value), string(h.Value)
 	}
-	identity := [3]string{e.spec.ID, "", headers[standard.HeaderWebhookID]}
+	identity := [3]string{e.spec.ID, "", id}
 	if identity[2] == "" {
 		identity = [3]string{e.spec.ID, headers["ce_source"], headers["ce_id"]}
 	}
@@ -84,34 +91,25 @@ func (e *Endpoint) Receive(request *router.Call) (*router.Call, *router.Problem)
 	return call, nil
 }
 
-func (e *Endpoint) verify(request *router.Call) (err error) {
+// verify returns the sender's ID of the event, if there is one.
+func (e *Endpoint) verify(request *router.Call, header http.Header) (id string, err error) {
 	if e.spec.Unsigned {
 		if request.Signed() { // the sender expects a verification
-			return errors.New("this webhook is unsigned; omit the webhook-signature header")
+			return "", errors.New("this webhook is unsigned; omit the webhook-signature header")
 		}
-		return nil
+		return header.Get(standard.HeaderWebhookID), nil
 	}
-	header := http.Header{}
-	for name, value := range functions.HTTPHeaders(request.Header) {
-		header.Set(string(name), string(value)) // the last one counts, as it does for deduplication
-	}
-	for _, verifier := range e.verifiers {
-		if err = verifier.Verify(request.Body, header); err == nil {
-			return nil
+	for _, secret := range e.secrets {
+		if id, err = e.scheme.verify(secret, header, request.Body); err == nil {
+			break
 		}
 	}
-	switch {
-	case errors.Is(err, standard.ErrNoMatchingSignature):
-		return errors.New("no signature matches; check the secret, and that no proxy changes the body")
-	case errors.Is(err, standard.ErrMessageTooOld), errors.Is(err, standard.ErrMessageTooNew):
-		return errors.New("webhook-timestamp differs from the server's clock by more than 5 minutes")
-	}
-	return errors.New("send the headers webhook-id, webhook-timestamp (Unix seconds) and webhook-signature")
+	return id, err
 }
 
 func (e *Endpoint) decode(request *router.Call) (*router.Record, error) {
 	record := router.Record{Value: append([]byte{}, request.Body...), Time: time.Now().UnixMilli()}
-	visible := append([]string{"content-type", standard.HeaderWebhookID, standard.HeaderWebhookTimestamp}, e.headers...)
+	visible := slices.Concat([]string{"content-type"}, e.scheme.visible, e.headers)
 	for name, value := range functions.HTTPHeaders(request.Header) {
 		switch attribute, ok := strings.CutPrefix(string(name), "ce-"); {
 		case ok && e.spec.Format == functions.FormatCloudEvents:

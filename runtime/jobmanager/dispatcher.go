@@ -15,7 +15,7 @@ type dispatcher struct {
 	env   *environment
 	stale atomic.Uint64 // messages dropped because they belong to another attempt
 
-	verifying atomic.Int32 // webhook requests
+	webhooks webhookQueues
 }
 
 // route handles one message. It never waits for a master.

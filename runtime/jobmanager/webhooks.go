@@ -9,9 +9,6 @@ import (
 	"github.com/weir-run/weir/router"
 )
 
-// maxVerifying limits the webhook requests that are being verified at one time.
-const maxVerifying = 256
-
 // webhook finds a webhook in the current version of a job.
 func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
 	h := d.get(name)
@@ -42,22 +39,25 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
 		return
 	}
-	if d.verifying.Add(1) > maxVerifying {
-		d.verifying.Add(-1)
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
-		return
-	}
 	// The caller reuses its buffers if it times out.
 	request.Body, request.Header, request.Ext = bytes.Clone(request.Body), bytes.Clone(request.Header), bytes.Clone(request.Ext)
-	go func() {
-		defer d.verifying.Add(-1)
+	queued := d.webhooks.submit(job.Namespace, func() {
 		switch call, problem := d.env.config.Webhook(job, spec, &request); {
 		case problem != nil:
 			tell(router.Answer{Status: problem.Status, Problem: problem})
 		case call == nil:
 			tell(router.Answer{Status: http.StatusAccepted})
+		case call.ReadOnly: // the response to a handshake
+			answer := router.Answer{Status: http.StatusOK}
+			for name, value := range functions.HTTPHeaders(call.Header) {
+				answer.Header = append(answer.Header, [2]string{string(name), string(value)})
+			}
+			tell(answer)
 		default:
 			d.take(call, tell)
 		}
-	}()
+	})
+	if !queued {
+		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
+	}
 }

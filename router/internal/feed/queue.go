@@ -20,6 +20,7 @@ type Batch struct {
 	Records   []router.Record
 	Invalid   map[int]error // by index in Records
 	HighWater int64
+	Missing   int // reported with the last record; see router.Fetch
 	// After returns the position after the first n records.
 	After func(n int) router.Position
 }
@@ -85,6 +86,9 @@ func (q *Queue) Poll(limit int) *router.Fetch {
 	}
 	next := b.After(q.taken)
 	q.fetch = router.Fetch{Partition: next.Partition, Topic: b.Topic, Records: b.Records[from:q.taken], Next: next, HighWater: b.HighWater}
+	if q.current == nil {
+		q.fetch.Missing = b.Missing
+	}
 	if b.Invalid != nil {
 		q.fetch.Records = nil
 		for i := from; i < q.taken; i++ {
