@@ -166,7 +166,7 @@ func sameOrigin(next http.Handler) http.Handler {
 		if r.Header.Get("Origin") != "" {
 			checked.Method = http.MethodPost // Check accepts every GET, HEAD and OPTIONS
 		}
-		if protection.Check(&checked) != nil {
+		if protection.Check(&checked) != nil && !fromEventSender(r) {
 			newProblem(http.StatusForbidden, "foreign-origin", "request from another site",
 				"cross-origin browser requests are not allowed; send the request without an Origin header").write(w)
 			return

@@ -62,6 +62,8 @@ type Fetch struct {
 	Filtered, FilteredBytes int
 	// FilteredTime is the event time of the last record if a filter dropped it, and otherwise 0.
 	FilteredTime int64
+	// Missing counts records that were removed from the source before the ingress could read them.
+	Missing int
 }
 
 // Ingress reads one ingress for one task. Run is called once, from a goroutine of the task manager; Poll and Positions

@@ -38,6 +38,8 @@ func TestColumnHasOneDecimalMark(t *testing.T) {
 	expectRows(t, source, "n\n1.250\n7", `{"n":1.25}{"n":7}`)
 	expectRows(t, source, "n\n2,5\n1.250\n3.5\n4.5", `<line 2: …another decimal mark…><line 3: …set decimal…>{"n":3.5}{"n":4.5}`)
 	source.Columns["i"] = "integer"
+	expectRows(t, source, "n\ti\n2,5\t1.000", `{"n":2.5,"i":1000}`)
+	expectRows(t, source, "n\ti\n2\t1.000", `<line 2: …set decimal…>`)
 	expectRows(t, source, "n\ti\n1.250\t3,00\n1\t3,5", `<line 2: …set decimal…><line 3: …is not an integer…>`)
 }
 

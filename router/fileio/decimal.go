@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 )
 
@@ -95,10 +96,21 @@ func (t *table) decimalFor(column int, text string) (string, error) {
 	case seen.points > 0 && seen.commas > 0:
 		return "", errAmbiguous
 	case seen == marks{}:
-		// Spreadsheets use semicolons in locales where 1.234 is an integer.
-		if own == "," || t.cells.delimiter == ';' || slices.ContainsFunc(t.survey.columns, func(m marks) bool { return m.commas > 0 }) {
-			return "", errAmbiguous
-		}
+		return t.decimalOfFile(column, own)
 	}
 	return usual, nil
+}
+
+// decimalOfFile decides for a column that has only ambiguous cells. The survey has then ended.
+func (t *table) decimalOfFile(column int, own string) (string, error) {
+	points := slices.ContainsFunc(t.survey.columns, func(m marks) bool { return m.points > 0 })
+	commas := slices.ContainsFunc(t.survey.columns, func(m marks) bool { return m.commas > 0 })
+	switch integer := t.columns[column].kind == functions.ColumnInteger; {
+	case integer && commas && !points:
+		return ",", nil
+	case integer && points && !commas:
+	case integer || commas || own == "," || t.cells.delimiter == ';': // semicolons suggest decimal commas
+		return "", errAmbiguous
+	}
+	return ".", nil
 }

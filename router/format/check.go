@@ -30,5 +30,5 @@ func Check(job *functions.Job) error {
 	for i := range job.Webhooks {
 		err = cmp.Or(err, check(fmt.Sprintf("webhooks[%d]", i), &functions.IngressTopic{Decoding: job.Webhooks[i].Decoding}))
 	}
-	return err
+	return cmp.Or(err, checkColumns(job))
 }

@@ -45,6 +45,7 @@ func NewDecoder(topic *functions.IngressTopic, invalid functions.Invalid, regist
 		d.debezium = newDebezium()
 	}
 	d.scope.Text, d.scope.JSON = topic.Format == functions.FormatText, topic.Format == functions.FormatJSON
+	d.scope.TimeUnit = topic.EventTimeUnit
 	for _, e := range []struct {
 		into          **expr.Expr
 		field, source string

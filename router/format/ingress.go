@@ -38,7 +38,7 @@ func Wrap(spec *functions.Ingress, registry *Registry, log *slog.Logger, open fu
 	}
 	for i := range spec.Topics {
 		if topic := &spec.Topics[i]; topic.Decoding != (functions.Decoding{}) {
-			if in.decoders[i], err = NewDecoder(topic, spec.Invalid, registry); err != nil {
+			if in.decoders[i], err = NewIngressDecoder(spec, topic, registry); err != nil {
 				return nil, err
 			}
 		}

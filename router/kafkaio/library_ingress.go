@@ -56,11 +56,10 @@ func (i *Ingress) libraryClient() (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kgo.NewClient(slices.Concat(opts, libraryOptions(), []kgo.Opt{
+	return kgo.NewClient(slices.Concat(opts, libraryOptions(), recordbatch.ConsumerLimits(), []kgo.Opt{
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // so that a position moves past them, and is not left behind when they expire
 		kgo.FetchMaxWait(libraryFetchWait), kgo.FetchMaxBytes(libraryFetchBytes), kgo.MaxConcurrentFetches(libraryFetches),
-		kgo.MaxDecompressBatchBytes(recordbatch.MaxPlainBytes),
 	})...)
 }
 

@@ -187,6 +187,9 @@ func (r *reader) head(record *router.Record, b []byte) (size int, err error) {
 	}
 	b = b[k:]
 	from := len(r.headers)
+	if from+int(count) > recordbatch.MaxHeaders {
+		return 0, fmt.Errorf("the records exceed the limit of %d headers", recordbatch.MaxHeaders)
+	}
 	for range count {
 		name, value, rest, ok := recordbatch.TakeHeader(b)
 		if !ok {

@@ -118,7 +118,7 @@ func TestStreamsAccountForRemovedEntries(t *testing.T) {
 		"XDEL 4-0":                        "3567, 1 missing",
 		"XDEL 7-0":                        "3456, 1 missing",
 		"XDEL 1-0; XTRIM MAXLEN 5":        "34567, 0 missing",
-		"DEL; XADD 8-0 v 8; XADD 9-0 v 9": "the stream was deleted",
+		"DEL; XADD 8-0 v 8; XADD 9-0 v 9": "deleted: true, 0 missing",
 	} {
 		spec := s.create(t, 1)
 		stream := spec.Topics[0].Topic
@@ -135,7 +135,7 @@ func TestStreamsAccountForRemovedEntries(t *testing.T) {
 		for !strings.HasPrefix(string(at.State), "7-0 7-0") { // restart after each fetch
 			fetch, err := run(t, spec, at)()
 			if err != nil {
-				got = err.Error()
+				got += fmt.Sprint("deleted: ", errors.Is(err, router.ErrTopicGone))
 				break
 			}
 			for _, r := range fetch.Records {
@@ -143,7 +143,7 @@ func TestStreamsAccountForRemovedEntries(t *testing.T) {
 			}
 			at, missing = fetch.Next, missing+fetch.Missing
 		}
-		if got = fmt.Sprintf("%s, %d missing", got, missing); !strings.Contains(got, want) {
+		if got = fmt.Sprintf("%s, %d missing", got, missing); got != want {
 			t.Errorf("%s: got %s, want %s", commands, got, want)
 		}
 	}

@@ -103,7 +103,7 @@ func (d *letterDecoder) decode(ctx context.Context, in *functions.Ingress, topic
 		if err != nil {
 			return nil, err
 		}
-		if d.decoders[topic], err = format.NewDecoder(topic, in.Invalid, registry); err != nil {
+		if d.decoders[topic], err = format.NewIngressDecoder(in, topic, registry); err != nil {
 			return nil, err
 		}
 	}

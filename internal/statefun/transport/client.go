@@ -161,7 +161,7 @@ func (c *Client) read(response *fasthttp.Response) ([]byte, error) {
 	if !bytes.EqualFold(bytes.TrimSpace(media), []byte(contentType)) {
 		return nil, fmt.Errorf("the response has content type %.100q instead of %s", media, contentType)
 	}
-	body, err := response.BodyUncompressedWithLimit(c.config.Endpoint.MaxBytes)
+	body, err := decompress(response, c.config.Endpoint.MaxBytes)
 	switch {
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
 		return nil, c.tooLarge()

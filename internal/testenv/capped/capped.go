@@ -19,7 +19,7 @@ const childVariable = "WEIR_CAPPED_TEST"
 func Run(t *testing.T, limit uint64) (child bool) {
 	t.Helper()
 	if os.Getenv(childVariable) != t.Name() {
-		command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=3m")
+		command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=2m")
 		command.Env = append(os.Environ(), childVariable+"="+t.Name(), "GOMAXPROCS=2")
 		output, err := command.CombinedOutput()
 		if t.Logf("%.8000s", output); err != nil {

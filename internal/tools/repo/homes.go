@@ -32,7 +32,7 @@ var libraries = []home{
 	{"go.etcd.io/etcd", []string{"runtime/election/etcd"}, false},
 	{"google.golang.org/grpc", []string{"runtime/election/etcd"}, false}, // etcd's client takes its options
 	{"go.uber.org/zap", []string{"runtime/election/etcd"}, false},        // and its logger
-	{"github.com/klauspost/compress", []string{"router/kafkaio", "statestore/checkpoint"}, false},
+	{"github.com/klauspost/compress", []string{"internal/statefun/transport", "router/kafkaio", "statestore/checkpoint"}, false},
 	{"go.opentelemetry.io/otel", []string{"internal/server/...", "deploy", "functions/...", "router/...", "runtime/...", "internal/telemetry/..."}, true}, // the API: each package's metrics.go
 	{"go.opentelemetry.io/otel/sdk", []string{"internal/server/exporter"}, true},
 	{"go.opentelemetry.io/otel/exporters", []string{"internal/server/exporter"}, true},

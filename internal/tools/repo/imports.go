@@ -18,14 +18,14 @@ type row struct {
 
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
-	{"functions", []string{"sdk/abi", "internal/yamlfile"}},
+	{"functions", []string{"internal/regexcost", "sdk/abi", "internal/yamlfile"}},
 	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
 	{"router/kafkaio", []string{"router", "functions", "internal/buffers", "internal/certs", "internal/planted"}},
 	{"router/format", []string{"router", "router/internal/...", "functions", "internal/certs", "internal/values"}},
-	{"router/internal", []string{"router", "functions", "internal/values"}},
+	{"router/internal", []string{"internal/regexcost", "router", "functions", "internal/values"}},
 	{"router/redisio", []string{"router", "router/internal/...", "functions", "internal/certs"}},
 	{"router/fileio", []string{"router", "router/internal/...", "functions"}},
 	{"router/webhook", []string{"router", "router/format", "router/internal/...", "functions"}},
@@ -99,6 +99,7 @@ var table = []row{
 	{"internal/cgroup", nil},
 	{"internal/kubeapi", nil},
 	{"internal/recordtext", nil},
+	{"internal/regexcost", nil},
 	{"internal/stacktrace", nil},
 	{"internal/usererr", nil},
 	{"internal/yamlfile", nil},

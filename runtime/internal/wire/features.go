@@ -18,7 +18,11 @@ type feature struct {
 
 // features lists what this release supports in addition to levelOne. A new setting that changes a
 // job's results needs a row. Autoscaling has none, because the results are the same without it.
-var features = []feature{}
+var features = []feature{
+	{name: "time-unit", used: usesEventTimeUnit},
+	{name: "csv-options", used: anyIngress(usesCSVOptions)},
+	{name: "signatures", used: usesSignatureScheme},
+}
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.
 var levelOne = []feature{

@@ -127,7 +127,7 @@ func (rd *Reader) poll(in *Source) error {
 	}
 	rd.scope.Worked = true
 	rd.scope.Changed()
-	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered), Filtered: uint64(fetch.Filtered)}
+	rd.counts = checkpoint.IngressTotals{Read: uint64(len(fetch.Records) + len(fetch.Rejected) + fetch.Filtered + fetch.Missing), Filtered: uint64(fetch.Filtered), Skipped: uint64(fetch.Missing)}
 	if err := rd.rejectAll(in, fetch); err != nil {
 		return err
 	}
