@@ -106,6 +106,10 @@ e2e-kubernetes: build ## exactly-once on the Helm chart, with pods as local proc
 e2e-upgrade: build ## exactly-once during a rolling upgrade from each release; needs a full clone, a JDK and Maven
 	sh tools/e2e-upgrade.sh
 
+.PHONY: test-formats
+test-formats: ## random Avro and Protobuf values against fastavro and protobuf; SEED=n for others; needs Python 3.11
+	SEED=$(SEED) sh tools/test-formats.sh
+
 .PHONY: test-registry
 test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven
 	sh tools/test-registry.sh

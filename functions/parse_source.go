@@ -23,6 +23,7 @@ func decoding(o *object) Decoding {
 		ReaderSchema:  o.field("readerSchema").text(""),
 		ReaderSubject: o.field("readerSubject").text(""),
 		LogicalTypes:  o.field("logicalTypes").text(""),
+		RecordNames:   o.field("recordNames").text(""),
 	}
 }
 

@@ -26,7 +26,14 @@ type Decoding struct {
 	ReaderSchema  string `json:"readerSchema,omitempty"`  // text of the schema to convert records to
 	ReaderSubject string `json:"readerSubject,omitempty"` // subject that has the reader schema
 	LogicalTypes  string `json:"logicalTypes,omitempty"`  // of Debezium; default: raw
+	RecordNames   string `json:"recordNames,omitempty"`   // of Avro and Protobuf; default: headers
 }
+
+// The values of Decoding.RecordNames.
+const (
+	RecordNamesHeaders = "headers"
+	RecordNamesInline  = "inline"
+)
 
 // The values of Decoding.LogicalTypes.
 const (

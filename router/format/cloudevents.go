@@ -21,8 +21,7 @@ const (
 // unwrapCloudEvent converts an event to the binary mode of the Kafka binding: the data is the
 // value, and the attributes are ce_ headers.
 func unwrapCloudEvent(r *router.Record) (err error) {
-	mediaType := strings.ToLower(string(header(r, contentType)))
-	if strings.HasPrefix(mediaType, "application/cloudevents") || header(r, "ce_specversion") == nil {
+	if !isBinaryEvent(r) {
 		if err := unwrapStructured(r); err != nil {
 			return fmt.Errorf("the record is neither a binary CloudEvent nor a single structured one in JSON: %w", err)
 		}
@@ -46,6 +45,10 @@ func unwrapCloudEvent(r *router.Record) (err error) {
 		}
 	}
 	return nil
+}
+
+func isBinaryEvent(r *router.Record) bool {
+	return header(r, "ce_specversion") != nil && !strings.HasPrefix(strings.ToLower(string(header(r, contentType))), "application/cloudevents")
 }
 
 func unwrapStructured(r *router.Record) error {

@@ -26,24 +26,23 @@ type keyError struct{ error }
 type Decoder struct {
 	topic   functions.IngressTopic
 	invalid functions.Invalid
-	schemas *schemaCache // nil without a registry
+	format  unwrapper
 
 	scope                  expr.Scope
-	filter, key, eventTime *expr.Expr // nil if not set
-	keys                   []byte     // computed keys of the current fetch
-	debezium               *debezium
+	filter, key, eventTime *expr.Expr    // nil if not set
+	keys                   []byte        // computed keys of the current fetch
+	view                   router.Record // the current record as expressions see it
+
+	timeFromColumn, timeCalculates bool // see Decoder.time
 }
 
 // NewDecoder compiles the settings of a topic. registry may be nil. The error is a
 // *functions.Problem whose Path is the field at fault.
 func NewDecoder(topic *functions.IngressTopic, invalid functions.Invalid, registry *Registry) (*Decoder, error) {
 	d := &Decoder{topic: *topic, invalid: invalid}
-	if registry != nil {
-		d.schemas = &schemaCache{client: registry.client, known: schemaSet{}}
-	}
-	if topic.Format == functions.FormatDebezium {
-		d.debezium = newDebezium()
-	}
+	d.format = newUnwrapper(&d.topic.Decoding, invalid.MaxBytes, registry)
+	d.timeFromColumn = d.format.debezium != nil && readsColumn.MatchString(topic.EventTime)
+	d.timeCalculates = calculates.MatchString(topic.EventTime)
 	d.scope.Text, d.scope.JSON = topic.Format == functions.FormatText, topic.Format == functions.FormatJSON
 	d.scope.TimeUnit = topic.EventTimeUnit
 	for _, e := range []struct {
@@ -67,29 +66,74 @@ func NewDecoder(topic *functions.IngressTopic, invalid functions.Invalid, regist
 // Decode converts one record, and loads its schemas if necessary. It returns nil if the filter
 // drops the record.
 func (d *Decoder) Decode(ctx context.Context, r router.Record) (*router.Record, error) {
-	if ids := d.missingSchemas([]router.Record{r}); len(ids) > 0 {
-		loaded := schemaSet{}
-		if err := loaded.load(ctx, d.schemas.client, ids); err != nil {
+	return d.DecodeFrom(ctx, d.topic.Topic, r)
+}
+
+// DecodeFrom is Decode for a decoder that has a topic pattern. The topic's subject selects the
+// registry context.
+func (d *Decoder) DecodeFrom(ctx context.Context, topic string, r router.Record) (*router.Record, error) {
+	d.keys = nil // the caller keeps the result
+	d.release()
+	d.begin(topic)
+	for {
+		decoded := r
+		keep, err := d.decode(&decoded)
+		if keep {
+			return &decoded, nil
+		}
+		missing, ok := errors.AsType[missingSchema](err)
+		if !ok {
 			return nil, err
 		}
-		d.schemas.add(loaded)
+		loaded, err := d.format.schemas.load(ctx, missing.key)
+		if err != nil {
+			return nil, err
+		}
+		d.format.schemas.add(loaded)
 	}
-	d.keys = nil // the caller keeps the key
-	if keep, err := d.decode(&r); err != nil || !keep {
-		return nil, err
+}
+
+// begin starts a fetch, which overwrites the results of the last one.
+func (d *Decoder) begin(topic string) {
+	u := &d.format
+	d.keys, u.values, u.headers, u.topic, u.cost = d.keys[:0], u.values[:0], u.headers[:0], topic, 0
+}
+
+// release gives up the memory of the last fetch.
+func (d *Decoder) release() {
+	d.view = router.Record{}
+	d.format.release()
+}
+
+// load makes r the record of the expressions. convert selects the form of logical types.
+func (d *Decoder) load(r *router.Record, convert bool) (err error) {
+	d.view = *r
+	if d.scope.JSON && d.format.hasSchemas() {
+		if d.view.Value, d.scope.Type, err = d.format.typed(r.Value, convert); err != nil {
+			return err
+		}
 	}
-	return &r, nil
+	if len(r.Value) == 0 && d.topic.Format == functions.FormatCloudEvents {
+		d.view.Value = nil // an event without data has the value null
+	}
+	return d.scope.Load(&d.view)
 }
 
 // decode replaces the fields of r without changing the bytes that they refer to.
 func (d *Decoder) decode(r *router.Record) (keep bool, err error) {
-	if r.Value == nil && d.invalid.Tombstone != functions.InvalidDeliver {
-		return d.debezium == nil, nil // Debezium follows each delete event with a tombstone
+	if r.Value == nil && d.invalid.Tombstone != functions.InvalidDeliver && !d.format.isEvent(r) {
+		return d.format.debezium == nil, nil // Debezium follows each delete event with a tombstone
 	}
-	if err := d.unwrap(r); err != nil {
+	if err := d.format.unwrap(r); err != nil {
 		return false, err
 	}
-	if err := d.scope.Load(r); err != nil {
+	if r.Value == nil && d.invalid.Tombstone != functions.InvalidDeliver {
+		r.Value = []byte{} // a CloudEvent without data
+	}
+	if d.scope.JSON {
+		r.Value = bytes.TrimPrefix(r.Value, []byte("\uFEFF"))
+	}
+	if err := d.load(r, d.format.options.Convert); err != nil {
 		return false, err
 	}
 	if d.filter != nil {
@@ -100,7 +144,7 @@ func (d *Decoder) decode(r *router.Record) (keep bool, err error) {
 		}
 	}
 	if d.eventTime != nil && r.Value != nil {
-		if r.Time, err = d.eventTime.Time(); err != nil {
+		if r.Time, err = d.time(r); err != nil {
 			return false, fmt.Errorf("eventTime %s: %w", d.eventTime, err)
 		}
 	}
@@ -116,6 +160,9 @@ func (d *Decoder) assignKey(r *router.Record) (err error) {
 			r.Key = header(r, d.topic.KeyHeader)
 		}
 		if len(r.Key) == 0 && len(d.topic.Steps) == 0 {
+			if d.format.debezium.isTruncate() {
+				return errors.New(`record has no key, because it is a truncate event; add filter: value.op != "t", or a key expression`)
+			}
 			return errors.New("record has no key; add an expression to module.yaml, such as key: value.id")
 		}
 		return nil
@@ -129,61 +176,6 @@ func (d *Decoder) assignKey(r *router.Record) (err error) {
 		return fmt.Errorf("key %s: the result has %d bytes; it must have 1 to %d", d.key, len(r.Key), maxKeyBytes)
 	}
 	return nil
-}
-
-// unwrap applies keyFormat and format.
-func (d *Decoder) unwrap(r *router.Record) (err error) {
-	if d.decodesKeys() && len(r.Key) > 0 {
-		if r.Key, err = d.schemas.toJSON(r.Key, d.topic.KeyFormat); err == nil {
-			r.Key, err = flattenKey(r.Key)
-		}
-		if err != nil {
-			return fmt.Errorf("record key: %w", err)
-		}
-	}
-	if r.Value == nil {
-		return nil
-	}
-	if d.schemas != nil && d.decodesValues() {
-		if r.Value, err = d.schemas.toJSON(r.Value, d.topic.Format); err != nil {
-			return err
-		}
-		if len(r.Value) > d.invalid.MaxBytes {
-			return fmt.Errorf("the value has %d bytes as JSON; the limit is %d (invalid.maxBytes)", len(r.Value), d.invalid.MaxBytes)
-		}
-	}
-	switch {
-	case d.debezium != nil:
-		return d.debezium.unwrap(r)
-	case d.topic.Format == functions.FormatCloudEvents:
-		return unwrapCloudEvent(r)
-	case d.scope.JSON:
-		r.Value = bytes.TrimPrefix(r.Value, []byte("\uFEFF"))
-	}
-	return nil
-}
-
-func (d *Decoder) decodesKeys() bool { return d.topic.KeyFormat != "" || d.debezium != nil }
-
-func (d *Decoder) decodesValues() bool {
-	return d.topic.Format != "" && d.topic.Format != functions.FormatText
-}
-
-// missingSchemas returns the IDs that must be loaded before records can be decoded.
-func (d *Decoder) missingSchemas(records []router.Record) (ids []int) {
-	if d.schemas == nil {
-		return nil
-	}
-	d.schemas.expire()
-	for i := range records {
-		if d.decodesKeys() {
-			ids = d.schemas.appendMissing(ids, records[i].Key)
-		}
-		if d.decodesValues() {
-			ids = d.schemas.appendMissing(ids, records[i].Value)
-		}
-	}
-	return ids
 }
 
 // header returns the value of the last header with the given name, or nil.

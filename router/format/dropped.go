@@ -8,7 +8,7 @@ func (d *Decoder) droppedTime(r *router.Record) int64 {
 	switch {
 	case r.Value == nil:
 	case d.eventTime != nil:
-		if at, err := d.eventTime.Time(); err == nil {
+		if at, err := d.time(r); err == nil {
 			return at
 		}
 	case len(d.topic.Steps) == 0: // a step might have assigned another time

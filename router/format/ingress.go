@@ -13,34 +13,51 @@ import (
 	"github.com/weir-run/weir/router/internal/feed"
 )
 
+const (
+	// maxFetchCost limits what one Poll decodes, in about bytes, because a record of a few bytes can
+	// expand to invalid.maxBytes. The rest of the fetch waits for the next Poll.
+	maxFetchCost = 8 << 20
+	// maxUnsplitRecords takes its place for an ingress whose positions are more than offsets.
+	maxUnsplitRecords = 32
+)
+
 // ingress decodes the fetches of another ingress on the task's goroutine. If a fetch needs a new
 // schema, the ingress holds it while Run loads the schema. Its position is not consumed until then,
 // so checkpoints continue and an unavailable registry loses nothing.
 type ingress struct {
 	router.Ingress
 	decoders []*Decoder // by topic; nil passes records through
-	held     *router.Fetch
-	out      router.Fetch
+	splits   bool       // a fetch can end at any record
+	expands  bool       // records may grow when they are decoded
 
-	registry *Registry
-	wanted   chan []int     // to Run
-	loaded   chan schemaSet // from Run
-	ready    chan struct{}
-	retry    feed.Retry
+	held *router.Fetch
+	next int      // the first record of held that is not decoded
+	last *Decoder // has the memory of out
+	out  router.Fetch
+
+	schemas *schemaCache // nil without a registry
+	loading bool
+	wanted  chan schemaKey // to Run
+	loaded  chan *lookup   // from Run
+	ready   chan struct{}
+	retry   feed.Retry
 }
 
 // Wrap opens an ingress and applies the formats and expressions of spec to it. If spec has none, it
 // returns that ingress itself. registry may be nil.
 func Wrap(spec *functions.Ingress, registry *Registry, log *slog.Logger, open func() (router.Ingress, error)) (_ router.Ingress, err error) {
 	in := &ingress{
-		decoders: make([]*Decoder, len(spec.Topics)), registry: registry, retry: feed.Retry{Log: log, Ingress: spec.ID},
-		wanted: make(chan []int, 1), loaded: make(chan schemaSet, 1), ready: make(chan struct{}, 1),
+		decoders: make([]*Decoder, len(spec.Topics)), splits: spec.Kafka(), schemas: newSchemaCache(registry),
+		retry:  feed.Retry{Log: log, Ingress: spec.ID},
+		wanted: make(chan schemaKey, 1), loaded: make(chan *lookup, 1), ready: make(chan struct{}, 1),
 	}
 	for i := range spec.Topics {
 		if topic := &spec.Topics[i]; topic.Decoding != (functions.Decoding{}) {
 			if in.decoders[i], err = NewIngressDecoder(spec, topic, registry); err != nil {
 				return nil, err
 			}
+			in.decoders[i].format.schemas = in.schemas
+			in.expands = in.expands || in.decoders[i].format.hasSchemas() || topic.KeyFormat != ""
 		}
 	}
 	if in.Ingress, err = open(); err != nil {
@@ -55,13 +72,17 @@ func Wrap(spec *functions.Ingress, registry *Registry, log *slog.Logger, open fu
 func (in *ingress) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return in.Ingress.Run(ctx) })
-	for in.registry != nil && ctx.Err() == nil {
+	for in.schemas != nil && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-in.Ingress.Ready():
-		case ids := <-in.wanted:
-			loaded := schemaSet{}
-			if in.retry.Do(ctx, func() error { return loaded.load(ctx, in.registry.client, ids) }) {
+		case key := <-in.wanted:
+			var loaded *lookup
+			load := func() (err error) {
+				loaded, err = in.schemas.load(ctx, key)
+				return err
+			}
+			if in.retry.Do(ctx, load) {
 				in.loaded <- loaded
 			}
 		}
@@ -71,58 +92,82 @@ func (in *ingress) Run(ctx context.Context) error {
 }
 
 func (in *ingress) Ready() <-chan struct{} {
-	if in.registry == nil {
+	if in.schemas == nil {
 		return in.Ingress.Ready()
 	}
 	return in.ready
 }
 
 func (in *ingress) Poll(limit int) *router.Fetch {
-	if fetch := in.held; fetch != nil {
+	if in.loading {
 		select {
 		case loaded := <-in.loaded:
-			in.held = nil
-			in.decoders[fetch.Topic].schemas.add(loaded)
-			return in.decode(fetch)
+			in.loading = false
+			in.schemas.add(loaded)
+			return in.decode()
 		default:
 			return nil
 		}
 	}
-	fetch := in.Ingress.Poll(limit)
-	if fetch == nil {
+	if in.held == nil {
+		if in.expands && !in.splits {
+			limit = min(limit, maxUnsplitRecords)
+		}
+		fetch := in.Ingress.Poll(limit)
+		if fetch == nil {
+			in.release()
+		}
+		if fetch == nil || in.decoders[fetch.Topic] == nil {
+			return fetch
+		}
+		in.held, in.next = fetch, 0
+	}
+	in.begin()
+	return in.decode()
+}
+
+// begin starts the result for the remaining records of the held fetch.
+func (in *ingress) begin() {
+	if d := in.decoders[in.held.Topic]; d != in.last {
 		in.release()
-		return nil
+		in.last = d
 	}
-	d := in.decoders[fetch.Topic]
-	if d == nil {
-		return fetch
-	}
-	if ids := d.missingSchemas(fetch.Records); len(ids) > 0 {
-		in.held = fetch
-		in.wanted <- ids
-		return nil
-	}
-	return in.decode(fetch)
+	in.last.begin(in.held.Partition.Topic)
+	records := in.out.Records[:0]
+	in.out = *in.held
+	in.out.Records, in.out.Rejected = records, slices.Clip(in.out.Rejected)
 }
 
 // release drops the views of the last fetch, which would keep its buffer alive in an idle job.
 func (in *ingress) release() {
 	clear(in.out.Records)
 	in.out.Records, in.out.Rejected = in.out.Records[:0], nil
+	if in.last != nil {
+		in.last.release()
+	}
 }
 
-func (in *ingress) decode(fetch *router.Fetch) *router.Fetch {
-	d, out := in.decoders[fetch.Topic], &in.out
-	records := out.Records[:0]
-	*out, d.keys = *fetch, d.keys[:0]
-	out.Rejected = slices.Clip(out.Rejected)
-	for i := range fetch.Records {
+// decode continues with the held fetch. It returns nil if a schema must be loaded first.
+func (in *ingress) decode() *router.Fetch {
+	fetch, d, out := in.held, in.last, &in.out
+	splits := in.splits && len(fetch.Rejected)+fetch.Filtered == 0
+	records := out.Records
+	for i := in.next; i < len(fetch.Records); i++ {
 		original, n := &fetch.Records[i], len(records)
+		if d.format.cost > maxFetchCost && splits && i > in.next {
+			in.next, out.Records, out.Next.Offset, out.Next.LeaderEpoch = i, records, original.Offset, -1
+			return out
+		}
 		if records = append(records, *original); original.Oversized {
 			continue
 		}
 		switch keep, err := d.decode(&records[n]); {
 		case err != nil:
+			if missing, ok := errors.AsType[missingSchema](err); ok {
+				in.next, out.Records, in.loading = i, records[:n], true
+				in.wanted <- missing.key
+				return nil
+			}
 			_, noKey := errors.AsType[keyError](err)
 			out.Rejected = append(out.Rejected, router.Rejected{Record: *original, Cause: err.Error(), NoKey: noKey})
 			records = records[:n]
@@ -135,7 +180,7 @@ func (in *ingress) decode(fetch *router.Fetch) *router.Fetch {
 			records = records[:n]
 		}
 	}
-	out.Records = records
+	in.held, out.Records = nil, records
 	return out
 }
 

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,7 @@ type RegistryConfig struct {
 	Secrets func(reference string) (string, error)
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error) // optional
 	Log     *slog.Logger
+	Cache   *RegistryCache // optional
 }
 
 // Registry is a Schema Registry client. Requests are rare, so it keeps no connection open and needs
@@ -49,7 +51,8 @@ func OpenRegistry(c RegistryConfig) (*Registry, error) {
 		return nil, err
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	client, err := registry.New(c.Spec.URL, &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: noRedirects}, c.authorize)
+	cached := &cachingTransport{cache: cmp.Or(c.Cache, &RegistryCache{}), spec: c.Spec, next: transport}
+	client, err := registry.New(c.Spec.URL, &http.Client{Transport: cached, Timeout: requestTimeout, CheckRedirect: noRedirects}, c.authorize)
 	return &Registry{client}, err
 }
 
@@ -90,6 +93,16 @@ func (t *registryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // Ping checks that the registry responds and accepts the credentials.
 func (r *Registry) Ping(ctx context.Context) error { return r.client.Ping(ctx) }
 
+// CheckIngress checks the reader schemas of an ingress.
+func (r *Registry) CheckIngress(ctx context.Context, spec *functions.Ingress) error {
+	for i := range spec.Topics {
+		if _, err := loadReader(ctx, r.client, &spec.Topics[i].Decoding); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // CheckEgress checks the schemas of an egress without registering any.
 func (r *Registry) CheckEgress(ctx context.Context, spec *functions.Egress) error {
 	for _, topic := range spec.Topics {
@@ -103,10 +116,19 @@ func (r *Registry) CheckEgress(ctx context.Context, spec *functions.Egress) erro
 // Encoder loads or registers the schema of each topic of an Avro or Protobuf egress.
 func (r *Registry) Encoder(ctx context.Context, spec *functions.Egress) (_ router.Encoder, err error) {
 	schemas := map[string]*registry.Schema{}
-	for _, topic := range spec.Topics {
+	size := 0
+	for i, topic := range spec.Topics {
+		if i > 0 && spec.Subject != "" {
+			schemas[topic] = schemas[spec.Topics[0]]
+			continue
+		}
+		if size > maxSchemaBytes {
+			return nil, fmt.Errorf("the schemas of its topics need more than %d MiB of memory; split the egress", maxSchemaBytes>>20)
+		}
 		if schemas[topic], err = r.client.ForTopic(ctx, &spec.Encoding, topic, false); err != nil {
 			return nil, err
 		}
+		size += schemas[topic].Size()
 	}
 	return func(record *router.EgressRecord) (err error) {
 		schema := schemas[string(record.Topic)]

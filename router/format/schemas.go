@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -13,71 +12,118 @@ import (
 )
 
 const (
-	// maxSchemas limits the cache, because damaged records can name any ID.
-	maxSchemas = 1000
+	// The cache is limited, because damaged records can name any ID.
+	maxSchemas     = 1000
+	maxSchemaBytes = 64 << 20
 	// failureTTL is how long an unknown schema is remembered. It may be registered later.
 	failureTTL = 10 * time.Second
 )
 
+// schemaKey includes the topic, because its subject selects the registry context of the ID.
+type schemaKey struct {
+	id       registry.ID
+	topic    string
+	isKey    bool
+	settings *functions.Decoding
+}
+
+// missingSchema is the error of a record that can be decoded after its schema is loaded.
+type missingSchema struct{ key schemaKey }
+
+func (m missingSchema) Error() string { return "schema " + m.key.id.String() + " is not loaded" }
+
 // lookup is a schema, or the reason that its records are invalid.
 type lookup struct {
-	schema *registry.Schema
-	err    error
+	key            schemaKey
+	schema, reader *registry.Schema
+	err            error
+	added          time.Time
 }
 
-type schemaSet map[int]lookup
-
-// load adds the given IDs. It stops if the registry is unavailable, and can then be called again.
-func (s schemaSet) load(ctx context.Context, client *registry.Client, ids []int) error {
-	for _, id := range ids {
-		if _, done := s[id]; done {
-			continue
-		}
-		schema, err := client.ByID(ctx, id)
-		if errors.Is(err, ErrUnavailable) {
-			return err
-		}
-		s[id] = lookup{schema, err}
-	}
-	return nil
-}
-
-// schemaCache holds the schemas of one Decoder.
+// schemaCache holds the schemas of one ingress. It is not safe for concurrent use: the task
+// decodes nothing between asking for a load and receiving its result.
 type schemaCache struct {
-	client *registry.Client
-	known  schemaSet
-	swept  time.Time
+	client  *registry.Client
+	known   map[schemaKey]*lookup
+	readers map[*functions.Decoding]*registry.Schema
+	bytes   int
 }
 
-func (c *schemaCache) add(loaded schemaSet) { maps.Copy(c.known, loaded) }
+// newSchemaCache returns nil if r is nil.
+func newSchemaCache(r *Registry) *schemaCache {
+	if r == nil {
+		return nil
+	}
+	return &schemaCache{client: r.client, known: map[schemaKey]*lookup{}, readers: map[*functions.Decoding]*registry.Schema{}}
+}
 
-// expire must not run between appendMissing and toJSON.
-func (c *schemaCache) expire() {
-	if full := len(c.known) > maxSchemas; full || time.Since(c.swept) > failureTTL {
-		maps.DeleteFunc(c.known, func(_ int, l lookup) bool { return full || l.err != nil })
-		c.swept = time.Now()
+func (c *schemaCache) get(key schemaKey) (*registry.Schema, error) {
+	found := c.known[key]
+	if found == nil || found.err != nil && time.Since(found.added) > failureTTL {
+		return nil, missingSchema{key}
+	}
+	return found.schema, found.err
+}
+
+// add always has room for two schemas, which the key and value of one record may need.
+func (c *schemaCache) add(l *lookup) {
+	if len(c.known) >= maxSchemas || c.bytes > maxSchemaBytes && len(c.known) > 1 {
+		clear(c.known)
+		clear(c.readers)
+		c.bytes = 0
+	}
+	if l.added, c.known[l.key] = time.Now(), l; l.err == nil {
+		c.bytes += l.schema.Size()
+	}
+	if l.reader != nil && c.readers[l.key.settings] == nil {
+		c.readers[l.key.settings] = l.reader
+		c.bytes += l.reader.Size()
 	}
 }
 
-func (c *schemaCache) appendMissing(ids []int, data []byte) []int {
-	id, framed := registry.ID(data)
-	if _, known := c.known[id]; framed && !known && !slices.Contains(ids, id) {
-		ids = append(ids, id)
+// load returns an error if the registry or a schema is at fault, and not the record.
+func (c *schemaCache) load(ctx context.Context, key schemaKey) (_ *lookup, err error) {
+	l, subject := &lookup{key: key}, key.topic+"-value"
+	if key.isKey {
+		subject = key.topic + "-key"
 	}
-	return ids
-}
-
-// toJSON decodes data that has a schema ID, which only Avro and Protobuf require. c may be nil.
-func (c *schemaCache) toJSON(data []byte, format string) ([]byte, error) {
-	if id, framed := registry.ID(data); framed && c != nil {
-		found := c.known[id]
-		if found.err != nil {
-			return nil, found.err
+	l.schema, l.err = c.client.ByID(ctx, key.id, registry.Qualify(subject, key.settings.ReaderSubject))
+	if errors.Is(l.err, registry.ErrUnknownID) {
+		return l, nil
+	}
+	if l.err != nil || key.isKey {
+		return l, l.err
+	}
+	if l.reader = c.readers[key.settings]; l.reader == nil {
+		if l.reader, err = loadReader(ctx, c.client, key.settings); l.reader == nil {
+			return l, err
 		}
-		return found.schema.Decode(data)
 	}
-	if format == functions.FormatAvro || format == functions.FormatProtobuf {
-		return nil, fmt.Errorf("format is %s, but the data does not start with a zero byte and a schema ID", format)
+	if l.schema, err = l.schema.ReadAs(l.reader); err != nil {
+		l.err = fmt.Errorf("schema %v: %w", key.id, err)
 	}
-	return data, nil
+	return l, nil
+}
+
+// loadReader returns nil if the settings name no reader schema.
+func loadReader(ctx context.Context, client *registry.Client, d *functions.Decoding) (*registry.Schema, error) {
+	if d.ReaderSubject == "" {
+		return compileReader(d)
+	}
+	reader, err := client.Latest(ctx, d.ReaderSubject, d.Format, "")
+	if err != nil {
+		return nil, fmt.Errorf("readerSubject: %w", err)
+	}
+	if reader.IsJSON() {
+		return nil, fmt.Errorf("readerSubject: %s has a JSON Schema, but must have an Avro or Protobuf schema", d.ReaderSubject)
+	}
+	return reader, nil
+}
+
+func compileReader(d *functions.Decoding) (*registry.Schema, error) {
+	if d.ReaderSchema == "" {
+		return nil, nil
+	}
+	isJSON := strings.IndexAny(strings.TrimSpace(d.ReaderSchema), "{[") == 0
+	return registry.Compile(d.ReaderSchema, d.Format == functions.FormatProtobuf || d.Format == functions.FormatDebezium && !isJSON)
 }

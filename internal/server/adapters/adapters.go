@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/cronio"
+	"github.com/weir-run/weir/router/format"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore/disk"
@@ -32,6 +33,8 @@ type Set struct {
 	Space    *disk.Space  // shared by all jobs with the disk backend
 	// Secrets resolves the server's credentials, and JobSecrets those in a module.yaml.
 	Secrets, JobSecrets kafkaio.Secrets
+
+	registries format.RegistryCache
 }
 
 // cluster resolves the address "embedded" to the default cluster, whose TLS and SASL settings apply

@@ -43,7 +43,7 @@ func (a *Set) registry(spec *functions.Registry) (*format.Registry, error) {
 	if spec == nil {
 		return nil, nil
 	}
-	return format.OpenRegistry(format.RegistryConfig{Spec: *spec, Secrets: a.JobSecrets, Log: a.Log})
+	return format.OpenRegistry(format.RegistryConfig{Spec: *spec, Secrets: a.JobSecrets, Log: a.Log, Cache: &a.registries})
 }
 
 // Encoder returns the encoder of an egress that has a format.

@@ -36,11 +36,11 @@ func (a *Set) checkConnectors(ctx context.Context, job *functions.Job) (notes []
 		in := &job.Ingresses[i]
 		note, err := a.checkSource(ctx, &taskmanager.IngressRequest{Spec: in, Log: a.Log})
 		report("ingress "+in.ID, note, err)
-		report("ingress "+in.ID, "", a.checkRegistry(ctx, in.Registry, nil))
+		report("ingress "+in.ID, "", a.checkRegistry(ctx, in.Registry, func(r *format.Registry) error { return r.CheckIngress(ctx, in) }))
 	}
 	for i := range job.Egresses {
 		out := &job.Egresses[i]
-		report("egress "+out.ID, "", a.checkRegistry(ctx, out.Registry, out))
+		report("egress "+out.ID, "", a.checkRegistry(ctx, out.Registry, func(r *format.Registry) error { return r.CheckEgress(ctx, out) }))
 	}
 	for i := range job.Webhooks {
 		_, err := webhook.New(&job.Webhooks[i], nil, a.JobSecrets)
@@ -69,14 +69,14 @@ func (a *Set) checkSource(ctx context.Context, r *taskmanager.IngressRequest) (n
 	return "Redis at " + r.Spec.Redis.Address + " is unavailable; the job will wait for it", nil
 }
 
-// checkRegistry checks a registry and the schemas of an egress. Both may be nil.
-func (a *Set) checkRegistry(ctx context.Context, spec *functions.Registry, out *functions.Egress) error {
+// checkRegistry checks a registry, which may be nil, and then the schemas that the job needs.
+func (a *Set) checkRegistry(ctx context.Context, spec *functions.Registry, checkSchemas func(*format.Registry) error) error {
 	registry, err := a.registry(spec)
 	if registry == nil || err != nil {
 		return err
 	}
-	if err := registry.Ping(ctx); err != nil || out == nil {
+	if err := registry.Ping(ctx); err != nil {
 		return err
 	}
-	return registry.CheckEgress(ctx, out)
+	return checkSchemas(registry)
 }

@@ -49,7 +49,7 @@ var libraries = []home{
 	{"software.sslmate.com/src/go-pkcs12", []string{"internal/certs"}, true},
 	{"github.com/youmark/pkcs8", []string{"internal/certs"}, true},
 	{"cel.dev/cel-go", []string{"router/internal/expr"}, false},
-	{"github.com/twmb/avro", []string{"router/internal/registry"}, true},
+	{"github.com/twmb/avro", nil, true},
 	{"github.com/twmb/franz-go/pkg/sr", []string{"router/internal/registry"}, true},
 	{"github.com/bufbuild/protocompile", []string{"router/internal/registry"}, false},
 	{"github.com/standard-webhooks/standard-webhooks", []string{"router/webhook"}, true},

@@ -1,7 +1,9 @@
 package registry
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,24 +17,27 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-const maxProtobufDepth = 100
-
 type protobufCodec struct {
 	file   protoreflect.FileDescriptor
 	types  linker.Resolver
 	output protoreflect.MessageDescriptor
 	index  []byte // the encoded position of output in file
+
+	hasReader bool // types is from a reader schema
 }
 
-func newProtobuf(ctx context.Context, text string, dependencies []dependency, message string) (*protobufCodec, error) {
+func newProtobuf(s *source, size *protobufSize) (*protobufCodec, error) {
 	const name = "schema"
-	sources := map[string]string{name: text}
-	for _, d := range dependencies {
+	sources, message := builtinImports(), s.message
+	for _, d := range append(s.dependencies, dependency{name, s.Schema.Schema}) {
+		if err := size.add(d.text); err != nil {
+			return nil, err
+		}
 		sources[d.name] = d.text
 	}
 	resolver := &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(sources)}
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver)}
-	files, err := compiler.Compile(ctx, name)
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver), MaxParallelism: 1}
+	files, err := compiler.Compile(context.Background(), name)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +64,20 @@ func newProtobuf(ctx context.Context, text string, dependencies []dependency, me
 	return c, nil
 }
 
-func (c *protobufCodec) appendFromJSON(b, value []byte) ([]byte, error) {
+// recoverProtobuf is deferred around protobuf reflection, which panics if a schema declares a
+// well-known type with other fields.
+func recoverProtobuf(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the schema may redefine a well-known type: %v", cause)
+	}
+}
+
+func (c *protobufCodec) appendFromJSON(b, value []byte) (_ []byte, err error) {
+	defer recoverProtobuf(&err)
+	if err := checkTreeSize(value); err != nil {
+		return nil, err
+	}
+	value = c.withoutName(value)
 	m := dynamicpb.NewMessage(c.output)
 	if err := (protojson.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxProtobufDepth}).Unmarshal(value, m); err != nil {
 		return nil, err
@@ -67,85 +85,60 @@ func (c *protobufCodec) appendFromJSON(b, value []byte) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(b, c.index...), m)
 }
 
-func (c *protobufCodec) toJSON(payload []byte) ([]byte, error) {
-	index, payload, err := new(sr.ConfluentHeader).DecodeIndex(payload, maxProtobufDepth)
+// withoutName removes the member that Options.InlineNames adds, if it names the output message.
+func (c *protobufCodec) withoutName(value []byte) []byte {
+	var members map[string]json.RawMessage
+	if !bytes.Contains(value, []byte(nameMember)) || json.Unmarshal(value, &members) != nil ||
+		string(members[nameMember]) != `"`+string(c.output.FullName())+`"` {
+		return value
+	}
+	delete(members, nameMember)
+	value, _ = json.Marshal(members) // the members are valid JSON
+	return value
+}
+
+func (c *protobufCodec) decode(o *Output, f Frame) {
+	defer recoverProtobuf(&o.err)
+	descriptor, payload, err := c.locate(f)
 	if err != nil {
-		return nil, fmt.Errorf("invalid message index: %w", err)
+		o.fail(err)
+		return
+	}
+	d, inline := protobufDecoder{Output: o, types: c.types}, ""
+	if o.name([]byte(descriptor.FullName())); o.options.InlineNames {
+		inline = string(descriptor.FullName())
+	}
+	if m := d.unmarshal(descriptor, payload); m != nil {
+		d.message(m, inline)
+	}
+}
+
+// locate returns the message type of a frame, and its payload without the message index.
+func (c *protobufCodec) locate(f Frame) (descriptor protoreflect.MessageDescriptor, payload []byte, err error) {
+	var index []int
+	if payload = f.Payload; f.index == nil {
+		index, payload, err = new(sr.ConfluentHeader).DecodeIndex(payload, maxProtobufDepth)
+	} else if len(f.index) > 0 {
+		index, _, err = new(sr.ConfluentHeader).DecodeIndex(f.index, maxProtobufDepth)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("invalid message index: %w", err)
 	}
 	messages := c.file.Messages()
-	descriptor := messages.Get(0)
+	descriptor = messages.Get(0)
 	for _, i := range index {
 		if i < 0 || i >= messages.Len() {
-			return nil, fmt.Errorf("there is no message at index %v", index)
+			return nil, nil, fmt.Errorf("there is no message at index %v", index)
 		}
 		descriptor = messages.Get(i)
 		messages = descriptor.Messages()
 	}
-	m := dynamicpb.NewMessage(descriptor)
-	if err := (proto.UnmarshalOptions{RecursionLimit: maxProtobufDepth}).Unmarshal(payload, m); err != nil {
-		return nil, err
+	if !c.hasReader {
+		return descriptor, payload, nil
 	}
-	return marshal(c.message(m))
-}
-
-// message differs from protojson in that 64-bit integers stay numbers, so that expressions and
-// functions can calculate with them.
-func (c *protobufCodec) message(m protoreflect.Message) any {
-	switch name := m.Descriptor().FullName(); {
-	case name == "google.protobuf.Int64Value" || name == "google.protobuf.UInt64Value":
-		return c.fields(m)["value"]
-	case name.Parent() == "google.protobuf":
-		return wellKnown{m, c.types}
+	reader, err := c.types.FindMessageByName(descriptor.FullName())
+	if err != nil {
+		return nil, nil, fmt.Errorf("the reader schema has no message %s", descriptor.FullName())
 	}
-	return c.fields(m)
-}
-
-func (c *protobufCodec) fields(m protoreflect.Message) map[string]any {
-	fields, object := m.Descriptor().Fields(), map[string]any{}
-	for i := range fields.Len() {
-		switch f := fields.Get(i); {
-		case f.IsMap():
-			entries := map[string]any{}
-			for key, v := range m.Get(f).Map().Range {
-				entries[key.String()] = c.element(f.MapValue(), v)
-			}
-			object[string(f.Name())] = entries
-		case f.IsList():
-			list := m.Get(f).List()
-			elements := make([]any, list.Len())
-			for k := range elements {
-				elements[k] = c.element(f, list.Get(k))
-			}
-			object[string(f.Name())] = elements
-		case m.Has(f) || !f.HasPresence():
-			object[string(f.Name())] = c.element(f, m.Get(f))
-		}
-	}
-	return object
-}
-
-func (c *protobufCodec) element(f protoreflect.FieldDescriptor, v protoreflect.Value) any {
-	switch v := v.Interface().(type) {
-	case protoreflect.Message:
-		return c.message(v)
-	case protoreflect.EnumNumber:
-		if symbol := f.Enum().Values().ByNumber(v); symbol != nil {
-			return symbol.Name()
-		}
-	case []byte:
-		if v == nil {
-			return ""
-		}
-	}
-	return v.Interface()
-}
-
-// wellKnown is a message with a JSON form of its own, such as Timestamp.
-type wellKnown struct {
-	message protoreflect.Message
-	types   linker.Resolver
-}
-
-func (w wellKnown) MarshalJSON() ([]byte, error) {
-	return protojson.MarshalOptions{Resolver: w.types, UseProtoNames: true}.Marshal(w.message.Interface())
+	return reader.Descriptor(), payload, nil
 }

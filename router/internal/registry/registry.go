@@ -5,69 +5,23 @@ package registry
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"net/url"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/weir-run/weir/functions"
 )
 
-const (
-	headerBytes   = 5 // a zero byte and the big-endian schema ID
-	maxReferences = 256
-)
-
 // ErrUnavailable marks a failure that says nothing about the schema, such as a timeout or rejected
 // credentials. The caller should retry.
 var ErrUnavailable = errors.New("schema registry is unavailable")
 
-// ID returns the schema ID of a record's key or value.
-func ID(data []byte) (id int, ok bool) {
-	if len(data) < headerBytes || data[0] != 0 {
-		return 0, false
-	}
-	return int(int32(binary.BigEndian.Uint32(data[1:]))), true
-}
-
-type codec interface {
-	toJSON(payload []byte) ([]byte, error)
-	appendFromJSON(b, value []byte) ([]byte, error)
-}
-
-// jsonCodec passes on the payload of a JSON Schema record without validating it.
-type jsonCodec struct{}
-
-func (jsonCodec) toJSON(payload []byte) ([]byte, error)          { return payload, nil }
-func (jsonCodec) appendFromJSON(b, value []byte) ([]byte, error) { return append(b, value...), nil }
-
-// Schema is a compiled schema. It is safe for concurrent use.
-type Schema struct {
-	id    int
-	codec codec
-}
-
-// Decode converts data that has this schema's ID to JSON.
-func (s *Schema) Decode(data []byte) ([]byte, error) {
-	value, err := s.codec.toJSON(data[headerBytes:])
-	if err != nil {
-		return nil, fmt.Errorf("the data does not match schema %d: %w", s.id, err)
-	}
-	return value, nil
-}
-
-// Encode converts JSON to the wire format.
-func (s *Schema) Encode(value []byte) ([]byte, error) {
-	header := binary.BigEndian.AppendUint32(make([]byte, 1, headerBytes+len(value)), uint32(s.id))
-	data, err := s.codec.appendFromJSON(header, value)
-	if err != nil {
-		return nil, fmt.Errorf("the value is not JSON that matches schema %d: %w", s.id, err)
-	}
-	return data, nil
-}
+// ErrUnknownID marks a schema ID that the registry does not have, which is the record's fault.
+var ErrUnknownID = errors.New("is not in the registry")
 
 // Client reads one registry. It caches nothing.
 type Client struct {
@@ -93,47 +47,124 @@ func (c *Client) Ping(ctx context.Context) error {
 	return nil
 }
 
-// ByID loads the schema that a record was written with.
-func (c *Client) ByID(ctx context.Context, id int) (*Schema, error) {
-	if id < 0 {
-		return nil, fmt.Errorf("schema ID %d is invalid", id)
+// ByID loads the schema that a record was written with. Numeric IDs are unique only within a
+// context, which the registry derives from the subject.
+func (c *Client) ByID(ctx context.Context, id ID, subject string) (*Schema, error) {
+	found, err := c.lookup(ctx, id, subject)
+	if notFound(err) && !id.isGUID && subject != contextOf(subject) { // another subject name strategy
+		subject = contextOf(subject)
+		found, err = c.lookup(ctx, id, subject)
 	}
-	source, err := c.api.SchemaByID(ctx, id)
+	if notFound(err) || errors.Is(err, ErrUnknownID) {
+		return nil, fmt.Errorf("schema %v %w at %s", id, ErrUnknownID, c.url)
+	}
+	if err == nil && found.Subject == "" && len(found.References) > 0 {
+		found.Subject, err = c.owner(ctx, id, subject)
+	}
 	if err != nil {
-		return nil, c.failure(fmt.Sprintf("schema %d", id), err)
+		return nil, c.failure("schema "+id.String(), err)
 	}
-	return c.compile(ctx, id, source, "")
+	schema, err := c.compile(ctx, found, "")
+	if err != nil && !errors.Is(err, ErrUnavailable) {
+		return nil, fmt.Errorf("schema %v: %w", id, err)
+	}
+	return schema, err
+}
+
+func (c *Client) lookup(ctx context.Context, id ID, subject string) (found sr.SubjectSchema, err error) {
+	switch {
+	case id.isGUID:
+		return c.api.SchemaByGUID(ctx, id.String())
+	case id.number < 0:
+		return found, ErrUnknownID
+	}
+	err = c.api.Do(sr.WithParams(ctx, sr.Subject(subject)), http.MethodGet, "/schemas/ids/"+id.String(), nil, &found)
+	return found, err
+}
+
+// owner returns a subject in the context of a schema, for a response that named none. A registry
+// that lacks these routes has no contexts either.
+func (c *Client) owner(ctx context.Context, id ID, subject string) (string, error) {
+	path := "/schemas/ids/" + id.String() + "/versions"
+	if id.isGUID {
+		path = "/schemas/guids/" + id.String() + "/ids"
+	}
+	var owners []struct{ Subject, Context string }
+	err := c.api.Do(sr.WithParams(ctx, sr.Subject(subject), sr.ShowDeleted), http.MethodGet, path, nil, &owners)
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok && Transient(response.StatusCode) {
+		return "", err
+	}
+	if _, unreachable := errors.AsType[*url.Error](err); unreachable {
+		return "", err
+	}
+	if len(owners) == 0 || contextOf(subject) != "" && !id.isGUID {
+		return subject, nil
+	}
+	return cmp.Or(owners[0].Subject, ":"+strings.Trim(owners[0].Context, ":")+":"), nil
+}
+
+// Transient reports whether an HTTP status means that the registry is overloaded or down.
+func Transient(status int) bool {
+	return status == http.StatusTooManyRequests || status >= http.StatusInternalServerError && status != http.StatusNotImplemented
+}
+
+// contextOf returns the prefix of a subject such as ":.prod:orders-value", or "" for the default
+// context.
+func contextOf(subject string) string {
+	if rest, ok := strings.CutPrefix(subject, ":."); ok {
+		if name, _, _ := strings.Cut(rest, ":"); name != "" {
+			return ":." + name + ":"
+		}
+	}
+	return ""
+}
+
+// Qualify puts a subject into the context of another one, unless it names a context itself.
+func Qualify(subject, parent string) string {
+	if strings.HasPrefix(subject, ":.") {
+		return subject
+	}
+	return contextOf(parent) + subject
+}
+
+// Latest loads the latest version of a subject. If format is Avro or Protobuf, it must match.
+func (c *Client) Latest(ctx context.Context, subject, format, message string) (*Schema, error) {
+	latest, err := c.api.SchemaByVersion(ctx, subject, -1)
+	if latest.Subject = cmp.Or(latest.Subject, subject); err == nil && latest.Type == sr.TypeAvro {
+		var byID sr.SubjectSchema // Apicurio omits the type when it is asked by subject
+		if byID, err = c.lookup(ctx, ID{number: latest.ID}, latest.Subject); byID.Schema.Schema == latest.Schema.Schema {
+			latest.Schema = byID.Schema
+		}
+	}
+	if err != nil {
+		return nil, c.failure("subject "+subject, err)
+	}
+	if format == functions.FormatAvro && latest.Type != sr.TypeAvro || format == functions.FormatProtobuf && latest.Type != sr.TypeProtobuf {
+		return nil, fmt.Errorf("subject %s has type %v, but format is %s", subject, latest.Type, format)
+	}
+	latest.Subject = Qualify(latest.Subject, subject)
+	return c.compile(ctx, latest, message)
 }
 
 // ForTopic loads the schema to write a topic with. If the egress has its own schema, ForTopic
 // registers it, or only checks its compatibility if dryRun is set.
 func (c *Client) ForTopic(ctx context.Context, spec *functions.Encoding, topic string, dryRun bool) (*Schema, error) {
 	subject := cmp.Or(spec.Subject, topic+"-value")
-	source := sr.Schema{Schema: spec.Schema, Type: sr.TypeAvro}
-	if spec.Format == functions.FormatProtobuf {
-		source.Type = sr.TypeProtobuf
-	}
 	if spec.Schema == "" {
-		latest, err := c.api.SchemaByVersion(ctx, subject, -1)
-		if err == nil { // Apicurio omits the type when it is asked by subject
-			latest.Schema, err = c.api.SchemaByID(ctx, latest.ID)
-		}
-		if err != nil {
-			return nil, c.failure("subject "+subject, err)
-		}
-		if latest.Type != source.Type {
-			return nil, fmt.Errorf("subject %s has type %v, but format is %s", subject, latest.Type, spec.Format)
-		}
-		return c.compile(ctx, latest.ID, latest.Schema, spec.Message)
+		return c.Latest(ctx, subject, spec.Format, spec.Message)
 	}
-	schema, err := c.compile(ctx, 0, source, spec.Message)
+	own := source{Schema: sr.Schema{Schema: spec.Schema, Type: sr.TypeAvro}, message: spec.Message, strict: true}
+	if spec.Format == functions.FormatProtobuf {
+		own.Type = sr.TypeProtobuf
+	}
+	schema, err := own.compile()
 	if err != nil {
 		return nil, err
 	}
 	if dryRun {
-		return schema, c.checkCompatible(ctx, subject, source)
+		return schema, c.checkCompatible(ctx, subject, own.Schema)
 	}
-	if schema.id, err = c.api.RegisterSchema(ctx, subject, source, -1, -1); err != nil {
+	if schema.id, err = c.api.RegisterSchema(ctx, subject, own.Schema, -1, -1); err != nil {
 		return nil, c.failure("the schema for subject "+subject, err)
 	}
 	return schema, nil
@@ -157,7 +188,7 @@ func (c *Client) failure(what string, err error) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
-	case response.ErrorCode/100 == http.StatusNotFound:
+	case notFound(err):
 		return fmt.Errorf("%s is not in the registry at %s", what, c.url)
 	case response.StatusCode == http.StatusConflict || response.StatusCode == http.StatusUnprocessableEntity:
 		return fmt.Errorf("the registry at %s rejected %s: %.300q", c.url, what, response.Message)
@@ -165,45 +196,56 @@ func (c *Client) failure(what string, err error) error {
 	return fmt.Errorf("%w: %s returned HTTP %d", ErrUnavailable, response.URL, response.StatusCode)
 }
 
-// dependency is a referenced schema.
-type dependency struct{ name, text string }
-
-// dependencies returns the schemas that source refers to, each after its own dependencies.
-func (c *Client) dependencies(ctx context.Context, source sr.Schema, seen map[string]bool) (all []dependency, err error) {
-	for _, r := range source.References {
-		if seen[r.Name] {
-			continue
-		}
-		if seen[r.Name] = true; len(seen) > maxReferences {
-			return nil, fmt.Errorf("the schema has more than %d references", maxReferences)
-		}
-		referenced, err := c.api.SchemaByVersion(ctx, r.Subject, r.Version)
-		if err != nil {
-			return nil, c.failure(fmt.Sprintf("version %d of subject %s", r.Version, r.Subject), err)
-		}
-		nested, err := c.dependencies(ctx, referenced.Schema, seen)
-		if err != nil {
-			return nil, err
-		}
-		all = slices.Concat(all, nested, []dependency{{r.Name, referenced.Schema.Schema}})
-	}
-	return all, nil
+func notFound(err error) bool {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && response.ErrorCode/100 == http.StatusNotFound
 }
 
-func (c *Client) compile(ctx context.Context, id int, source sr.Schema, message string) (*Schema, error) {
-	dependencies, err := c.dependencies(ctx, source, map[string]bool{})
-	if err != nil {
+// references collects the schemas that one schema refers to, directly or not.
+type references struct {
+	client *Client
+	seen   map[string]bool
+	bytes  int
+	all    []dependency
+}
+
+func (rs *references) load(ctx context.Context, parent sr.SubjectSchema) error {
+	rs.bytes += len(parent.Schema.Schema)
+	for _, r := range parent.References {
+		rs.bytes += len(r.Name) + len(r.Subject) + memberBytes
+	}
+	if rs.bytes > maxSchemaBytes {
+		return errSchemaTooLarge
+	}
+	for _, r := range parent.References {
+		if rs.seen[r.Name] {
+			continue
+		}
+		if rs.seen[r.Name] = true; len(rs.seen) > maxReferences {
+			return fmt.Errorf("the schema has more than %d references", maxReferences)
+		}
+		subject := Qualify(r.Subject, parent.Subject)
+		referenced, err := rs.client.api.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), subject, r.Version)
+		if err != nil {
+			return rs.client.failure(fmt.Sprintf("version %d of subject %.200s", r.Version, subject), err)
+		}
+		text := referenced.Schema.Schema
+		if err := rs.load(ctx, sr.SubjectSchema{Subject: subject, Schema: sr.Schema{Schema: text, References: referenced.References}}); err != nil {
+			return err
+		}
+		rs.all = append(rs.all, dependency{r.Name, text})
+	}
+	return nil
+}
+
+func (c *Client) compile(ctx context.Context, found sr.SubjectSchema, message string) (*Schema, error) {
+	rs := references{client: c, seen: map[string]bool{}}
+	if err := rs.load(ctx, found); err != nil {
 		return nil, err
 	}
-	schema := &Schema{id: id, codec: jsonCodec{}}
-	switch source.Type {
-	case sr.TypeAvro:
-		schema.codec, err = newAvro(source.Schema, dependencies)
-	case sr.TypeProtobuf:
-		schema.codec, err = newProtobuf(context.WithoutCancel(ctx), source.Schema, dependencies, message)
+	schema, err := (&source{Schema: found.Schema, dependencies: rs.all, message: message}).compile()
+	if err == nil {
+		schema.id = found.ID
 	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot compile the %v schema: %w", source.Type, err)
-	}
-	return schema, nil
+	return schema, err
 }
