@@ -38,7 +38,7 @@ type fleet struct {
 	failures int                  // without one since that stayed
 	failed   time.Time            // when the last one was
 	resume   time.Time            // nothing is started before
-	spoilt   string               // name that failed last: another one is tried before it
+	spoilt   map[string]time.Time // when a name last failed; other names are tried first
 	left     map[string]time.Time // when who had a name was last heard of
 	astray   map[string]bool      // names of those that went without being told to, or at which the driver has failed: they may live
 	trouble  string               // why none could be started, until one comes
@@ -53,9 +53,10 @@ type fleet struct {
 // hired is a TaskManager that a driver was told to start, or that has the name of one.
 type hired struct {
 	stage   stage
-	since   time.Time // when the stage began
-	busy    time.Time // when it had a task last
-	calling bool      // the driver is at it
+	since   time.Time     // when the stage began
+	busy    time.Time     // when it had a task last
+	pending time.Duration // its age when the platform last reported a reason for the delay
+	calling bool          // the driver is at it
 }
 
 type stage int
@@ -74,7 +75,7 @@ type order struct {
 }
 
 func newFleet(config Fleet) *fleet {
-	return &fleet{Fleet: config, hired: map[string]*hired{}, left: map[string]time.Time{}, astray: map[string]bool{}}
+	return &fleet{Fleet: config, hired: map[string]*hired{}, spoilt: map[string]time.Time{}, left: map[string]time.Time{}, astray: map[string]bool{}}
 }
 
 // begin has a JobManager that has just come tell what there is before anything is started or stopped: TaskManagers have to meet it, and jobs to ask for their slots.
@@ -148,6 +149,9 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 	for _, name := range slices.Sorted(maps.Keys(f.hired)) {
 		h, m := f.hired[name], s.managers[name]
 		age := now.Sub(h.since)
+		if h.stage == coming && f.listed(name).pending() {
+			h.pending = age.Round(time.Second)
+		}
 		switch {
 		case h.stage == coming && m != nil:
 			h.stage, h.since, h.busy, f.trouble = there, now, now, ""
@@ -165,6 +169,7 @@ func (f *fleet) review(now time.Time, s *slots) []order {
 			}
 		case h.stage == there && age >= steadyAfter && h.since.After(f.failed):
 			f.failures = 0
+			delete(f.spoilt, name)
 		case h.stage == leaving && m == nil && !h.calling:
 			f.part(now, name)
 			s.close(name, false)
@@ -295,22 +300,24 @@ func (f *fleet) living() []string {
 }
 
 // vacant is the lowest name that nobody has. Where there are others, it is none whose TaskManager was heard of a moment ago: that one may
-// still be ending, or only be cut off, and a driver starts nothing beside it. One that has just failed comes last: its disk may be
-// what is wrong.
+// still be ending, or only be cut off, and a driver starts nothing beside it. Names that failed come last, in turn, because
+// their disks may be the cause. Each terminating TaskManager makes one number above Max available.
 func (f *fleet) vacant(now time.Time) string {
 	const free, left, spoilt, taken = 0, 1, 2, 3
 	best, least := "", taken
-	for n := 1; n <= f.Max; n++ {
+	for n, last := 1, f.Max; n <= last; n++ {
 		name, is := fmt.Sprintf("%s-%d", f.Name, n), free
 		switch {
 		case f.hired[name] != nil:
 			is = taken
-		case name == f.spoilt:
+		case f.inventory.instances[name].Terminating:
+			is, last = taken, last+1
+		case !f.spoilt[name].IsZero():
 			is = spoilt
 		case now.Sub(f.left[name]) < leaveLimit:
 			is = left
 		}
-		if is < least {
+		if is < least || is == spoilt && least == spoilt && f.spoilt[name].Before(f.spoilt[best]) {
 			best, least = name, is
 		}
 	}
@@ -365,7 +372,7 @@ func (f *fleet) keep(now time.Time, name string, s *slots) {
 
 // fail counts a failure. Those that come together are one.
 func (f *fleet) fail(now time.Time, name string) {
-	f.spoilt, f.failed = name, now
+	f.spoilt[name], f.failed = now, now
 	if !now.Before(f.resume) {
 		f.resume = now.Add(doubled(retryPause, f.failures, maxRetryPause))
 		f.failures++

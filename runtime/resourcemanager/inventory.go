@@ -20,8 +20,8 @@ const (
 // have not registered, reports why they are pending, and replaces outdated ones one at a time.
 type Lister interface {
 	Driver
-	// List returns the TaskManagers that were started and not stopped. It runs concurrently with
-	// Start and Stop.
+	// List returns the TaskManagers that were started and not stopped, and may add those that are
+	// still terminating. It runs concurrently with Start and Stop.
 	List(ctx context.Context) ([]Instance, error)
 }
 
@@ -31,6 +31,9 @@ type Instance struct {
 	Problem  string // why it is not running, if known
 	Exited   bool   // it will not run again, and Stop removes it
 	Outdated bool   // Start would now use another version or configuration
+	// Terminating means that it was stopped but still holds its name, as on an unreachable node.
+	// It does not count towards Fleet.Max once it has disconnected.
+	Terminating bool
 }
 
 // inventory is a result of List.
@@ -80,7 +83,7 @@ func (f *fleet) listed(name string) Instance {
 func (f *fleet) adopt(now time.Time, s *slots) []order {
 	var orders []order
 	for name, instance := range f.inventory.instances {
-		if f.hired[name] != nil || !f.owns(name) || f.inventory.requested.Sub(f.left[name]) < leaveLimit {
+		if instance.Terminating || f.hired[name] != nil || !f.owns(name) || f.inventory.requested.Sub(f.left[name]) < leaveLimit {
 			continue
 		}
 		f.hired[name] = &hired{stage: coming, since: now}
@@ -110,12 +113,16 @@ func (f *fleet) firstProblem() string {
 	return ""
 }
 
-// patienceFor is how long a TaskManager may take to register.
+// pending reports whether the platform is still working to start the TaskManager.
+func (i Instance) pending() bool { return i.Problem != "" && !i.Exited }
+
+// patienceFor is how long a TaskManager may take to register. The time for which it was pending
+// does not count, because a platform reports no problem between the steps of a start.
 func (f *fleet) patienceFor(name string) time.Duration {
-	if instance := f.listed(name); instance.Problem != "" && !instance.Exited {
+	if f.listed(name).pending() {
 		return max(f.patience(), pendingLimit)
 	}
-	return f.patience()
+	return f.hired[name].pending + f.patience()
 }
 
 // dropOutdatedPending stops outdated TaskManagers that have not registered, so that a corrected

@@ -91,3 +91,27 @@ func TestInventoryRollbackRemovesThePendingSuccessor(t *testing.T) {
 	r.lists(Instance{Name: "tm-1"}, Instance{Name: "tm-2", Problem: "ErrImagePull", Outdated: true})
 	expects(t, "the template is restored", r.until(300), "1: stop tm-2")
 }
+
+func TestInventoryTerminatingNamesDoNotLowerTheMaximum(t *testing.T) {
+	r := newTroop(3, 3)
+	r.lists(Instance{Name: "tm-1", Terminating: true}, Instance{Name: "tm-2", Terminating: true}, Instance{Name: "tm-4", Terminating: true})
+	expects(t, "a node is lost", r.nextOrder(10), "start tm-3, start tm-5, start tm-6")
+}
+
+func TestFailingNamesAreTriedInTurn(t *testing.T) {
+	r := newTroop(1, 3)
+	for _, name := range []string{"tm-1", "tm-2", "tm-3", "tm-1", "tm-2"} {
+		expects(t, "the previous start failed", r.nextOrder(100), "start "+name)
+		r.obeyed(name, errors.New("the name is taken"))
+	}
+}
+
+func TestInventorySlowStartLeavesTimeToRegister(t *testing.T) {
+	r := newTroop(1, 1)
+	expects(t, "the minimum", r.nextOrder(10), "start tm-1")
+	r.obeyed("tm-1", nil)
+	r.lists(Instance{Name: "tm-1", Problem: "ContainerCreating"})
+	expects(t, "the image is pulled", r.until(40), "")
+	r.lists(Instance{Name: "tm-1"})
+	expects(t, "it runs but never registers", r.until(100), "31: stop tm-1")
+}

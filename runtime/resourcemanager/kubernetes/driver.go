@@ -55,7 +55,7 @@ func (d Driver) Stop(ctx context.Context, name string) error {
 	return d.delete(ctx, existing)
 }
 
-// List returns the template's pods, except those that are terminating.
+// List returns the template's pods.
 func (d Driver) List(ctx context.Context) ([]resourcemanager.Instance, error) {
 	var pods []pod
 	if err := d.Client.List(ctx, kubeapi.Pods, templateLabel+"="+d.Template, &pods); err != nil {
@@ -68,7 +68,9 @@ func (d Driver) List(ctx context.Context) ([]resourcemanager.Instance, error) {
 	revision := template.revision()
 	var instances []resourcemanager.Instance
 	for _, p := range pods {
-		if !p.terminating() {
+		if p.terminating() {
+			instances = append(instances, resourcemanager.Instance{Name: p.Metadata.Name, Terminating: true})
+		} else {
 			instances = append(instances, resourcemanager.Instance{
 				Name: p.Metadata.Name, Problem: p.problem(), Exited: p.exited(), Outdated: p.Metadata.Labels[revisionLabel] != revision,
 			})

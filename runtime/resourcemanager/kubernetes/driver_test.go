@@ -63,6 +63,8 @@ func TestProblemsAreReportedAndOnlyExitedPodsAreReplaced(t *testing.T) {
 		{`{"phase":"Running","initContainerStatuses":[{"state":{"terminated":{"reason":"Completed"}}}]}`, "", false},
 		{`{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable","message":"no\ncpu"}]}`, "Unschedulable: no cpu", false},
 		{`{"containerStatuses":[{"state":{"waiting":{"reason":"ErrImagePull"}}}]}`, "ErrImagePull", false},
+		{`{"containerStatuses":[{"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":137,"reason":"OOMKilled"}}}]}`,
+			"CrashLoopBackOff after exit code 137: OOMKilled", false},
 		{`{"phase":"Failed","reason":"Evicted"}`, "Evicted", true},
 		{`{"phase":"Failed","containerStatuses":[{"state":{"terminated":{"exitCode":137,"reason":"OOMKilled"}}}]}`, "exit code 137: OOMKilled", true},
 	} {
@@ -94,4 +96,11 @@ func TestForeignPodIsLeftAlone(t *testing.T) {
 	}
 	wantList(t, d)
 	must(t, d.Client.Get(t.Context(), kubeapi.Pods, "tm-1", nil))
+}
+
+func TestTerminatingPodIsListed(t *testing.T) {
+	d, _ := newDriver(t)
+	must(t, d.Start(t.Context(), "tm-1"))
+	edit(t, d, kubeapi.Pods, "tm-1", func(o *object) { o.Metadata.DeletionTimestamp = "2026-01-01T00:00:00Z" })
+	wantList(t, d, resourcemanager.Instance{Name: "tm-1", Terminating: true})
 }

@@ -57,7 +57,7 @@ type pod struct {
 			Type, Status string
 		}
 		InitContainerStatuses, ContainerStatuses []struct {
-			State struct{ Waiting, Terminated cause }
+			State, LastState struct{ Waiting, Terminated cause }
 		}
 	}
 }
@@ -87,7 +87,9 @@ func (p *pod) problem() string {
 		}
 	}
 	for _, container := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		switch state := container.State; {
+		switch state, last := container.State, container.LastState.Terminated; {
+		case state.Waiting.Reason != "" && last.ExitCode != 0:
+			return fmt.Sprintf("%s after exit code %d: %s", state.Waiting.Reason, last.ExitCode, last.describe())
 		case state.Waiting.Reason != "":
 			return state.Waiting.describe()
 		case state.Terminated.ExitCode != 0:
