@@ -4,6 +4,7 @@ kafka:
 image:
   repository: weir
   tag: "" # default: the chart's appVersion
+  pullPolicy: ""
   pullSecrets: []
 
 # s3://BUCKET/PREFIX or kafka://TOPIC. The default is a topic named after the namespace and release.
@@ -20,6 +21,9 @@ env: []
 volumes: []
 volumeMounts: []
 
+# Replaces the default: runAsNonRoot, fsGroup 65532 and the RuntimeDefault seccomp profile.
+podSecurityContext: {}
+
 jobManager:
   replicas: 2
   # Cluster DNS may cache a replaced pod's address for 30 s. TaskManagers must find the new pod
@@ -29,10 +33,15 @@ jobManager:
   settings: {}
   podAnnotations: {}
   resources:
-    requests: {cpu: 250m, memory: 512Mi}
+    requests: {cpu: 250m, memory: 512Mi, ephemeral-storage: 1Gi}
   serviceAccountAnnotations: {}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  podLabels: {}
+  env: []
+  dataVolume: {} # the volume source of /data; default: emptyDir
 
 taskManager:
   min: 0
@@ -42,11 +51,19 @@ taskManager:
   settings: {}
   podAnnotations: {}
   resources:
-    requests: {cpu: "1", memory: 2Gi}
+    requests: {cpu: "1", memory: 2Gi, ephemeral-storage: 2Gi}
     limits: {memory: 2Gi}
+  # The memory that tasks can reserve; default: the limit. If jobs use placement.perTask, set it to
+  # about 75% of the limit, to leave room for the process.
+  reservableMemory: ""
   serviceAccountAnnotations: {}
   nodeSelector: {}
   tolerations: []
+  affinity: {}
+  priorityClassName: ""
+  podLabels: {}
+  env: []
+  dataVolume: {} # the volume source of /data; default: emptyDir
 
 monitoring:
   conventionalNames: true # required by the rules and the dashboard

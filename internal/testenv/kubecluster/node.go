@@ -43,7 +43,7 @@ func (c *Cluster) AddNode(ctx context.Context, images map[string]string, ports .
 	for i, port := range ports {
 		_, n.ports[strconv.Itoa(port)], _ = net.SplitHostPort(free[i])
 	}
-	node := object{"metadata": object{"name": NodeName}, "status": object{"capacity": object{"cpu": "64", "memory": "256Gi", "pods": "100"}}}
+	node := object{"metadata": object{"name": NodeName}, "status": object{"capacity": object{"cpu": "64", "memory": "256Gi", "ephemeral-storage": "1Ti", "pods": "100"}}}
 	return n, errors.Join(
 		c.request(ctx, http.MethodPost, "/api/v1/nodes", node, nil),
 		c.request(ctx, http.MethodPatch, "/api/v1/nodes/"+NodeName, object{"spec": object{"taints": nil}}, nil),

@@ -22,7 +22,7 @@ app.kubernetes.io/component: {{ last . }}
 {{- $offer := merge dict (default dict $resources.limits) (default dict $resources.requests) }}
 {{- $labels := include "weir.labels" (list .root .role) -}}
 metadata:
-  labels: {{- $labels | nindent 4 }}
+  labels: {{- merge (fromYaml $labels) (default dict .values.podLabels) | toYaml | nindent 4 }}
   annotations: {{ toJson .values.podAnnotations }}
 spec:
   serviceAccountName: {{ $name }}-{{ .role }}
@@ -33,6 +33,12 @@ spec:
   imagePullSecrets: {{ toJson $all.image.pullSecrets }}
   nodeSelector: {{ toJson .values.nodeSelector }}
   tolerations: {{ toJson .values.tolerations }}
+  {{- with .values.affinity }}
+  affinity: {{ toJson . }}
+  {{- end }}
+  {{- with .values.priorityClassName }}
+  priorityClassName: {{ quote . }}
+  {{- end }}
   topologySpreadConstraints:
     - maxSkew: 1
       topologyKey: kubernetes.io/hostname
@@ -40,12 +46,19 @@ spec:
       labelSelector:
         matchLabels: {{- $labels | nindent 10 }}
   securityContext:
+    {{- with $all.podSecurityContext }}
+    {{- toYaml . | nindent 4 }}
+    {{- else }}
     runAsNonRoot: true
     fsGroup: 65532
     seccompProfile: {type: RuntimeDefault}
+    {{- end }}
   containers:
     - name: weir
       image: {{ printf "%s:%s" $all.image.repository (default .root.Chart.AppVersion $all.image.tag) | quote }}
+      {{- with $all.image.pullPolicy }}
+      imagePullPolicy: {{ . }}
+      {{- end }}
       workingDir: /data
       args:
         - {{ .role }}
@@ -62,7 +75,7 @@ spec:
         {{- with $offer.cpu }}
         - --cores={{ divf (toString . | trimSuffix "m") (toString . | hasSuffix "m" | ternary 1000 1) }}
         {{- end }}
-        {{- with $offer.memory }}
+        {{- with default $offer.memory $all.taskManager.reservableMemory }}
         - --memory={{ . }}
         {{- end }}
         - --slots={{ $all.taskManager.slots }}
@@ -77,7 +90,7 @@ spec:
       env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-        {{- range $all.env }}
+        {{- range concat (default list $all.env) (default list .values.env) }}
         - {{ toJson . }}
         {{- end }}
       ports:
@@ -119,7 +132,7 @@ spec:
         - {{ toJson . }}
         {{- end }}
   volumes:
-    - {name: data, emptyDir: {}}
+    - {{ .values.dataVolume | default (dict "emptyDir" dict) | merge (dict "name" "data") | toJson }}
     - {name: tmp, emptyDir: {}}
     - {name: tls, secret: {secretName: {{ default (print $name "-" .role) .values.tlsSecret | quote }}}}
     {{- if $jobManager }}

@@ -3,10 +3,18 @@ adminSecret: own-admin
 settings: {state-memory: 100000000, log-level: warn}
 volumes: [{name: kafka, secret: {secretName: kafka}}]
 volumeMounts: [{name: kafka, mountPath: /etc/kafka}]
+image: {pullPolicy: Always}
+podSecurityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
 jobManager:
   tlsSecret: own-jobmanager
   settings: {spare-slots: 2, log-level: debug}
 taskManager:
   tlsSecret: own-taskmanager
   resources: {limits: {cpu: 1500m}}
+  reservableMemory: 1536Mi
+  podLabels: {team: ads, app.kubernetes.io/name: not-a-selector}
+  priorityClassName: streaming
+  affinity: {nodeAffinity: {}}
+  env: [{name: ROLE_ONLY, value: "1"}]
+  dataVolume: {emptyDir: {sizeLimit: 9Gi}}
 monitoring: {prometheusRule: true, dashboard: true, tokenSecret: scraper}
