@@ -38,6 +38,7 @@ type parsing struct {
 
 	endpoints    []Endpoint
 	defaultStart string // of ingresses
+	stateFun     bool   // the file has no Weir document
 }
 
 // ParseJob reads module.yaml: documents with a kind and a spec, in StateFun's format and with Weir's own kinds. Every
@@ -57,12 +58,12 @@ func ParseProjectJob(source []byte, file string, env Lookup, module string) (*Jo
 	if bad, ok := errors.AsType[*yamlfile.Error](err); ok {
 		p.found.addAt(placeOf(bad.Position), "", bad.Hint, "%s", bad.Message)
 	}
-	p.defaultStart = defaultStart(documents)
+	p.defaultStart, p.stateFun = defaultStart(documents), writtenForStateFun(documents)
 	var jobDocuments int
 	for _, d := range documents {
 		jobDocuments += p.document(d)
 	}
-	if writtenForStateFun(documents) {
+	if p.stateFun {
 		p.completeStateFun(module)
 	}
 	if jobDocuments == 0 {

@@ -251,7 +251,7 @@ func (o *object) done() {
 			known = known || k == name
 		}
 		if !known {
-			o.p.found.addAt(o.fields[name].at, joinPath(o.path, name), didYouMean(name, o.known), "unknown field %q", name)
+			o.unknown(name)
 		}
 	}
 }

@@ -46,6 +46,17 @@ func writtenForStateFun(documents []*yamlfile.Node) bool {
 	return true
 }
 
+// unknown reports a field that Weir does not read. In a StateFun file that is only a warning,
+// because StateFun ignores such fields and working files have them.
+func (o *object) unknown(name string) {
+	v, hint := value{at: o.fields[name].at, path: joinPath(o.path, name)}, didYouMean(name, o.known)
+	if !o.p.stateFun {
+		o.p.found.addAt(v.at, v.path, hint, "unknown field %q", name)
+		return
+	}
+	o.p.warn(v, "%s", strings.TrimSuffix(fmt.Sprintf("unknown field %.64q is ignored, as in StateFun; %s", name, hint), "; "))
+}
+
 // completeStateFun adds what a StateFun file cannot say. module is its project's module, or "".
 func (p *parsing) completeStateFun(module string) {
 	for i := range p.job.Ingresses {

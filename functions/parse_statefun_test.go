@@ -2,6 +2,7 @@ package functions_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -145,5 +146,24 @@ func TestStateFunFileWithoutEndpointsUsesItsProject(t *testing.T) {
 	}
 	if parsed(t, source+"---\nkind: weir.v1/module\nspec: {file: a.wasm}", nil).Ingresses[0].AwaitTopics {
 		t.Error("a Weir file may name a missing topic")
+	}
+}
+
+func TestUnknownFieldsAreWarningsOnlyInStateFunFiles(t *testing.T) {
+	const source = `kind: io.statefun.endpoints.v2/http
+spec: {functions: a/*, urlPathTemplate: "http://fn.invalid", transport: {maxNumBatchRequests: 200}}
+---
+kind: io.statefun.kafka.v1/egress
+spec: {id: a/out, address: "kafka.invalid:9092", consumerGroupId: a}
+`
+	job := parsed(t, source, nil)
+	if got := job.Endpoints()[0].MaxBatch; got != 1000 {
+		t.Errorf("the misplaced field set the batch size to %d", got)
+	}
+	_, err := functions.ParseJob([]byte(source+"---\nkind: weir.v1/job\nspec: {name: a}"), "module.yaml", nil)
+	for _, want := range []string{`unknown field "maxNumBatchRequests"`, `unknown field "consumerGroupId"`} {
+		if !strings.Contains(fmt.Sprint(job.Warnings), want) || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("want %s in the warnings %v, and in the error with a Weir document: %v", want, job.Warnings, err)
+		}
 	}
 }

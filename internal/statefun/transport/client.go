@@ -65,6 +65,7 @@ func New(config Config) *Client {
 	c.http = fasthttp.Client{
 		Name: "weir", DisablePathNormalizing: true, ReadBufferSize: headerBytes,
 		MaxConnsPerHost: e.Connections, MaxIdleConnDuration: e.IdleTimeout, MaxResponseBodySize: e.MaxBytes,
+		MaxConnDuration:  e.IdleTimeout, // pool_ttl also retires busy connections, so that new replicas get traffic
 		ConnPoolStrategy: fasthttp.LIFO, // lets the connections of a burst expire
 		ReadTimeout:      e.ReadTimeout, WriteTimeout: e.WriteTimeout,
 		Dial: func(address string) (net.Conn, error) { return c.dial(ctx, address, scheme == "https") },

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"compress/gzip"
 	"context"
 	"crypto/tls"
@@ -11,6 +12,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -121,4 +123,37 @@ func TestCloseEndsRequests(t *testing.T) {
 	if _, err := c.Post("cart", nil); !errors.Is(err, statefun.ErrUnavailable) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestBusyConnectionsAreRetired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dials := 0
+		c := New(Config{
+			Endpoint: &functions.Endpoint{URL: "http://fn.invalid", CallTimeout: time.Hour, ConnectTimeout: time.Hour, IdleTimeout: 2500 * time.Millisecond, Connections: 1, MaxBytes: 100},
+			Dial: func(context.Context, string, string) (net.Conn, error) {
+				dials++
+				client, server := net.Pipe()
+				go func() {
+					for requests := bufio.NewReader(server); ; {
+						if _, err := http.ReadRequest(requests); err != nil {
+							return
+						}
+						time.Sleep(time.Second)
+						io.WriteString(server, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nContent-Type: "+contentType+"\r\n\r\n")
+					}
+				}()
+				return client, nil
+			},
+		})
+		for range 12 {
+			if _, err := c.Post("f", nil); err != nil {
+				t.Error(err)
+			}
+		}
+		if dials != 3 {
+			t.Errorf("12 s of calls used %d connections, want 3", dials)
+		}
+		c.Close()
+		time.Sleep(time.Minute) // until the pool's cleaners have exited
+	})
 }
