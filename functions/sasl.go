@@ -32,6 +32,7 @@ type SASL struct {
 	ClientID        string `json:"clientId,omitempty"`
 	ClientSecret    string `json:"clientSecret,omitempty"`
 	Scope           string `json:"scope,omitempty"`
+	Audience        string `json:"audience,omitempty"`
 	Extensions      string `json:"extensions,omitempty"` // comma-separated name=value
 
 	// AWS_MSK_IAM signs with these keys.
@@ -84,6 +85,7 @@ func (s *SASL) fields() []saslField {
 		{"clientId", &s.ClientID, identityField, oauth, []string{"clientId", "oauth.client.id"}},
 		{"clientSecret", &s.ClientSecret, secretField, oauth, []string{"clientSecret", "oauth.client.secret"}},
 		{"scope", &s.Scope, identityField, oauth, []string{"scope", "oauth.scope"}},
+		{"audience", &s.Audience, identityField, oauth, []string{"oauth.audience"}},
 		{"extensions", &s.Extensions, identityField, oauth, nil},
 		{"accessKeyId", &s.AccessKeyID, identityField, iam, nil},
 		{"secretAccessKey", &s.SecretAccessKey, secretField, iam, nil},

@@ -73,6 +73,7 @@ func (a *KafkaSecurity) settings() []accessSetting {
 		{oauth + "client-id", &s.ClientID, "clientId", false, "OAuth client ID"},
 		{oauth + "client-secret", &s.ClientSecret, "clientSecret", true, "OAuth client secret"},
 		{oauth + "scope", &s.Scope, "scope", false, "OAuth scopes, separated by spaces"},
+		{oauth + "audience", &s.Audience, "audience", false, "audience of the requested OAuth token, for providers such as Auth0"},
 		{oauth + "extensions", &s.Extensions, "extensions", false, "SASL extensions, as name=value,name=value"},
 		{keyCA, &t.CA, "", false, "PEM file of the brokers' CA (default: the system's CAs)"},
 		{keyCert, &t.Cert, "", false, "PEM file of the client certificate"},

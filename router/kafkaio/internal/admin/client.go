@@ -230,16 +230,9 @@ func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescript
 	return all, nil
 }
 
-// Create creates a topic with the broker's own replication factor. One that exists is an error here.
+// Create is CreateTopic, except that it returns an error if the topic exists.
 func (c *Client) Create(ctx context.Context, topic string, partitions int, configs map[string]string) error {
-	values := map[string]*string{}
-	for k, v := range configs {
-		values[k] = &v
-	}
-	if resp, err := c.adm.CreateTopic(ctx, int32(partitions), -1, values, topic); err != nil {
-		return creationError(topic, named(err), resp.ErrMessage)
-	}
-	return nil
+	return named(CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, InSync: AvailableInSync, Required: configs, Exclusive: true}))
 }
 
 // Exists says whether a topic exists, and else which names are close to it, best first.

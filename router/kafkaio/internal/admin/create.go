@@ -34,6 +34,8 @@ const (
 type TopicSpec struct {
 	Name       string
 	Partitions int
+	// Exclusive makes it an error if the topic exists.
+	Exclusive bool
 	// MinReplicas is the lowest acceptable replication factor. Zero accepts any.
 	MinReplicas int
 	// InSync returns min.insync.replicas for a replication factor.
@@ -59,7 +61,7 @@ func CreateDurable(ctx context.Context, adm *kadm.Client, spec TopicSpec) error 
 		resp, err := adm.CreateTopic(ctx, int32(spec.Partitions), int16(replicas), spec.configs(replicas), spec.Name)
 		rejected := errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidConfig)
 		switch {
-		case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
+		case err == nil, errors.Is(err, kerr.TopicAlreadyExists) && !spec.Exclusive:
 			return nil
 		case errors.Is(err, kerr.InvalidReplicationFactor) && replicas > max(1, spec.MinReplicas):
 			replicas--
@@ -90,7 +92,7 @@ func (s *TopicSpec) configs(replicas int) map[string]*string {
 			configs[name] = &value
 		}
 	}
-	if s.InSync != nil {
+	if s.InSync != nil && configs[SettingInSync] == nil {
 		configs[SettingInSync] = kadm.StringPtr(strconv.Itoa(s.InSync(replicas)))
 	}
 	return configs

@@ -111,6 +111,9 @@ func requestToken(ctx context.Context, s *functions.SASL) (string, time.Duration
 	grant := clientcredentials.Config{
 		ClientID: s.ClientID, ClientSecret: s.ClientSecret, TokenURL: s.TokenEndpoint, Scopes: strings.Fields(s.Scope),
 	}
+	if s.Audience != "" {
+		grant.EndpointParams = url.Values{"audience": {s.Audience}}
+	}
 	token, err := grant.Token(context.WithValue(ctx, oauth2.HTTPClient, client))
 	switch {
 	case err != nil:

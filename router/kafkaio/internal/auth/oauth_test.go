@@ -34,7 +34,7 @@ func withEndpoint(t *testing.T, handler http.HandlerFunc) *Mechanism {
 	}
 	m, err := New(&functions.SASL{
 		Mechanism: "OAUTHBEARER", TokenEndpoint: server.URL, TokenEndpointCA: ca,
-		ClientID: "weir", ClientSecret: "hush", Scope: "a b", Extensions: "pools=p,q, cluster=c",
+		ClientID: "weir", ClientSecret: "hush", Scope: "a b", Audience: "kafka", Extensions: "pools=p,q, cluster=c",
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestTokenIsCachedRenewedAndKeptDuringAnOutage(t *testing.T) {
 	var issued atomic.Int32
 	var down atomic.Bool
 	m := withEndpoint(t, func(w http.ResponseWriter, r *http.Request) {
-		if id, _, _ := r.BasicAuth(); down.Load() || id != "weir" || r.FormValue("scope") != "a b" {
+		if id, _, _ := r.BasicAuth(); down.Load() || id != "weir" || r.FormValue("scope") != "a b" || r.FormValue("audience") != "kafka" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
