@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -23,7 +24,8 @@ func (c *call) record(r *result, service *functions.Service, now int64) (wait ti
 	switch {
 	case r.err != nil:
 		c.LastError = output.Truncate(r.err.Error())
-	case service != nil && slices.Contains(service.RetryOn, r.response.Status):
+	case service != nil && slices.Contains(service.RetryOn, r.response.Status),
+		service != nil && c.Attempts < service.Retry.Attempts && r.response.Status == http.StatusConflict && c.mayBeInProgress():
 		c.LastError = "status " + strconv.Itoa(r.response.Status)
 	default:
 		c.LastError = ""
@@ -33,6 +35,15 @@ func (c *call) record(r *result, service *functions.Service, now int64) (wait ti
 		return 0, false
 	}
 	return max(backoff(service.Retry, c.Attempts), retryAfter(r.response.Header, time.UnixMilli(now))), true
+}
+
+// mayBeInProgress reports whether the service may still be working on an earlier attempt. It then
+// responds with 409 to the same Idempotency-Key, which is not the result of the call.
+func (c *call) mayBeInProgress() bool {
+	if status, responded := strings.CutPrefix(c.LastError, "status "); responded {
+		return status == "409" || status == "502" || status == "504"
+	}
+	return c.LastError != "" && !strings.HasPrefix(c.LastError, "dial ")
 }
 
 // backoff doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.

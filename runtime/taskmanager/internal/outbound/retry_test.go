@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -23,6 +24,24 @@ func TestBackoff(t *testing.T) {
 	for attempts, most := range map[int]time.Duration{1: time.Second, 3: 4 * time.Second, 99: time.Minute} {
 		if got := backoff(functions.Retry{Backoff: time.Second, MaxBackoff: time.Minute}, attempts); got > most || got < most*4/5 {
 			t.Errorf("after %d attempts: got %v, want 80%% to 100%% of %v", attempts, got, most)
+		}
+	}
+}
+
+func TestConflictIsRetriedWhileAnEarlierAttemptMayBeRunning(t *testing.T) {
+	const timeout = 0
+	service := &functions.Service{RetryOn: []int{429, 504}, Retry: functions.Retry{Attempts: 4}}
+	// Only the last status of each sequence is the call's result.
+	for _, statuses := range [][]int{{409}, {429, 409}, {504, 409, 200}, {timeout, 409, 409, 200}, {timeout, 409, 409, 409}} {
+		var c call
+		for i, status := range statuses {
+			var r result
+			if r.response.Status = status; status == timeout {
+				r.err = errors.New("timed out after 10s")
+			}
+			if _, retry := c.record(&r, service, 0); retry != (i < len(statuses)-1) || !retry && c.LastError != "" {
+				t.Errorf("%v, attempt %d: retry = %t, error %q", statuses, i+1, retry, c.LastError)
+			}
 		}
 	}
 }
