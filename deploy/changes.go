@@ -16,6 +16,11 @@ type divertInput struct {
 	}
 }
 
+type rollbackInput struct {
+	JobPath
+	Version int `query:"version" required:"true" minimum:"1" doc:"A version from GET /v1/jobs/{job}/versions."`
+}
+
 type scaleInput struct {
 	JobPath
 	DryRun bool `query:"dryRun" doc:"Validate the request without changing anything."`
@@ -50,6 +55,8 @@ func (a *API) registerVerbs(api huma.API) {
 				return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return verb.call(ctx, in.Job) })
 			})
 	}
+	// A route of its own, because an older server would ignore a parameter and pick another version.
+	huma.Register(api, verbOperation("rollback-to", "Switch to a retained version, keeping the current state"), a.rollbackTo)
 	scale := verbOperation("scale", "Change the parallelism of a running job")
 	scale.Errors = append(scale.Errors, http.StatusUnprocessableEntity, http.StatusTooManyRequests)
 	huma.Register(api, scale, func(ctx context.Context, in *scaleInput) (*body[jobmanager.DeployedView], error) {
@@ -60,6 +67,9 @@ func (a *API) registerVerbs(api huma.API) {
 	huma.Register(api, verbOperation("divert", "Move a permanently rejected output record to the dead-letter topic"),
 		func(ctx context.Context, in *divertInput) (*body[jobmanager.LaneView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.LaneView, error) {
+				if err := a.guard.checkPolicy(ctx, in.Job); err != nil { // diverting resumes the job
+					return jobmanager.LaneView{}, err
+				}
 				return c.Divert(ctx, in.Job, in.Body.Lane)
 			})
 		})
@@ -69,6 +79,16 @@ func (a *API) registerVerbs(api huma.API) {
 				return c.Redrive(ctx, in.Job, in.Body.IDs)
 			})
 		})
+}
+
+func (a *API) rollbackTo(ctx context.Context, in *rollbackInput) (*body[jobmanager.JobView], error) {
+	m, ok := a.controller.(*jobmanager.Manager)
+	if !ok {
+		return nil, newProblem(http.StatusConflict, "no-older-version", "cannot roll back to that version", "this controller can only return to the previous version")
+	}
+	return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
+		return jobmanager.RollbackTo(ctx, m, in.Job, in.Version)
+	})
 }
 
 func verbOperation(verb, summary string) huma.Operation {

@@ -62,6 +62,9 @@ func (g *guard) policy(ctx context.Context, in *PolicyPath) (PolicyView, error) 
 
 // checkPolicy checks the current version of a job against the current policy.
 func (g *guard) checkPolicy(ctx context.Context, job string) error {
+	if g.access == nil {
+		return nil
+	}
 	versions, err := g.controller.Versions(ctx, job)
 	for i := range versions {
 		if versions[i].Current {
@@ -73,9 +76,6 @@ func (g *guard) checkPolicy(ctx context.Context, job string) error {
 
 // withinPolicy keeps a deployer from starting a job again after its policy was tightened.
 func (g *guard) withinPolicy(start func(context.Context, string) (jobmanager.JobView, error)) func(context.Context, string) (jobmanager.JobView, error) {
-	if g.access == nil {
-		return start
-	}
 	return func(ctx context.Context, job string) (jobmanager.JobView, error) {
 		if err := g.checkPolicy(ctx, job); err != nil {
 			return jobmanager.JobView{}, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -68,22 +69,39 @@ func resumeCommand(s *shell) *cobra.Command {
 }
 
 func rollbackCommand(s *shell) *cobra.Command {
-	return jobActionCommand(s, "rollback", "Roll a job back to its previous version",
-		"Switches to the previous version at the next checkpoint. State is not rolled back.",
-		"rolled back")
+	var to int
+	cmd := jobActionAt(s, "rollback", "Roll a job back to its previous version",
+		`Switches to the version that ran before the current one was deployed. Repeat it to go further back.
+State is not rolled back.`,
+		"rolled back", func(job string) string {
+			if to == 0 {
+				return apiclient.JobAction(job, "rollback")
+			}
+			return apiclient.JobAction(job, "rollback-to") + apiclient.Query("version", strconv.Itoa(to))
+		})
+	cmd.Example += "\n  weir rollback ad-billing --to 3"
+	cmd.Flags().IntVar(&to, "to", 0, "switch to this version instead; weir jobs JOB lists the versions")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("to") && to < 1 {
+			return usererr.Usagef("--to %d: want a version number of 1 or more", to)
+		}
+		return nil
+	}
+	return cmd
 }
 
 func stopCommand(s *shell) *cobra.Command {
 	var savepoint bool
 	var name string
-	cmd := jobActionWithQuery(s, "stop", "Take a final checkpoint and stop the job",
+	cmd := jobActionAt(s, "stop", "Take a final checkpoint and stop the job",
 		`Publishes all committed output before the job stops. Pending messages stay in the checkpoint: weir
 restart processes them, and weir delete discards them.`,
-		"stopped", func() string {
+		"stopped", func(job string) string {
+			path := apiclient.JobAction(job, "stop")
 			if !savepoint && name == "" {
-				return ""
+				return path
 			}
-			return "?" + url.Values{"savepoint": {"true"}, "savepointName": {name}}.Encode()
+			return path + "?" + url.Values{"savepoint": {"true"}, "savepointName": {name}}.Encode()
 		})
 	cmd.Flags().BoolVar(&savepoint, "savepoint", false, "create a savepoint from the final checkpoint")
 	cmd.Flags().StringVar(&name, "name", "", "savepoint name (default: the job name and the time)")
@@ -92,12 +110,11 @@ restart processes them, and weir delete discards them.`,
 
 // jobActionCommand returns a command that posts an action to a job and waits for the outcome.
 func jobActionCommand(s *shell, verb, short, long, done string) *cobra.Command {
-	return jobActionWithQuery(s, verb, short, long, done, func() string { return "" })
+	return jobActionAt(s, verb, short, long, done, func(job string) string { return apiclient.JobAction(job, verb) })
 }
 
-// jobActionWithQuery is jobActionCommand with a query string, which is built after flags are
-// parsed.
-func jobActionWithQuery(s *shell, verb, short, long, done string, query func() string) *cobra.Command {
+// jobActionAt is jobActionCommand with a path and query that are built after flags are parsed.
+func jobActionAt(s *shell, verb, short, long, done string, path func(job string) string) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " JOB", Short: short, Long: strings.TrimSpace(short + ".\n\n" + long),
 		Example:           "  weir " + verb + " ad-billing",
@@ -107,7 +124,7 @@ func jobActionWithQuery(s *shell, verb, short, long, done string, query func() s
 			var job jobmanager.JobView
 			var savepoint string
 			err := s.withProgress("waiting for "+args[0]+" to "+verb, func() error {
-				if err := api.Post(ctx, apiclient.JobAction(args[0], verb)+query(), nil, &job); err != nil {
+				if err := api.Post(ctx, path(args[0]), nil, &job); err != nil {
 					return err
 				}
 				savepoint = job.Savepoint

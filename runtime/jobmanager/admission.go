@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
@@ -46,4 +47,16 @@ func (c *Config) admittedClusterID(ctx context.Context, namespace string, cluste
 		return "", err
 	}
 	return c.ClusterID(ctx, cluster)
+}
+
+// admitStart calls Config.Admit if the next attempt starts a job that has been sleeping, or waiting
+// for upstream jobs. The recovery of a running job is exempt: a policy does not stop such a job, and
+// it may have committed output to publish.
+func (c *Config) admitStart(r *registry.Record, last *checkpoint.Manifest) error {
+	job := &r.Version(r.Current).Job
+	waking := r.Sleep != nil && r.Sleep.Attempt == last.Attempt
+	if waking || last.Attempt == 0 && len(job.After) > 0 {
+		return c.admit(job, r)
+	}
+	return nil
 }

@@ -107,46 +107,6 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 	return view, err
 }
 
-// Rollback makes the previous version current. The job keeps its state.
-func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return JobView{}, unknownJob(name)
-	}
-	if err := m.env.leading(ctx); err != nil {
-		return JobView{}, err
-	}
-	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.store.record, nil })
-	if err != nil {
-		return JobView{}, err
-	}
-	older, err := rollbackTarget(&planned)
-	if err == nil {
-		err = m.env.config.admit(&older.Job, &planned)
-	}
-	if err != nil {
-		return JobView{}, err
-	}
-	carry, _ := planOffsets(ctx, &m.env.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
-	done := make(chan changed, 1)
-	h.post(func(ctx context.Context, j *master) error {
-		target, err := rollbackTarget(j.store.record)
-		if err == nil && j.store.record.Current != planned.Current {
-			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
-		}
-		if err != nil {
-			done <- changed{err: err}
-			return nil
-		}
-		target.Offsets = carry
-		return j.advance(ctx, j.rollout.deploy(target, func(uint64, bool) DeployedView { return DeployedView{} }, done))
-	})
-	if _, err := h.await(ctx, done); err != nil {
-		return JobView{}, err
-	}
-	return m.Job(ctx, name)
-}
-
 // deployer does the part of a deployment that runs in the caller's goroutine: checking the job and
 // creating a new one. The job's rollout does the rest.
 type deployer struct{ env *environment }

@@ -147,6 +147,11 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 // recordAttempt writes the next attempt's number to the log before any of its tasks run.
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
+	if err := j.env.config.admitStart(j.store.record, j.store.manifest); err != nil {
+		j.log.Warn("the namespace's policy does not allow the job to start", "err", err)
+		j.status.lastError, j.status.fatal = err.Error(), err.Error()
+		return j.fire(ctx, lifecycle.FatalError)
+	}
 	if j.life.Phase() == lifecycle.Idle { // else tasks that have just ended would go from running to scheduled
 		j.events.updateTasks("the next attempt is starting")
 	}

@@ -157,29 +157,6 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 	return nil
 }
 
-// older is the version below the current one, for a rollback. It runs with the newest numbers, which are never taken back, and so does what is deployed after it.
-func rollbackTarget(r *registry.Record) (*registry.Version, error) {
-	at := -1
-	for i := range r.Versions {
-		if v := &r.Versions[i]; v.Deployed() < r.Version(r.Current).Deployed() && (at < 0 || v.Deployed() >= r.Versions[at].Deployed()) && !v.TakenBack {
-			at = i
-		}
-	}
-	if at < 0 {
-		return nil, refusal(http.StatusConflict, "no-older-version", "there is nothing to roll back to",
-			fmt.Sprintf("version %d is the oldest retained version of job %s", r.Current, r.Name))
-	}
-	target, last := r.Versions[at], &r.Versions[len(r.Versions)-1]
-	if err := last.Dictionary.Fits(&target.Job); err != nil {
-		return nil, incompatible(err, r.Current, target.Number, r.Current)
-	}
-	if err := last.Dictionary.Room(&target.Job); err != nil {
-		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
-	}
-	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
-	return &target, nil
-}
-
 func functionNames(job *functions.Job) []string {
 	var names []string
 	for i := range job.Modules {

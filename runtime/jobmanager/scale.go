@@ -19,6 +19,9 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 		if rests := j.status.stoppedProblem(); rests != nil {
 			return job, rests
 		}
+		if j.life.State() == Sleeping { // the new version wakes it
+			return job, m.env.config.admit(&job, j.store.record)
+		}
 		return job, nil
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ test("a job is deployed, upgraded, rolled back, scaled, saved, paused and resume
   await ui.confirm("Deployed outlet version 2");
   await expect(current.nth(3)).not.toHaveText(digest);
   await ui.button("Roll back").click();
-  await ui.confirm("Rolled back outlet");
+  await ui.confirm("Rolled back outlet to version 1");
   await expect(current.nth(3)).toHaveText(digest);
 
   await ui.button("Scale").click();

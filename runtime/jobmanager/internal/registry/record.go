@@ -34,7 +34,10 @@ type Record struct {
 	Discarded []eventlog.Event  `json:"discarded,omitempty"` // output dropped so far
 	Exhausted bool              `json:"exhausted,omitempty"` // the job stops because its bounded input has ended
 	Sleep     *Sleep            `json:"sleep,omitempty"`
-	Features  []string          `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
+	// Trail lists the deployments that led to the current one, which is last. A rollback removes the
+	// entries after its target. It lacks the changes made by releases that did not record it.
+	Trail    []int    `json:"trail,omitempty"`
+	Features []string `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
 
 	fresh bool // the job's first record, not yet written
 }
@@ -140,12 +143,16 @@ func (r *Record) Latest() int {
 	return number
 }
 
-// add appends a version. To make room it evicts reverted and autoscaled versions first and then
-// the oldest, but never the current one, which runs again if the new one cannot.
+// add appends a version. To make room it evicts reverted and autoscaled versions first, then
+// those that were rolled back, and then the oldest. It never evicts the current one, which runs
+// again if the new one cannot.
 func (r *Record) add(next *Version) {
 	versions := slices.Clone(r.Versions)
 	for len(versions) >= keptVersions {
 		at := slices.IndexFunc(versions, func(v Version) bool { return (v.TakenBack || v.ScaledFrom != 0) && v.Number != r.Current })
+		if at < 0 {
+			at = slices.IndexFunc(versions, r.rolledBack)
+		}
 		if at < 0 {
 			at = slices.IndexFunc(versions, func(v Version) bool { return v.Number != r.Current })
 		}
@@ -163,6 +170,7 @@ func (r *Record) Activate(next *Version) {
 		r.Version(next.Number).Dictionary, r.Versions[len(r.Versions)-1].Dictionary = next.Dictionary, next.Dictionary
 		r.Version(next.Number).Offsets = next.Offsets
 	}
+	r.Trail = slices.DeleteFunc(leadTo(r.trail(), next), func(n int) bool { return r.Deployment(n) == nil })
 	r.Current, r.Desired, r.Refused, r.Discard = next.Number, lifecycle.WantRunning, nil, false
 	r.Exhausted, r.Sleep = false, nil
 }
@@ -181,6 +189,7 @@ func (r *Record) Revert(before *Record) {
 		r.Versions = append(r.Versions, failed)
 	}
 	r.Versions[len(r.Versions)-1].Dictionary = names
+	r.Trail = before.Trail
 	r.Current, r.Desired, r.Discard, r.Exhausted = before.Current, before.Desired, before.Discard, before.Exhausted
 }
 

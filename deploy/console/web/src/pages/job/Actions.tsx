@@ -8,9 +8,18 @@ import { Deploy } from "./Deploy";
 export function Actions({ job }: JobProps) {
   const { name, namespace } = job;
   const stopped = ["suspended", "finished", "canceled", "failed"].includes(job.state);
-  const verb = (action: "pause" | "resume" | "rollback", done: string) => async () => {
+  const verb = (action: "pause" | "resume", done: string) => async () => {
     await unwrap(api.POST(`/v1/jobs/{job}:${action}`, ofJob(name)));
     return `${done} ${name}`;
+  };
+  const rollback = async (form: FormData) => {
+    const version = Number(field(form, "version"));
+    const result = await unwrap(
+      version
+        ? api.POST("/v1/jobs/{job}:rollback-to", { params: { path: { job: name }, query: { version } } })
+        : api.POST("/v1/jobs/{job}:rollback", ofJob(name)),
+    );
+    return `Rolled back ${name} to version ${String(result.version)}`;
   };
   const scale = async (form: FormData) => {
     const parallelism = Number(field(form, "parallelism"));
@@ -79,13 +88,17 @@ export function Actions({ job }: JobProps) {
         icon={Undo2}
         namespace={namespace}
         title={`Roll back ${name}?`}
-        run={verb("rollback", "Rolled back")}
+        run={rollback}
         unavailable={job.version === 1 && "There is no earlier version"}
         destructive
       >
         <p>
           The job returns to the code and settings that it had before version {job.version}. It keeps its current state.
         </p>
+        <label>
+          Another version (optional)
+          <input name="version" type="number" min={1} />
+        </label>
       </Action>
       <Deploy job={job} />
     </div>

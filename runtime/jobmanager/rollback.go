@@ -1,0 +1,131 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+// Rollback returns to the version that ran before the current one was deployed. The job keeps its
+// state.
+func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
+	return RollbackTo(ctx, m, name, 0)
+}
+
+// RollbackTo is Manager.Rollback to any retained version, or to the previous one if version is 0.
+// It changes nothing if the version is already current.
+func RollbackTo(ctx context.Context, m *Manager, name string, version int) (JobView, error) {
+	h := m.env.jobs.get(name)
+	if h == nil {
+		return JobView{}, unknownJob(name)
+	}
+	if err := m.env.leading(ctx); err != nil {
+		return JobView{}, err
+	}
+	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.store.record, nil })
+	if err != nil {
+		return JobView{}, err
+	}
+	if version == planned.Current {
+		return m.Job(ctx, name)
+	}
+	if version == 0 {
+		if version, err = previousVersion(ctx, &planned, h.history); err != nil {
+			return JobView{}, err
+		}
+	}
+	older, err := rollbackTarget(&planned, version)
+	if err == nil {
+		err = m.env.config.admit(&older.Job, &planned)
+	}
+	if err != nil {
+		return JobView{}, err
+	}
+	carry, _ := planOffsets(ctx, &m.env.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
+	done := make(chan changed, 1)
+	h.post(func(ctx context.Context, j *master) error {
+		target, err := rollbackTarget(j.store.record, version)
+		if err == nil && j.store.record.Current != planned.Current {
+			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
+		}
+		if err != nil {
+			done <- changed{err: err}
+			return nil
+		}
+		target.Offsets = carry
+		return j.advance(ctx, j.rollout.deploy(target, func(uint64, bool) DeployedView { return DeployedView{} }, done))
+	})
+	if _, err := h.await(ctx, done); err != nil {
+		return JobView{}, err
+	}
+	return m.Job(ctx, name)
+}
+
+// previousVersion returns the default target of a rollback.
+func previousVersion(ctx context.Context, r *registry.Record, history *eventlog.Log) (int, error) {
+	v := r.Previous()
+	if v == nil {
+		history.AwaitLoaded(ctx)
+		events, _ := history.After(0)
+		v = previousInEvents(r, events)
+	}
+	if v == nil {
+		return 0, refusal(http.StatusConflict, "no-older-version", "there is nothing to roll back to",
+			fmt.Sprintf("job %s retains no version that ran before version %d; weir jobs %[1]s lists the versions for --to", r.Name, r.Current))
+	}
+	return v.Number, nil
+}
+
+// replacement matches the detail of a deployment's event, as each release words it.
+var replacement = regexp.MustCompile(`^version (\d+) (?:replaces|in place of) (\d+)`)
+
+// previousInEvents finds the predecessor of a version that was deployed by a release without
+// Record.Trail. If the event has expired, it returns the next lower version, as those releases did.
+func previousInEvents(r *registry.Record, events []Event) *registry.Version {
+	number := r.Version(r.Current).Deployed()
+	for _, e := range slices.Backward(events) {
+		match := replacement.FindStringSubmatch(e.Detail)
+		if e.Kind != eventlog.Deployed && e.Kind != eventlog.Scaled || match == nil || match[1] != strconv.Itoa(number) {
+			continue
+		}
+		number, _ = strconv.Atoi(match[2]) // only digits
+		if v := r.Version(number); v != nil {
+			return v
+		}
+	}
+	for number--; number > 0; number-- {
+		if v := r.Deployment(number); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// rollbackTarget returns a retained version with the newest function and state IDs, because IDs are
+// never reused.
+func rollbackTarget(r *registry.Record, number int) (*registry.Version, error) {
+	v := r.Version(number)
+	if v == nil || v.TakenBack {
+		why := "does not exist or is no longer retained"
+		if v != nil {
+			why = "failed to start when it was deployed"
+		}
+		return nil, refusal(http.StatusConflict, "no-older-version", "cannot roll back to that version",
+			fmt.Sprintf("version %d of job %s %s; weir jobs %[2]s lists its versions", number, r.Name, why))
+	}
+	target, last := *v, &r.Versions[len(r.Versions)-1]
+	if err := last.Dictionary.Fits(&target.Job); err != nil {
+		return nil, incompatible(err, r.Current, target.Number, r.Current)
+	}
+	if err := last.Dictionary.Room(&target.Job); err != nil {
+		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
+	}
+	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
+	return &target, nil
+}
