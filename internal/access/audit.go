@@ -3,14 +3,20 @@ package access
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-const auditDirectory = "access/audit"
+const (
+	auditDirectory = "access/audit"
+	// expiryInterval is the longest time between two deletions of old entries.
+	expiryInterval = time.Hour
+)
 
 // AuditEntry records one attempted change.
 type AuditEntry struct {
@@ -62,7 +68,9 @@ func (a Audit) List(ctx context.Context, by Principal, before string, limit int)
 			break
 		}
 		var entry AuditEntry
-		if err := readJSON(ctx, a.Storage, name, &entry); err != nil {
+		if err := readJSON(ctx, a.Storage, name, &entry); errors.Is(err, checkpoint.ErrNotExist) {
+			continue // it has just expired
+		} else if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
 		}
 		if by.Can(Admin, entry.Namespace) {
@@ -70,4 +78,33 @@ func (a Audit) List(ctx context.Context, by Principal, before string, limit int)
 		}
 	}
 	return entries, nil
+}
+
+// Expire deletes the entries that are older than retention, periodically until ctx is done. Several
+// processes may run it at once.
+func (a Audit) Expire(ctx context.Context, retention time.Duration, log *slog.Logger) {
+	for {
+		if err := a.deleteBefore(ctx, time.Now().Add(-retention)); err != nil && ctx.Err() == nil {
+			log.Warn("cannot delete old audit entries; retrying later", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(max(retention/10, time.Second), expiryInterval)):
+		}
+	}
+}
+
+func (a Audit) deleteBefore(ctx context.Context, cutoff time.Time) error {
+	names, err := listFresh(ctx, a.Storage, auditDirectory)
+	if err != nil {
+		return err
+	}
+	end, _ := slices.BinarySearch(names, fmt.Sprintf("%s/%020d", auditDirectory, max(cutoff.UnixNano(), 0)))
+	for _, name := range names[:end] {
+		if err := a.Storage.Delete(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }

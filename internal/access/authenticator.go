@@ -61,7 +61,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, header []byte) (Princi
 	}
 	entry, ok := a.store.current.Load().tokens[hash]
 	if !ok && bytes.HasPrefix(token, []byte(tokenPrefix)) {
-		a.store.refreshAfterMiss(ctx)
+		if a.store.onMiss.refresh(ctx) != nil { // Store.Run logs storage failures
+			return Principal{}, fmt.Errorf("%w: this process cannot read new tokens from the checkpoint storage; try again", ErrUnavailable)
+		}
 		entry, ok = a.store.current.Load().tokens[hash]
 	}
 	if !ok {

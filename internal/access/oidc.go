@@ -1,57 +1,37 @@
 package access
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
-	"net/netip"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 )
 
 const (
-	providerTimeout = 10 * time.Second
 	// A verified JWT is cached, because a signature check costs more than an invocation.
 	maxCachedJWTs = 4096
 	jwtCacheTime  = time.Minute
 )
-
-// ClaimRule gives a grant to JWTs whose claim equals Value, or is a list that contains it.
-type ClaimRule struct {
-	Claim string `json:"claim"`
-	Value string `json:"value"`
-	Grant
-}
-
-// matches also follows a dotted path into nested claims, as in Keycloak's realm_access.roles.
-func (r ClaimRule) matches(claims map[string]any) bool {
-	if r.Claim == "email" && claims["email_verified"] != true {
-		return false // many providers let users enter any address
-	}
-	value, ok := claims[r.Claim]
-	if !ok {
-		value = claims
-		for name := range strings.SplitSeq(r.Claim, ".") {
-			object, _ := value.(map[string]any)
-			value = object[name]
-		}
-	}
-	list, _ := value.([]any)
-	return value == r.Value || slices.Contains(list, any(r.Value))
-}
 
 // OIDCConfig names an OpenID Connect provider, and maps its claims to roles.
 type OIDCConfig struct {
 	Issuer   string      `json:"issuer"`
 	Audience string      `json:"audience"`
 	Rules    []ClaimRule `json:"rules"`
+	// CA and TokenFile are optional paths: the provider's CA, and a bearer token for its documents.
+	CA        string `json:"ca,omitempty"`
+	TokenFile string `json:"tokenFile,omitempty"`
 }
 
 func (c OIDCConfig) validate() error {
@@ -59,8 +39,7 @@ func (c OIDCConfig) validate() error {
 	if err != nil {
 		return err
 	}
-	ip, err := netip.ParseAddr(issuer.Hostname())
-	if loopback := issuer.Hostname() == "localhost" || err == nil && ip.IsLoopback(); issuer.Scheme != "https" && !loopback {
+	if !confidential(issuer) {
 		return errors.New("the issuer must be an https URL, unless it is on loopback")
 	}
 	if c.Audience == "" {
@@ -83,11 +62,10 @@ func (c OIDCConfig) validate() error {
 // OIDC verifies the JWTs of one provider.
 type OIDC struct {
 	config OIDCConfig
-	client *http.Client
 	log    *slog.Logger
+	keys   *keyCache
 
-	discovering sync.Mutex
-	verifier    *oidc.IDTokenVerifier // nil until discovery succeeds
+	loggedAt atomic.Int64 // Unix time of the last logged refusal
 
 	mu    sync.RWMutex
 	cache map[digest]verifiedJWT
@@ -101,25 +79,7 @@ type verifiedJWT struct {
 // NewOIDC returns a verifier that contacts the provider on first use, so that the provider's outage
 // does not keep jobs from starting.
 func NewOIDC(config OIDCConfig, log *slog.Logger) *OIDC {
-	client := &http.Client{Timeout: providerTimeout, Transport: &throttled{log: log}}
-	return &OIDC{config: config, client: client, log: log, cache: map[digest]verifiedJWT{}}
-}
-
-func (o *OIDC) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
-	o.discovering.Lock()
-	defer o.discovering.Unlock()
-	if o.verifier != nil {
-		return o.verifier, nil
-	}
-	provider, err := oidc.NewProvider(oidc.ClientContext(context.WithoutCancel(ctx), o.client), o.config.Issuer)
-	if err != nil {
-		if !errors.Is(err, errThrottled) {
-			o.log.Warn("OIDC discovery failed", "issuer", o.config.Issuer, "err", err)
-		}
-		return nil, fmt.Errorf("%w: OIDC discovery failed; see the server's log", ErrUnavailable)
-	}
-	o.verifier = provider.Verifier(&oidc.Config{ClientID: o.config.Audience})
-	return o.verifier, nil
+	return &OIDC{config: config, log: log, keys: newKeyCache(config, log), cache: map[digest]verifiedJWT{}}
 }
 
 func (o *OIDC) verify(ctx context.Context, hash digest, raw []byte) (Principal, error) {
@@ -129,15 +89,36 @@ func (o *OIDC) verify(ctx context.Context, hash digest, raw []byte) (Principal, 
 	if time.Now().Before(cached.until) {
 		return cached.principal, nil
 	}
-	verifier, err := o.discover(ctx)
+	token, keysUntil, err := o.keys.verify(ctx, string(raw))
+	if errors.Is(err, ErrUnavailable) {
+		return Principal{}, err
+	}
+	if err != nil {
+		return Principal{}, o.refuse(failedCheck(err))
+	}
+	p, err := o.principal(token)
 	if err != nil {
 		return Principal{}, err
 	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.cache) >= maxCachedJWTs {
+		clear(o.cache)
+	}
+	o.cache[hash] = verifiedJWT{p, time.Now().Add(min(jwtCacheTime, time.Until(token.Expiry), time.Until(keysUntil)))}
+	return p, nil
+}
+
+func (o *OIDC) principal(token *oidc.IDToken) (Principal, error) {
+	var payload json.RawMessage
+	if token.Subject == "" || token.Claims(&payload) != nil {
+		return Principal{}, o.refuse("has no subject")
+	}
 	var claims map[string]any
-	token, err := verifier.Verify(ctx, string(raw))
-	// The library's error is omitted because it can quote parts of the token.
-	if err != nil || token.Subject == "" || token.Claims(&claims) != nil {
-		return Principal{}, fmt.Errorf("%w: cannot verify the JWT; check its expiry, issuer, audience and subject", ErrUnauthenticated)
+	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder.UseNumber() // IDs keep every digit
+	if decoder.Decode(&claims) != nil {
+		return Principal{}, o.refuse("has malformed claims")
 	}
 	p := Principal{Name: "oidc:" + token.Subject, Grants: []Grant{}}
 	for _, rule := range o.config.Rules {
@@ -145,11 +126,35 @@ func (o *OIDC) verify(ctx context.Context, hash digest, raw []byte) (Principal, 
 			p.Grants = append(p.Grants, rule.Grant)
 		}
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.cache) >= maxCachedJWTs {
-		clear(o.cache)
+	if len(p.Grants) == 0 {
+		o.log.Warn("no OIDC rule matches a valid JWT", "principal", p.Name, "claims", slices.Sorted(maps.Keys(claims)))
 	}
-	o.cache[hash] = verifiedJWT{p, time.Now().Add(min(jwtCacheTime, time.Until(token.Expiry)))}
 	return p, nil
+}
+
+// refuse returns the error for an invalid JWT, and logs at most one such error per second.
+func (o *OIDC) refuse(reason string) error {
+	if now := time.Now().Unix(); o.loggedAt.Swap(now) != now {
+		o.log.Warn("refused a JWT", "reason", reason, "want_issuer", o.config.Issuer, "want_audience", o.config.Audience)
+	}
+	return fmt.Errorf("%w: the JWT %s", ErrUnauthenticated, reason)
+}
+
+const badSignature = "is not signed by a current key of the server's OIDC provider; get a new one"
+
+// failedCheck rewords an error of the library, which has no types for most of them and can quote
+// parts of the token.
+func failedCheck(err error) string {
+	for prefix, reason := range map[string]string{
+		"failed to verify signature": badSignature,
+		"oidc: id token issued by":   "has the wrong issuer; compare its iss claim with --oidc-config",
+		"oidc: expected audience":    "has the wrong audience; compare its aud claim with --oidc-config",
+		"oidc: token is expired":     "has expired; get a new one",
+		"oidc: current time":         "is not valid yet; check its nbf claim and the server's clock",
+	} {
+		if strings.HasPrefix(err.Error(), prefix) {
+			return reason
+		}
+	}
+	return "is malformed, or uses an algorithm that the provider does not list"
 }

@@ -21,7 +21,7 @@ func ParseOIDCConfig(source []byte) (OIDCConfig, error) {
 		return c, errors.New("want one YAML document with issuer, audience and rules")
 	}
 	var rules []*yamlfile.Node
-	if err := readFields(documents[0], map[string]any{"issuer": &c.Issuer, "audience": &c.Audience, "rules": &rules}); err != nil {
+	if err := readFields(documents[0], map[string]any{"issuer": &c.Issuer, "audience": &c.Audience, "rules": &rules, "ca": &c.CA, "tokenFile": &c.TokenFile}); err != nil {
 		return c, err
 	}
 	for _, node := range rules {

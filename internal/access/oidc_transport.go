@@ -1,33 +1,70 @@
 package access
 
 import (
-	"errors"
-	"log/slog"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"net/http"
-	"sync"
-	"time"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
 )
 
-const providerInterval = time.Second
-
-var errThrottled = errors.New("the provider was asked less than a second ago")
-
-// throttled spaces the requests for each of a provider's URLs. Otherwise every JWT with an unknown
-// key ID would cause one.
-type throttled struct {
-	log  *slog.Logger
-	last sync.Map // URL to time.Time
+// ResolveFiles makes CA and TokenFile relative to dir, and checks that they can be read.
+func (c *OIDCConfig) ResolveFiles(dir string) error {
+	for _, path := range []*string{&c.CA, &c.TokenFile} {
+		if *path != "" && !filepath.IsAbs(*path) {
+			*path = filepath.Join(dir, *path)
+		}
+	}
+	_, err := c.client()
+	return err
 }
 
-func (t *throttled) RoundTrip(r *http.Request) (*http.Response, error) {
-	url := r.URL.Redacted()
-	if last, ok := t.last.Load(url); ok && time.Since(last.(time.Time)) < providerInterval {
-		return nil, errThrottled
+// client reads the files on each call, because Kubernetes rotates them.
+func (c OIDCConfig) client() (*http.Client, error) {
+	t := providerTransport{next: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: providerTimeout}}
+	if c.CA != "" {
+		pem, err := os.ReadFile(c.CA)
+		if err != nil {
+			return nil, fmt.Errorf("ca: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("ca: %s contains no PEM certificate", c.CA)
+		}
+		t.next.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	response, err := http.DefaultTransport.RoundTrip(r)
-	t.last.Store(url, time.Now())
-	if err != nil {
-		t.log.Warn("cannot reach the OIDC provider", "url", url, "err", err)
+	if c.TokenFile != "" {
+		token, err := os.ReadFile(c.TokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("tokenFile: %w", err)
+		}
+		if t.token = strings.TrimSpace(string(token)); t.token == "" {
+			return nil, fmt.Errorf("tokenFile: %s is empty", c.TokenFile)
+		}
 	}
-	return response, err
+	return &http.Client{Transport: t}, nil
+}
+
+// providerTransport adds a bearer token, except after a redirect or on an unencrypted network.
+type providerTransport struct {
+	next  *http.Transport
+	token string
+}
+
+func (t providerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.token != "" && r.Response == nil && confidential(r.URL) {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+t.token)
+	}
+	return t.next.RoundTrip(r)
+}
+
+// confidential reports whether a URL uses TLS or loopback.
+func confidential(u *url.URL) bool {
+	ip, err := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "https" || u.Hostname() == "localhost" || err == nil && ip.IsLoopback()
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +29,7 @@ const (
 	// maxStaleness replaces that bound while the storage is unavailable.
 	maxStaleness = 5 * time.Minute
 	// missInterval and missTimeout limit the storage requests that unknown tokens cause.
-	missInterval = 250 * time.Millisecond
+	missInterval = 100 * time.Millisecond
 	missTimeout  = 2 * time.Second
 )
 
@@ -58,14 +57,13 @@ type Store struct {
 	current  atomic.Pointer[snapshot]
 	updating *semaphore.Weighted // held while current is replaced
 	stale    atomic.Bool
-
-	missMu   sync.Mutex
-	lastMiss time.Time
+	onMiss   *refresher // lets a new token work here before the next periodic refresh
 }
 
 // OpenStore reads the stored tokens and policies.
 func OpenStore(ctx context.Context, storage checkpoint.Storage) (*Store, error) {
 	s := &Store{storage: storage, updating: semaphore.NewWeighted(1)}
+	s.onMiss = newRefresher(missInterval, missTimeout, s.Refresh)
 	s.current.Store(&snapshot{tokens: map[digest]tokenEntry{}, policies: map[string]Policy{}})
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
@@ -102,19 +100,6 @@ func (s *Store) Refresh(ctx context.Context) error {
 	}
 	defer s.updating.Release(1)
 	return s.catchUp(ctx)
-}
-
-// refreshAfterMiss lets a new token work on other processes before their next periodic refresh.
-func (s *Store) refreshAfterMiss(ctx context.Context) {
-	s.missMu.Lock()
-	defer s.missMu.Unlock()
-	if time.Since(s.lastMiss) < missInterval {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, missTimeout)
-	defer cancel()
-	_ = s.Refresh(ctx) // the token stays unknown, and Run reports storage failures
-	s.lastMiss = time.Now()
 }
 
 func (s *Store) update(ctx context.Context, decide func(*snapshot) (change, error)) error {

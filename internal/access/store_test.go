@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -94,5 +95,26 @@ func FuzzParseOIDCConfig(f *testing.F) {
 		if c, err := ParseOIDCConfig([]byte(source)); err == nil && (c.Issuer == "" || c.Audience == "" || len(c.Rules) == 0) {
 			t.Errorf("accepted %+v", c)
 		}
+	})
+}
+
+func TestNewTokensWorkAtOnceOnAFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		storage := &outage{}
+		leader, follower := open(t, storage), open(t, storage)
+		for _, name := range []string{"a", "b", "c"} {
+			secret, err := leader.store.CreateToken(t.Context(), leader.admin, Token{Name: name, Grant: Grant{Invoker, "a"}})
+			wantErr(t, err, nil)
+			login(t, follower, secret, nil)
+		}
+		var callers sync.WaitGroup
+		for range 100 {
+			callers.Go(func() { login(t, follower, tokenPrefix+"unknown", ErrUnauthenticated) })
+		}
+		if callers.Wait(); follower.store.onMiss.started.Load() != 4 {
+			t.Error("concurrent misses did not share one refresh")
+		}
+		storage.down.Store(true)
+		login(t, follower, tokenPrefix+"unknown", ErrUnavailable)
 	})
 }

@@ -76,6 +76,9 @@ func openAuthenticator(w *Resources, store *access.Store) (_ *access.Authenticat
 			return nil, fmt.Errorf("configuration: oidc-config: %w", err)
 		}
 		settings, err := access.ParseOIDCConfig(source)
+		if err == nil {
+			err = settings.ResolveFiles(filepath.Dir(file))
+		}
 		if err != nil {
 			return nil, usererr.New(fmt.Sprintf("configuration: %s: %v", file, err), "see weir help security")
 		}
