@@ -34,6 +34,8 @@ type Config struct {
 	// Access protects everything but Invoke, which must authenticate its own requests. If it is nil,
 	// every request is allowed.
 	Access *Access
+	// Reserve, if set, lets cleanup operations run on a full disk.
+	Reserve Reserve
 }
 
 // Release is the answer of GET /v1/version: what runs, and where its other ports are.
@@ -83,7 +85,7 @@ func New(cfg Config, controller Controller) (*API, error) {
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
 	config.CreateHooks = nil // they add $schema to every answer
 	api := humago.New(a.mux, config)
-	a.guard = guard{cfg.Access, controller, cfg.Modules, a.cfg.Log}
+	a.guard = guard{cfg.Access, controller, cfg.Modules, a.cfg.Log, cfg.Reserve}
 	a.guard.protect(api)
 	a.guard.registerTokens(api)
 	a.guard.registerPolicies(api)

@@ -35,7 +35,7 @@ func (g *guard) audited(hc huma.Context, namespace string, next func(huma.Contex
 	}
 	if err := write(log.Begin); err != nil {
 		return newProblem(http.StatusServiceUnavailable, "audit-unavailable", "cannot write the audit log",
-			err.Error()+"\nnothing was changed; check the checkpoint storage and try again")
+			err.Error()+"\nnothing was changed; check the checkpoint storage, or free space with weir savepoints delete or weir delete")
 	}
 	next(hc)
 	entry.Status, entry.Detail = hc.Status(), fmt.Sprintf("%.*s", maxAuditText, entry.Detail)

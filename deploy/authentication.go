@@ -25,6 +25,7 @@ type guard struct {
 	controller Controller
 	modules    *Modules
 	log        *slog.Logger
+	reserve    Reserve // may be nil
 }
 
 // caller is the state of one request. The zero value may do nothing.

@@ -1,4 +1,5 @@
 # A development stack without authentication. Its ports are published on loopback only.
+# For weir produce, consume and topics on the host, set WEIR_KAFKA=127.0.0.1:9092.
 name: weir
 services:
   weir:
@@ -8,6 +9,7 @@ services:
       - --listen=0.0.0.0:8088
       - --data-plane=0.0.0.0:8089
       - --insecure-listen
+      - --allowed-hosts=weir # with localhost; refusing other names prevents DNS rebinding
       - --kafka=kafka:19092
       - --redis=redis:6379
     ports: ["127.0.0.1:8088:8088", "127.0.0.1:8089:8089"]

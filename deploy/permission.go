@@ -70,6 +70,7 @@ func (g *guard) protect(api huma.API) {
 		op.Extensions[permissionExtension] = permissionOf(op)
 	})
 	if g.access == nil {
+		api.UseMiddleware(g.withReserve)
 		return
 	}
 	api.UseMiddleware(func(hc huma.Context, next func(huma.Context)) {
@@ -80,7 +81,7 @@ func (g *guard) protect(api huma.API) {
 		case hc.Operation().Method == http.MethodGet || needed.Role == access.Viewer:
 			next(hc)
 		default:
-			err = g.audited(hc, namespace, next)
+			g.withReserve(hc, func(hc huma.Context) { err = g.audited(hc, namespace, next) })
 		}
 		if err != nil {
 			_, w := humago.Unwrap(hc)

@@ -46,14 +46,19 @@ type countingStorage struct {
 	checkpoint.MemoryStorage
 	created   int
 	auditFull bool
+	released  bool
 }
 
 func (s *countingStorage) Create(ctx context.Context, name string, write func(io.Writer) error) error {
-	if s.created++; s.auditFull && strings.Contains(name, "audit") {
+	if s.created++; s.auditFull && !s.released && strings.Contains(name, "audit") {
 		return errors.New("disk full")
 	}
 	return s.MemoryStorage.Create(ctx, name, write)
 }
+
+// Release and Refill make the storage its own reserve.
+func (s *countingStorage) Release() { s.released = true }
+func (s *countingStorage) Refill()  { s.released = false }
 
 type protectedAPI struct {
 	api     *deploy.API
@@ -80,7 +85,7 @@ func newProtectedAPI(t *testing.T) *protectedAPI {
 	})
 	check(err)
 	p.api, err = deploy.New(deploy.Config{
-		Modules: modules, Invoke: invoke, Metrics: http.NotFoundHandler(),
+		Modules: modules, Invoke: invoke, Metrics: http.NotFoundHandler(), Reserve: &p.storage,
 		Access: &deploy.Access{Authenticator: authenticator, Admission: &access.Admission{Store: store}},
 	}, inDefault{&deploytest.Controller{}})
 	check(err)
@@ -167,6 +172,20 @@ func TestNoChangeWithoutAnAuditEntry(t *testing.T) {
 	}
 	if list := p.send(p.admin, "GET", "/v1/tokens", "").Body.String(); strings.Contains(list, "unrecorded") {
 		t.Errorf("the token was created: %s", list)
+	}
+}
+
+func TestCleanupOnAFullDiskUsesTheReserve(t *testing.T) {
+	p := newProtectedAPI(t)
+	p.storage.auditFull = true
+	for path, method := range map[string]string{
+		"/v1/tokens/other/viewer": "DELETE", "/v1/savepoints/old": "DELETE", "/v1/jobs/old": "DELETE",
+		"/v1/jobs/old:cancel": "POST", "/v1/jobs/old:discard-output": "POST",
+	} {
+		w := p.send(p.admin, method, path, "")
+		if log := p.send(p.admin, "GET", "/v1/audit", "").Body.String(); !strings.Contains(log, path+`","status"`) || p.storage.released {
+			t.Errorf("%s has no audited outcome, or kept the reserve: %d %s", path, w.Code, w.Body)
+		}
 	}
 }
 

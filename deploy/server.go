@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/internal/access"
 )
 
 const (
@@ -48,6 +50,9 @@ type ListenConfig struct {
 	// Authenticated states that the handler requires tokens, so any address and host name is safe.
 	Authenticated bool
 	TLS           *tls.Config // nil serves plain HTTP
+	// AllowedHosts, if set, lists the names that requests may use in addition to localhost and IP
+	// addresses, separated by commas. It applies on any address.
+	AllowedHosts string
 }
 
 // Listen is like the function Listen, with the protection that c describes.
@@ -69,8 +74,8 @@ func (c ListenConfig) Listen(address string, handler http.Handler, log *slog.Log
 	if c.TLS != nil {
 		listener = tls.NewListener(listener, c.TLS)
 	}
-	if loopback && !c.Authenticated {
-		handler = loopbackOnly(handler)
+	if loopback && !c.Authenticated || c.AllowedHosts != "" {
+		handler = loopbackOnly(handler, c.AllowedHosts)
 	}
 	return &Server{
 		listener: listener,
@@ -142,15 +147,15 @@ func loopbackHost(host string) bool {
 
 // loopbackOnly refuses requests for other hosts: a name that an attacker's DNS points at 127.0.0.1 is how a web page
 // would get past the browser's origin check.
-func loopbackOnly(next http.Handler) http.Handler {
+func loopbackOnly(next http.Handler, allowed string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
 		if err != nil {
 			host = r.Host
 		}
-		if !loopbackHost(host) {
+		if !loopbackHost(host) && !access.HostAllowed(allowed, r.Host) {
 			newProblem(http.StatusForbidden, "foreign-host", "request for another host",
-				fmt.Sprintf("this listener is local and does not serve host %.256q; use localhost or 127.0.0.1", r.Host)).write(w)
+				fmt.Sprintf("this listener does not serve host %.256q; use localhost or 127.0.0.1, or add it to --allowed-hosts", r.Host)).write(w)
 			return
 		}
 		next.ServeHTTP(w, r)

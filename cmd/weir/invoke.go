@@ -1,15 +1,21 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/router"
 )
 
 func invokeCommand(s *shell) *cobra.Command {
@@ -47,7 +53,7 @@ is read from standard input. If the job is starting or recovering, the command r
 			}
 			var got apiclient.Reply
 			err = s.withProgress("waiting for the reply of "+args[0], func() error {
-				got, err = api.Invoke(ctx, s.timeout, &in)
+				got, err = invokeInOwnNamespace(ctx, api, s.timeout, in)
 				return err
 			})
 			if err != nil {
@@ -56,13 +62,35 @@ is read from standard input. If the job is starting or recovering, the command r
 			return showReply(s, got, in.ExactFuel)
 		},
 	}
-	cmd.Flags().StringVar(&in.Tenant, "tenant", "", "namespace of the job, if it is not the default one")
+	cmd.Flags().StringVar(&in.Tenant, "tenant", "", "namespace of the job (default: \"default\", or the token's only namespace)")
 	cmd.Flags().StringVar(&in.IdempotencyKey, "idempotency-key", "", "run calls with the same idempotency key only once")
 	cmd.Flags().StringVar(&in.ValueType, "type", "", "value type of BODY for a remote function, such as example/GreetRequest")
 	cmd.Flags().BoolVar(&in.Async, "async", false, "return when the call is durable, without waiting for the reply")
 	cmd.Flags().BoolVarP(&in.ExactFuel, "verbose", "v", false, "also print the commit epoch and the fuel used")
 	acceptKeys(cmd)
 	return cmd
+}
+
+// invokeInOwnNamespace makes a call. If the call names no namespace and the token may not use the
+// default one, it goes to the token's only namespace.
+func invokeInOwnNamespace(ctx context.Context, api *apiclient.Client, timeout time.Duration, in apiclient.Invocation) (apiclient.Reply, error) {
+	reply, err := api.Invoke(ctx, timeout, &in)
+	refused, ok := errors.AsType[*router.Problem](err)
+	if !ok || refused.Type != "forbidden" || in.Tenant != "" {
+		return reply, err
+	}
+	var caller access.Principal
+	if api.Call(ctx, http.MethodGet, "/v1/whoami", nil, &caller) != nil || caller.Can(access.Invoker, "default") {
+		return reply, err
+	}
+	switch own := caller.Namespaces(access.Invoker); {
+	case len(own) == 1:
+		in.Tenant = own[0]
+		return api.Invoke(ctx, timeout, &in)
+	case len(own) > 1:
+		refused.Detail += "\nchoose a namespace with --tenant: " + strings.Join(own, ", ")
+	}
+	return reply, err
 }
 
 // showReply prints the bytes of a reply as they are; a line ends behind them. What else there is to tell goes elsewhere.

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -71,7 +72,22 @@ func stream[V any](s *shell, cmd *cobra.Command, path string, follow bool, text 
 	if follow && errors.Is(err, context.Canceled) {
 		return nil // interrupting is how following ends
 	}
+	if follow && err == nil {
+		return checkToken(ctx, api)
+	}
 	return incompleteOutput(err)
+}
+
+// checkToken returns an error if the server no longer accepts the token. The server ends such a
+// caller's streams in the same way as those of a deleted job.
+func checkToken(ctx context.Context, api *apiclient.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	err := api.Call(ctx, http.MethodGet, "/v1/whoami", nil, nil)
+	if p, ok := errors.AsType[*router.Problem](err); ok && (p.Status == http.StatusUnauthorized || p.Type == "authentication-unavailable") {
+		return err
+	}
+	return nil
 }
 
 // printLines copies the stream: with -o json as it is, one object per line.

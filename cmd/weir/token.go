@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,14 +50,9 @@ func expiryAfter(lifetime string) (time.Time, error) {
 	if lifetime == "never" {
 		return time.Time{}, nil
 	}
-	d, err := time.ParseDuration(lifetime)
-	if number, ok := strings.CutSuffix(lifetime, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(number, 10, 16)
-		d = time.Duration(days) * 24 * time.Hour
-	}
-	if err != nil || d <= 0 {
-		return time.Time{}, usererr.Usagef("--expires %s: want a positive duration, such as 12h or 90d", lifetime)
+	d, err := access.ParseLifetime(lifetime)
+	if err != nil {
+		return time.Time{}, usererr.Usagef("--expires %s: %v", lifetime, err)
 	}
 	return time.Now().Add(d).UTC(), nil
 }

@@ -125,12 +125,16 @@ func (s *Server) Addr() string { return s.control.Addr() }
 // Release returns the server's version and its data plane and Kafka addresses.
 func (s *Server) Release() deploy.Release { return s.release }
 
+// managesJobs reports whether the process is a single server or a JobManager.
+func (s *Server) managesJobs() bool { return s.node.Controller != nil || s.node.leads != nil }
+
 // openControl binds the data plane and the control API. TaskManagers and ResourceManagers serve
 // only status and metrics on the latter.
 func (s *Server) openControl() error {
 	c, log := s.config, s.log
 	front := httpio.Config{Address: c.DataPlane, InsecureListen: c.InsecureListen, Log: log, Meter: s.telemetry.Meter, Tracing: s.telemetry.Tracing}
 	listener := deploy.ListenConfig{Insecure: c.InsecureListen, Authenticated: s.security.access != nil, TLS: s.security.tls()}
+	front.AllowedHosts, listener.AllowedHosts = c.Security.AllowedHosts, c.Security.AllowedHosts
 	if front.TLS = listener.TLS; listener.Authenticated {
 		front.Authenticator = s.security.access.Authenticator
 	}
@@ -145,6 +149,9 @@ func (s *Server) openControl() error {
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
 	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Log: log}
+	if s.managesJobs() && !s.release.Dev {
+		apiConfig.Reserve = openReserve(c, log)
+	}
 	front.Address = c.Listen
 	serve := func(jobs deploy.Controller, dispatch router.Dispatch) (*deploy.API, error) {
 		apiConfig := apiConfig
@@ -198,6 +205,9 @@ func (s *Server) Run(ctx context.Context) error {
 	all.Go(func() error { return s.node.Run(roles) })
 	if a := s.security.access; a != nil {
 		all.Go(func() error { a.Store.Run(roles, s.log); return nil })
+		if retention := s.config.Security.AuditLifetime(); retention > 0 && s.managesJobs() {
+			all.Go(func() error { a.Store.Audit().Expire(roles, retention, s.log); return nil })
+		}
 	}
 	all.Go(func() error { s.telemetry.Run(roles); return nil })
 	all.Go(func() error {

@@ -39,6 +39,7 @@ type gate struct {
 	slots    chan struct{} // one token per call in flight
 	timeout  time.Duration
 	loopback bool      // requests are of this machine
+	hosts    string    // names that are allowed despite loopback
 	observer *observer // nil: nothing is measured or traced
 
 	authenticator *access.Authenticator // nil admits everyone
@@ -49,7 +50,8 @@ func newGate(cfg Config, dispatch router.Dispatch) *gate {
 		dispatch: dispatch,
 		slots:    make(chan struct{}, cfg.MaxInFlight),
 		timeout:  cfg.Timeout,
-		loopback: cfg.Authenticator == nil && (!cfg.InsecureListen || onLoopback(cfg.Address)),
+		loopback: cfg.Authenticator == nil && (!cfg.InsecureListen || onLoopback(cfg.Address)) || cfg.AllowedHosts != "",
+		hosts:    cfg.AllowedHosts,
 		observer: newObserver(&cfg),
 
 		authenticator: cfg.Authenticator,
@@ -69,7 +71,7 @@ func (g *gate) serve(ctx context.Context, r *request) response {
 
 // answer admits a request, and brings it to its function; ext travels with it.
 func (g *gate) answer(ctx context.Context, r *request, ext []byte) response {
-	if problem := r.fromElsewhere(g.loopback); problem != nil {
+	if problem := r.fromElsewhere(g.loopback && !access.HostAllowed(g.hosts, r.host)); problem != nil {
 		return response{status: problem.Status, problem: problem}
 	}
 	call, problem := g.authorized(ctx, r)

@@ -52,6 +52,9 @@ type Config struct {
 	TLS            *tls.Config        // nil serves plain HTTP; not used by NewHandler
 	// Authenticator, if set, requires tokens with the invoker role and allows any address.
 	Authenticator *access.Authenticator
+	// AllowedHosts, if set, lists the names that requests may use in addition to localhost and IP
+	// addresses, separated by commas. It applies on any address.
+	AllowedHosts string
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -2,12 +2,14 @@ package jobmanager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -34,13 +36,13 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 	}
 	latest := new(checkpoint.Manifest) // each reader releases its own
 	c.Dictionary, err = ask(ctx, h, func(j *master) (functions.Dictionary, error) {
-		switch {
-		case at != "":
-		case j.store.manifest == nil:
-			return functions.Dictionary{}, refusal(http.StatusServiceUnavailable, "job-not-running", "the last checkpoint is not known",
-				fmt.Sprintf("the checkpoints of job %s are corrupt or still loading; see weir jobs %s", j.name, j.name))
-		default:
-			*latest = *j.store.manifest
+		if at == "" {
+			m, err := lastCommitted(ctx, j.store)
+			if err != nil {
+				return functions.Dictionary{}, refusal(http.StatusServiceUnavailable, "job-not-running", "the last checkpoint is not known",
+					fmt.Sprintf("cannot read the checkpoints of job %s: %v; see weir jobs %[1]s", j.name, err))
+			}
+			*latest = *m
 			j.store.pinned[latest] = true
 		}
 		return *j.store.record.Dictionary(), nil
@@ -53,6 +55,23 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 		return nil, err
 	}
 	return c, nil
+}
+
+// lastCommitted returns the newest manifest. After a failed write, as on a full disk, only the
+// storage knows which one that is.
+func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, error) {
+	if s.manifest != nil {
+		return s.manifest, nil
+	}
+	log := checkpoint.OpenLog(s.env.config.Storage, registry.FilesPrefix(s.record.UID))
+	m, err := log.Latest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return nil, errors.New("none has been written yet")
+	}
+	return m, log.Sync(ctx) // the failed write may be visible but not durable
 }
 
 // savedCut is a savepoint of the job, or of the one that it was started from.

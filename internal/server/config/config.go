@@ -187,7 +187,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
-		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount,
+		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
 			value, err := env.Expand(text)

@@ -22,6 +22,7 @@ var features = []feature{
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},
+	{name: "oauth-audience", used: usesOAuthAudience},
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.
