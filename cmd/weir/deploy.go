@@ -74,7 +74,7 @@ checkpoint and keeps its state.`,
 				if noConfig {
 					return project.LoadWithoutDocument(path)
 				}
-				return project.Load(s.env(), path)
+				return planDeployment(ctx, s, api, path)
 			})
 			if err != nil {
 				return err

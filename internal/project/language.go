@@ -14,8 +14,10 @@ type language struct {
 	marker string // the file that identifies a project
 	// sdkName, if set, must occur in the marker file before a module listed in module.yaml is
 	// rebuilt. This protects modules that are built by hand, without the SDK.
-	sdkName   string
-	generated string // a folder next to the marker that holds no source
+	sdkName string
+	// importsSDK, if set, looks for the SDK beyond the marker file.
+	importsSDK func(folder string) bool
+	generated  string // a folder next to the marker that holds no source
 	// copySDK writes the SDK into a folder that does not exist yet.
 	copySDK func(folder string) error
 	// build compiles the project in folder to file. Both paths are absolute.
@@ -79,7 +81,7 @@ func usesSDK(folder string) bool {
 		return true
 	}
 	text, _ := os.ReadFile(filepath.Join(folder, l.marker)) // an unreadable file names no SDK
-	return bytes.Contains(text, []byte(l.sdkName))
+	return bytes.Contains(text, []byte(l.sdkName)) || l.importsSDK != nil && l.importsSDK(folder)
 }
 
 // IsGenerated reports whether path is a project's folder of build output or installed packages.
