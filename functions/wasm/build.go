@@ -10,6 +10,10 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
+// draftSnapshotFuel replaces snapshotFuel in the interpreter. It fits a small TypeScript project,
+// whose SDK alone takes about trialFuel.
+const draftSnapshotFuel = 45_000_000
+
 // build is the pipeline from uploaded bytes to a module that may run. It belongs into the compiler child: wazero is the first
 // code that a stranger's bytes reach beyond this package's own decoder, and the guest runs for the first time. cache takes
 // the compiled code; without one the interpreter does all, and its result is of use to the interpreter only. The error of a
@@ -33,6 +37,9 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 	if cache == nil {
 		limits = limits.interpreted()
 		config = runtimeConfig(wazero.NewRuntimeConfigInterpreter())
+		if snapshot {
+			limits.Fuel = draftSnapshotFuel
+		}
 	} else {
 		config = config.WithCompilationCache(cache)
 		if snapshot {

@@ -24,10 +24,16 @@ var polyfills = []struct {
 	{"clone.js", regexp.MustCompile(`structuredClone\b`)},
 }
 
+// localeMethods are replaced only in bundles that mention them, for the same reason.
+var localeMethods = regexp.MustCompile(`toLocale|localeCompare`)
+
 // Build returns the module for the project in folder. The same sources give the same bytes in any
 // folder. It does not check types. If the sources do not compile, the error has esbuild's report.
 func Build(ctx context.Context, folder string) ([]byte, error) {
-	code, sourceMap, err := bundle(ctx, folder)
+	code, sourceMap, err := bundle(ctx, folder, entryCode)
+	if err == nil && localeMethods.Match(code) {
+		code, sourceMap, err = bundle(ctx, folder, localeCode+entryCode)
+	}
 	if err != nil {
 		return nil, err
 	}

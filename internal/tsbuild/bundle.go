@@ -18,7 +18,8 @@ const (
 	// namespace is the esbuild namespace of embedded files.
 	namespace = "weir"
 
-	entryCode = `import "weir:runtime/setup.ts"; import "./` + Entry + `"; import "weir:runtime/start.ts";`
+	entryCode  = `import "weir:runtime/setup.ts"; import "./` + Entry + `"; import "weir:runtime/start.ts";`
+	localeCode = `import "weir:runtime/locale.ts"; `
 )
 
 // fatalWarnings fail a build. esbuild does not report them for code in node_modules.
@@ -28,7 +29,7 @@ var fatalWarnings = map[string]bool{
 }
 
 // bundle returns the project, its dependencies and the SDK as one ES module.
-func bundle(ctx context.Context, folder string) (code, sourceMap []byte, err error) {
+func bundle(ctx context.Context, folder, entry string) (code, sourceMap []byte, err error) {
 	if folder, err = filepath.Abs(folder); err != nil {
 		return nil, nil, err
 	}
@@ -38,7 +39,7 @@ func bundle(ctx context.Context, folder string) (code, sourceMap []byte, err err
 	}
 	build, failure := api.Context(api.BuildOptions{
 		AbsWorkingDir:  folder,
-		Stdin:          &api.StdinOptions{Contents: entryCode, ResolveDir: folder},
+		Stdin:          &api.StdinOptions{Contents: entry, ResolveDir: folder},
 		Outfile:        "weir-bundle.js", // never written
 		Bundle:         true,
 		Format:         api.FormatESModule,

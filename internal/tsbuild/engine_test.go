@@ -5,20 +5,29 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 func TestChecksThatAlsoPassInNode(t *testing.T) {
-	start(t, "test/guest", wasm.Limits{}).send(t, "test/checks", "").want(t, "passed")
+	g := start(t, "test/guest", wasm.Limits{Fuel: wasm.FuelFor(time.Second)})
+	g.send(t, "test/checks", "").want(t, "passed")
+	g.send(t, "test/values", "").want(t, "passed=a+b")
+	g.send(t, "test/apis", "").want(t, "[]")
+	for api, want := range map[string]string{"subtle": "functions have no crypto.subtle", "Intl": "functions have no locale"} {
+		if o := g.send(t, "test/apis", api); !strings.Contains(o.failure, want) {
+			t.Errorf("%s: got %+v, want %s", api, o, want)
+		}
+	}
 }
 
 func TestAFailedMessageIsRolledBackAndExplained(t *testing.T) {
 	g := start(t, "test/guest", wasm.Limits{})
 	for action, want := range map[string]string{
-		"throw": "RangeError: boom\n    at explode (main.ts:8)\n    at throw (main.ts:13)\n" +
-			"    at <anonymous> (main.ts:32)\ncaused by {why: \"test\"}",
+		"throw": "RangeError: boom\n    at explode (main.ts:10)\n    at throw (main.ts:15)\n" +
+			"    at <anonymous> (main.ts:34)\ncaused by {why: \"test\"}",
 		"unawaited": "RangeError: boom",
 		"hang":      "never settles",
 		"timeout":   "setTimeout is not defined; use ctx.sendAfter",

@@ -63,6 +63,15 @@ NATIVE(host_random) {
     return JS_UNDEFINED;
 }
 
+NATIVE(host_common_prefix) {
+    int n = 0;
+    if (JS_VALUE_GET_TAG(argv[0]) == JS_TAG_STRING && JS_VALUE_GET_TAG(argv[1]) == JS_TAG_STRING) {
+        JSString *a = JS_VALUE_GET_STRING(argv[0]), *b = JS_VALUE_GET_STRING(argv[1]);
+        while (n < a->len && n < b->len && string_get(a, n) == string_get(b, n)) n++;
+    }
+    return js_int32(n);
+}
+
 static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("input", 1, host_input),
     JS_CFUNC_DEF("key", 1, host_key),
@@ -87,6 +96,7 @@ static const JSCFunctionListEntry natives[] = {
     JS_CFUNC_DEF("encodeText", 1, host_encode_text),
     JS_CFUNC_DEF("decodeText", 2, host_decode_text),
     JS_CFUNC_DEF("random", 1, host_random),
+    JS_CFUNC_DEF("commonPrefix", 2, host_common_prefix),
 };
 
 static Span description;

@@ -73,7 +73,7 @@ ALWAYS_INLINE bool write_value(JSContext *ctx, JSValueConst value, int depth) {
         double d = JS_VALUE_GET_FLOAT64(value);
         if (is_safe_integer(d)) return write_integer(d);
         if (write_decimal(d)) return true;
-        return isfinite(d) ? append_and_free(ctx, JS_ToString(ctx, value)) : write_literal("null");
+        return isfinite(d) && append_and_free(ctx, JS_ToString(ctx, value));
     }
     default: return false;
     }
@@ -114,19 +114,46 @@ static bool write_object(JSContext *ctx, JSObject *object, int depth) {
     return true;
 }
 
-static bool write_container(JSContext *ctx, JSObject *object, int depth) {
+// is_plain reports whether an object is ordinary data. Polyfilled classes have a toStringTag.
+ALWAYS_INLINE bool is_plain(JSObject *object) {
     for (JSObject *p = object; p; p = p->shape->proto) {
         if (p->class_id != JS_CLASS_OBJECT && p->class_id != JS_CLASS_ARRAY) return false;
-        if (find_own_property1(p, JS_ATOM_toJSON)) return false;
+        if (find_own_property1(p, JS_ATOM_toJSON) || find_own_property1(p, JS_ATOM_Symbol_toStringTag)) return false;
     }
+    return true;
+}
+
+static bool write_container(JSContext *ctx, JSObject *object, int depth) {
+    if (!is_plain(object)) return false;
     return object->class_id == JS_CLASS_ARRAY ? write_array(ctx, object, depth) : write_object(ctx, object, depth);
 }
 
-// encode_json writes JSON.stringify(value) to scratch, which must be empty.
+// check_member is a replacer that passes unusual values to checkMember in src/json.ts, which throws
+// if JSON would lose them. A replacer in JavaScript would cost a call for every member.
+static JSValue check_member(JSContext *ctx, JSValueConst holder, int argc, JSValueConst *argv, int magic, JSValueConst *root) {
+    // An invalid Date has already become null.
+    JSValue value = JS_IsNull(argv[1]) ? JS_GetPropertyValue(ctx, holder, js_dup(argv[0])) : js_dup(argv[1]);
+    if (JS_IsException(value)) return value;
+    bool unusual = JS_IsObject(value) ? !is_plain(JS_VALUE_GET_OBJ(value))
+        : JS_VALUE_GET_NORM_TAG(value) == JS_TAG_FLOAT64 ? !isfinite(JS_VALUE_GET_FLOAT64(value))
+        : JS_IsBigInt(value);
+    JSValue result = JS_UNDEFINED;
+    if (unusual) {
+        JSValue check = JS_GetPropertyStr(ctx, bridge, "checkMember");
+        result = JS_CallFree(ctx, check, JS_UNDEFINED, 2, (JSValueConst[]){value, *root});
+    }
+    JS_FreeValue(ctx, value);
+    return JS_IsException(result) ? result : js_dup(argv[1]);
+}
+
+// encode_json writes stringify(value) of src/json.ts to scratch, which must be empty.
 static bool encode_json(JSContext *ctx, JSValueConst value) {
     if (likely(write_value(ctx, value, 0))) return true;
     JS_FreeValue(ctx, JS_GetException(ctx));
-    JSValue text = JS_JSONStringify(ctx, value, JS_UNDEFINED, JS_UNDEFINED);
+    JSValue replacer = JS_NewCFunctionData(ctx, check_member, 2, 0, 1, &value);
+    if (JS_IsException(replacer)) return false;
+    JSValue text = JS_JSONStringify(ctx, value, replacer, JS_UNDEFINED);
+    JS_FreeValue(ctx, replacer);
     if (JS_IsUndefined(text)) text = JS_ThrowTypeError(ctx, "JSON cannot represent undefined, a function or a symbol");
     scratch.length = 0;
     return append_and_free(ctx, text);

@@ -1,7 +1,17 @@
+import { readSubtle } from "../src/missing.ts";
 import { bytesOf } from "./encoding.ts";
 import { engine } from "./engine.ts";
 
 export const crypto = {
+  get subtle(): undefined {
+    return readSubtle();
+  },
+
+  /** Lets a polyfill take its place. */
+  set subtle(value: unknown) {
+    Object.defineProperty(this, "subtle", { value, writable: true });
+  },
+
   getRandomValues<T extends ArrayBufferView>(array: T): T {
     engine.random(bytesOf(array));
     return array;

@@ -6,12 +6,14 @@ interface Engine extends Host {
   encodeText(text: string): Uint8Array;
   decodeText(data: Uint8Array, fatal: boolean): string;
   random(data: Uint8Array): void;
+  readonly commonPrefix: (a: string, b: string) => number;
   /** The line table of internal/tsbuild/lines.go. The SDK's own files have empty names. */
   readonly files: string[];
   readonly lines: ArrayBuffer;
 
   // The bundle sets these for the engine.
   explain(error: unknown): { code: number; text: string };
+  checkMember(member: unknown, root: unknown): void;
   description: string;
   handlers: ((typed: boolean) => unknown)[];
 }

@@ -1,5 +1,7 @@
 // Runs before the user's code.
 import { TerminalError } from "../src/http.ts";
+import { checkMember } from "../src/json.ts";
+import { explainMissing } from "../src/missing.ts";
 import { InvalidMessageError } from "../src/registry.ts";
 import { console } from "./console.ts";
 import { crypto } from "./crypto.ts";
@@ -16,17 +18,9 @@ const codeError = 1;
 const codeValue = 3;
 const codeTerminal = 100; // for status 400
 
-// These globals stay undefined so that libraries can detect their absence.
-const hints = new Map([
-  ["setTimeout is not defined", "use ctx.sendAfter"],
-  ["setInterval is not defined", "use ctx.sendAfter"],
-  ["fetch is not defined", "functions have no network access, so call HTTP services with weir.service (see weir help services)"],
-  ["Buffer is not defined", "use Uint8Array, TextEncoder and TextDecoder"],
-  ["process is not defined", "functions do not run in Node.js and have no environment variables"],
-]);
-
+engine.checkMember = checkMember;
 engine.explain = (error) => {
   if (error instanceof TerminalError) return { code: codeTerminal + error.status - 400, text: error.message };
-  if (error instanceof ReferenceError && hints.has(error.message)) error.message += `; ${hints.get(error.message)}`;
+  explainMissing(error);
   return { code: error instanceof InvalidMessageError ? codeValue : codeError, text: inspect(error) };
 };

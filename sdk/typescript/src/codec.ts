@@ -1,4 +1,6 @@
 import { Format, type Host } from "./host.ts";
+import { stringify } from "./json.ts";
+import { pack, unpack } from "./rich.ts";
 import { unwrapInteger, unwrapString } from "./statefun.ts";
 
 /** Decodes the messages of a function. */
@@ -73,11 +75,49 @@ function checkInt64(n: bigint): bigint {
   return n;
 }
 
-/** JSON text. A schema checks each value that is read. Without one, T is not checked at run time. */
+/**
+ * JSON text. Writing a Map, Set, promise or non-finite number throws, and a Date becomes a string. A schema
+ * checks each value that is read or written. Without one, T is not checked at run time.
+ */
 export function json<T = unknown>(schema?: Schema<T>): Codec<T> {
   if (!schema) return { name: "json", format: Format.Json, read: (host) => host.input(Format.Json) as T };
   const load = (stored: unknown) => schema.parse(stored);
-  return { name: "json", format: Format.Json, load, read: (host) => load(host.input(Format.Json)) };
+  const store = checked(load, (value) => value);
+  return { name: "json", format: Format.Json, load, store, read: (host) => load(host.input(Format.Json)) };
+}
+
+export interface RichCodec<T> extends Codec<T> {
+  /** Returns the text to send to a function whose input is this codec. */
+  encode(value: T): string;
+}
+
+/** Like {@link json}, but preserves Map, Set, Date, BigInt, Uint8Array, undefined and non-finite numbers. */
+export function richJson<T = unknown>(schema?: Schema<T>): RichCodec<T> {
+  const load = (stored: unknown) => (schema ? schema.parse(unpack(stored)) : (unpack(stored) as T));
+  const store = schema ? checked(load, pack) : pack;
+  const encode = (value: T) => JSON.stringify(store(value));
+  return { name: "json", format: Format.Json, load, store, encode, read: (host) => load(host.input(Format.Json)) };
+}
+
+/**
+ * Makes store throw for a value that would not read back. A schema may normalise a value, as trim does,
+ * but must leave the result alone, or state would drift each time it is read and written.
+ */
+function checked<T>(load: (stored: unknown) => T, store: (value: T) => unknown): (value: T) => unknown {
+  const reread = (text: string) => JSON.stringify(store(load(JSON.parse(text))));
+  return (value) => {
+    const stored = store(value);
+    try {
+      const written = JSON.stringify(stored);
+      const read = reread(written);
+      if (read === written || reread(read) === read) return stored;
+    } catch (error) {
+      stringify(stored); // a value that JSON loses has a better explanation
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new TypeError(`the value does not match its schema when it is read back: ${reason}`, { cause: error });
+    }
+    throw new TypeError("the schema changes the value on every read; use a schema without that transform for state");
+  };
 }
 
 /** A binary format of your own, such as Protobuf. */

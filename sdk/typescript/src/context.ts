@@ -1,7 +1,7 @@
 import { duration, endOfTime, eventMillis } from "./duration.ts";
 import { Effect, Format } from "./host.ts";
 import type { Address, Details, Header, Host, Key, Payload, Source } from "./host.ts";
-import { httpDetails, isJson, pseudoHeader, queryValue, responseDetails, type ResponseOptions } from "./http.ts";
+import { httpBody, httpDetails, isJson, pseudoHeader, queryValue, responseDetails, type ResponseOptions } from "./http.ts";
 
 export interface SendOptions {
   /** The name of the value's type, which the receiver sees as ctx.valueType. */
@@ -154,9 +154,9 @@ export class Context {
 
   /** Answers the HTTP request, if there is one. Objects are application/json. A second reply is an error. */
   reply(value: Payload, options?: ResponseOptions): void {
-    if (options) return this.host.effect(Effect.Respond, "", "", value, responseDetails("", value, options));
+    if (options) return this.host.effect(Effect.Respond, "", "", httpBody(value), responseDetails("", value, options));
     const typed = typeof value !== "number" && this.host.kind() === 2 && isJson(value);
-    this.host.effect(Effect.Reply, "", "", value, typed ? httpDetails("", "", value) : undefined);
+    this.host.effect(Effect.Reply, "", "", typeof value === "object" ? httpBody(value) : value, typed ? httpDetails("", "", value) : undefined);
   }
 
   /** Instead of replying, keeps the HTTP request waiting until this function and key call complete. */
@@ -166,7 +166,7 @@ export class Context {
 
   /** Answers the requests that this function and key hold under the token, if there are any. */
   complete(token: string, value: Payload, options?: ResponseOptions): void {
-    this.host.effect(Effect.Complete, "", "", value, responseDetails(checkToken(token, "reply"), value, options));
+    this.host.effect(Effect.Complete, "", "", httpBody(value), responseDetails(checkToken(token, "reply"), value, options));
   }
 }
 

@@ -1,5 +1,6 @@
 // The encoding of HTTP requests and responses. Weir's own data travels in pseudo-headers.
 import type { Details, Host, Payload } from "./host.ts";
+import { isForm } from "./json.ts";
 
 /** Use pairs to repeat a name. */
 export type HttpHeaders = Record<string, string> | Iterable<readonly [string, string]>;
@@ -33,6 +34,11 @@ export function isJson(body: Payload): boolean {
   return typeof body === "boolean" || (typeof body === "object" && !(body instanceof Uint8Array));
 }
 
+/** Encodes search parameters as a form, as fetch does. */
+export function httpBody(body: Payload): Payload {
+  return isForm(body) ? body.toString() : body;
+}
+
 export function httpDetails(name: string, method: string, body: Payload, headers: HttpHeaders = []): Details {
   const details: Details = [name, method, 0, undefined];
   let needsType = isJson(body);
@@ -41,7 +47,7 @@ export function httpDetails(name: string, method: string, body: Payload, headers
     needsType &&= header.toLowerCase() !== "content-type";
     details.push(header.toLowerCase(), value);
   }
-  if (needsType) details.push("content-type", "application/json");
+  if (needsType) details.push("content-type", isForm(body) ? "application/x-www-form-urlencoded;charset=UTF-8" : "application/json");
   return details;
 }
 

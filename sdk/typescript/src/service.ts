@@ -2,7 +2,7 @@
 import type { Input, Schema } from "./codec.ts";
 import type { Context } from "./context.ts";
 import { configMap, Effect, Format, type Payload } from "./host.ts";
-import { httpDetails, type HttpHeaders, pseudoHeader } from "./http.ts";
+import { httpBody, httpDetails, type HttpHeaders, pseudoHeader } from "./http.ts";
 
 export interface ServiceRequest {
   /** The default is POST. */
@@ -54,7 +54,7 @@ export function service(id: string): Service {
     call(ctx, { method = "POST", path = "", headers, body = "", handler, tag }) {
       const details = httpDetails(handler, method, body, headers);
       if (tag) details.push(":tag", tag);
-      ctx.host.effect(Effect.Request, id, path, body, details);
+      ctx.host.effect(Effect.Request, id, path, httpBody(body), details);
     },
   };
 }

@@ -1,5 +1,6 @@
 // The engine's conversions between values and bytes, for the harness.
 import { type EntryKey, Format, type Key, type Payload } from "../host.ts";
+import { stringify } from "../json.ts";
 
 const signBit = 1n << 63n;
 
@@ -20,11 +21,8 @@ export function encode(format: Format, value: unknown): Uint8Array {
     case Format.String:
       if (typeof value !== "string") throw new TypeError("expected a string");
       return new TextEncoder().encode(value);
-    case Format.Json: {
-      const json = JSON.stringify(value) as string | undefined;
-      if (json === undefined) throw new TypeError("JSON cannot represent undefined, a function or a symbol");
-      return encode(Format.String, json);
-    }
+    case Format.Json:
+      return encode(Format.String, stringify(value));
     default: {
       if (format !== Format.BigInt && !Number.isSafeInteger(value)) throw new RangeError("expected a safe integer");
       const n = BigInt(value as number | bigint);

@@ -7,12 +7,20 @@ import type { State } from "../state.ts";
 import { Body, encodeKey, encodePayload, sortable, text } from "./formats.ts";
 import { Exchanges, type Reply, route, type ServiceCall } from "./http.ts";
 import { Invocation, type Message, type PendingEffect } from "./invocation.ts";
+import { inSandbox } from "./sandbox.ts";
 import { type Route, runChain, type StepOutput } from "./steps.ts";
 import { type Entry, Table } from "./table.ts";
 import { Timers } from "./timers.ts";
 import { KeyWindows } from "./windows.ts";
 
 export type { Body, Reply, Route, ServiceCall, StepOutput };
+
+export interface HarnessOptions {
+  /** The initial value of ctx.now. */
+  now?: number;
+  /** Lets handlers use the APIs of Node.js that the sandbox lacks, such as for a mock that needs them. */
+  nodeApis?: boolean;
+}
 
 export interface MessageOptions {
   headers?: Record<string, Key>;
@@ -48,8 +56,10 @@ export class Harness {
   private busy = false;
   private readonly config = new Map<string, string>();
   private readonly exchanges = new Exchanges((message) => this.deliver(message));
+  private readonly execute: typeof inSandbox;
 
-  constructor({ now = Date.UTC(2026, 0, 1) }: { now?: number } = {}) {
+  constructor({ now = Date.UTC(2026, 0, 1), nodeApis = false }: HarnessOptions = {}) {
+    this.execute = nodeApis ? async (handler) => handler() : inSandbox;
     this.time = now;
   }
 
@@ -92,7 +102,8 @@ export class Harness {
     options: MessageOptions & Partial<Source> = {},
   ): Promise<StepOutput[]> {
     return this.settle(async () => {
-      const { outputs, effects } = await runChain(steps, this.record("", key, value, options), (m) => this.begin(m));
+      const record = this.record("", key, value, options);
+      const { outputs, effects } = await runChain(steps, record, (m) => this.begin(m), this.execute);
       for (const [cause, effect] of effects) this.apply(cause, effect);
       for (const output of outputs) this.queue.push(...targets.map((type) => ({ ...output, type })));
       return outputs.map((o) => ({ key: text(o.key), value: new Body(o.value!), eventTime: o.eventTime }));
@@ -193,7 +204,7 @@ export class Harness {
     if (definition(message.type).step) throw new Error(`${message.type} is a step; use runSteps`);
     const invocation = this.begin(message);
     if (accumulator) invocation.values[0]!.set("", encodeKey(accumulator)); // the window state comes first
-    await definition(message.type).bind(invocation)(Boolean(message.valueType));
+    await this.execute(() => definition(message.type).bind(invocation)(Boolean(message.valueType)));
     if (!message.readOnly) this.commit(invocation);
     else if (invocation.wrote || invocation.effects.length > 0) throw new Error("a read-only handler can only respond");
     return invocation;

@@ -22,6 +22,7 @@ export async function runChain(
   steps: readonly string[],
   record: Message,
   begin: (message: Message) => Invocation,
+  execute: (handler: () => void | Promise<void>) => void | Promise<void>,
 ): Promise<{ outputs: Message[]; effects: [Message, PendingEffect][] }> {
   const outputs = [record];
   const effects: [Message, PendingEffect][] = [];
@@ -30,7 +31,7 @@ export async function runChain(
     if (!step?.step) throw new Error(`${type} is not registered as a step`);
     for (const input of outputs.splice(0)) {
       const invocation = begin({ ...input, type });
-      await step.bind(invocation)(Boolean(input.valueType));
+      await execute(() => step.bind(invocation)(Boolean(input.valueType)));
       const allowed = [Effect.Send, Effect.Egress, Effect.Punctuate];
       if (invocation.reply || invocation.effects.some(({ kind }) => !allowed.includes(kind))) {
         throw new Error(`step ${type} cannot reply, set timers or call services`);

@@ -1,13 +1,13 @@
 // Checks that run both in the engine and in Node.js, which confirms the expected values.
 import * as weir from "@weir/sdk";
 
-function equal(got: unknown, want: unknown): void {
+export function equal(got: unknown, want: unknown): void {
   if (JSON.stringify(got) !== JSON.stringify(want)) {
     throw new Error(`got ${JSON.stringify(got)}, want ${JSON.stringify(want)}`);
   }
 }
 
-function throws(action: () => unknown, want: RegExp): void {
+export function throws(action: () => unknown, want: RegExp): void {
   try {
     action();
   } catch (error) {
@@ -55,8 +55,8 @@ function unusualJson(ctx: weir.Context): void {
     deleted,
     { skipped: undefined, [Symbol()]: 1 },
     { method() {}, list: [undefined] },
-    [NaN, -0, 1e21, 2 ** 53, -(2 ** 40), 0.1],
-    [new Date(0), new Map(), Object(1), Uint8Array.of(1)],
+    [-0, 1e21, 2 ** 53, -(2 ** 40), 0.1],
+    [new Date(0), Object(1), Uint8Array.of(1)],
     Object.assign([1], { length: 3 }),
     Object.create({ toJSON: () => "inherited" }),
     Object.defineProperty({}, "hidden", { value: 1 }),

@@ -1,6 +1,8 @@
 // The guest of the engine's tests in internal/tsbuild.
 import * as weir from "@weir/sdk";
+import { stringify } from "../../src/json.ts";
 import "./checks.ts";
+import "./values.ts";
 
 const count = weir.value("count", weir.int);
 
@@ -43,5 +45,5 @@ weir.handle("test/fast-json", { input: weir.json(), states: [] }, (ctx, value) =
 
 weir.handle("test/reference-json", { input: weir.string, states: [] }, (ctx, text) => {
   const value: unknown = JSON.parse(text);
-  ctx.reply(JSON.stringify([value, exact(value)]));
+  ctx.reply(stringify([value, exact(value)]));
 });

@@ -1,0 +1,157 @@
+// Gives a handler the APIs of the sandbox instead of those of Node.js. The globals are swapped only
+// while the handler or one of its continuations runs, so the test around it keeps all of Node.js.
+import { createHook, executionAsyncResource } from "node:async_hooks";
+import process from "node:process";
+import { localePatches, type Patch } from "../locale.ts";
+import { explainMissing, readSubtle } from "../missing.ts";
+import { consoleMethods, sandboxGlobals } from "./globals.ts";
+
+const node = { console, crypto, performance, TextDecoder };
+
+// Other enumerable globals come from the program or its test framework.
+const enumerableBuiltIn = /^(global|fetch|navigator|(local|session)Storage|(set|clear)(Timeout|Interval|Immediate))$/;
+
+function nodeGlobals(): string[] {
+  const assigned = Object.keys(globalThis).filter((name) => !enumerableBuiltIn.test(name));
+  const kept = new Set([...sandboxGlobals, ...assigned, "process"]);
+  return Object.getOwnPropertyNames(globalThis).filter((name) => !kept.has(name) && !name.startsWith("_"));
+}
+
+/**
+ * Returns an object with only the given members, because a build replaces process.env.NODE_ENV. Packages
+ * get the others too: Node.js loads their Node.js builds, which a module does not contain.
+ */
+function partOfProcess(real: object, members: Record<PropertyKey, unknown>): object {
+  return new Proxy(members, {
+    get(_, name): unknown {
+      if (name in members) return members[name];
+      const error = new ReferenceError("process is not defined");
+      if (outside(() => error.stack?.split("\n")[2]?.includes("node_modules"))) return Reflect.get(real, name);
+      throw error;
+    },
+  });
+}
+
+class Utf8Decoder extends node.TextDecoder {
+  constructor(...args: ConstructorParameters<typeof TextDecoder>) {
+    super(...args);
+    if (this.encoding !== "utf-8") throw new RangeError(`encoding "${args[0]}" is not supported; only UTF-8 is`);
+  }
+}
+
+function logger(name: (typeof consoleMethods)[number]) {
+  return (...args: unknown[]) => outside(() => void Reflect.apply(Reflect.get(node.console, name), node.console, args));
+}
+
+const replacements = {
+  self: globalThis,
+  process: partOfProcess(process, { env: partOfProcess(process.env, { NODE_ENV: "production" }) }),
+  console: Object.fromEntries(consoleMethods.map((name) => [name, logger(name)])),
+  performance: { now: () => node.performance.now(), timeOrigin: node.performance.timeOrigin },
+  TextDecoder: Utf8Decoder,
+  crypto: {
+    getRandomValues: (array: Uint8Array) => node.crypto.getRandomValues(array),
+    randomUUID: () => node.crypto.randomUUID(),
+    get subtle() {
+      return readSubtle();
+    },
+  },
+};
+
+/** Disables the methods of an object that top-level code may have kept. */
+function disable(prototype: object, api: string): Patch[] {
+  const fail = () => {
+    throw new TypeError(`functions have no ${api}; weir help typescript lists the APIs that they have`);
+  };
+  return Object.getOwnPropertyNames(prototype).flatMap((name): Patch[] => (name === "constructor" ? [] : [[prototype, name, fail]]));
+}
+
+const remove = (owner: object, names: string[]) => names.map((name): Patch => [owner, name, undefined]);
+const formatters = [Intl.Collator, Intl.DateTimeFormat, Intl.NumberFormat, Intl.PluralRules, Intl.RelativeTimeFormat, Intl.ListFormat, Intl.Segmenter];
+
+const patches: Patch[] = [
+  ...remove(globalThis, nodeGlobals()),
+  ...remove(URL, ["createObjectURL", "revokeObjectURL"]),
+  ...remove(RegExp, Object.getOwnPropertyNames(RegExp).filter((name) => /^(\$|input|last)|Context$/.test(name))),
+  ...Object.entries(replacements).map(([name, value]): Patch => [globalThis, name, value]),
+  ...disable(Object.getPrototypeOf(node.crypto.subtle) as object, "crypto.subtle"),
+  ...formatters.flatMap((formatter) => disable(formatter.prototype as object, "Intl")),
+  ...localePatches(() => 0),
+];
+
+/** What enter has replaced, while a handler runs. */
+let saved: { properties: (PropertyDescriptor | undefined)[]; zone: string | undefined } | undefined;
+
+const systemZoneIsUtc = process.env.TZ === undefined && new Intl.DateTimeFormat().resolvedOptions().timeZone === "UTC";
+
+function define(owner: object, name: string, property: PropertyDescriptor | undefined): void {
+  if (property) Reflect.defineProperty(owner, name, property);
+  else Reflect.deleteProperty(owner, name);
+}
+
+function setZone(zone: string | undefined): void {
+  if (zone === process.env.TZ) return;
+  if (zone === undefined) delete process.env.TZ;
+  else process.env.TZ = zone;
+}
+
+function enter(): void {
+  if (saved) return;
+  saved = { properties: patches.map(([owner, name]) => Object.getOwnPropertyDescriptor(owner, name)), zone: process.env.TZ };
+  if (saved.zone !== undefined || !systemZoneIsUtc) setZone("UTC");
+  for (const [owner, name, value] of patches) define(owner, name, value ? { value, writable: true, configurable: true } : undefined);
+}
+
+function leave(): void {
+  if (!saved) return;
+  const { properties, zone } = saved;
+  saved = undefined;
+  patches.forEach(([owner, name], i) => define(owner, name, properties[i]));
+  setZone(zone);
+}
+
+function outside<T>(action: () => T): T {
+  if (!saved) return action();
+  leave();
+  try {
+    return action();
+  } finally {
+    enter();
+  }
+}
+
+const continuations = new WeakSet<object>();
+
+const hook = createHook({
+  init(_id, type, _trigger, resource) {
+    if (saved && (type === "PROMISE" || type === "Microtask")) continuations.add(resource);
+  },
+  before() {
+    if (continuations.has(executionAsyncResource())) enter();
+  },
+  after() {
+    if (continuations.has(executionAsyncResource())) leave();
+  },
+});
+
+/** Runs a handler with the APIs of the sandbox. */
+export async function inSandbox(handler: () => void | Promise<void>): Promise<void> {
+  hook.enable();
+  try {
+    let result;
+    enter();
+    try {
+      result = handler();
+    } finally {
+      leave();
+    }
+    await result;
+  } catch (error) {
+    if (error instanceof Error) {
+      const { message, stack } = error;
+      explainMissing(error);
+      if (error.message !== message) error.stack = stack?.replace(message, () => error.message);
+    }
+    throw error;
+  }
+}
