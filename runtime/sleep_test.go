@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // sleepy makes a job sleep after 4 idle seconds. Its load is sampled every second.
@@ -134,6 +135,33 @@ func TestACanceledTimerDoesNotKeepAJobAwake(t *testing.T) {
 		c.Call("t/timeout", "ann", "set")
 		c.Call("t/timeout", "ann", "cancel")
 		stateAfter(t, c, time.Minute, "job", jobmanager.Sleeping)
+	})
+}
+
+func TestAReplacedLeaderCannotWakeAStoppedJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, counter)
+		c.Deploy(sleepy(c.Job("job", "v1", 1, "t/counter")))
+		view := stateAfter(t, c, time.Minute, "job", jobmanager.Sleeping)
+		replaced := checkpoint.OpenLog(c.Storage, "jobs/"+view.UID+"/")
+		last, err := replaced.Latest(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		restart := func() { c.Crash(); c.Start(); c.Ready() }
+		restart()
+		if _, err := c.Jobs.Stop(t.Context(), "job"); err != nil {
+			t.Fatal(err)
+		}
+		wake := *last
+		wake.Number, wake.Attempt, wake.Final = last.Number+1, last.Attempt+1, false
+		if err := replaced.Append(t.Context(), &wake); !errors.Is(err, checkpoint.ErrExists) {
+			t.Errorf("the replaced leader's write returned %v", err)
+		}
+		restart()
+		if after := stateAfter(t, c, time.Minute, "job", jobmanager.Finished); after.Attempt != view.Attempt {
+			t.Errorf("attempt %d ran after the job had stopped", after.Attempt)
+		}
 	})
 }
 

@@ -202,7 +202,10 @@ func (j *master) recordStop(ctx context.Context) error {
 			return err
 		}
 	}
-	if j.store.manifest.Number > 0 && (!j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
+	// A replaced leader may still be watching the input of a job that slept. Its wake must find the
+	// next manifest number taken, or the job would run once more after it has stopped.
+	fence := j.store.version().Job.ScalesToZero() && j.store.claimedBy == 0 && j.store.manifest.Claim < j.store.record.Sequence
+	if j.store.manifest.Number > 0 && (fence || !j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
 		last := settledManifest(j.store.manifest, time.Now())
 		last.Final, last.Sent = true, last.Sent || j.store.sent || j.store.record.Discard
 		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {

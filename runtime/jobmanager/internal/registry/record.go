@@ -39,6 +39,9 @@ type Record struct {
 	Trail    []int    `json:"trail,omitempty"`
 	Features []string `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
 
+	// Writer is random for each Registry, so that two leaders never write identical files.
+	Writer string `json:"writer,omitempty"`
+
 	fresh bool // the job's first record, not yet written
 }
 

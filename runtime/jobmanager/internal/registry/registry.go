@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,13 +38,16 @@ const (
 // Registry reads and writes job records. It is safe for concurrent use.
 type Registry struct {
 	storage checkpoint.Storage
+	writer  string
 
 	mu      sync.Mutex                            // guards inDoubt
 	inDoubt map[string]map[[sha256.Size]byte]bool // digests of writes with an unknown outcome, by file name
 }
 
 // New returns a Registry in storage.
-func New(storage checkpoint.Storage) *Registry { return &Registry{storage: storage} }
+func New(storage checkpoint.Storage) *Registry {
+	return &Registry{storage: storage, writer: fmt.Sprintf("%016x", rand.Uint64())}
+}
 
 func recordName(job string, sequence uint64) string {
 	return fmt.Sprintf("%s%s/%016d", registryPrefix, job, sequence)
@@ -54,6 +58,7 @@ func recordName(job string, sequence uint64) string {
 // checkpoint.ErrExists if another JobManager has written or deleted the job.
 func (g *Registry) Save(ctx context.Context, r *Record) error {
 	next := *r
+	next.Writer = g.writer
 	next.Format, next.Features = next.format()
 	err := error(checkpoint.ErrExists)
 	for errors.Is(err, checkpoint.ErrExists) {

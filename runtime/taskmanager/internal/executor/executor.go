@@ -97,7 +97,7 @@ func New(c Config) *Executor {
 		batches: make([]invocation, modules), baseSeed: c.Seed,
 	}
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
-	x.applier.lastRequest = c.Seed
+	x.applier.lastRequest = 1e19 + c.Seed%8e18 // stored in decimal; a fixed length lets simulated runs replay
 	x.maps = Maps{scope: c.Scope, state: c.State, seed: c.Seed, staged: &x.applier.writes}
 	x.runner = runner{
 		scope: c.Scope, account: c.Account, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
