@@ -32,16 +32,32 @@ type Watermark struct {
 	Strategy       string        `json:"strategy,omitempty"`
 	OutOfOrderness time.Duration `json:"outOfOrderness,omitempty"`
 	IdleTimeout    time.Duration `json:"idleTimeout,omitempty"` // 0: partitions are never idle
-	MaxDrift       time.Duration `json:"maxDrift,omitempty"`    // 0: no alignment
+	MaxDrift       time.Duration `json:"maxDrift,omitempty"`    // 0: adapts to the speed of a backfill
+	// FollowClock advances the watermark with the wall clock while all input is idle.
+	FollowClock bool `json:"followClock,omitempty"`
 }
 
-func parseWatermark(o *object) Watermark {
+// Unordered reports whether the ingress holds the watermark back until it ends, so that none of its
+// records is late. That is the default for files.
+func (in *Ingress) Unordered() bool { return in.File != nil && in.Watermark == Watermark{} }
+
+func parseWatermark(v value, in *Ingress) {
+	o := v.object()
 	defer o.done()
-	return Watermark{
+	in.Watermark = Watermark{
 		Strategy:       o.field("strategy").text(""),
 		OutOfOrderness: o.field("outOfOrderness").duration(0),
 		IdleTimeout:    o.field("idleTimeout").duration(0),
 		MaxDrift:       o.field("maxDrift").duration(0),
+	}
+	if follow := o.field("followClock"); follow.present() {
+		var ok bool
+		if in.Watermark.FollowClock, ok = follow.boolean(); !ok {
+			follow.problem("write true or false", "watermark.followClock is not a boolean")
+		}
+	}
+	if v.present() && in.Unordered() { // such as outOfOrderness: 0s
+		in.Watermark.Strategy = WatermarkBounded
 	}
 }
 
@@ -60,6 +76,9 @@ func checkWatermark(f *findings, path string, in *Ingress) {
 	check("outOfOrderness", w.OutOfOrderness, w.Strategy != WatermarkNone && w.Strategy != WatermarkPunctuated)
 	check("idleTimeout", w.IdleTimeout, w.Strategy != WatermarkNone)
 	check("maxDrift", w.MaxDrift, w.Strategy != WatermarkNone)
+	if w.FollowClock && w.IdleTimeout == 0 {
+		f.add(at+"followClock", "set watermark.idleTimeout", "watermark.followClock applies to idle input, but no partition can become idle")
+	}
 	for i := range in.Topics {
 		if t := &in.Topics[i]; w.Strategy == WatermarkPunctuated && len(t.Steps) == 0 {
 			f.add(at+"strategy", "add a step that emits watermarks", "watermarks are punctuated, but %s%s has no steps", t.Topic, t.Pattern)

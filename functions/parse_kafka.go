@@ -55,7 +55,7 @@ func (p *parsing) kafkaIngress(o *object) {
 // addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
 func (p *parsing) addIngress(o *object, in Ingress) {
 	in.Registry = p.registry(o.field("schemaRegistry"))
-	in.Watermark = parseWatermark(o.field("watermark").object())
+	parseWatermark(o.field("watermark"), &in)
 	invalid := o.field("invalid").object()
 	in.Invalid = Invalid{
 		NoKey:      InvalidPolicy(invalid.field("noKey").text(string(InvalidDeadLetter))),

@@ -30,6 +30,8 @@ type Position struct {
 	State       State    `json:"state,omitempty"` // what else the ingress needs to resume there
 	// OnTimeFrom is the partition's watermark plus 1. The task sets it, and ingresses ignore it.
 	OnTimeFrom int64 `json:"onTimeFrom,omitempty"`
+	// Unconfirmed is a timestamp that is far ahead of that watermark and awaits the next record.
+	Unconfirmed int64 `json:"unconfirmed,omitempty"`
 }
 
 // Record is one record as a view into the fetch that brought it: valid until the next Poll.

@@ -24,13 +24,24 @@ func eventTimeRows(t *table, e *jobmanager.EventTimeView) {
 	if e.Slowest != "" && !e.Ended {
 		watermark += ", waiting for " + printable(e.Slowest)
 	}
-	if e.Watermark.IsZero() {
+	if e.Reason != "" && !e.Ended {
+		watermark += " (" + printable(e.Reason) + ")"
+	} else if e.Watermark.IsZero() {
 		watermark += " (every partition needs a record, or watermark.idleTimeout)"
 	}
 	t.row("watermark", watermark)
-	for _, function := range slices.Sorted(maps.Keys(e.Functions)) {
-		if at := e.Functions[function]; at.Before(e.Watermark) {
-			t.row("watermark", at.Format(time.RFC3339Nano)+" in "+function)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(e.Functions)), maps.Keys(e.Waiting))
+	slices.Sort(names)
+	for _, function := range slices.Compact(names) {
+		text, at := "none yet", e.Functions[function]
+		if !at.IsZero() {
+			text = at.Format(time.RFC3339Nano)
+		}
+		if text += " in " + function; e.Waiting[function] != "" {
+			text += ", waiting for " + printable(e.Waiting[function])
+		}
+		if at.Before(e.Watermark) {
+			t.row("watermark", text)
 		}
 	}
 	t.row("event times", fmt.Sprintf("%s late, %s too far ahead", count(e.Late), count(e.Outliers)))

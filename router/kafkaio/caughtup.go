@@ -8,16 +8,17 @@ import (
 
 // CaughtUp reports whether Poll has returned all records that a partition had at its last fetch,
 // which tells an idle partition from one that is waiting for its turn. It returns false if that is
-// unknown, as it always is with the library's consumer. Call it from the task's goroutine.
+// unknown. Call it from the task's goroutine.
 func (i *Ingress) CaughtUp(p router.Partition) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	src := i.sources[partitionKey{p.Topic, p.ID}]
-	if src == nil {
-		return false
-	}
-	end := src.seenEnd.Load() - 1
-	return end >= 0 && end <= max(src.polled, src.start.Offset)
+	return src != nil && (src.deleted || src.caughtUp())
+}
+
+func (s *source) caughtUp() bool {
+	end := s.seenEnd.Load() - 1
+	return end >= 0 && end <= max(s.polled.Load(), s.start.Offset)
 }
 
 // readableEnd returns the offset up to which a read_committed consumer can read.

@@ -127,7 +127,7 @@ func (f *finder) adopt(i *Ingress, positions []router.Position) {
 // discover looks for topics and partitions until ctx is done.
 func (i *Ingress) discover(ctx context.Context) error {
 	for failures := 0; ; {
-		wait, err := i.round(ctx)
+		wait, err := i.survey(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -156,17 +156,18 @@ func (i *Ingress) discover(ctx context.Context) error {
 func (i *Ingress) idle(ctx context.Context, wait time.Duration, last time.Time) {
 	t := time.NewTimer(wait)
 	defer t.Stop()
-	select {
-	case <-t.C:
-		return
-	case <-ctx.Done():
-		return
-	case <-i.look:
-	}
-	t.Reset(min(wait, lookInterval) - time.Since(last))
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	for {
+		select {
+		case <-t.C:
+			return
+		case <-ctx.Done():
+			return
+		case <-i.look:
+			wait = min(wait, lookInterval)
+		case <-i.surveyed:
+			wait = min(wait, i.surveyInterval())
+		}
+		t.Reset(wait - time.Since(last))
 	}
 }
 

@@ -58,8 +58,11 @@ type source struct {
 	leaderless bool        // according to the last metadata
 	empty      emptyStreak // owned by the fetcher that holds the source busy
 
-	seenEnd atomic.Int64 // readableEnd of the last response, plus 1
-	polled  int64        // offset after the last record that Poll returned; owned by the task
+	seenEnd   atomic.Int64 // readableEnd of the last response, plus 1
+	polled    atomic.Int64 // offset after the last record that Poll returned
+	startTime atomic.Int64 // timestamp of the first batch fetched
+	written   int64        // high watermark at the last survey
+	parked    bool         // the reader has set fetched batches aside, so no more are fetched
 
 	missingSince time.Time // when its topic left the metadata or changed its ID; zero if it has not
 	deleted      bool      // it has been missing for deletedAfter
@@ -134,10 +137,10 @@ func (f *fetcher) choose(cancel context.CancelFunc, now time.Time) round {
 	defer f.in.mu.Unlock()
 	for n := range f.sources {
 		src := f.sources[(n+f.turn)%len(f.sources)]
-		if src.paused {
+		if src.paused || src.parked {
 			r.wait = min(r.wait, pausedWait)
 		}
-		if src.busy || src.paused || src.at.offset >= src.limit() {
+		if src.busy || src.paused || src.parked || src.at.offset >= src.limit() {
 			continue
 		}
 		if left := src.until.Sub(now); left > 0 {
@@ -210,6 +213,7 @@ func (f *fetcher) fetch(ctx, asking context.Context, r *round) error {
 		return err
 	}
 	token(f.in.ready)
+	token(f.in.fetched)
 	select {
 	case <-f.taken:
 		return nil

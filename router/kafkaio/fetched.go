@@ -11,7 +11,7 @@ import (
 
 // delivery is what one fetch brought: for each partition the batches that are to be read, as views of the answer.
 type delivery struct {
-	from    *fetcher
+	from    *fetcher // nil if the batches were parked
 	parts   []portion
 	batches []held
 	room    *[]byte // of the answer
@@ -83,6 +83,7 @@ func (d *delivery) add(src *source, p *kmsg.FetchResponseTopicPartition) error {
 		d.batches = append(d.batches, held{v, from, limit, part.end})
 	}
 	if len(d.batches) > part.first {
+		src.startTime.CompareAndSwap(0, d.batches[part.first].MaxTime())
 		d.parts = append(d.parts, part)
 	}
 	return nil

@@ -64,12 +64,16 @@ type Ingress struct {
 	finder finder        // owned by Run's discovery
 	reader reader        // owned by the task
 
+	fetched  chan struct{} // capacity 1: the task may have fallen behind
+	surveyed chan struct{} // capacity 1: a survey was requested
+
 	mu       sync.Mutex // guards the fields below
 	sources  map[partitionKey]*source
 	fetchers map[int32]*fetcher   // by broker
 	queue    []*delivery          // fetched and not yet taken: at most one of each fetcher
 	deleted  map[string]time.Time // topics of a pattern, and when their deletion was noticed
 	problem  error                // why discovery keeps failing; nil if it does not
+	surveys  []chan struct{}      // requested and not completed, oldest first
 	settled  bool
 	bounds   bounds
 	offsets  map[partitionKey]router.Position // committed, not yet told to the group
@@ -92,6 +96,7 @@ func OpenIngress(cfg IngressConfig) (*Ingress, error) {
 		cfg: cfg, rules: rules, watch: kconn.NewMonitor(cfg.Log),
 		ready: make(chan struct{}, 1), look: make(chan struct{}, 1), dirty: make(chan struct{}, 1), failed: make(chan error, 1),
 		sources: map[partitionKey]*source{}, fetchers: map[int32]*fetcher{}, offsets: map[partitionKey]router.Position{},
+		fetched: make(chan struct{}, 1), surveyed: make(chan struct{}, 1),
 		deleted: map[string]time.Time{},
 		bounds:  bounds{topics: map[string]bool{}},
 		reader:  reader{maxBytes: cfg.Ingress.Invalid.MaxBytes, plain: &recordbatch.Arena{}, names: map[string]string{}},
@@ -135,6 +140,7 @@ func (i *Ingress) Run(ctx context.Context) error {
 		i.spawn(i.library.run)
 	}
 	group.Go(func() error { return i.discover(ctx) })
+	group.Go(func() error { return i.watchEnds(ctx) })
 	group.Go(func() error { return i.commitOffsets(ctx) })
 	group.Go(func() error {
 		select {

@@ -172,6 +172,9 @@ func (c *libraryConsumer) take(src *source, p *kgo.FetchPartition) stretch {
 	if p.LastStableOffset >= 0 {
 		s.highWater = p.LastStableOffset
 	}
+	src.seenEnd.Store(max(s.highWater+1, src.seenEnd.Load())) // the library may have buffered this fetch
+	src.startTime.CompareAndSwap(0, p.Records[0].Timestamp.UnixMilli())
+	token(c.in.fetched)
 	s.records = slices.DeleteFunc(p.Records, func(k *kgo.Record) bool { return k.Offset >= src.limit() })
 	s.end.offset = min(s.end.offset, src.limit())
 	c.move(src, s.end)
@@ -232,6 +235,7 @@ func (c *libraryConsumer) poll(limit int) *router.Fetch {
 	} else if c.work = c.work[1:]; end.offset >= s.src.limit() {
 		c.in.finish()
 	}
+	s.src.polled.Store(end.offset)
 	f := &router.Fetch{Partition: s.src.start.Partition, Topic: s.src.rule, Next: s.src.start, HighWater: s.highWater}
 	f.Next.Offset, f.Next.LeaderEpoch = end.offset, end.epoch
 	for _, k := range given {

@@ -25,6 +25,7 @@ type reader struct {
 	batch    int       // of the part, the one at hand
 	open     bool      // walk is in that batch
 	broken   bool      // a batch could not be read: nothing is handed out any more
+	parked   []portion // fetched before their partitions were paused; one per partition
 	walk     recordbatch.Iterator
 	maxBytes int // of a record; 0 takes any
 	codec    kgo.Decompressor
@@ -44,7 +45,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 	r := &i.reader
 	i.bypass.Put(r.spent)
 	r.spent = nil
-	if r.broken || r.work == nil && !i.take() {
+	if r.broken || !i.nextPart() {
 		r.forget()
 		return nil
 	}
@@ -57,7 +58,7 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 		return nil
 	}
 	r.seen = max(r.seen, len(r.records))
-	part.src.polled = end.offset
+	part.src.polled.Store(end.offset)
 	next := part.src.start
 	next.Offset, next.LeaderEpoch = end.offset, end.epoch
 	r.fetch = router.Fetch{Partition: next.Partition, Topic: part.src.rule, Records: r.records, Next: next, HighWater: part.highWater}
@@ -65,11 +66,33 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 		if part.end.offset >= part.src.limit() {
 			i.finish()
 		}
-		if r.part, r.batch = r.part+1, 0; r.part == len(r.work.parts) {
-			i.giveBack()
+		if r.work.from == nil {
+			i.refetch(part.src)
 		}
+		i.endPart()
 	}
 	return &r.fetch
+}
+
+// nextPart moves the reader to a part that is not paused, and reports whether there is one.
+func (i *Ingress) nextPart() bool {
+	r := &i.reader
+	for r.work != nil || i.unpark() || i.take() {
+		if r.open || !i.park() {
+			return true
+		}
+		i.endPart()
+		i.bypass.Put(r.spent)
+		r.spent = nil
+	}
+	return false
+}
+
+func (i *Ingress) endPart() {
+	r := &i.reader
+	if r.part, r.batch = r.part+1, 0; r.part == len(r.work.parts) {
+		i.giveBack()
+	}
 }
 
 // take takes the next delivery into work, and lets its fetcher go on.
@@ -92,7 +115,9 @@ func (i *Ingress) giveBack() {
 	i.reader.spent = d.room
 	d.clear()
 	i.mu.Lock()
-	d.from.spare = d
+	if d.from != nil {
+		d.from.spare = d
+	}
 	i.mu.Unlock()
 	i.reader.work = nil
 }

@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -19,6 +20,8 @@ type EventTimeView struct {
 	Ended     bool                 `json:"ended,omitempty" doc:"True if the input has ended, so that all timers fire."`
 	Slowest   string               `json:"slowest,omitempty" doc:"Partition that the watermark is waiting for."`
 	Functions map[string]time.Time `json:"functions,omitempty" doc:"Watermark of each event-time function. It also waits for pending messages and upstream timers."`
+	Reason    string               `json:"reason,omitempty" doc:"Why the watermark of the ingresses does not advance, such as idle input or an open transaction."`
+	Waiting   map[string]string    `json:"waiting,omitempty" doc:"What each function that is behind that watermark is waiting for, such as calls to a service."`
 	Late      uint64               `json:"late" doc:"Messages that reached an event-time function at or behind its watermark, in all attempts."`
 	Outliers  uint64               `json:"outliers" doc:"Timestamps that the watermark ignored because they were too far ahead, in all attempts."`
 }
@@ -28,6 +31,7 @@ func eventTimeView(e *checkpoint.EventTime) *EventTimeView {
 		return nil
 	}
 	view := &EventTimeView{Ended: e.Input == functions.EndOfTime, Slowest: e.Slowest, Functions: map[string]time.Time{}, Late: e.Late, Outliers: e.Outliers}
+	view.Reason, view.Waiting = e.Reason, maps.Clone(e.Waiting)
 	if e.Input != functions.NoWatermark {
 		view.Watermark = time.UnixMilli(e.Input).UTC()
 	}
@@ -53,7 +57,7 @@ func (i *instruments) observeEventTime(o metric.Observer, job attribute.KeyValue
 // stayAwakeForTimers withdraws the tasks' consent to sleep if the epoch has advanced the watermark,
 // because they could not know which timers it makes due.
 func stayAwakeForTimers(e *coordinator.Epoch, before, after *checkpoint.EventTime) {
-	if e.Request.Final && after != nil && (before == nil || after.Input > before.Input) {
+	if e.Request.Final && after != nil && (before == nil || after.Input > before.Input || after.Proposed != nil) {
 		for _, ack := range e.Acks {
 			ack.Quiet = nil
 		}
@@ -70,5 +74,5 @@ func resumeEventTime(e *checkpoint.EventTime, job *functions.Job) *checkpoint.Ev
 	if e == nil || e.Input != functions.EndOfTime || !slices.ContainsFunc(job.Ingresses, unbounded) {
 		return e
 	}
-	return &checkpoint.EventTime{Input: functions.NoWatermark, Late: e.Late, Outliers: e.Outliers}
+	return &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Late: e.Late, Outliers: e.Outliers}
 }

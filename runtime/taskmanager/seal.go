@@ -77,7 +77,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.limitToRound(t.sealed)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Mailbox)
 	t.clock.Hold(t.sealed.Progress, t.sealed.Queued)
-	t.clock.HoldFor(t.sealed.Progress, t.calls.Earliest)
+	t.clock.HoldForCalls(t.sealed.Progress, t.calls.All)
 	t.history.Add(barrier.Trigger, &t.sealed.Delta)
 	t.observe()
 	t.scope.Trigger = barrier.Trigger

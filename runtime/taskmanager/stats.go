@@ -49,7 +49,7 @@ func (w *worker) stats() *wire.Stats {
 		s.Stale += t.scope.Stats.Stale.Load()
 		s.Keys += t.scope.Stats.Keys.Load()
 		s.StateBytes += t.scope.Stats.StateBytes.Load()
-		s.Lag += t.scope.Stats.Lag.Load()
+		s.Lag += t.ingress.Lag()
 	}
 	s.Lanes = w.lanes.Stats()
 	return s

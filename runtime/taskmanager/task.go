@@ -404,7 +404,6 @@ func (t *task) observe() {
 	t.scope.Stats.Keys.Store(s.Keys)
 	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
 	t.meter.MeasureState(t.state)
-	t.ingress.MeasureLag()
 	t.planReclaim()
 }
 

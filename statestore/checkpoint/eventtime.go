@@ -8,4 +8,18 @@ type EventTime struct {
 	Watermarks map[string]int64 `json:"watermarks,omitempty"` // by event-time function; at most Input
 	Late       uint64           `json:"late,omitempty"`       // messages that arrived behind a watermark
 	Outliers   uint64           `json:"outliers,omitempty"`   // timestamps that the watermark ignored
+
+	// The following fields describe one checkpoint, and the next one replaces them.
+
+	// Proposed becomes Input after all tasks have checked that they overlooked no partition or
+	// record. It is nil if there is nothing to check.
+	Proposed *int64            `json:"proposed,omitempty"`
+	Backlog  bool              `json:"backlog,omitempty"` // Slowest has many unread records
+	Idle     bool              `json:"idle,omitempty"`    // all partitions are idle
+	Reason   string            `json:"reason,omitempty"`  // why Input does not advance, if there is more to say than Slowest
+	Waiting  map[string]string `json:"waiting,omitempty"` // what keeps a function's watermark below Input
+
+	// Senders lists, by function, the functions that have ever sent it a message. Only a job with
+	// services and several event-time functions has it.
+	Senders map[string][]string `json:"senders,omitempty"`
 }

@@ -10,7 +10,18 @@ type Progress struct {
 	Ended   bool   `json:"ended,omitempty"`   // no more input will come
 	// Limits has, for each event-time function, the highest watermark that pending messages and
 	// timers allow.
-	Limits map[string]int64 `json:"limits,omitempty"`
+	Limits  map[string]int64  `json:"limits,omitempty"`
+	Waiting map[string]string `json:"waiting,omitempty"` // the cause of each limit
+
+	Reason  string `json:"reason,omitempty"`  // why Slowest does not advance
+	Backlog bool   `json:"backlog,omitempty"` // Slowest has many unread records
+	// Checked is the highest proposed watermark after which the tasks have looked for new partitions
+	// and for records in idle ones. It is nil if their ingresses need no such check.
+	Checked *int64 `json:"checked,omitempty"`
+	// Clock is the watermark if all input is idle. It is nil unless an ingress follows the clock.
+	Clock *int64 `json:"clock,omitempty"`
+	// Sent has the pairs of sender and target that the committed EventTime.Senders lacks.
+	Sent [][2]string `json:"sent,omitempty"`
 
 	Late     uint64 `json:"late,omitempty"` // since the last commit
 	Outliers uint64 `json:"outliers,omitempty"`
@@ -18,29 +29,40 @@ type Progress struct {
 
 // NewProgress returns a Progress that holds nothing back.
 func NewProgress() *Progress {
-	return &Progress{Input: functions.EndOfTime, Newest: functions.NoWatermark, Ended: true, Limits: map[string]int64{}}
+	return &Progress{Input: functions.EndOfTime, Newest: functions.NoWatermark, Ended: true, Limits: map[string]int64{}, Waiting: map[string]string{}}
 }
 
-// Hold lowers Input to the watermark of an active partition.
-func (p *Progress) Hold(watermark int64, partition string) {
-	if watermark < p.Input || watermark == p.Input && partition < p.Slowest {
-		p.Input, p.Slowest = watermark, partition
+// Hold lowers Input to the watermark of an active partition. Of equally slow partitions, one without
+// a backlog counts, because reading the others would not advance Input.
+func (p *Progress) Hold(watermark int64, partition, reason string, backlog bool) {
+	preferred := p.Backlog && !backlog || p.Backlog == backlog && partition < p.Slowest
+	if watermark < p.Input || watermark == p.Input && preferred {
+		p.Input, p.Slowest, p.Reason, p.Backlog = watermark, partition, reason, backlog
 	}
 }
 
 // Limit lowers the limit of a function.
-func (p *Progress) Limit(function string, limit int64) {
-	if current, ok := p.Limits[function]; !ok || limit < current {
-		p.Limits[function] = limit
+func (p *Progress) Limit(function string, limit int64, cause string) {
+	if current, ok := p.Limits[function]; !ok || limit < current || limit == current && cause < p.Waiting[function] {
+		p.Limits[function], p.Waiting[function] = limit, cause
 	}
+}
+
+// Lower returns the lower of two optional watermarks.
+func Lower(a, b *int64) *int64 {
+	if a == nil || b != nil && *b < *a {
+		return b
+	}
+	return a
 }
 
 // Add merges the progress of other tasks into p.
 func (p *Progress) Add(other *Progress) {
-	p.Hold(other.Input, other.Slowest)
+	p.Hold(other.Input, other.Slowest, other.Reason, other.Backlog)
 	p.Newest, p.Ended = max(p.Newest, other.Newest), p.Ended && other.Ended
+	p.Checked, p.Clock, p.Sent = Lower(p.Checked, other.Checked), Lower(p.Clock, other.Clock), append(p.Sent, other.Sent...)
 	for function, limit := range other.Limits {
-		p.Limit(function, limit)
+		p.Limit(function, limit, other.Waiting[function])
 	}
 	p.Late += other.Late
 	p.Outliers += other.Outliers

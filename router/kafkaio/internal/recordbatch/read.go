@@ -47,6 +47,9 @@ type View struct {
 	Records    []byte // still compressed
 }
 
+// MaxTime returns the largest timestamp in the batch, in Unix milliseconds.
+func (v *View) MaxTime() int64 { return v.latest }
+
 // Control reports whether the batch holds a commit or abort record.
 func (v *View) Control() bool { return v.Attributes&AttrControl != 0 }
 

@@ -25,7 +25,9 @@ type Clock struct {
 	timers    *timers.Index
 	sources   []*Source
 	committed *checkpoint.EventTime
-	hurried   bool // Hurry has returned true in the open epoch
+	hurried   bool  // Hurry has returned true in the open epoch
+	sealedAt  int64 // Scope.Steady at the last snapshot
+	outages   outages
 }
 
 // New returns a clock that resumes from committed, which may be nil.
@@ -41,8 +43,9 @@ func (c *Clock) Track(spec *functions.Ingress, in router.Ingress, restored []rou
 		return nil
 	}
 	s := newSource(spec, in, restored)
+	s.adaptive = spec.Watermark.MaxDrift == 0 && !spec.Unordered() && c.scope.Plan.Shadow == nil
 	if c.sources = append(c.sources, s); c.Enabled() {
-		s.align(c.committed.Input)
+		s.align(&checkpoint.EventTime{Input: c.committed.Input, Backlog: true}) // until a checkpoint knows better
 	}
 	return s
 }
@@ -55,7 +58,7 @@ func (c *Clock) Commit(committed *checkpoint.EventTime) {
 	c.committed = committed
 	c.Refresh()
 	for _, s := range c.sources {
-		s.align(committed.Input)
+		s.align(committed)
 	}
 }
 
@@ -92,25 +95,83 @@ func (c *Clock) Due() bool {
 
 // Busy reports whether timers may fire without further input.
 func (c *Clock) Busy() bool {
-	return c.Enabled() && (slices.ContainsFunc(c.sources, func(s *Source) bool { return s.nextIdle != never }) ||
-		slices.ContainsFunc(c.timers.Events(), func(e timers.EventIndex) bool { return e.Due() <= c.committed.Input }))
+	if !c.Enabled() {
+		return false
+	}
+	reach := c.committed.Input
+	if c.wallClock() != nil {
+		reach = functions.EndOfTime
+	}
+	return c.hasTimer(reach) || slices.ContainsFunc(c.sources, func(s *Source) bool { return s.deadline != never || s.survey.done != nil })
 }
 
-// Tick detects idle partitions. polling says whether the task accepts records until the next call.
+func (c *Clock) hasTimer(until int64) bool {
+	return slices.ContainsFunc(c.timers.Events(), func(e timers.EventIndex) bool { return e.Due() <= until })
+}
+
+// Tick handles timeouts and surveys. polling says whether the task accepts records until the next
+// call.
 func (c *Clock) Tick(polling bool) {
 	for _, s := range c.sources {
-		if s.tick(c.scope.Steady, polling) {
+		surveyed := s.survey.advance(c.committed)
+		if s.tick(c.scope.Steady, c.scope.Now, polling) || surveyed {
 			c.scope.Changed()
 		}
 	}
+	if !c.scope.Dirty && c.scope.Steady-c.sealedAt >= c.reportInterval() {
+		c.scope.Changed()
+	}
 }
 
-// Wait shortens an idle task's sleep so that it wakes when a partition may become idle.
-func (c *Clock) Wait(wait time.Duration) time.Duration {
+// Intervals between the checkpoints of a task without input, in milliseconds.
+const (
+	// pausedInterval lets paused partitions resume if the slowest one turns out to have no backlog.
+	pausedInterval = 250
+	// clockStep is the resolution of a watermark that follows the clock.
+	clockStep = 1000
+	// clockInterval applies while that watermark has no timer to fire.
+	clockInterval = 10_000
+)
+
+// reportInterval returns how long after a snapshot the passage of time alone needs another one.
+func (c *Clock) reportInterval() int64 {
+	switch {
+	case slices.ContainsFunc(c.sources, func(s *Source) bool { return s.adaptive && s.paused > 0 }):
+		return pausedInterval
+	case c.outages.recent:
+		return clockStep
+	case !c.committed.Idle || c.wallClock() == nil:
+		return never
+	case c.hasTimer(*c.wallClock() + clockInterval):
+		return clockStep
+	}
+	return clockInterval
+}
+
+// wallClock returns the watermark for idle input, or nil if no ingress follows the clock. It stays
+// behind by the idle timeout too, which leaves a new record that long to arrive.
+func (c *Clock) wallClock() (watermark *int64) {
 	for _, s := range c.sources {
-		if s.polling && s.nextIdle != never {
-			wait = min(wait, time.Duration(s.nextIdle-s.polled)*time.Millisecond)
+		if w := &s.spec.Watermark; w.FollowClock && s.spec.Bounded == nil {
+			at := c.scope.Now - (w.OutOfOrderness + w.IdleTimeout).Milliseconds()
+			watermark = wire.Lower(watermark, new(at-at%clockStep-1))
 		}
+	}
+	return watermark
+}
+
+// Wait shortens an idle task's sleep so that it wakes when Tick has work.
+func (c *Clock) Wait(wait time.Duration) time.Duration {
+	if !c.Enabled() {
+		return wait
+	}
+	for _, s := range c.sources {
+		if s.polling && s.deadline != never {
+			wait = min(wait, time.Duration(s.deadline-s.polled)*time.Millisecond)
+		}
+	}
+	if interval := c.reportInterval(); interval != never && !c.scope.Dirty {
+		wait = min(wait, time.Duration(c.sealedAt+interval-c.scope.Steady)*time.Millisecond)
 	}
 	return wait
 }
@@ -122,7 +183,7 @@ func (c *Clock) Hurry() bool {
 		return false
 	}
 	draining := !c.scope.Worked && c.committed.Input == functions.EndOfTime && c.ended()
-	c.hurried = draining || slices.ContainsFunc(c.sources, func(s *Source) bool { return s.newlyPaused })
+	c.hurried = draining || slices.ContainsFunc(c.sources, func(s *Source) bool { return s.newlyPaused && !(s.adaptive && c.scope.Worked) })
 	return c.hurried
 }
 
@@ -140,19 +201,26 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 	p := wire.NewProgress()
 	p.Ended, p.Late = done || c.ended(), c.scope.Late
 	c.scope.Late, c.hurried = 0, false
+	p.Clock, p.Sent, c.sealedAt = c.wallClock(), c.newSenders(), c.scope.Steady
 	for _, s := range c.sources {
 		s.seal(p, positions)
 	}
-	limit := int64(functions.EndOfTime)
+	limit, cause := int64(functions.EndOfTime), ""
 	for _, stage := range c.scope.Plan.EventTime {
 		due := int64(timers.Never)
 		for _, id := range stage.Functions {
 			due = min(due, c.timers.Event(id).Due())
 		}
-		if stage.Cyclic {
-			limit = min(limit, due)
+		own := "timers of " + c.name(stage.Functions[0])
+		if stage.Cyclic && due < limit {
+			limit, cause = due, own
 		}
-		c.limit(p, stage.Functions, limit)
+		for _, id := range stage.Functions {
+			p.Limit(c.name(id), limit, cause)
+		}
+		if due <= limit {
+			cause = own
+		}
 		limit = min(limit, due-1)
 	}
 	return p
@@ -162,28 +230,20 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 // function may forward them. Late messages do not count, or a stream of them would stop the clock.
 // p may be nil.
 func (c *Clock) Hold(p *wire.Progress, pending []queue.Part) {
-	if len(pending) > 0 {
-		c.HoldFor(p, func(from int64) int64 { return queue.Earliest(pending, from) })
-	}
-}
-
-// HoldFor is Hold for other pending work. earliest has the contract of queue.Earliest.
-func (c *Clock) HoldFor(p *wire.Progress, earliest func(from int64) int64) {
-	if p == nil {
+	if p == nil || len(pending) == 0 {
 		return
 	}
 	for function := range p.Limits {
-		id := c.scope.Plan.IDs[function]
-		from := c.scope.Watermark(id) + 1
-		if c.scope.Plan.InCycle(id) {
-			from-- // the messages of the timers that have just fired
-		}
-		p.Limit(function, earliest(from)-1)
+		p.Limit(function, queue.Earliest(pending, c.onTimeFrom(c.scope.Plan.IDs[function]))-1, "messages that are queued or await a retry")
 	}
 }
 
-func (c *Clock) limit(p *wire.Progress, ids []uint16, limit int64) {
-	for _, id := range ids {
-		p.Limit(string(c.scope.Plan.Functions[id].NameBytes), limit)
+// onTimeFrom returns the lowest event time of the pending work that a function waits for.
+func (c *Clock) onTimeFrom(id uint16) int64 {
+	if c.scope.Plan.InCycle(id) {
+		return c.scope.Watermark(id) // the messages of the timers that have just fired
 	}
+	return c.scope.Watermark(id) + 1
 }
+
+func (c *Clock) name(id uint16) string { return string(c.scope.Plan.Functions[id].NameBytes) }

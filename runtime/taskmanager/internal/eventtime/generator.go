@@ -63,12 +63,23 @@ func (g *Generator) Punctuate(watermark, now int64) {
 	}
 }
 
+// plausible reports whether there is an unconfirmed timestamp that may take effect if no record
+// follows it.
+func (g *Generator) plausible(now int64) bool {
+	t := g.unconfirmed
+	return t != 0 && (g.watermark == functions.NoWatermark || t-g.newest() <= maxLeap || now-t <= maxSkew)
+}
+
 // caughtUp accepts a plausible unconfirmed timestamp, because the next record may be long in coming.
 func (g *Generator) caughtUp(now int64) {
-	if t := g.unconfirmed; t != 0 && (g.watermark == functions.NoWatermark || t-g.newest() <= maxLeap || now-t <= maxSkew) {
-		g.advance(t)
-		g.unconfirmed = 0
+	if g.plausible(now) {
+		g.accept()
 	}
+}
+
+func (g *Generator) accept() {
+	g.advance(g.unconfirmed)
+	g.unconfirmed = 0
 }
 
 func (g *Generator) newest() int64 { return g.watermark + g.delay }

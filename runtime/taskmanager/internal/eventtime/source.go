@@ -5,60 +5,72 @@ import (
 	"math"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
 const never = math.MaxInt64
 
-// driftRecords is how many records a partition may deliver beyond maxDrift before it pauses. The
-// watermark moves once per checkpoint, so without this allowance a backfill of sparse data would
-// need a checkpoint for every few records.
-const driftRecords = 50_000
-
-// idleRecheck is how often, in milliseconds, a busy ingress's silent partitions are checked.
-const idleRecheck = 10
+// Times in milliseconds.
+const (
+	// idleRecheck is how often a busy ingress's silent partitions are checked.
+	idleRecheck = 10
+	// unreadRecheck is how often a silent partition with unread records is checked.
+	unreadRecheck = 100
+	// A jump in event time waits for the next record for twice the partition's usual time between
+	// records, within these limits.
+	minConfirm, maxConfirm = 4000, 120_000
+)
 
 // Source tracks the watermarks, idleness and alignment of one task's partitions of an ingress.
 type Source struct {
 	spec       *functions.Ingress
 	ingress    router.Ingress
-	pauser     router.Pauser // nil if only the whole ingress can pause
-	restored   map[router.Partition]int64
+	restored   map[router.Partition]router.Position
 	partitions map[router.Partition]*partition
+	fresh      []*partition // activated since the last tick
+	survey     survey
+	alignment
 
-	// Idleness is measured in time spent polling, so that backpressure makes no partition idle.
+	// Timeouts are measured in time spent polling, so that backpressure makes no partition idle.
 	polled     int64 // milliseconds
 	polling    bool
 	drained    bool  // a poll since the last tick returned nothing
 	wasDrained bool  // drained at the last tick
 	lastTick   int64 // by Scope.Steady
-	nextIdle   int64 // value of polled at which a partition may become idle
-
-	driftLimit  int64 // watermark above which a partition is too far ahead
-	paused      int   // number of paused partitions
-	newlyPaused bool  // in the open epoch
+	deadline   int64 // value of polled at which a partition's timeout may expire
 }
 
 type partition struct {
 	Generator
+	id       router.Partition
 	name     string
+	consumed router.Position
 	activeAt int64 // Source.polled at the last record
+	arrived  int64 // wall clock at the last record; 0 if there was none
+	gap      int64 // between the arrivals of the last two fetches with records
+	confirm  int64 // how long after activeAt the unconfirmed timestamp takes effect; 0 if never
 	ahead    int   // records delivered beyond driftLimit
 
-	lagging, idle, paused, ended bool
+	unread      int64 // records that can be read now
+	measured    bool  // unread is known
+	uncommitted bool  // an open transaction hides further records
+
+	fresh               bool // in Source.fresh
+	idle, paused, ended bool
 }
 
 func newSource(spec *functions.Ingress, in router.Ingress, restored []router.Position) *Source {
 	s := &Source{
-		spec: spec, ingress: in, pauser: router.PauserOf(in), nextIdle: never, driftLimit: never,
-		restored: map[router.Partition]int64{}, partitions: map[router.Partition]*partition{},
+		spec: spec, ingress: in, deadline: never, survey: survey{checked: functions.NoWatermark},
+		alignment: alignment{pauser: router.PauserOf(in), watermark: functions.NoWatermark, driftLimit: never},
+		restored:  map[router.Partition]router.Position{}, partitions: map[router.Partition]*partition{},
+	}
+	if spec.Bounded == nil {
+		s.survey.surveyor = router.As[router.Surveyor](in)
 	}
 	for _, p := range restored {
-		if p.OnTimeFrom > 0 {
-			s.restored[p.Partition] = p.OnTimeFrom
-		}
+		s.restored[p.Partition] = p
 	}
 	return s
 }
@@ -67,21 +79,39 @@ func (s *Source) partition(id router.Partition) *partition {
 	p := s.partitions[id]
 	if p == nil {
 		w := &s.spec.Watermark
-		p = &partition{name: fmt.Sprintf("%s[%d]", id.Topic, id.ID), Generator: Generator{
-			watermark: s.restored[id] - 1, delay: w.OutOfOrderness.Milliseconds() + 1, punctuated: w.Strategy == functions.WatermarkPunctuated,
+		p = &partition{id: id, name: fmt.Sprintf("%s[%d]", id.Topic, id.ID), Generator: Generator{
+			watermark: max(s.restored[id].OnTimeFrom, 0) - 1, delay: w.OutOfOrderness.Milliseconds() + 1, punctuated: w.Strategy == functions.WatermarkPunctuated,
 		}}
+		if t := s.restored[id].Unconfirmed; t != 0 && !p.punctuated {
+			p.unconfirmed, p.confirm = t, minConfirm
+		}
 		s.partitions[id] = p
 		s.activate(p)
 	}
 	return p
 }
 
-// activate restarts a partition's idle timeout. A bounded partition ends instead of becoming idle.
+// activate restarts a partition's timeout. It starts at the next tick, because polled does not yet
+// include the time for which the task has slept.
 func (s *Source) activate(p *partition) {
-	p.idle, p.activeAt = false, s.polled
-	if timeout := s.spec.Watermark.IdleTimeout; timeout > 0 && s.spec.Bounded == nil {
-		s.nextIdle = min(s.nextIdle, s.polled+timeout.Milliseconds())
+	if p.idle = false; !p.fresh {
+		p.fresh, s.fresh = true, append(s.fresh, p)
 	}
+	if timeout := s.timeout(p); timeout > 0 {
+		s.deadline = min(s.deadline, s.polled+timeout)
+	}
+}
+
+// timeout returns how long after its last record a partition accepts a jump or becomes idle, or 0.
+// A bounded partition ends instead.
+func (s *Source) timeout(p *partition) int64 {
+	switch {
+	case s.spec.Bounded != nil || p.idle:
+		return 0
+	case p.confirm > 0:
+		return p.confirm
+	}
+	return s.spec.Watermark.IdleTimeout.Milliseconds()
 }
 
 // Generator returns the generator that must see the timestamps of a fetch before Fetched.
@@ -93,20 +123,32 @@ func (s *Source) Fetched(fetch *router.Fetch, now int64) {
 	if fetch.FilteredTime > 0 {
 		p.Observe(fetch.FilteredTime, now)
 	}
-	if p.lagging = fetch.HighWater > fetch.Next.Offset; !p.lagging {
+	p.consumed, p.unread, p.measured = fetch.Next, fetch.HighWater-fetch.Next.Offset, true
+	if p.ended = atEnd(&fetch.Next); p.ended {
 		p.caughtUp(now)
 	}
 	if p.seen > 0 {
+		p.arrive(now)
 		s.activate(p)
 	}
-	if p.watermark > s.driftLimit {
-		p.ahead += p.seen
+	s.limitDrift(p)
+	p.seen = 0
+}
+
+// arrive decides how long a jump at the end of a fetch waits for the next record. It does not wait
+// if the partition was silent for as long as the jump.
+func (p *partition) arrive(now int64) {
+	var gap int64
+	if p.arrived != 0 {
+		gap = now - p.arrived
 	}
-	p.seen, p.ended = 0, atEnd(&fetch.Next)
-	if p.ahead >= planted.Limit(driftRecords, 3) && !p.paused {
-		s.pause(fetch.Partition, true)
-		s.paused, s.newlyPaused = s.paused+1, true
+	p.confirm = 0
+	if p.plausible(now) && p.unread <= 0 && p.unconfirmed-p.newest() <= gap+p.delay+maxStep {
+		p.accept()
+	} else if p.plausible(now) {
+		p.confirm = min(max(2*min(gap, p.gap), minConfirm), maxConfirm)
 	}
+	p.arrived, p.gap = now, gap
 }
 
 // Drained notes that the ingress has no records at present. s may be nil.
@@ -118,95 +160,85 @@ func (s *Source) Drained() {
 
 // mayHaveRecords reports whether a partition's records could be waiting behind those of others.
 func (s *Source) mayHaveRecords(id router.Partition) bool {
-	return !s.wasDrained && !caughtUp(s.ingress, id)
+	if s.wasDrained {
+		return false
+	}
+	in := router.As[interface{ CaughtUp(router.Partition) bool }](s.ingress)
+	return in == nil || !in.CaughtUp(id)
 }
 
-// caughtUp reports whether an ingress knows that a partition has no unread records.
-func caughtUp(in router.Ingress, id router.Partition) bool {
-	switch in := in.(type) {
-	case interface{ Unwrap() router.Ingress }:
-		return caughtUp(in.Unwrap(), id)
-	case interface{ CaughtUp(router.Partition) bool }:
-		return in.CaughtUp(id)
+// delayed reports whether the ingress cannot read normally at present.
+func (s *Source) delayed() bool {
+	in, ok := s.ingress.(interface{ Delay() string })
+	return ok && in.Delay() != ""
+}
+
+// measure updates the partitions' unread records, if the ingress tracks them.
+func (s *Source) measure() {
+	in := router.As[router.Measurer](s.ingress)
+	if in == nil {
+		return
 	}
-	return false
+	for _, e := range in.Extents() {
+		p := s.partition(e.Start.Partition)
+		next := e.Next(&p.consumed)
+		p.unread, p.measured, p.uncommitted = e.Readable-next, e.Readable >= 0, e.Written > max(e.Readable, next)
+	}
 }
 
 func atEnd(p *router.Position) bool { return p.End != 0 && p.Offset >= p.End }
 
-func (s *Source) pause(id router.Partition, paused bool) {
-	if s.partitions[id].paused = paused; s.pauser != nil {
-		s.pauser.Pause(id, paused)
-	}
-}
-
-// Paused reports whether the task must not poll the ingress, which cannot pause single partitions
-// and has none that the watermark is waiting for. s may be nil.
-func (s *Source) Paused() bool {
-	if s == nil || s.paused == 0 || s.pauser != nil {
-		return false
-	}
-	ahead := false
-	for _, p := range s.partitions {
-		if !p.ended && !p.idle && p.watermark <= s.driftLimit {
-			return false
-		}
-		ahead = ahead || p.paused && !p.ended
-	}
-	return ahead
-}
-
-// align resumes the partitions that the job's watermark has come close to.
-func (s *Source) align(watermark int64) {
-	if s.spec.Watermark.MaxDrift == 0 {
-		return
-	}
-	s.driftLimit = watermark + s.spec.Watermark.MaxDrift.Milliseconds()
-	for id, p := range s.partitions {
-		if p.watermark > s.driftLimit {
-			continue
-		}
-		if p.ahead = 0; p.paused {
-			s.pause(id, false)
-			s.paused--
-			s.activate(p)
-		}
-	}
-}
-
-// tick reports whether a partition has become idle. One that has unread records, or that cannot be
-// read at present, is not idle.
-func (s *Source) tick(steady int64, polling bool) (changed bool) {
+// tick reports whether a partition has accepted a jump or become idle.
+func (s *Source) tick(steady, now int64, polling bool) (changed bool) {
 	if s.polling {
 		s.polled += steady - s.lastTick
 	}
 	s.lastTick, s.polling = steady, polling && !s.Paused()
 	s.wasDrained, s.drained = s.drained, false
-	if s.polled < s.nextIdle {
-		return false
+	due := s.polled >= s.deadline
+	if due {
+		s.measure()
 	}
-	s.nextIdle = never
-	in, ok := s.ingress.(interface{ Delay() string })
-	delayed := ok && in.Delay() != ""
+	for _, p := range s.fresh {
+		p.activeAt, p.fresh = s.polled, false
+	}
+	s.fresh = s.fresh[:0]
+	return due && s.expire(now)
+}
+
+// expire handles the timeouts. They do not expire for a partition that has unread records, even in
+// an open transaction, or that cannot be read at present.
+func (s *Source) expire(now int64) (changed bool) {
+	s.deadline = never
+	delayed := s.delayed()
 	for id, p := range s.partitions {
-		switch deadline := p.activeAt + s.spec.Watermark.IdleTimeout.Milliseconds(); {
-		case p.idle:
-		case s.polled < deadline:
-			s.nextIdle = min(s.nextIdle, deadline)
-		case delayed || p.lagging || p.paused:
-			s.activate(p)
+		next := int64(never)
+		switch timeout := s.timeout(p); {
+		case timeout == 0:
+		case s.polled < p.activeAt+timeout:
+			next = p.activeAt + timeout
+		case delayed || p.paused:
+			p.activeAt, next = s.polled, s.polled+timeout
+		case p.unread > 0 || p.uncommitted:
+			next = s.polled + unreadRecheck
 		case s.mayHaveRecords(id):
-			s.nextIdle = min(s.nextIdle, s.polled+idleRecheck)
+			next = s.polled + idleRecheck
+		case p.confirm > 0:
+			p.caughtUp(now)
+			p.confirm, changed, next = 0, true, s.polled // it may be idle too
 		default:
 			p.idle, changed = true, true
 		}
+		s.deadline = min(s.deadline, next)
 	}
 	return changed
 }
 
 // seal adds the source's partitions to progress, and their watermarks to positions.
 func (s *Source) seal(progress *wire.Progress, positions []router.Position) {
+	s.measure()
 	done, sealed := s.ingress.Done(), 0
+	delayed := s.spec.Watermark.FollowClock && s.delayed() // an outage is not silence
 	for i := range positions {
 		position := &positions[i]
 		if position.Ingress != s.spec.ID {
@@ -214,20 +246,40 @@ func (s *Source) seal(progress *wire.Progress, positions []router.Position) {
 		}
 		sealed++
 		p := s.partition(position.Partition)
-		position.OnTimeFrom, p.ended = p.watermark+1, done || atEnd(position)
-		if p.idle && s.mayHaveRecords(position.Partition) {
-			p.idle, s.nextIdle = false, s.polled // tick decides again, without a new timeout
+		position.OnTimeFrom, position.Unconfirmed, p.ended = p.watermark+1, p.unconfirmed, done || atEnd(position)
+		if p.idle && (p.unread > 0 || p.uncommitted || delayed || s.mayHaveRecords(p.id)) {
+			p.idle, s.deadline = false, s.polled // tick decides again, without a new timeout
 		}
 		if !p.idle && !p.ended {
-			progress.Hold(p.watermark, p.name)
+			s.hold(progress, p)
 		}
 		progress.Newest = max(progress.Newest, p.watermark)
-		progress.Outliers += p.outliers
+		if !s.spec.Unordered() {
+			progress.Outliers += p.outliers
+		}
 		p.outliers = 0
 	}
 	// The ingress may have found partitions since positions was taken.
 	if known, settled := s.ingress.Positions(); !settled || len(known) > sealed {
-		progress.Hold(functions.NoWatermark, "the partitions of ingress "+s.spec.ID)
+		progress.Hold(functions.NoWatermark, "the partitions of ingress "+s.spec.ID, "", s.lastTick < startMillis)
+	}
+	if s.survey.surveyor != nil {
+		progress.Checked = wire.Lower(progress.Checked, new(s.survey.checked))
 	}
 	s.newlyPaused = false
+}
+
+// hold adds an active partition to progress.
+func (s *Source) hold(progress *wire.Progress, p *partition) {
+	watermark, reason := p.watermark, ""
+	switch {
+	case s.spec.Unordered():
+		watermark, reason = functions.NoWatermark, "a file without a watermark setting is read to its end first"
+	case p.unread > 0:
+	case p.uncommitted:
+		reason = "it has an open transaction"
+	case p.unconfirmed != 0:
+		reason = "its last timestamp is a jump that the next record has yet to confirm"
+	}
+	progress.Hold(watermark, p.name, reason, s.hasBacklog(p))
 }

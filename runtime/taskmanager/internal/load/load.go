@@ -55,6 +55,9 @@ func (r *Recorder) Sent(from, to wire.Node, n int) {
 	r.counted.Edges = append(r.counted.Edges, wire.Edge{From: from, To: to, Count: uint64(n)})
 }
 
+// Edges returns the edges counted so far. The caller must not modify them.
+func (r *Recorder) Edges() []wire.Edge { return r.counted.Edges }
+
 // Called counts a guest call. Its fuel is charged to one random message, which avoids work per
 // message and evens out over many batches.
 func (r *Recorder) Called(b *batch.Batch, fuel int64) {

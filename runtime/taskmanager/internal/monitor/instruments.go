@@ -123,12 +123,9 @@ func (i *Instruments) observeTask(o metric.Observer, m *Meter) {
 	i.gauge(o, "weir.task.held", float64(m.scope.Stats.Held.Load()), job, number)
 	i.gauge(o, "weir.task.state.size", float64(m.scope.Stats.StateBytes.Load()), job, number)
 	for _, in := range shown.ingresses {
-		age := 0.0
-		if in.pending > 0 {
-			age = max(float64(now.UnixMilli()-in.oldest)/1000, 0)
-		}
-		i.gauge(o, "weir.ingress.pendingRecords", float64(in.pending), job, number, telemetry.Ingress.String(in.id))
-		i.gauge(o, "weir.ingress.lag", age, job, number, telemetry.Ingress.String(in.id))
+		pending, age := in.Read(now)
+		i.gauge(o, "weir.ingress.pendingRecords", float64(pending), job, number, telemetry.Ingress.String(in.Ingress))
+		i.gauge(o, "weir.ingress.lag", age.Seconds(), job, number, telemetry.Ingress.String(in.Ingress))
 	}
 	if shown.plan == nil {
 		return // before the first turn

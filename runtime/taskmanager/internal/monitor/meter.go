@@ -12,8 +12,8 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
@@ -28,10 +28,9 @@ type Meter struct {
 	services  sync.Map // *Service by ID
 
 	counted counts
-	taken   map[router.Partition]int64 // timestamp of the last record, in Unix milliseconds
-	spent   []*int64                   // fuel by module of counted.plan
-	rates   []rate                     // by function ID
-	mixed   int                        // number of batches with several functions
+	spent   []*int64 // fuel by module of counted.plan
+	rates   []rate   // by function ID
+	mixed   int      // number of batches with several functions
 	size    func(messages int)
 
 	mu    sync.Mutex // guards shown
@@ -44,19 +43,12 @@ type counts struct {
 	batches   uint64
 	functions []functionCounts  // by id
 	fuel      map[string]*int64 // by file of the module
-	ingresses []ingressLag
+	ingresses []*lag.Gauge
 }
 
 type functionCounts struct {
 	messages, failures uint64
 	keys, bytes, fuel  int64
-}
-
-// ingressLag says how far a task is behind in one ingress.
-type ingressLag struct {
-	id      string
-	pending int64
-	oldest  int64 // unix ms of the last record taken from the partition that is furthest behind
 }
 
 // NewMeter returns a meter for a task, or nil if i is nil.
@@ -65,7 +57,7 @@ func NewMeter(i *Instruments, s *scope.Scope) *Meter {
 		return nil
 	}
 	return &Meter{
-		scope: s, batchSize: i.batchSize, requests: i.requests, taken: map[router.Partition]int64{},
+		scope: s, batchSize: i.batchSize, requests: i.requests,
 		counted: counts{fuel: map[string]*int64{}}, shown: counts{fuel: map[string]*int64{}},
 	}
 }
@@ -126,34 +118,14 @@ func (c *counts) spentOn(file string) *int64 {
 	return c.fuel[file]
 }
 
-// Fetched records a fetch of an ingress, and that ingress's lag by partition.
-func (m *Meter) Fetched(ingress string, lags map[router.Partition]int64, fetch *router.Fetch) {
+// WatchLag adds an ingress's lag to the task's metrics.
+func (m *Meter) WatchLag(g *lag.Gauge) {
 	if m == nil {
 		return
 	}
-	if n := len(fetch.Records); n > 0 {
-		m.taken[fetch.Partition] = fetch.Records[n-1].Time
-	}
-	m.MeasureLag(ingress, lags)
-}
-
-// MeasureLag records an ingress's lag by partition.
-func (m *Meter) MeasureLag(ingress string, lags map[router.Partition]int64) {
-	if m == nil {
-		return
-	}
-	lag := ingressLag{id: ingress}
-	for partition, pending := range lags {
-		lag.pending += pending
-		if at := m.taken[partition]; pending > 0 && (lag.oldest == 0 || at < lag.oldest) {
-			lag.oldest = at
-		}
-	}
-	if i := slices.IndexFunc(m.counted.ingresses, func(l ingressLag) bool { return l.id == lag.id }); i >= 0 {
-		m.counted.ingresses[i] = lag
-		return
-	}
-	m.counted.ingresses = append(m.counted.ingresses, lag)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.shown.ingresses = append(m.shown.ingresses, g)
 }
 
 // Failed counts a failed invocation.
@@ -204,7 +176,6 @@ func (m *Meter) Publish() {
 	defer m.mu.Unlock()
 	m.shown.plan, m.shown.batches = m.counted.plan, m.counted.batches
 	m.shown.functions = append(m.shown.functions[:0], m.counted.functions...)
-	m.shown.ingresses = append(m.shown.ingresses[:0], m.counted.ingresses...)
 	for file, spent := range m.counted.fuel {
 		*m.shown.spentOn(file) = *spent
 	}

@@ -1,7 +1,6 @@
 package outbound
 
 import (
-	"math"
 	"slices"
 )
 
@@ -33,14 +32,20 @@ func (d *Dispatcher) Restore() error {
 	return nil
 }
 
-// Earliest returns the lowest event time of a pending call that is at least from, or math.MaxInt64
-// if there is none.
-func (d *Dispatcher) Earliest(from int64) int64 {
-	earliest := int64(math.MaxInt64)
+// PendingCall describes a call without a result.
+type PendingCall struct {
+	Service   string
+	Function  uint16 // receives the result
+	EventTime int64
+	Failing   bool // its last attempt has failed, or the service's
+}
+
+// All yields the pending calls in no particular order.
+func (d *Dispatcher) All(yield func(PendingCall) bool) {
 	for _, t := range d.tickets {
-		if t.eventTime >= from {
-			earliest = min(earliest, t.eventTime)
+		failing := t.failed || !d.health.services[t.line.service].failedAt.IsZero() // only this goroutine writes it
+		if !yield(PendingCall{t.line.service, t.function, t.eventTime, failing}) {
+			return
 		}
 	}
-	return earliest
 }

@@ -1,0 +1,52 @@
+package kafkaio
+
+import (
+	"context"
+	"time"
+)
+
+// patternSurveyInterval is the least time between two surveys of an ingress with a topic pattern,
+// because each one fetches the metadata of the whole cluster.
+const patternSurveyInterval = time.Second
+
+// Survey implements router.Surveyor.
+func (i *Ingress) Survey() <-chan struct{} {
+	done := make(chan struct{})
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.surveys = append(i.surveys, done)
+	token(i.surveyed)
+	return done
+}
+
+// surveyInterval returns the least time between a round of discovery and a survey.
+func (i *Ingress) surveyInterval() time.Duration {
+	if i.rules.names() == nil {
+		return patternSurveyInterval
+	}
+	return lookInterval
+}
+
+// survey runs a round of discovery, and completes the surveys that were requested before it.
+func (i *Ingress) survey(ctx context.Context) (wait time.Duration, err error) {
+	i.mu.Lock()
+	requested := len(i.surveys)
+	i.mu.Unlock()
+	wait, err = i.round(ctx)
+	token(i.fetched)
+	if err == nil && requested > 0 && i.cfg.Ingress.Watermark.IdleTimeout > 0 {
+		// A read_committed fetch does not return when a transaction writes.
+		err = i.listEnds(ctx, readUncommitted, func(src *source, end int64) { src.written = end })
+	}
+	if err != nil || requested == 0 {
+		return wait, err
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, done := range i.surveys[:requested] {
+		close(done)
+	}
+	i.surveys = i.surveys[requested:]
+	token(i.ready)
+	return wait, nil
+}

@@ -1,0 +1,37 @@
+package redisio
+
+import (
+	"context"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/internal/feed"
+)
+
+// endsInterval is how often a stream's end is read under backpressure.
+const endsInterval = time.Second
+
+// Extents implements router.Measurer.
+func (in *Ingress) Extents() (extents []router.Extent) {
+	for _, s := range in.streams {
+		if start, end := s.start.Load(), s.end.Load(); start != nil {
+			extents = append(extents, router.Extent{Start: s.position(*start), StartTime: s.startTime.Load(), Readable: end, Written: end})
+		}
+	}
+	return extents
+}
+
+// put queues a batch, and keeps the stream's extent current while it waits for room.
+func (s *stream) put(ctx context.Context, client *redis.Client, queue *feed.Queue, batch *feed.Batch) {
+	s.end.Store(batch.HighWater)
+	if len(batch.Records) > 0 {
+		s.startTime.CompareAndSwap(0, batch.Records[0].Time)
+	}
+	queue.Offer(ctx, batch, endsInterval, func() {
+		if info, err := client.XInfoStream(ctx, s.partition.Topic).Result(); err == nil { // the next fetch reports errors
+			s.end.Store(info.EntriesAdded)
+		}
+	})
+}

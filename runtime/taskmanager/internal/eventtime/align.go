@@ -1,0 +1,115 @@
+package eventtime
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// driftRecords is how many records a partition may deliver beyond maxDrift before it pauses. The
+	// watermark moves once per checkpoint, so without this allowance a backfill of sparse data would
+	// need a checkpoint for every few records.
+	driftRecords = 50_000
+	// adaptiveRecords is that allowance without maxDrift.
+	adaptiveRecords = 10_000
+	// driftEpochs is the adaptive drift, as a multiple of the watermark's advance per checkpoint. A
+	// limit is up to two checkpoints old, so a lower value would slow down all partitions.
+	driftEpochs = 3
+	// backlogRecords is the lag from which other partitions wait for the slowest one.
+	backlogRecords = 2000
+	// startMillis is how long a partition whose end is unknown is assumed to have a backlog.
+	startMillis = 1000
+)
+
+// alignment pauses the partitions that are far ahead of the job, whose windows would stay open.
+//
+// Without maxDrift it is adaptive. Partitions then pause only while the slowest one has a backlog,
+// so the wait always ends. If the drift limits the throughput, it grows with each checkpoint.
+type alignment struct {
+	pauser   router.Pauser // nil if only the whole ingress can pause
+	adaptive bool
+
+	watermark   int64  // of the job, at the last checkpoint
+	advance     int64  // of that watermark, in that checkpoint
+	slowest     string // the partition that it waits for
+	driftLimit  int64  // watermark above which a partition is too far ahead
+	paused      int    // number of paused partitions
+	newlyPaused bool   // in the open epoch
+}
+
+// limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
+func (s *Source) limitDrift(p *partition) {
+	if p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest {
+		return
+	}
+	allowance := driftRecords
+	if s.adaptive {
+		allowance = adaptiveRecords
+	}
+	if p.ahead += p.seen; p.ahead >= planted.Limit(allowance, 3) && !p.paused {
+		s.pause(p, true)
+		s.paused, s.newlyPaused = s.paused+1, true
+	}
+}
+
+func (s *Source) pause(p *partition, paused bool) {
+	if p.paused = paused; s.pauser != nil {
+		s.pauser.Pause(p.id, paused)
+	}
+}
+
+// Paused reports whether the task must not poll the ingress, which cannot pause single partitions
+// and has none that the watermark is waiting for. s may be nil.
+func (s *Source) Paused() bool {
+	if s == nil || s.paused == 0 || s.pauser != nil {
+		return false
+	}
+	ahead := false
+	for _, p := range s.partitions {
+		if !p.ended && !p.idle && p.watermark <= s.driftLimit {
+			return false
+		}
+		ahead = ahead || p.paused && !p.ended
+	}
+	return ahead
+}
+
+// align moves the drift limit, and resumes the partitions that are within it.
+func (s *Source) align(committed *checkpoint.EventTime) {
+	watermark, advance := committed.Input, int64(0)
+	if committed.Proposed != nil {
+		watermark = *committed.Proposed
+	}
+	if s.watermark != functions.NoWatermark {
+		advance = max(watermark-s.watermark, 0)
+	}
+	switch drift := s.spec.Watermark.MaxDrift; {
+	case drift > 0:
+		s.driftLimit = watermark + drift.Milliseconds()
+	case s.adaptive && committed.Backlog:
+		s.driftLimit = watermark + driftEpochs*max(advance, s.advance)
+	default:
+		s.driftLimit = never
+	}
+	s.watermark, s.advance, s.slowest = watermark, advance, committed.Slowest
+	for _, p := range s.partitions {
+		if p.watermark > s.driftLimit && !(s.adaptive && p.name == s.slowest) {
+			continue
+		}
+		if p.ahead = 0; p.paused {
+			s.pause(p, false)
+			s.paused--
+			s.activate(p)
+		}
+	}
+}
+
+// hasBacklog reports whether other partitions may wait for p.
+func (s *Source) hasBacklog(p *partition) bool {
+	if !p.measured {
+		return s.lastTick < startMillis
+	}
+	return p.unread >= int64(planted.Limit(backlogRecords, 1))
+}
