@@ -165,7 +165,7 @@ func (i *Ingress) idle(ctx context.Context, wait time.Duration, last time.Time) 
 		case <-i.look:
 			wait = min(wait, lookInterval)
 		case <-i.surveyed:
-			wait = min(wait, i.surveyInterval())
+			wait = min(wait, i.rules.surveyInterval())
 		}
 		t.Reset(wait - time.Since(last))
 	}

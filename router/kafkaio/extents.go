@@ -37,46 +37,49 @@ func (i *Ingress) Extents() []router.Extent {
 	return extents
 }
 
-// watchEnds keeps the extents current while the task is behind, because fetching then stops or
+// endWatcher asks the brokers for the end offsets of an ingress's partitions.
+type endWatcher struct{ in *Ingress }
+
+// run keeps the extents current while the task is behind, because fetching then stops or
 // slows down. An ingress that has caught up sends no requests.
-func (i *Ingress) watchEnds(ctx context.Context) error {
+func (w endWatcher) run(ctx context.Context) error {
 	for {
 		select {
-		case <-i.fetched:
+		case <-w.in.fetched:
 		case <-ctx.Done():
 			return nil
 		}
-		for kconn.Sleep(ctx, endsInterval) == nil && i.behind() {
+		for kconn.Sleep(ctx, endsInterval) == nil && w.behind() {
 			// After an error the last known ends remain. Fetching and discovery report the cause.
-			_ = i.listEnds(ctx, topiclog.ReadCommitted, func(src *source, end int64) { src.seenEnd.Store(max(end, src.at.offset) + 1) })
+			_ = w.listEnds(ctx, topiclog.ReadCommitted, func(src *source, end int64) { src.seenEnd.Store(max(end, src.at.offset) + 1) })
 		}
 	}
 }
 
 // behind reports whether a partition may have records that no pending fetch would reveal.
-func (i *Ingress) behind() bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	for _, src := range i.sources {
+func (w endWatcher) behind() bool {
+	w.in.mu.Lock()
+	defer w.in.mu.Unlock()
+	for _, src := range w.in.sources {
 		if !src.deleted && src.at.offset < src.limit() && (!src.caughtUp() || src.paused || src.failures > 0) {
 			return true
 		}
 	}
-	return len(i.queue) > 0
+	return len(w.in.queue) > 0
 }
 
 // listEnds calls found, with mu held, for the end offset of each of the task's partitions. It
 // returns an error if one is missing.
-func (i *Ingress) listEnds(ctx context.Context, isolation int8, found func(src *source, end int64)) error {
-	req, asked := i.endsRequest(isolation)
+func (w endWatcher) listEnds(ctx context.Context, isolation int8, found func(src *source, end int64)) error {
+	req, asked := w.endsRequest(isolation)
 	if len(asked) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, kconn.RequestTimeout)
 	defer cancel()
-	shards := i.cl.RequestSharded(ctx, req)
-	i.mu.Lock()
-	defer i.mu.Unlock()
+	shards := w.in.cl.RequestSharded(ctx, req)
+	w.in.mu.Lock()
+	defer w.in.mu.Unlock()
 	var cause error
 	for _, shard := range shards {
 		if shard.Err != nil {
@@ -101,11 +104,11 @@ func (i *Ingress) listEnds(ctx context.Context, isolation int8, found func(src *
 	return nil
 }
 
-func (i *Ingress) endsRequest(isolation int8) (*kmsg.ListOffsetsRequest, map[partitionKey]*source) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
+func (w endWatcher) endsRequest(isolation int8) (*kmsg.ListOffsetsRequest, map[partitionKey]*source) {
+	w.in.mu.Lock()
+	defer w.in.mu.Unlock()
 	asked, topics := map[partitionKey]*source{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
-	for key, src := range i.sources {
+	for key, src := range w.in.sources {
 		if !src.deleted {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
 			p.Partition, p.Timestamp = key.id, latestOffset

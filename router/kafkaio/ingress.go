@@ -140,7 +140,7 @@ func (i *Ingress) Run(ctx context.Context) error {
 		i.spawn(i.library.run)
 	}
 	group.Go(func() error { return i.discover(ctx) })
-	group.Go(func() error { return i.watchEnds(ctx) })
+	i.spawn(endWatcher{i}.run)
 	group.Go(func() error { return i.commitOffsets(ctx) })
 	group.Go(func() error {
 		select {

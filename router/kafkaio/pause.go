@@ -3,6 +3,7 @@ package kafkaio
 import (
 	"bytes"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/weir-run/weir/router"
@@ -34,15 +35,14 @@ func (i *Ingress) Pause(p router.Partition, paused bool) {
 
 // park sets the rest of the current part aside if its partition is paused or has earlier batches
 // parked, and reports whether it did. The fetches in flight can hold hundreds of thousands of
-// records, which take far less memory as batches than as open windows.
-func (i *Ingress) park() bool {
-	r := &i.reader
+// records, which take far less memory as batches than as open windows. mu guards the sources.
+func (r *reader) park(mu *sync.Mutex) bool {
 	part := &r.work.parts[r.part]
 	if !part.src.paused && !part.src.parked { // only this goroutine writes them
 		return false
 	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
+	mu.Lock()
+	defer mu.Unlock()
 	n := slices.IndexFunc(r.parked, func(p portion) bool { return p.src == part.src })
 	if n < 0 {
 		if !part.src.paused || part.src.deleted {
@@ -62,13 +62,12 @@ func (i *Ingress) park() bool {
 }
 
 // unpark starts reading the parked batches of a resumed partition, and reports whether there is one.
-func (i *Ingress) unpark() bool {
-	r := &i.reader
+func (r *reader) unpark(mu *sync.Mutex) bool {
 	if len(r.parked) == 0 {
 		return false
 	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
+	mu.Lock()
+	defer mu.Unlock()
 	n := slices.IndexFunc(r.parked, func(p portion) bool { return !p.src.paused || p.src.deleted })
 	if n < 0 {
 		return false

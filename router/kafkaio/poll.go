@@ -77,8 +77,8 @@ func (i *Ingress) Poll(limit int) *router.Fetch {
 // nextPart moves the reader to a part that is not paused, and reports whether there is one.
 func (i *Ingress) nextPart() bool {
 	r := &i.reader
-	for r.work != nil || i.unpark() || i.take() {
-		if r.open || !i.park() {
+	for r.work != nil || r.unpark(&i.mu) || i.take() {
+		if r.open || !r.park(&i.mu) {
 			return true
 		}
 		i.endPart()

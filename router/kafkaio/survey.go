@@ -20,8 +20,8 @@ func (i *Ingress) Survey() <-chan struct{} {
 }
 
 // surveyInterval returns the least time between a round of discovery and a survey.
-func (i *Ingress) surveyInterval() time.Duration {
-	if i.rules.names() == nil {
+func (r rules) surveyInterval() time.Duration {
+	if r.names() == nil {
 		return patternSurveyInterval
 	}
 	return lookInterval
@@ -36,7 +36,7 @@ func (i *Ingress) survey(ctx context.Context) (wait time.Duration, err error) {
 	token(i.fetched)
 	if err == nil && requested > 0 && i.cfg.Ingress.Watermark.IdleTimeout > 0 {
 		// A read_committed fetch does not return when a transaction writes.
-		err = i.listEnds(ctx, readUncommitted, func(src *source, end int64) { src.written = end })
+		err = endWatcher{i}.listEnds(ctx, readUncommitted, func(src *source, end int64) { src.written = end })
 	}
 	if err != nil || requested == 0 {
 		return wait, err
