@@ -26,6 +26,7 @@ func TestLagGrowsWhileTheTaskTakesNoRecords(t *testing.T) {
 		c.Start()
 		c.Ready()
 		release := closer(t, stuck)
+		defer release() // before the cleanup of the second Start
 		expect := func(records int64, age time.Duration) {
 			t.Helper()
 			time.Sleep(2 * time.Second)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -35,6 +36,9 @@ type Ingress struct {
 	files  []file // this task's, at their start positions
 	queue  *feed.Queue
 	unread int // files whose end Poll has not returned
+
+	first  atomic.Pointer[router.Extent] // of the first batch
+	polled atomic.Bool
 }
 
 // OpenIngress selects the task's files.
@@ -97,6 +101,7 @@ func (in *Ingress) read(ctx context.Context, f *file, later int64) error {
 		if batch.HighWater = r.lines.at.line; !last {
 			batch.HighWater += r.estimateLines(later)
 		}
+		in.first.CompareAndSwap(nil, &router.Extent{Start: f.start, Readable: batch.HighWater, Written: batch.HighWater})
 		in.queue.Put(ctx, batch)
 	}
 	return nil
@@ -138,10 +143,20 @@ func (in *Ingress) Ready() <-chan struct{} { return in.queue.Ready() }
 // Poll returns the next records. At the end of a file, Next.End equals Next.Offset.
 func (in *Ingress) Poll(limit int) *router.Fetch {
 	fetch := in.queue.Poll(limit)
+	in.polled.CompareAndSwap(false, fetch != nil)
 	if fetch != nil && fetch.Next.End != 0 {
 		in.unread--
 	}
 	return fetch
+}
+
+// Extents implements router.Measurer until the first fetch. Files do not grow, so from then on the
+// estimate in the last fetch is current.
+func (in *Ingress) Extents() []router.Extent {
+	if first := in.first.Load(); first != nil && !in.polled.Load() {
+		return []router.Extent{*first}
+	}
+	return nil
 }
 
 // Positions returns where the task's files start.

@@ -37,6 +37,8 @@ type stream struct {
 	start     atomic.Pointer[cursor] // nil until resolved
 	count     int                    // entries to request
 	retry     feed.Retry
+
+	end, startTime atomic.Int64 // see router.Extent
 }
 
 func newStream(c *Config, topic int) *stream {
@@ -125,7 +127,7 @@ func (s *stream) advance(ctx context.Context, client *redis.Client, queue *feed.
 	if changed {
 		s.count = min(max(fetchBytes/largest, 1), feed.BatchRecords)
 		batch.After = func(n int) router.Position { return s.position(cursors[n]) }
-		queue.Put(ctx, batch)
+		s.put(ctx, client, queue, batch)
 	}
 	return idle, nil
 }

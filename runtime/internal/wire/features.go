@@ -23,6 +23,7 @@ var features = []feature{
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "oauth-audience", used: usesOAuthAudience},
+	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/lag"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -88,6 +89,7 @@ type Source struct {
 	resolved    bool   // the start offsets are known and part of this or an earlier epoch
 	missed      bool   // a snapshot was taken before its offsets were resolved
 
+	gauge      *lag.Gauge
 	watermarks *eventtime.Source // nil if the source does not affect the watermark
 }
 
@@ -95,6 +97,8 @@ func (rd *Reader) add(in Source) {
 	in.routes = rd.scope.Plan.Routes(in.spec)
 	in.consumed, in.lag = map[router.Partition]router.Position{}, map[router.Partition]int64{}
 	in.node = nodeOf(rd.scope.Plan.Job, in.spec.ID)
+	in.gauge = lag.New(in.spec.ID, in.Ingress)
+	rd.meter.WatchLag(in.gauge)
 	rd.Sources = append(rd.Sources, in)
 }
 
@@ -143,7 +147,7 @@ func (rd *Reader) poll(in *Source) error {
 	rd.scope.Stats.Lag.Add(max(fetch.HighWater-fetch.Next.Offset, 0) - in.lag[fetch.Partition])
 	in.lag[fetch.Partition] = max(fetch.HighWater-fetch.Next.Offset, 0)
 	rd.countFetch(in, fetch)
-	rd.meter.Fetched(in.spec.ID, in.lag, fetch)
+	in.gauge.Consumed(fetch)
 	return nil
 }
 
@@ -210,13 +214,6 @@ func (rd *Reader) Prefetch(in *Source, fetch *router.Fetch) error {
 			}
 		}
 	})
-}
-
-// MeasureLag reports the lag of every source to the meter, including those without records yet.
-func (rd *Reader) MeasureLag() {
-	for i := range rd.Sources {
-		rd.meter.MeasureLag(rd.Sources[i].spec.ID, rd.Sources[i].lag)
-	}
 }
 
 // turnoverMillis limits how long records wait for the queue to drain, because functions may be slow

@@ -79,7 +79,8 @@ type ticket struct {
 	backoff bool   // it waits for the alarm of a retry
 	failed  bool   // an attempt has failed
 
-	eventTime int64 // of its result
+	eventTime int64  // of its result
+	function  uint16 // receives its result
 }
 
 // line holds the calls to one service that are ready to be sent.
@@ -147,7 +148,7 @@ func (d *Dispatcher) Due(e *statestore.Entry) error {
 
 func (d *Dispatcher) track(e *statestore.Entry, c *call) *ticket {
 	t := &ticket{key: string(e.Key), group: e.Group, due: c.timer.Due, size: 2*len(e.Key) + len(e.Value) + ticketBytes, line: d.lineOf(c.Service)}
-	t.eventTime = c.timer.Message.Time
+	t.eventTime, t.function = c.timer.Message.Time, c.timer.Message.Target
 	d.tickets[t.key] = t
 	d.bytes += t.size
 	t.line.meter.AddPending(1)
