@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/zoneinfo"
 )
 
 // TagWindowTimer marks a timer of the window operator. It is empty, and never reaches a guest.
@@ -23,7 +24,11 @@ func checkWindows(f *findings, path string, spec *FunctionSpec) {
 		if state.Windows == nil {
 			continue
 		}
-		if err := state.Windows.Validate(); err != nil {
+		err := state.Windows.Validate()
+		if err == nil && state.Windows.Kind == abi.WindowCalendar {
+			_, err = zoneinfo.Load(state.Windows.Zone)
+		}
+		if err != nil {
 			f.add(path, "", "function %s: %v", spec.Type, err)
 		}
 		if found || state.Type != "json" || state.Expires != nil || !declares(abi.HandlerFire) || !declares(abi.HandlerLate) {

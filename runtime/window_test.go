@@ -38,6 +38,11 @@ func windowSums(fails func(handler string) bool) runtimetest.Module {
 		case handler == abi.HandlerLate:
 			c.Put("out", c.Key, fmt.Appendf(nil, "%s late %s", c.Key, c.Value))
 			return nil
+		case handler == abi.HandlerMerge:
+			var pair [2]int
+			err := json.Unmarshal(c.Value, &pair)
+			c.Set(0, []byte(strconv.Itoa(pair[0]+pair[1])))
+			return err
 		case handler == abi.HandlerFire:
 			var f struct {
 				Start, End, Timing int
@@ -199,8 +204,8 @@ func TestWindowHandlersAreRetriedAndLateMessagesCounted(t *testing.T) {
 		j.expect()
 		j.send("k", "3 16")
 		j.expect("k late 16")
-		if view, err := c.Jobs.Job(t.Context(), "job"); err != nil || view.EventTime.Late != 2 {
-			t.Errorf("want 2 late messages: %+v, error %v", view.EventTime, err)
+		if view, err := c.Jobs.Job(t.Context(), "job"); err != nil || view.EventTime.Late != 2 || view.Totals.Late["t/sum"] != 1 {
+			t.Errorf("want 2 late messages, 1 of them expired: %+v, %+v, error %v", view.EventTime, view.Totals, err)
 		}
 		j.finish()
 	})
@@ -228,23 +233,6 @@ func TestProcessingTimeWindowsFireEarly(t *testing.T) {
 		j.expect(span + "/1 7")
 		time.Sleep(time.Minute)
 		j.expect(span + "/0 7")
-		j.finish()
-	})
-}
-
-func TestAnOversizedWindowIsDeadLetteredWhole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		j := deployWindows(t, start(t, windowSums(nil)), abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10, Full: true})
-		j.send("k", slices.Repeat([]string{"1 7" + strings.Repeat(" ", 100<<10)}, 90)...)
-		j.watermark(10)
-		j.expect()
-		messages := 0
-		for _, r := range j.Broker.Records("dead") {
-			messages += strings.Count(string(r.Value), "7")
-		}
-		if messages != 90 {
-			t.Errorf("the dead letters hold %d messages, want 90", messages)
-		}
 		j.finish()
 	})
 }

@@ -23,6 +23,7 @@ import (
 //go:embed go/internal/hostjson/patch.go go/internal/hostjson/runtime.go go/internal/hostjson/tinygo.go
 //go:embed abi/window.go go/window.go go/weirtest/window.go
 //go:embed window/cache.go window/count.go window/message.go window/operator.go window/pane.go window/session.go window/sliding.go window/timer.go
+//go:embed abi/calendar.go window/calendar.go window/describe.go window/kept.go window/wide.go zoneinfo/zoneinfo.go zoneinfo/zoneinfo.zip.gz
 var source embed.FS
 
 // GoMod is the go.mod of a local copy of the SDK.

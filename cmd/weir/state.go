@@ -106,6 +106,11 @@ func stateRows(t *table, state *jobmanager.StateView) {
 	when := fmt.Sprintf("committed in checkpoint %s, %s ago", count(state.Checkpoint),
 		span(time.Duration(state.Age*float64(time.Millisecond))))
 	for _, v := range state.States {
+		if windows, ok := v.Value.([]any); ok && v.Windows != "" {
+			t.row(v.Name, v.Windows, "", when)
+			windowRows(t, windows)
+			continue
+		}
 		text := "(absent)"
 		if v.Present {
 			text = stateText(v.Value)
@@ -113,6 +118,18 @@ func stateRows(t *table, state *jobmanager.StateView) {
 		t.row(v.Name, v.Type, text, when)
 	}
 	pendingRows(t, state.Pending)
+}
+
+// windowRows adds a row for each item of a window state.
+func windowRows(t *table, windows []any) {
+	for _, item := range windows {
+		w, _ := item.(map[string]any)
+		for _, field := range []string{"accumulator", "messages", "failedFiring"} {
+			if value, ok := w[field]; ok {
+				t.row("", fmt.Sprint(w["start"], "/", w["end"]), field+" "+stateText(value))
+			}
+		}
+	}
 }
 
 // stateText is a state's value on one line: text as it is, all else as JSON.

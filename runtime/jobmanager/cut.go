@@ -26,7 +26,7 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 	if at != "" && err != nil {
 		return h.savedCut(ctx, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers}}
+	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Windows: windowsOf(h.owned.Load().job)}}
 	if at != "" {
 		var log *checkpoint.Log
 		c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
@@ -89,7 +89,7 @@ func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.owned.Load().job)}, release: release}, nil
 }
 
 // related is what the states of a savepoint are called now. One with other numbers for them, or other key groups, than the job has is refused: states are compared by

@@ -40,6 +40,9 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err := checkKey(key); err != nil {
 		return StateView{}, err
 	}
+	if err := checkWindowEdit(ctx, h, &spec, key, &edit); err != nil {
+		return StateView{}, err
+	}
 	edits, err := edit.values(function, spec.States)
 	if err != nil {
 		return StateView{}, err
@@ -47,7 +50,14 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err := h.enter(ctx, edit.event(function, key, edits)); err != nil {
 		return StateView{}, err
 	}
-	return h.currentState(ctx, wire.Query{Function: function, Key: []byte(key), Edits: edits})
+	view, err := h.currentState(ctx, wire.Query{Function: function, Key: []byte(key), Edits: edits})
+	if err != nil {
+		return StateView{}, err
+	}
+	if err := addWindows(ctx, h, &spec, key, view.States); err != nil {
+		return StateView{}, fmt.Errorf("the edit is committed, but the key's windows cannot be read: %w", err)
+	}
+	return view, nil
 }
 
 // values are what the task is to write.

@@ -56,6 +56,9 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	} else {
 		view, err = h.currentState(ctx, wire.Query{Function: function, Key: []byte(key)})
 	}
+	if err == nil {
+		err = addWindows(ctx, h, &spec, key, view.States)
+	}
 	if err != nil {
 		return StateView{}, err
 	}

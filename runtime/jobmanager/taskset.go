@@ -88,7 +88,7 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 		t.env.endpoint.Send(worker, &wire.Deploy{
 			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
 			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting,
-			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp,
+			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true,
 		})
 		orphans = nil
 	}

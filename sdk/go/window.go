@@ -23,6 +23,27 @@ func Session(gap time.Duration) Windows {
 	return Windows{abi.Windows{Kind: abi.WindowSession, Size: wholeMillis(gap)}}
 }
 
+// CalendarUnit is the length of a calendar window.
+type CalendarUnit string
+
+// Values of CalendarUnit.
+const (
+	Day     CalendarUnit = "day"
+	Week    CalendarUnit = "week" // starts on Monday
+	Month   CalendarUnit = "month"
+	Quarter CalendarUnit = "quarter"
+	Year    CalendarUnit = "year"
+)
+
+// Calendar returns consecutive windows that start at midnight in an IANA time zone, such as
+// "Europe/Berlin". They follow daylight saving time, so a day can have 23 or 25 hours.
+func Calendar(unit CalendarUnit, zone string) Windows { return SlidingCalendar(1, unit, zone) }
+
+// SlidingCalendar returns overlapping windows of size units. A new one starts with every unit.
+func SlidingCalendar(size int, unit CalendarUnit, zone string) Windows {
+	return Windows{abi.Windows{Kind: abi.WindowCalendar, Size: int64(size), Slide: 1, Unit: string(unit), Zone: zone}}
+}
+
 // Count returns consecutive windows of size messages. An incomplete window never fires.
 func Count(size int) Windows { return SlidingCount(size, size) }
 
@@ -31,7 +52,8 @@ func SlidingCount(size, slide int) Windows {
 	return Windows{abi.Windows{Kind: abi.WindowCount, Size: int64(size), Slide: int64(slide)}}
 }
 
-// Offset shifts tumbling or sliding windows. Days in UTC+8 have an offset of -8 hours.
+// Offset shifts tumbling or sliding windows. It shifts calendar windows on the local clock, so
+// weeks that start on Sunday have an offset of -24 hours.
 func (w Windows) Offset(d time.Duration) Windows {
 	w.spec.Offset = wholeMillis(d)
 	return w
@@ -66,7 +88,8 @@ func wholeMillis(d time.Duration) int64 {
 
 // Window describes one firing of a window.
 type Window struct {
-	// Start and End are in UTC, and End is exclusive. A count window spans its messages' times.
+	// Start and End are in UTC, or for calendar windows at the zone's offset from UTC. End is
+	// exclusive. A count window spans its messages' times.
 	Start, End time.Time
 	Timing     Timing
 }
@@ -107,6 +130,12 @@ func HandleWindow[T, A any](name string, windows Windows, a Aggregation[T, A], s
 		}
 		return a.Fire(c, w, acc)
 	})
+	if windows.spec.Kind == abi.WindowSession {
+		HandleInternal(name+"#"+abi.HandlerMerge, func(c *Call, pair []A) error {
+			state.Set(c, a.Merge(pair[0], pair[1]))
+			return nil
+		}, state)
+	}
 	Handle(name, func(c *Call, message T) error {
 		acc, err := a.Add(c, state.Get(c), message)
 		if err == nil {
@@ -146,12 +175,19 @@ type firing[P any] struct {
 	End    int64  `json:"end"`
 	Timing Timing `json:"timing"`
 	Parts  []P    `json:"parts"`
+
+	StartOffset int `json:"startOffset"` // of calendar windows, in seconds east of UTC
+	EndOffset   int `json:"endOffset"`
 }
 
 // declareWindows registers a window function's internal handlers, and returns the state through
 // which the host passes the accumulator of a message's pane.
 func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T) error, fire func(*Call, Window, []P) error) *Value[P] {
 	registered.require(abi.FeatureWindows)
+	if spec.Kind == abi.WindowCalendar {
+		registered.require(abi.FeatureCalendarWindows)
+	}
+	spec.HandlesLate = late != nil
 	state := JSON[P]("window")
 	registered.states[state.position()].windows = describeWindows(spec)
 	if late == nil {
@@ -159,7 +195,7 @@ func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T
 	}
 	HandleInternal(name+"#"+abi.HandlerLate, late, state)
 	HandleInternal(name+"#"+abi.HandlerFire, func(c *Call, f firing[P]) error {
-		return fire(c, Window{time.UnixMilli(f.Start).UTC(), time.UnixMilli(f.End).UTC(), f.Timing}, f.Parts)
+		return fire(c, Window{timeAt(f.Start, f.StartOffset), timeAt(f.End, f.EndOffset), f.Timing}, f.Parts)
 	}, state)
 	if spec.EventTime() {
 		EventTime(name)
@@ -167,10 +203,19 @@ func declareWindows[T, P any](name string, spec *abi.Windows, late func(*Call, T
 	return state
 }
 
+// timeAt returns a time at an offset from UTC, in seconds.
+func timeAt(millis int64, offset int) time.Time {
+	if offset == 0 {
+		return time.UnixMilli(millis).UTC()
+	}
+	return time.UnixMilli(millis).In(time.FixedZone("", offset))
+}
+
 // describeWindows returns the windows field of a state's description.
 func describeWindows(w *abi.Windows) string {
 	number := func(name string, n int64) string { return `,"` + name + `":` + strconv.FormatInt(n, 10) }
 	return `,"windows":{"kind":"` + w.Kind + `"` + number("size", w.Size) + number("slide", w.Slide) +
 		number("offset", w.Offset) + number("lateness", w.Lateness) + number("early", w.Early) +
+		`,"unit":` + quoted(w.Unit) + `,"zone":` + quoted(w.Zone) + `,"handlesLate":` + strconv.FormatBool(w.HandlesLate) +
 		`,"processingTime":` + strconv.FormatBool(w.ProcessingTime) + `,"full":` + strconv.FormatBool(w.Full) + "}"
 }

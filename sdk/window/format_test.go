@@ -40,6 +40,25 @@ func TestStoredFormats(t *testing.T) {
 	}
 }
 
+func TestStoredFormatOfAKeptFiring(t *testing.T) {
+	const message = `{"start":10,"end":30,"timing":1,"parts":[7]}`
+	a := newAddress(t, abi.Windows{Kind: abi.WindowSession, Size: 20, Early: 5})
+	a.op.Kept().Keep(5, []byte(message))
+	got := map[string]string{}
+	for id, value := range a.writes {
+		got[string(id.Append(nil))] = string(value)
+	}
+	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
+	want := map[string]string{
+		"\x80" + zeros + "\x00":         "\x05" + zeros + "\x0a" + zeros + "\x1e" + zeros,
+		"\x80" + zeros[1:] + "\x05\x00": "\x0a" + zeros + "\x14\x00\x01",
+		"\x80" + zeros[1:] + "\x05\x01": message,
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func FuzzStoredFormats(f *testing.F) {
 	f.Add([]byte(storedPane))
 	f.Add([]byte(storedTimer))
@@ -48,6 +67,11 @@ func FuzzStoredFormats(f *testing.F) {
 		if p.Parse(0, b); p.Exists {
 			if q.Parse(0, encodePane(&p)); !reflect.DeepEqual(p, q) {
 				t.Errorf("%+v became %+v", p, q)
+			}
+		}
+		if id, ok := ParseID(b); ok {
+			if again, _ := ParseID(id.Append(nil)); again != id {
+				t.Errorf("%+v became %+v", id, again)
 			}
 		}
 		if timer, ok := ParseTimer(b); ok {

@@ -9,6 +9,7 @@ package window
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -24,7 +25,7 @@ type Store interface {
 	// SetTimer arranges a call of Expire, replacing an equal timer. Timers on one clock must
 	// expire in order, including those that are already due.
 	SetTimer(t Timer, clock Clock, due int64)
-	// CancelTimer removes a processing-time timer.
+	// CancelTimer removes a timer, if it is set.
 	CancelTimer(t Timer)
 }
 
@@ -41,11 +42,17 @@ const (
 // Operator runs the windows of one address. Apart from the Cache, it keeps only buffers between
 // calls, so the exported fields may change from one call to the next.
 type Operator struct {
-	Spec      *abi.Windows // must be valid
+	Spec      *abi.Windows // must pass Validate
 	Store     Store
 	Cache     *Cache // optional
 	Now       int64  // processing time, in Unix milliseconds
 	Watermark int64
+	// NarrowPanes gives a session a pane for each gap, which is all that older releases can read.
+	NarrowPanes bool
+
+	calendars map[abi.Windows]*calendar
+	wide      widePanes // of the current call's address
+	bridged   bool
 
 	values [][]byte
 	panes  []Pane
@@ -78,6 +85,11 @@ func (o *Operator) Assign(t int64) Slot {
 		n := o.counted()
 		return Slot{Pane: n / length, To: maxTime + 1, Room: length - n%length}
 	}
+	if o.Spec.Kind == abi.WindowCalendar {
+		c := o.calendar()
+		pane := c.pane(t)
+		return Slot{Pane: pane, From: c.start(pane), To: c.start(pane + 1), Room: maxTime}
+	}
 	pane := floorDiv(t-o.Spec.Offset, length)
 	from := pane*length + o.Spec.Offset
 	return Slot{Pane: pane, From: from, To: from + length, Room: maxTime}
@@ -85,11 +97,19 @@ func (o *Operator) Assign(t int64) Slot {
 
 // Late reports whether all windows of a message with Time t have expired.
 func (o *Operator) Late(t int64) bool {
+	return o.Expired(t) && (o.Spec.Kind != abi.WindowSession || o.lateForSession(t))
+}
+
+// Expired is Late for an address that has no open session. It does not use the Store.
+func (o *Operator) Expired(t int64) bool {
 	switch {
 	case t > o.Watermark || !o.Spec.EventTime():
 		return false
 	case o.Spec.Kind == abi.WindowSession:
-		return o.lateForSession(t)
+		return o.expired(t + o.Spec.Size)
+	case o.Spec.Kind == abi.WindowCalendar:
+		c := o.calendar()
+		return o.expired(c.start(c.pane(t) + o.Spec.Size))
 	}
 	_, last := o.ends(o.Assign(t).Pane)
 	return o.expired(last)
@@ -102,9 +122,10 @@ type Update struct {
 	Data        []byte // the new accumulator, or the messages separated by commas
 }
 
-// Add applies an update to the pane that Assign chose. It needs old.Data only for full windows.
+// Add applies an update to the pane that Locate chose. It needs old.Data only for full windows.
 func (o *Operator) Add(old *Pane, u *Update) {
 	p := *old
+	p.Exists, o.bridged = true, false
 	p.First, p.Last, p.Data = u.First, u.Last, u.Data
 	if old.Exists {
 		p.First, p.Last = min(old.First, u.First), max(old.Last, u.Last)
@@ -117,7 +138,9 @@ func (o *Operator) Add(old *Pane, u *Update) {
 		o.Cache.invalidate(&p)
 		o.scheduleSliding(old, &p)
 	case abi.WindowSession:
-		o.scheduleSession(old, &p)
+		o.addToSession(old, &p)
+	case abi.WindowCalendar:
+		o.calendar().schedule(o, old, &p)
 	case abi.WindowCount:
 		o.count(u.Count)
 	}
@@ -128,7 +151,8 @@ func (o *Operator) Add(old *Pane, u *Update) {
 type Firing struct {
 	Start, End int64
 	Timing     Action
-	Parts      [][]byte // JSON values, or several separated by commas, in pane order
+	Parts      [][]byte       // JSON values, or several separated by commas, in pane order
+	Zone       *time.Location // nil unless it is a calendar window
 }
 
 // Expire handles a timer. The result is valid until the next call.
@@ -138,6 +162,8 @@ func (o *Operator) Expire(t Timer) Firing {
 		return o.expireSession(t)
 	case abi.WindowCount:
 		return o.expireCount(t)
+	case abi.WindowCalendar:
+		return o.calendar().expire(o, t)
 	}
 	return o.expireSliding(t)
 }
@@ -150,6 +176,14 @@ func (f *Firing) AppendJSON(b []byte) []byte {
 	b = strconv.AppendInt(append(b, `{"start":`...), f.Start, 10)
 	b = strconv.AppendInt(append(b, `,"end":`...), f.End, 10)
 	b = append(append(b, `,"timing":`...), '0'+byte(f.Timing))
+	if f.Zone != nil {
+		start := time.UnixMilli(f.Start).In(f.Zone)
+		_, startOffset := start.Zone()
+		_, endOffset := time.UnixMilli(f.End).In(f.Zone).Zone()
+		b = start.AppendFormat(append(b, `,"date":"`...), time.DateOnly)
+		b = strconv.AppendInt(append(b, `","startOffset":`...), int64(startOffset), 10)
+		b = strconv.AppendInt(append(b, `,"endOffset":`...), int64(endOffset), 10)
+	}
 	b = append(b, `,"parts":[`...)
 	for i, part := range f.Parts {
 		if i > 0 {
@@ -160,12 +194,12 @@ func (f *Firing) AppendJSON(b []byte) []byte {
 	return append(b, "]}"...)
 }
 
-// closed reports whether time has passed the last millisecond of the window with this end.
+// closed reports whether no on-time message can join the window with this end.
 func (o *Operator) closed(end int64) bool {
 	if o.Spec.ProcessingTime {
 		return end <= o.Now
 	}
-	return min(end-1, abi.EndOfTime) <= o.Watermark
+	return min(end-1+o.Spec.Delay(), abi.EndOfTime) <= o.Watermark
 }
 
 // expired reports whether the allowed lateness of the window with this end has passed too.
@@ -173,17 +207,17 @@ func (o *Operator) expired(end int64) bool { return o.closed(end + o.Spec.Latene
 
 // schedule sets the timer for an action of the window with this end.
 func (o *Operator) schedule(action Action, id, end int64) {
-	t := Timer{Action: action, ID: id}
+	t, due := Timer{Action: action, ID: id}, end-1+o.Spec.Delay()
 	switch {
 	case o.Spec.ProcessingTime:
 		o.Store.SetTimer(t, ProcessingTime, end)
 	case action == OnTime:
-		o.Store.SetTimer(t, EventTime, end-1)
+		o.Store.SetTimer(t, EventTime, due)
 	case action == Late: // due now, but if possible after a pending on-time firing
-		o.Store.SetTimer(t, EventTime, min(end, o.Watermark))
+		o.Store.SetTimer(t, EventTime, min(due+1, o.Watermark))
 	case action == Cleanup:
 		t.At = end
-		o.Store.SetTimer(t, EventTime, end-1+o.Spec.Lateness)
+		o.Store.SetTimer(t, EventTime, due+o.Spec.Lateness)
 	}
 }
 
@@ -201,6 +235,9 @@ func (o *Operator) finish(t Timer, end int64) bool {
 
 // firing returns the result that t produces from a window's panes.
 func (o *Operator) firing(t Timer, start, end int64, panes []Pane) Firing {
+	if o.Spec.Early > 0 || o.Spec.Lateness > 0 {
+		o.Kept().supersede(t.Action, start, end)
+	}
 	if t.Action == Cleanup {
 		return Firing{}
 	}

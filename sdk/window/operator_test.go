@@ -28,6 +28,14 @@ func (m *model) assign(t int64) (windows []result) {
 	return windows
 }
 
+// due returns the latest time of a message that joins a window.
+func (m *model) due(w result) int64 {
+	if m.Kind == abi.WindowSession {
+		return w.End
+	}
+	return w.End - 1
+}
+
 func (m *model) add(message int, t int64) (results []string) {
 	accepted := false
 	for _, w := range m.assign(t) {
@@ -38,12 +46,12 @@ func (m *model) add(message int, t int64) (results []string) {
 			}
 			return merges
 		})
-		if w.End-1+m.Lateness <= m.watermark {
+		if m.due(w)+m.Lateness <= m.watermark {
 			continue
 		}
 		w.Parts, accepted = append(w.Parts, message), true
 		m.open = append(m.open, w)
-		if w.Timing = Late; w.End-1 <= m.watermark {
+		if w.Timing = Late; m.due(w) <= m.watermark {
 			results = append(results, w.String())
 		}
 	}
@@ -56,11 +64,11 @@ func (m *model) add(message int, t int64) (results []string) {
 func (m *model) advance(to int64) (results []string) {
 	slices.SortFunc(m.open, func(a, b result) int { return int(a.End - b.End) })
 	for _, w := range m.open {
-		if m.watermark < w.End-1 && w.End-1 <= to {
+		if m.watermark < m.due(w) && m.due(w) <= to {
 			results = append(results, w.String())
 		}
 	}
-	m.open = slices.DeleteFunc(m.open, func(w result) bool { return w.End-1+m.Lateness <= to })
+	m.open = slices.DeleteFunc(m.open, func(w result) bool { return m.due(w)+m.Lateness <= to })
 	m.watermark = to
 	return results
 }
@@ -75,6 +83,7 @@ func TestEventTimeWindowsMatchTheModel(t *testing.T) {
 		}
 		a, m := newAddress(t, spec), &model{Windows: spec, watermark: -1}
 		for message := range 80 {
+			a.merges, a.op.NarrowPanes = seed%4 == 1, seed%5 == 0 && message%40 < 20
 			at := max(m.watermark+r.Int64N(60)-30, 0)
 			a.add(message, at)
 			a.expect(m.add(message, at)...)
@@ -118,7 +127,7 @@ func TestEarlyFiring(t *testing.T) {
 		a.op.Now = 200
 		a.expect()
 		a.add(3, 5)
-		a.op.Watermark = 19
+		a.op.Watermark = 20
 		a.expect("0-20 on-time [1 2 3]")
 		a.expectEmpty()
 	}

@@ -19,6 +19,7 @@ type address struct {
 	entries, writes map[ID][]byte
 	timers          []pendingTimer
 	results         []string
+	merges          bool // the function has a merge handler
 }
 
 type pendingTimer struct {
@@ -73,12 +74,20 @@ func (a *address) add(message int, timestamp int64) {
 		a.results = append(a.results, fmt.Sprint("late ", message))
 		return
 	}
-	old, data := a.op.Read(a.op.Assign(t).Pane), strconv.Itoa(message)
+	old, data := a.op.Read(a.op.Locate(t)), strconv.Itoa(message)
 	if old.Exists && !a.op.Spec.Full {
 		data = string(old.Data) + "," + data
 	}
 	a.op.Add(&old, &Update{Count: 1, First: t, Last: t, Data: []byte(data)})
 	a.flush()
+	for a.merges && a.op.Bridged() {
+		earlier, later, ok := a.op.Unmerged(t)
+		if !ok {
+			break
+		}
+		a.op.Merge(&earlier, &later, bytes.Trim(AppendMerge(nil, &earlier, &later), "[]"))
+		a.flush()
+	}
 }
 
 // drain runs the due timers, and returns the results since the last call.

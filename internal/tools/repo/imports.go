@@ -19,6 +19,7 @@ type row struct {
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
 	{"functions", []string{"internal/regexcost", "sdk/abi", "internal/yamlfile"}},
+	{"functions", []string{"sdk/zoneinfo", "sdk/abi", "internal/yamlfile"}},
 	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
@@ -52,7 +53,7 @@ var table = []row{
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"sdk/window", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -78,7 +79,8 @@ var table = []row{
 	{"sdk", nil},
 	{"sdk/abi", nil},
 	{"sdk/go", []string{"sdk/abi"}},
-	{"sdk/window", []string{"sdk/abi"}},
+	{"sdk/window", []string{"sdk/abi", "sdk/zoneinfo"}},
+	{"sdk/zoneinfo", nil},
 	{"sdk/go/weirtest", []string{"sdk/window", "sdk/go", "sdk/abi"}},
 	{"examples", []string{"sdk/go"}},
 

@@ -48,6 +48,8 @@ type (
 		Widest   int                  `json:"widest,omitempty"` // the most tasks that have run since the last epoch: lanes of all are fenced
 		// Warm is the ID of the warm-up, if any, whose manifests are in the past of this one.
 		Warm uint64 `json:"warm,omitempty"`
+		// WideSessions says that the JobManager keeps the job off TaskManagers without that feature.
+		WideSessions bool `json:"wideSessions,omitempty"`
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
 	Start struct{ Attempt }

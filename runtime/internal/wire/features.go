@@ -24,6 +24,10 @@ var features = []feature{
 	{name: "signatures", used: usesSignatureScheme},
 	{name: "oauth-audience", used: usesOAuthAudience},
 	{name: "follow-clock", used: anyIngress(func(in functions.Ingress) bool { return in.Watermark.FollowClock })},
+	abiFeature(abi.FeatureCalendarWindows),
+	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
+		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
+	})},
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

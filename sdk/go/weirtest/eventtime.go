@@ -51,14 +51,19 @@ func (h *Harness) AdvanceWatermark(t time.Time) {
 	order, cyclic := eventTimeOrder(h.functions)
 	for n, done := 0, false; !done; {
 		next := t
-		if cyclic && len(h.events.timers) > 0 && h.events.timers[0].Due.Before(t) {
-			next = h.events.timers[0].Due
+		if cyclic { // an earlier timer is waiting for a session
+			timers := h.events.timers
+			if i := slices.IndexFunc(timers, func(d delayed) bool { return d.op.Delay > h.events.watermark(order[0]) }); i >= 0 && timers[i].Due.Before(t) {
+				next = timers[i].Due
+			}
 		}
+		limit := min(next.UnixMilli(), abi.EndOfTime)
 		for _, function := range order {
-			h.events.watermarks[function] = max(h.events.watermark(function), min(next.UnixMilli(), abi.EndOfTime))
+			h.events.watermarks[function] = max(h.events.watermark(function), limit)
 			if n = h.deliver(n); n == maxDeliveries {
 				h.t.Fatalf("weirtest: %d invocations in one AdvanceWatermark: check for a timer that always sets itself again", n)
 			}
+			limit = h.holdForSessions(function, limit)
 		}
 		done = next.Equal(t)
 	}

@@ -33,7 +33,7 @@ func (h *Harness) dispatch(m *message) {
 		h.invoke(m)
 		return
 	}
-	if err := states[i].Windows.Validate(); err != nil {
+	if err := window.Validate(states[i].Windows); err != nil {
 		h.t.Fatalf("weirtest: function %s: %v", m.function, err)
 	}
 	o := &window.Operator{Spec: states[i].Windows, Store: paneStore{h, m}, Now: h.now.UnixMilli(), Watermark: h.events.watermark(m.function)}
@@ -59,7 +59,7 @@ func (h *Harness) dispatch(m *message) {
 func (h *Harness) addToPane(o *window.Operator, m *message, accumulator place) {
 	h.t.Helper()
 	t, failures := o.Time(m.abi.Time), len(h.failures)
-	pane := o.Read(o.Assign(t).Pane)
+	pane := o.Read(o.Locate(t))
 	if pane.Exists && !o.Spec.Full {
 		h.state[accumulator] = stored{value: pane.Data}
 	}
@@ -72,6 +72,32 @@ func (h *Harness) addToPane(o *window.Operator, m *message, accumulator place) {
 	if len(h.failures) == failures {
 		o.Add(&pane, &u)
 	}
+	if o.Bridged() {
+		h.mergeSessions(o, t, accumulator)
+	}
+}
+
+// mergeSessions combines the accumulators of the sessions that a message with time t has joined.
+func (h *Harness) mergeSessions(o *window.Operator, t int64, accumulator place) {
+	h.t.Helper()
+	earlier, later, _ := o.Unmerged(t)
+	h.invoke(&message{function: accumulator.function, key: accumulator.key, abi: abi.Message{
+		Kind: abi.KindSend, Time: t, Value: window.AppendMerge(nil, &earlier, &later), Ext: abi.AppendHeader(nil, abi.HeaderHandler, abi.HandlerMerge),
+	}})
+	if merged, ok := h.state[accumulator]; ok {
+		o.Merge(&earlier, &later, merged.value)
+		delete(h.state, accumulator)
+	}
+}
+
+// holdForSessions limits the watermark of the functions that follow a function. A session fires 1 ms
+// after the event time of its results, which must not be late.
+func (h *Harness) holdForSessions(function string, watermark int64) int64 {
+	sessions := slices.ContainsFunc(h.functions[h.index(function)].States, func(s declared) bool { return s.Windows.Delay() > 0 })
+	if sessions && slices.ContainsFunc(h.events.timers, func(d delayed) bool { return d.From.Type == function && d.op.Delay == watermark+1 }) {
+		return watermark - 1
+	}
+	return watermark
 }
 
 // paneStore implements window.Store for the address of a message.

@@ -61,7 +61,7 @@ pub use http::{Call, CallResult, Response};
 pub use module::{Function, Module};
 pub use state::{State, ValueState};
 pub use step::Collector;
-pub use window::{Timing, Window, Windows};
+pub use window::{CalendarUnit, Timing, Window, Windows};
 
 /// Makes the crate a Weir module. The argument is a `fn(&mut Module)` that registers its functions.
 #[macro_export]

@@ -162,6 +162,7 @@ impl Function {
             self.upstream.as_ref().map(|_| "event-time"),
             self.step.then_some("steps"),
             self.windows.map(|_| "windows"),
+            self.windows.and_then(|windows| windows.calendar).map(|_| "calendar-windows"),
         ]
         .into_iter()
         .flatten()

@@ -3,6 +3,7 @@
 //! The harness keeps state in memory, delivers messages, and has a clock that the test advances.
 //! It does not retry failures, or enforce the limits on fuel, memory and total state size.
 
+mod calendar;
 mod event_time;
 mod http;
 mod ops;

@@ -5,11 +5,14 @@ use crate::{Error, context::system_time, named::INTERNAL};
 use serde::de::{DeserializeOwned, IgnoredAny, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
+use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
 pub const SLIDING: &str = "sliding";
 pub const SESSION: &str = "session";
 pub const COUNT: &str = "count";
+/// The handler that combines the accumulators of two sessions.
+pub const MERGE: &str = "window-merge";
 /// The state through which the host passes the accumulator of a message's pane.
 pub const STATE: &str = "window";
 
@@ -27,6 +30,24 @@ pub struct Windows {
     pub(crate) early: i64,
     pub(crate) processing_time: bool,
     pub(crate) full: bool,
+    pub(crate) calendar: Option<(CalendarUnit, &'static str)>,
+    handles_late: bool,
+}
+
+/// The length of a calendar window.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CalendarUnit {
+    /// Starts at midnight.
+    Day,
+    /// Starts on Monday.
+    Week,
+    /// Starts on the 1st.
+    Month,
+    /// Starts in January, April, July or October.
+    Quarter,
+    /// Starts on January 1.
+    Year,
 }
 
 fn millis(duration: Duration) -> i64 {
@@ -40,7 +61,18 @@ fn millis(duration: Duration) -> i64 {
 impl Windows {
     fn new(kind: &'static str, size: i64, slide: i64) -> Self {
         let (offset, lateness, early, processing_time, full) = Default::default();
-        Self { kind, size, slide, offset, lateness, early, processing_time, full }
+        Self {
+            kind,
+            size,
+            slide,
+            offset,
+            lateness,
+            early,
+            processing_time,
+            full,
+            calendar: None,
+            handles_late: false,
+        }
     }
 
     /// Consecutive windows of one size, aligned to the Unix epoch.
@@ -58,6 +90,17 @@ impl Windows {
         Self::new(SESSION, millis(gap), 0)
     }
 
+    /// Consecutive windows that start at midnight in an IANA time zone, such as `Europe/Berlin`.
+    /// They follow daylight saving time. See also [`Context::window_date`].
+    pub fn calendar(unit: CalendarUnit, zone: &'static str) -> Self {
+        Self::sliding_calendar(1, unit, zone)
+    }
+
+    /// Overlapping windows of `size` units. A new one starts with every unit.
+    pub fn sliding_calendar(size: u32, unit: CalendarUnit, zone: &'static str) -> Self {
+        Self { calendar: Some((unit, zone)), ..Self::new("calendar", size.into(), 1) }
+    }
+
     /// Consecutive windows of `size` messages. An incomplete window never fires.
     pub fn count(size: u32) -> Self {
         Self::sliding_count(size, size)
@@ -68,7 +111,8 @@ impl Windows {
         Self::new(COUNT, size.into(), slide.into())
     }
 
-    /// Starts tumbling or sliding windows later. Days in UTC+8 have an offset of 16 hours.
+    /// Starts tumbling or sliding windows later, and calendar windows later on the local clock.
+    /// Weeks that start on Sunday have an offset of 6 days.
     pub fn offset(self, offset: Duration) -> Self {
         Self { offset: millis(offset), ..self }
     }
@@ -90,10 +134,13 @@ impl Windows {
     }
 
     pub(crate) fn describe(&self) -> Value {
+        let (unit, zone) = self.calendar.unzip();
+        let unit = unit.map(|unit| format!("{unit:?}").to_ascii_lowercase());
         json!({
             "kind": self.kind, "size": self.size, "slide": self.slide, "offset": self.offset,
             "lateness": self.lateness, "early": self.early,
             "processingTime": self.processing_time, "full": self.full,
+            "unit": unit, "zone": zone, "handlesLate": self.handles_late,
         })
     }
 }
@@ -139,8 +186,16 @@ impl Module {
             state.set(ctx, &add(ctx, state.get(ctx)?.unwrap_or_default(), message)?)
         })
         .state(state);
+        let combine =
+            Rc::new(move |parts: Vec<A>| parts.into_iter().reduce(&merge).unwrap_or_default());
+        if windows.kind == SESSION {
+            let combine = combine.clone();
+            self.internal_handler(&format!("{name}#{MERGE}"), move |ctx, Json(parts)| {
+                state.set(ctx, &combine(parts))
+            });
+        }
         self.declare_windows(name, windows, move |ctx, window, parts| {
-            fire(ctx, window, parts.into_iter().reduce(&merge).unwrap_or_default())
+            fire(ctx, window, combine(parts))
         })
     }
 
@@ -174,7 +229,19 @@ impl Module {
         if windows.kind != COUNT && !windows.processing_time {
             function.event_time();
         }
-        function.on_late(|_, ()| Ok(()))
+        function.on_late(|_, ()| Ok(()));
+        function.windows = Some(windows); // that handler is not the user's
+        function
+    }
+}
+
+impl Context<'_> {
+    /// Returns the local date on which the firing calendar window starts, such as `2026-03-29`.
+    /// Returns `None` in the firing of another window.
+    pub fn window_date(&self) -> Option<&str> {
+        // The server writes the date after the start, the end and the timing.
+        let field = self.payload().bytes.split(|&byte| byte == b',').nth(3)?;
+        std::str::from_utf8(field.strip_prefix(b"\"date\":\"")?.strip_suffix(b"\"")?).ok()
     }
 }
 
@@ -190,6 +257,7 @@ impl Function {
         handler: impl Fn(&Context, T) -> Result<()> + 'static,
     ) -> &mut Self {
         assert!(self.windows.is_some(), "{} has no windows; use ctx.is_late()", self.name);
+        self.windows = self.windows.map(|windows| Windows { handles_late: true, ..windows });
         self.add(
             "late",
             Box::new(move |ctx| handler(ctx, T::decode(ctx.payload()).map_err(Error::invalid)?)),

@@ -35,6 +35,13 @@ fn parse_windows(spec: &serde_json::Value) -> Windows {
     let duration = |name| ms(number(name) as u64);
     let windows = match spec["kind"].as_str() {
         Some("count") => Windows::sliding_count(number("size") as u32, number("slide") as u32),
+        Some("calendar") => {
+            use weir::CalendarUnit::{Day, Month, Quarter, Week, Year};
+            let named = |unit: &_| spec["unit"] == format!("{unit:?}").to_lowercase();
+            let unit = [Day, Week, Month, Quarter, Year].into_iter().find(named).unwrap();
+            let zone = spec["zone"].as_str().unwrap().to_owned().leak();
+            Windows::sliding_calendar(number("size") as u32, unit, zone).offset(duration("offset"))
+        }
         Some("session") => Windows::session(duration("size")),
         _ => Windows::sliding(duration("size"), duration("slide"))
             .offset(ms(number("offset").rem_euclid(number("slide")) as u64)),
@@ -47,7 +54,8 @@ fn play(windows: Windows, full: bool, script: &str) -> Result<()> {
     let zero = Harness::new(|_| {}).now();
     let fire = move |ctx: &Context, w: Window, sum: i64| {
         let [start, end] = [w.start, w.end].map(|time| unix(time) - unix(zero));
-        emit(ctx, format!("fire {start} {end} {} {sum}", w.timing as u8))
+        let date = ctx.window_date().map(|date| format!(" {date}")).unwrap_or_default();
+        emit(ctx, format!("fire {start} {end} {} {sum}{date}", w.timing as u8))
     };
     let mut h = Harness::new(|module| {
         let function = if full {
@@ -87,5 +95,26 @@ fn window_vectors() -> Result<()> {
             play(parse_windows(&serde_json::from_str(spec)?), full, script)?;
         }
     }
+    Ok(())
+}
+
+#[test]
+fn a_session_waits_for_its_end_and_holds_the_next_window() -> Result<()> {
+    let mut h = Harness::new(|module| {
+        let add = |_: &Context, all: String, text: String| Ok(all + &text);
+        let merge = |a, b| format!("({a}+{b})");
+        module.window("t/s", Windows::session(ms(10)), add, merge, |ctx, _, all| {
+            ctx.send("t/next", "k", all)
+        });
+        module
+            .window("t/next", Windows::tumbling(ms(10)), add, merge, |ctx, _, all| emit(ctx, all));
+    });
+    let zero = h.now();
+    for (time, text) in [(0, "a"), (20, "b"), (10, "c"), (30, "d")] {
+        h.set_event_time(zero + ms(time))?;
+        h.invoke("t/s", "k", text)?;
+    }
+    assert!(lines(h.advance_watermark(zero + ms(39))?).is_empty());
+    assert_eq!(lines(h.advance_watermark(zero + ms(40))?), ["(ac+b)d"]);
     Ok(())
 }

@@ -12,6 +12,7 @@ if (all.flatMap(named).length + declaredServices.length + declaredSettings.lengt
 if (all.some(({ eventTime }) => eventTime)) features.push("event-time");
 if (all.some(({ step }) => step)) features.push("steps");
 if (all.some(({ window }) => window)) features.push("windows");
+if (all.some(({ window }) => window?.windows.kind === "calendar")) features.push("calendar-windows");
 
 engine.handlers = Array.from(all, (definition) => definition.bind(engine));
 engine.description = JSON.stringify({

@@ -23,7 +23,7 @@ export interface Source {
 
 /** How the messages of each key are grouped. Use weir.tumbling, sliding, session or count to make one. */
 export interface Windows {
-  kind: "sliding" | "session" | "count";
+  kind: "sliding" | "session" | "count" | "calendar";
   size: number;
   slide: number;
   offset: number;
@@ -31,6 +31,9 @@ export interface Windows {
   early: number;
   processingTime: boolean;
   full?: boolean;
+  unit?: "day" | "week" | "month" | "quarter" | "year";
+  zone?: string;
+  handlesLate?: boolean;
 }
 
 /** How the host converts a value. Integers have 8 bytes, and an IntKey sorts in numeric order. */

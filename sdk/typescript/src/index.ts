@@ -15,5 +15,5 @@ export { list, map, value } from "./state.ts";
 export type { Expiry, KeyRange, ListState, MapState, State, ValueState } from "./state.ts";
 export { filterStep, flatMapStep, mapStep, step } from "./step.ts";
 export type { Collector, StepOptions } from "./step.ts";
-export { count, handleFullWindow, handleWindow, session, sliding, tumbling } from "./window.ts";
-export type { Aggregation, TimeWindowOptions, Window, WindowOptions } from "./window.ts";
+export { calendar, count, handleFullWindow, handleWindow, session, sliding, slidingCalendar, tumbling } from "./window.ts";
+export type { Aggregation, CalendarUnit, TimeWindowOptions, Window, WindowOptions } from "./window.ts";

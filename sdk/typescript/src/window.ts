@@ -7,7 +7,7 @@ import { WindowState } from "./state.ts";
 import { synchronous } from "./step.ts";
 
 export interface TimeWindowOptions {
-  /** Shifts tumbling or sliding windows. Days in UTC+8 have an offset of -8 hours. */
+  /** Shifts the windows; calendar windows on the local clock. Weeks that start on Sunday need -24 hours. */
   offsetMs?: number;
   /** Keeps a window until the watermark is this far past its end. A message meanwhile fires it again. */
   allowedLatenessMs?: number;
@@ -30,6 +30,25 @@ export function sliding(sizeMs: number, slideMs: number, options?: TimeWindowOpt
 /** Windows that end when a key has had no message for gapMs. */
 export function session(gapMs: number, options?: Omit<TimeWindowOptions, "offsetMs">): Windows {
   return describe("session", gapMs, 0, options);
+}
+
+/** The length of a calendar window. A week starts on Monday. */
+export type CalendarUnit = NonNullable<Windows["unit"]>;
+
+/** Consecutive windows that start at midnight in an IANA time zone. They follow daylight saving time. */
+export function calendar(unit: CalendarUnit, zone: string, options?: TimeWindowOptions): Windows {
+  return slidingCalendar(1, unit, zone, options);
+}
+
+/** Overlapping windows of `size` units. A new one starts with every unit. */
+export function slidingCalendar(size: number, unit: CalendarUnit, zone: string, options?: TimeWindowOptions): Windows {
+  const days = { day: 1, week: 7, month: 28, quarter: 28, year: 28 }[unit];
+  if (!days) throw new RangeError("the calendar unit must be day, week, month, quarter or year");
+  if (typeof zone !== "string") throw new TypeError('calendar windows need a time zone, such as "Europe/Berlin"');
+  if (Math.abs(options?.offsetMs ?? 0) >= days * 86_400_000) {
+    throw new RangeError(`the offset of these calendar windows must be shorter than ${days * 24} hours`);
+  }
+  return { ...describe("calendar", size, 1, options), unit, zone };
 }
 
 /** Windows that fire every `slide` messages, with up to the last `size` messages. */
@@ -58,6 +77,8 @@ export interface Window {
   /** Exclusive. */
   end: number;
   timing: (typeof timings)[number];
+  /** The local date on which a calendar window starts, such as "2026-03-29". */
+  date?: string;
 }
 
 export interface WindowOptions<T, R> extends FunctionOptions<T> {
@@ -71,6 +92,8 @@ export interface WindowOptions<T, R> extends FunctionOptions<T> {
 /** Folds messages into an accumulator, which is stored as JSON. */
 export interface Aggregation<T, A> extends WindowOptions<T, A> {
   initial: () => A;
+  /** A JSON codec for the accumulator. The default is json(). */
+  accumulator?: Codec<A>;
   /** Returns the accumulator with one more message. */
   add: (ctx: Context, accumulator: A, message: T) => A;
   /** Combines two accumulators. Only sliding and session windows need it. */
@@ -79,23 +102,30 @@ export interface Aggregation<T, A> extends WindowOptions<T, A> {
 
 /** Registers a function that aggregates its messages. Register it before the window functions that it sends to. */
 export function handleWindow<T, A>(type: string, options: Aggregation<T, A>): void {
-  const { windows, initial, add, merge } = options;
+  const { windows, initial, add, merge, accumulator = json<A>() } = options;
   if (!initial || !add || (!merge && windows?.slide !== windows?.size)) {
     throw new TypeError(`${type} needs initial and add, and for sliding or session windows also merge`);
   }
-  const state = new WindowState(json<A>(), windows);
-  const combine = (parts: A[]) => parts.reduce((earlier, later) => synchronous(type, merge!(earlier, later)));
+  if (accumulator.format !== Format.Json) throw new TypeError(`the accumulator of ${type} needs a JSON codec`);
+  const { load } = accumulator;
+  const state = new WindowState(accumulator, { ...windows, handlesLate: Boolean(options.late) });
+  const combine = (parts: A[]) =>
+    (load ? parts.map((part) => load(part)) : parts).reduce((earlier, later) => synchronous(type, merge!(earlier, later)));
   declare(type, options, state, combine, (ctx, message) => {
     const stored = state.get(ctx);
     state.set(ctx, synchronous(type, add(ctx, stored === undefined ? initial() : stored, message)));
   });
+  if (windows.kind === "session") {
+    const pair = { input: json<A[]>(), states: options.states };
+    register(`${type}#window-merge`, "internal", pair, (ctx, parts) => state.set(ctx, combine(parts)));
+  }
 }
 
 /** Like handleWindow, but stores the messages, which must be JSON. fire receives them all, not sorted by time. */
 export function handleFullWindow<T>(type: string, options: WindowOptions<T, T[]> & { input: Codec<T> }): void {
   if (options.input?.format !== Format.Json) throw new TypeError(`the input of ${type} must be weir.json()`);
   const { load } = options.input;
-  const state = new WindowState(json<T>(), { ...options.windows, full: true });
+  const state = new WindowState(json<T>(), { ...options.windows, full: true, handlesLate: Boolean(options.late) });
   // Decoding each message on arrival keeps a bad one from failing its whole window.
   declare(type, options, state, (parts) => (load ? parts.map(load) : parts), ignore);
 }
@@ -114,8 +144,8 @@ function declare<T, P, R>(
   const eventTime = options.eventTime || (windows.kind !== "count" && !windows.processingTime);
   register(type, "write", { ...options, eventTime }, add).window = state;
   register(`${type}#late`, "internal", { input, states }, late);
-  const firing = json<{ start: number; end: number; timing: 0 | 1 | 2; parts: P[] }>();
-  register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, parts }) =>
-    fire(ctx, { start, end, timing: timings[timing] }, combine(parts)),
+  const firing = json<{ start: number; end: number; timing: 0 | 1 | 2; date?: string; parts: P[] }>();
+  register(`${type}#fire`, "internal", { input: firing, states }, (ctx, { start, end, timing, date, parts }) =>
+    fire(ctx, { start, end, timing: timings[timing], ...(date && { date }) }, combine(parts)),
   );
 }

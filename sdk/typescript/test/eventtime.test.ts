@@ -37,8 +37,9 @@ await test("mistakes are named", async () => {
 });
 
 function parseWindows(spec: string): weir.Windows {
-  const { kind, size, slide, offset, lateness, early, processingTime } = JSON.parse(spec) as weir.Windows;
+  const { kind, size, slide, offset, lateness, early, processingTime, unit, zone } = JSON.parse(spec) as weir.Windows;
   const options = { offsetMs: offset, allowedLatenessMs: lateness, fireEarlyMs: early, processingTime };
+  if (unit && zone) return weir.slidingCalendar(size, unit, zone, options);
   if (kind === "count") return weir.count(size, slide);
   return kind === "session" ? weir.session(size, options) : weir.sliding(size, slide, options);
 }
@@ -59,8 +60,10 @@ await test("the window vectors", async () => {
   assert.ok(vectors.length > 0);
   const merge = (a: number, b: number) => a + b;
   const late = (ctx: weir.Context, n: number) => ctx.emit("out", "", `late ${n}`);
-  const fire = (ctx: weir.Context, { start, end, timing }: weir.Window, sum: number) =>
-    ctx.emit("out", "", `fire ${start - zero} ${end - zero} ${["onTime", "early", "late"].indexOf(timing)} ${sum}`);
+  const fire = (ctx: weir.Context, { start, end, timing, date }: weir.Window, sum: number) => {
+    const fields = [start - zero, end - zero, ["onTime", "early", "late"].indexOf(timing), sum, date];
+    ctx.emit("out", "", `fire ${fields.join(" ").trim()}`);
+  };
   for (const [i, vector] of vectors.entries()) {
     const [spec = "", ...lines] = vector.split("\n");
     const common = { input: weir.json<number>(), windows: parseWindows(spec), late };
@@ -74,5 +77,30 @@ await test("the window vectors", async () => {
         assert.deepEqual([spec, step, got.sort()], [spec, step, want]);
       }
     }
+  }
+});
+
+await test("a session waits for its end and holds the next window", async () => {
+  const common = {
+    input: weir.string,
+    initial: () => "",
+    add: (_ctx: weir.Context, all: string, text: string) => all + text,
+    merge: (a: string, b: string) => `(${a}+${b})`,
+  };
+  const [first, next] = [weir.session(10), weir.tumbling(10)];
+  weir.handleWindow("chain/s", { ...common, windows: first, fire: (ctx, _, all) => ctx.send("chain/t", "k", all) });
+  weir.handleWindow("chain/t", { ...common, windows: next, fire: (ctx, _, all) => ctx.emit("out", "", all) });
+  const h = new Harness();
+  for (const [text, time] of Object.entries({ a: 0, b: 20, c: 10, d: 30 })) {
+    await h.produce("chain/s", "k", text, { eventTime: zero + time });
+  }
+  assert.deepEqual(await outputOf(h, () => h.advanceWatermark(zero + 39)), []);
+  assert.deepEqual(await outputOf(h, () => h.advanceWatermark(zero + 40)), ["(ac+b)d"]);
+});
+
+await test("the harness refuses the time zones that the server does", async () => {
+  for (const [i, zone] of ["Europe/BERLIN", "asia/kolkata", "PST", "+01:00", "Mars/Olympus"].entries()) {
+    weir.handleFullWindow(`zone/z${i}`, { input: weir.json(), windows: weir.calendar("day", zone), fire: () => {} });
+    await assert.rejects(new Harness().produce(`zone/z${i}`, "k", "1"), /time zone/);
   }
 });

@@ -3,6 +3,7 @@ package statequery
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,10 +20,16 @@ func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]
 	}
 	var differs func(*checkpoint.Difference) bool
 	if yield != nil {
+		windows := from.windowOperators()
+		maps.Copy(windows, to.windowOperators())
 		differs = func(d *checkpoint.Difference) bool {
 			id := int(d.State &^ functions.MapEntries)
 			if d.State >= functions.DelayedState || id >= len(states) {
 				return true
+			}
+			if o := windows[id]; o != nil {
+				v, shown := windowDiff(d, states[id], o)
+				return !shown || yield(v)
 			}
 			v, shown := valueDiff(d, states[id], types[states[id]], from.Manifest.KeyGroups)
 			return !shown || yield(v)

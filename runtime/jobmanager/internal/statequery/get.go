@@ -41,7 +41,7 @@ func (c *Snapshot) Get(ctx context.Context, function functions.TypeName, specs [
 			if _, wanted := places[mapRow{e.State &^ functions.MapEntries, string(address)}]; wanted && found.add(&e) {
 				continue
 			}
-			if i, wanted := places[mapRow{e.State, string(e.Key)}]; wanted && !IsCollection(specs[i].Type) {
+			if i, wanted := places[mapRow{e.State, string(e.Key)}]; wanted && !IsCollection(specs[i].Type) && specs[i].Windows == nil {
 				values[i] = Value(specs[i], true, slices.Clone(e.Value))
 			}
 		}

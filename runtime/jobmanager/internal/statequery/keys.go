@@ -72,28 +72,35 @@ func (k *KeyReader) each(ctx context.Context, yield func(block []byte) (more boo
 	return k.snapshot.scan(ctx, k.first, functions.KeyGroup(k.snapshot.Manifest.KeyGroups), nil, yield)
 }
 
-// in returns the selected keys of a block in order, and the block's last key of any function.
-func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
-	type row struct {
-		key    string
-		column int
-		value  []byte
-	}
-	var rows []row
-	maps := mapRows{}
+// keyRow is one state of a key.
+type keyRow struct {
+	key    string
+	column int
+	value  []byte
+}
+
+// rows returns the selected states of a block, and the block's last key of any function. It adds
+// the entries of collections and windows to maps.
+func (k *KeyReader) rows(block []byte, maps mapRows) (rows []keyRow, last string, err error) {
 	prefix := []byte(k.Prefix)
 	for e, err := range statestore.Entries(block) {
 		if err != nil {
 			return nil, "", err
 		}
 		if int(e.State) >= len(k.snapshot.Dictionary.States) {
-			if column, wanted := k.columns[e.State&^functions.MapEntries]; wanted && (k.Values || k.specs[column].Expires != nil) {
-				if !k.Values { // only its existence matters
-					e.Value = nil
-				}
-				maps.add(&e)
+			id := e.State &^ functions.MapEntries
+			column, wanted := k.columns[id]
+			if !wanted || !k.Values && !k.foundByEntries(column) {
+				continue
 			}
-			continue
+			if !k.Values { // only its existence matters
+				e.Value = nil
+			}
+			_, seen := maps[mapRow{id, string(addressOf(&e))}]
+			if !maps.add(&e) || seen || k.specs[column].Windows == nil {
+				continue
+			}
+			e.State, e.Key, e.Value = id, addressOf(&e), nil // windows have no key list, so the first pane stands for it
 		}
 		key, own := bytes.CutPrefix(e.Key, []byte(k.remotePrefix))
 		if own && string(key) > last {
@@ -103,16 +110,32 @@ func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
 		if !wanted || !bytes.HasPrefix(e.Key, prefix) || k.After != "" && e.Group == k.first && string(e.Key) <= k.After {
 			continue
 		}
-		r := row{key: string(key), column: column}
+		r := keyRow{key: string(key), column: column}
 		if k.Values {
 			r.value = bytes.Clone(e.Value)
 		}
 		rows = append(rows, r)
 	}
-	slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.key, b.key) })
+	return rows, last, nil
+}
+
+// foundByEntries reports whether only its entries show that a state is present.
+func (k *KeyReader) foundByEntries(column int) bool {
+	spec := &k.specs[column]
+	return IsCollection(spec.Type) && spec.Expires != nil || spec.Windows != nil
+}
+
+// in returns the selected keys of a block in order, and the block's last key of any function.
+func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
+	maps := mapRows{}
+	rows, last, err := k.rows(block, maps)
+	if err != nil {
+		return nil, "", err
+	}
+	slices.SortFunc(rows, func(a, b keyRow) int { return strings.Compare(a.key, b.key) })
 	for _, r := range rows {
 		spec := &k.specs[r.column]
-		if IsCollection(spec.Type) && (k.Values || spec.Expires != nil) {
+		if IsCollection(spec.Type) && k.Values || k.foundByEntries(r.column) {
 			id, _ := k.snapshot.Dictionary.StateID(k.function, spec.Name)
 			entries, there := maps[mapRow{id, r.key}]
 			if !there {
@@ -134,7 +157,7 @@ func (k *KeyReader) in(block []byte) (found []KeyView, last string, err error) {
 		if v.States == nil {
 			v.States = map[string]any{}
 		}
-		v.States[spec.Name] = readable(spec.Type, r.value)
+		v.States[spec.Name] = Value(*spec, true, r.value).Value
 	}
 	return found, last, nil
 }

@@ -99,7 +99,7 @@ func (k *KeyReader) Search(ctx context.Context, s KeySearch) (_ KeyMatches, err 
 func (k *KeyReader) matcher(text []byte) func(*statestore.Entry) bool {
 	var states []uint16
 	for id, column := range k.columns {
-		if spec := &k.specs[column]; IsCollection(spec.Type) && spec.Expires != nil {
+		if k.foundByEntries(column) {
 			id |= functions.MapEntries
 		}
 		states = append(states, id)

@@ -37,6 +37,8 @@ type Snapshot struct {
 	Pool       *Pool
 	Manifest   *checkpoint.Manifest
 	Dictionary functions.Dictionary
+	// Windows, if set, lets Diff show the bounds of windows.
+	Windows map[functions.TypeName]*functions.Windows
 	// Lookups, if set, caches open files for reads of one key group.
 	Lookups *checkpoint.Lookups
 	// Missing, if set, replaces the error for a file that does not exist.

@@ -20,6 +20,9 @@ func AgeMillis(committed time.Time) float64 {
 
 // Value returns the API form of a stored state.
 func Value(spec functions.StateSpec, present bool, stored []byte) StateValue {
+	if spec.Windows != nil {
+		return windowValue(spec, stored)
+	}
 	v := StateValue{Name: spec.Name, Type: spec.Type, Present: present}
 	if present {
 		v.Value, v.Stored = readable(spec.Type, stored), stored

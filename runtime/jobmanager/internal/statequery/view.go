@@ -51,6 +51,8 @@ type StateValue struct {
 	Present bool   `json:"present"`
 	Value   any    `json:"value,omitempty"`
 	Stored  []byte `json:"-"` // the bytes that a function reads
+
+	Windows string `json:"windows,omitempty" doc:"Describes the windows of a window state, which cannot be edited. Its value is a list of objects with start, end, and accumulator, messages or failedFiring."`
 }
 
 // ValueDiff is a value that differs between two checkpoints.

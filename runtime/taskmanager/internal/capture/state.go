@@ -49,7 +49,7 @@ func (r *Record) entries(writes []statestore.Entry) error {
 	var specs []*functions.StateSpec
 	for _, w := range writes {
 		switch spec := r.collection(w.State); {
-		case spec == nil:
+		case spec == nil, spec.Windows != nil && !isPane(&w, spec.Windows):
 		case len(after) == sectionBytes/itemBytes:
 			r.invocation.Omitted++
 		default:
@@ -78,6 +78,13 @@ func (r *Record) collection(state uint16) *functions.StateSpec {
 		}
 	}
 	return nil
+}
+
+// isPane reports whether an entry of a window state holds the contents of an open window.
+func isPane(e *statestore.Entry, spec *functions.Windows) bool {
+	_, key, _ := functions.SplitMapEntry(e.Key)
+	id, ok := window.ParseID(key)
+	return ok && !id.Kept() && !id.Internal(spec)
 }
 
 // pane replaces the value of a window entry with its accumulator, and returns the entry's name.

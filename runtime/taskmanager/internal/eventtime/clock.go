@@ -207,9 +207,10 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 	}
 	limit, cause := int64(functions.EndOfTime), ""
 	for _, stage := range c.scope.Plan.EventTime {
-		due := int64(timers.Never)
+		due, sent := int64(timers.Never), int64(timers.Never) // sent is the event time of the timer's messages
 		for _, id := range stage.Functions {
 			due = min(due, c.timers.Event(id).Due())
+			sent = min(sent, c.timers.Event(id).Due()-c.scope.Plan.Functions[id].Windows.Delay())
 		}
 		own := "timers of " + c.name(stage.Functions[0])
 		if stage.Cyclic && due < limit {
@@ -218,10 +219,10 @@ func (c *Clock) Seal(positions []router.Position, done bool) *wire.Progress {
 		for _, id := range stage.Functions {
 			p.Limit(c.name(id), limit, cause)
 		}
-		if due <= limit {
+		if sent <= limit {
 			cause = own
 		}
-		limit = min(limit, due-1)
+		limit = min(limit, sent-1)
 	}
 	return p
 }

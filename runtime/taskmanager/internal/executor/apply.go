@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -90,6 +91,9 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	}
 	if err != nil {
 		x.applier.writes = x.applier.writes[:before]
+		if errors.Is(err, errDroppedLate) {
+			return x.windows.refuseRedrive(b.First(g), "dropped-late", err.Error())
+		}
 		if g.Count == 1 {
 			return x.fail(&b.Messages[bad], err.Error())
 		}

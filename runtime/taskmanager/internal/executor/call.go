@@ -150,6 +150,11 @@ func (x *Executor) fail(m *functions.Message, cause string) error {
 
 // failAttempt is fail, but a terminal failure is the last attempt whatever the retry policy.
 func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool) error {
+	if x.scope.Plan.HasWindows {
+		if ignore, err := windowerOf(x).failed(m, terminal); ignore || err != nil {
+			return err
+		}
+	}
 	x.scope.Stats.Failures.Add(1)
 	x.meter.Failed(m.Target)
 	x.tracer.Failed(m, cause)

@@ -52,8 +52,9 @@ func uncountLate(s *scope.Scope, m *functions.Message) {
 	}
 }
 
-// countsAsLate excludes retries, and an address's messages to itself, such as timers.
+// countsAsLate excludes retries, firings, and an address's messages to itself, such as timers.
 func countsAsLate(s *scope.Scope, m *functions.Message) bool {
 	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
-		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key))
+		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) &&
+		(s.Plan.Functions[m.Target].Windows == nil || !hasHandler(m, abi.HandlerFire))
 }

@@ -22,7 +22,9 @@ type windower struct {
 	store    paneStore
 	operator window.Operator
 	cache    window.Cache
-	pending  batch.Batch // the messages that call divides into rounds
+	pending  batch.Batch         // the messages that call divides into rounds
+	bridges  []functions.Message // for the sessions that the current round has joined
+	merging  *merge              // nil unless the current call is one
 
 	// These fields describe the current call.
 	adding uint64                         // a bit for each group that adds to a pane
@@ -40,13 +42,19 @@ func windowerOf(x *Executor) *windower {
 
 // open returns the operator for a group's address, or nil if its function has no windows.
 func (w *windower) open(b *batch.Batch, g *batch.Group) *window.Operator {
+	return w.openAddress(b.First(g), g.Hash)
+}
+
+// openAddress is open for the address of a message, whose key has the given hash.
+func (w *windower) openAddress(m *functions.Message, hash uint64) *window.Operator {
 	s, o := w.store.applier.scope, &w.operator
-	f := &s.Plan.Functions[g.Target]
+	f := &s.Plan.Functions[m.Target]
 	if f.Windows == nil {
 		return nil
 	}
-	w.store.message, w.store.group, w.store.state = b.First(g), functions.GroupOf(g.Hash, s.Groups), f.States[f.WindowState]
-	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(g.Target)
+	w.store.message, w.store.group, w.store.state = m, functions.GroupOf(hash, s.Groups), f.States[f.WindowState]
+	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(m.Target)
+	o.NarrowPanes = s.NarrowPanes
 	o.Cache, w.cache.State, w.cache.Key = &w.cache, w.store.state, w.store.message.Key
 	return o
 }
@@ -65,7 +73,7 @@ func (w *windower) read(b *invocation) error {
 		f := &a.scope.Plan.Functions[g.Target]
 		if o := w.open(&b.Batch, g); o != nil && addsToPane(b.First(g)) {
 			w.adding |= 1 << i
-			w.panes[i].Number, w.slots[i] = o.Assign(o.Time(b.First(g).Time)).Pane, at+f.WindowState
+			w.panes[i].Number, w.slots[i] = o.Locate(o.Time(b.First(g).Time)), at+f.WindowState
 			w.store.locate(&b.entries[w.slots[i]], window.ID{Pane: w.panes[i].Number})
 		}
 		at += len(f.Reads)
@@ -100,8 +108,11 @@ func (w *windower) stage(b *invocation, group, first int) error {
 		u.Data = a.writes[first+i].Value
 		a.writes = slices.Delete(a.writes, first+i, first+i+1)
 	}
-	if w.adding&(1<<group) == 0 || u.Count == 0 {
+	if u.Count == 0 {
 		return nil
+	}
+	if w.adding&(1<<group) == 0 {
+		return w.stageHandler(o, b.First(g), u.Data, first)
 	}
 	from, at := len(w.store.memory), g.First
 	for range u.Count {
@@ -116,5 +127,22 @@ func (w *windower) stage(b *invocation, group, first int) error {
 		return fmt.Errorf("the window's accumulator or message has %d bytes; it must have 1 to %d", len(u.Data), maxPaneBytes)
 	}
 	o.Add(&w.panes[group], &u)
+	if o.Bridged() {
+		w.noteBridge(b.First(g))
+	}
+	return nil
+}
+
+// stageHandler is stage for a message that a named handler has accepted.
+func (w *windower) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
+	switch id := keptID(m); {
+	case id != 0:
+		o.Kept().Release(id)
+	case w.merging != nil && len(accumulator) > 0 && len(accumulator) <= maxPaneBytes:
+		o.Merge(&w.merging.earlier, &w.merging.later, accumulator)
+		w.merging.done = true
+	case w.droppedRedrive(o.Spec, m, first):
+		return errDroppedLate
+	}
 	return nil
 }

@@ -9,10 +9,6 @@ import (
 	"github.com/weir-run/weir/sdk/window"
 )
 
-// letterBytes is the size of the pieces in which an oversized window is dead-lettered. It is half
-// of Kafka's default record limit.
-const letterBytes = 512 << 10
-
 // call runs a module's batch in rounds. In each round, an address of a window function
 // either adds messages to one pane or handles one other message. Timers and late messages become
 // messages for the fire and late handlers, which are retried and dead-lettered like any other.
@@ -30,6 +26,9 @@ func (w *windower) call(module int) error {
 		err := x.state.Write(x.applier.writes)
 		if err == nil && w.store.err == nil && b.Len > 0 {
 			err = x.callBatch(module)
+		}
+		if err == nil && len(w.bridges) > 0 {
+			err = w.mergeSessions(module)
 		}
 		if err = errors.Join(err, w.store.err); err != nil {
 			return err
@@ -53,7 +52,8 @@ func (w *windower) takeRound(b *invocation, g *batch.Group, left uint64) (taken 
 			if slot.To != 0 {
 				return taken
 			}
-			if w.rewrite(o, m) {
+			deliver, err := w.rewrite(o, m)
+			if w.store.err = errors.Join(w.store.err, err); deliver {
 				b.Add(m, g.Hash)
 			}
 			return taken | 1<<at
@@ -73,58 +73,33 @@ func (w *windower) takeRound(b *invocation, g *batch.Group, left uint64) (taken 
 	return taken
 }
 
-// rewrite addresses a late message to the late handler, and turns a timer into its firing. It
-// reports whether there is a message to deliver.
-func (w *windower) rewrite(o *window.Operator, m *functions.Message) bool {
-	s := &w.store
-	at := len(s.memory)
+// rewrite addresses a late message to the late handler, and turns a timer or a reference into its
+// firing. It reports whether there is a message to deliver.
+func (w *windower) rewrite(o *window.Operator, m *functions.Message) (bool, error) {
 	if addsToPane(m) {
-		s.memory = window.AppendLateExt(s.memory, m.Ext)
-		m.Ext = s.memory[at:]
-		return true
+		w.divertLate(m)
+		return true, nil
+	}
+	if id := keptID(m); id != 0 {
+		if found, err := w.expand(o, m, id); !found {
+			return false, err
+		}
+		return w.admit(m)
 	}
 	if functions.Ext(m.Ext, functions.TagWindowTimer) == nil {
-		return true
+		return true, nil
 	}
+	s := &w.store
 	timer, ok := window.ParseTimer(m.Value)
 	if !ok {
-		s.err = errors.Join(s.err, fmt.Errorf("key group %d: corrupt window timer", s.group))
-		return false
+		return false, fmt.Errorf("key group %d: corrupt window timer", s.group)
 	}
 	f := o.Expire(timer)
 	if len(f.Parts) == 0 {
-		return false
+		return false, nil
 	}
-	m.Time, m.Ext = f.Time(), fireExt
-	if partsWithin(f.Parts, maxSentBytes) < len(f.Parts) {
-		s.err = errors.Join(s.err, w.failOversized(*m, f))
-		return false
-	}
-	at = len(s.memory)
+	at := len(s.memory)
 	s.memory = f.AppendJSON(s.memory)
-	m.Value = s.memory[at:]
-	return true
-}
-
-// failOversized dead-letters the contents of a window that does not fit in a message.
-func (w *windower) failOversized(m functions.Message, f window.Firing) error {
-	cause := fmt.Sprintf("the window is larger than the limit of %d bytes, and this is one piece of it; use shorter windows or a smaller accumulator", maxSentBytes)
-	for rest := f.Parts; len(rest) > 0; rest = rest[len(f.Parts):] {
-		f.Parts = rest[:max(partsWithin(rest, letterBytes), 1)]
-		m.Value, m.Attempts = f.AppendJSON(nil), 0
-		if err := w.executor.failAttempt(&m, cause, true); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// partsWithin returns how many leading parts fit in the given size.
-func partsWithin(parts [][]byte, size int) int {
-	for i, part := range parts {
-		if size -= len(part) + 1; size < 0 {
-			return i
-		}
-	}
-	return len(parts)
+	m.Time, m.Ext, m.Value = f.Time(), fireExt, s.memory[at:]
+	return w.admit(m)
 }

@@ -75,7 +75,7 @@ func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
 	}
 	if d.Event {
 		d.Due = min(due, functions.EndOfTime)
-		d.Message.Time = d.Due
+		d.Message.Time = d.Due - a.scope.Plan.Functions[m.Target].Windows.Delay() // the time of the firing
 	}
 	a.writes = append(a.writes, a.timers.Schedule(s.group, &d))
 }

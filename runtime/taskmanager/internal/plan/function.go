@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/sdk/window"
 )
 
 // Function is one function type of a job.
@@ -108,6 +109,9 @@ func (p *Plan) linkModule(i int, module *functions.Module, dictionary *functions
 				continue
 			}
 			if state.Windows != nil {
+				if err := window.Validate(state.Windows); err != nil { // a later release may know more zones
+					return fmt.Errorf("function %s: %w", spec.Type, err)
+				}
 				f.Windows, f.WindowState, p.HasWindows = state.Windows, len(f.States), true
 			}
 			f.States = append(f.States, stateID)

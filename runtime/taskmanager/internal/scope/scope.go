@@ -22,6 +22,8 @@ type Scope struct {
 	Groups int // key groups of the job
 	Log    *slog.Logger
 
+	NarrowPanes bool // the job may move to an older release; see window.Operator
+
 	// The task loop sets these fields, and components read them.
 	Plan    *plan.Plan
 	Now     int64  // start of the turn, in Unix milliseconds

@@ -59,13 +59,29 @@ impl EventClock {
             if let Some(index) = self.timers.iter().position(is_due) {
                 return self.timers.remove(index).map(|timer| timer.delivery);
             }
-            let next = match self.timers.front() {
+            let reached = self.watermarks[self.order.first()?];
+            let next = match self.timers.iter().find(|timer| timer.due > reached) {
                 Some(first) if self.cyclic => self.target?.min(first.due),
                 _ => self.target?,
             };
-            let behind = self.order.iter().find(|function| self.watermarks[*function] < next)?;
-            self.watermarks.insert(behind.clone(), next);
+            let (function, limit) = self.behind(reached).or_else(|| self.behind(next))?;
+            self.watermarks.insert(function, limit);
         }
+    }
+
+    /// Returns the first function that is behind a limit, and the watermark that it may have.
+    fn behind(&self, mut limit: i64) -> Option<(String, i64)> {
+        for function in &self.order {
+            if self.watermarks[function] < limit {
+                return Some((function.clone(), limit));
+            }
+            // A session fires 1 ms after the event time of its results, which must not be late.
+            let own = self.timers.iter().filter(|timer| timer.delivery.from.0 == *function);
+            if own.filter_map(|timer| timer.delivery.firing).any(|(end, _)| end - 1 == limit) {
+                limit -= 1;
+            }
+        }
+        None
     }
 }
 

@@ -1,9 +1,10 @@
 //! A simple model of the server's windows, in which each window has its own copy of its panes.
 //! tests/event_time.rs compares it with the server's results.
 
+use super::calendar::Calendar;
 use super::event_time::{Clock, NO_WATERMARK};
 use super::{Address, Delivery, Harness, Input, Outcome, Timer};
-use crate::window::{COUNT, SESSION, STATE};
+use crate::window::{COUNT, MERGE, SESSION, STATE};
 use crate::{Result, Timing, Windows, event_time::END_OF_TIME};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -25,7 +26,26 @@ fn gcd(a: i64, b: i64) -> i64 {
     if b == 0 { a } else { gcd(b, a % b) }
 }
 
+/// A session waits for its end, because a message at that time still joins it.
+fn delay(spec: &Windows) -> i64 {
+    (spec.kind == SESSION).into()
+}
+
+type ByEnd = Vec<(i64, Contents)>;
+
 impl KeyWindows {
+    /// Returns the pane that a message updates. An aggregating session has one.
+    fn pane(&self, spec: &Windows, at: i64, merged: &[i64]) -> Result<i64> {
+        if let Some(calendar) = Calendar::of(spec)? {
+            return calendar.pane(at);
+        }
+        let pane = (at - spec.offset).div_euclid(gcd(spec.size, spec.slide));
+        let mut sessions = merged.iter().filter(|_| !spec.full).map(|end| &self.by_end[end]);
+        let earlier = sessions.next();
+        let joined = sessions.find(|later| later.bounds.0 / spec.size == pane).or(earlier);
+        Ok(joined.and_then(|session| session.panes.keys().next().copied()).unwrap_or(pane))
+    }
+
     /// Returns the windows of a message by their ends, and the ends of the sessions that it merges.
     fn assign(
         &self,
@@ -33,7 +53,7 @@ impl KeyWindows {
         at: i64,
         time: i64,
         is_live: impl Fn(i64) -> bool,
-    ) -> (Vec<(i64, Contents)>, Vec<i64>) {
+    ) -> Result<(ByEnd, Vec<i64>)> {
         let (mut windows, mut merged) = (Vec::new(), Vec::new());
         let empty = |bounds| Contents { bounds, panes: BTreeMap::new() };
         if spec.kind == SESSION {
@@ -46,6 +66,10 @@ impl KeyWindows {
                 }
             }
             windows.push((session.bounds.1, session));
+        } else if let Some(calendar) = Calendar::of(spec)? {
+            for (start, end) in calendar.windows(at, spec.size)? {
+                windows.push((end, self.by_end.get(&end).cloned().unwrap_or(empty((start, end)))));
+            }
         } else {
             let some_end = if spec.kind == COUNT { 0 } else { spec.offset + spec.size };
             let mut end = at + spec.slide - (at - some_end).rem_euclid(spec.slide);
@@ -59,11 +83,16 @@ impl KeyWindows {
             }
         }
         windows.retain(|(end, _)| is_live(*end));
-        (windows, merged)
+        Ok((windows, merged))
     }
 }
 
 impl Contents {
+    fn parts(&self) -> Result<String> {
+        let parts = Vec::from_iter(self.panes.values().cloned()).join(&b',');
+        Ok(format!("[{}]", String::from_utf8(parts)?))
+    }
+
     fn cover(&mut self, (start, end): (i64, i64)) {
         self.bounds = (self.bounds.0.min(start), self.bounds.1.max(end));
     }
@@ -89,9 +118,13 @@ impl Harness {
             return Ok(());
         };
         let ((start, end), timing) = (window.bounds, timing as u8);
-        let parts = String::from_utf8(Vec::from_iter(window.panes.values().cloned()).join(&b','))?;
+        let parts = window.parts()?;
+        let date = match Calendar::of(&spec)? {
+            Some(calendar) => format!(r#","date":"{}""#, calendar.date(start)?),
+            None => String::new(),
+        };
         let json =
-            format!(r#"{{"start":{start},"end":{end},"timing":{timing},"parts":[{parts}]}}"#);
+            format!(r#"{{"start":{start},"end":{end},"timing":{timing}{date},"parts":{parts}}}"#);
         (delivery.time, delivery.input) = (end - 1, Input::new(json)?.header(":handler", "fire"));
         self.step(delivery, queue, outcome)
     }
@@ -102,7 +135,7 @@ impl Harness {
             _ if spec.kind == COUNT => 0,
             _ if spec.processing_time => self.now,
             END_OF_TIME => i64::MAX,
-            watermark => watermark + 1,
+            watermark => watermark + 1 - delay(spec),
         }
     }
 
@@ -120,12 +153,14 @@ impl Harness {
         let time = if spec.processing_time { self.now } else { delivery.time };
         let stored = self.windows.entry(address.clone()).or_default();
         let at = if spec.kind == COUNT { stored.count } else { time };
-        let (windows, merged) = stored.assign(spec, at, time, |end| end + spec.lateness > closed);
+        let (windows, merged) =
+            stored.assign(spec, at, time, |end| end + spec.lateness > closed)?;
         let Some((_, first)) = windows.first() else {
             delivery.input = delivery.input.without_source().header(":handler", "late");
             return self.step(delivery, queue, outcome);
         };
-        let pane = (at - spec.offset).div_euclid(gcd(spec.size, spec.slide));
+        let pane = stored.pane(spec, at, &merged)?;
+        let end = first.bounds.1;
         let (old, message) =
             (first.panes.get(&pane).cloned(), delivery.input.payload().bytes.to_vec());
         self.stores.entry(address.clone()).or_default().replace(STATE, old);
@@ -137,12 +172,20 @@ impl Harness {
         for (end, _) in windows.iter().filter(|(end, _)| spec.kind != COUNT || *end == at + 1) {
             self.schedule_firings(spec, &address, *end);
         }
-        let stored = self.windows.entry(address).or_default();
+        let stored = self.windows.entry(address.clone()).or_default();
         stored.count += 1;
         merged.iter().for_each(|end| _ = stored.by_end.remove(end));
         for (end, mut window) in windows {
             window.panes.insert(pane, data.clone());
             stored.by_end.insert(end, window);
+        }
+        if merged.len() > 1 && !spec.full {
+            let input = Input::new(stored.by_end[&end].parts()?)?.header(":handler", MERGE);
+            let (from, to) = (address.clone(), address.clone());
+            self.step(Delivery { from, to, input, time, ..Delivery::default() }, queue, outcome)?;
+            let data = self.stores.entry(address.clone()).or_default().replace(STATE, None);
+            let session = self.windows.entry(address).or_default().by_end.entry(end);
+            session.and_modify(|session| session.panes = [(pane, data.unwrap_or_default())].into());
         }
         Ok(())
     }
@@ -162,7 +205,7 @@ impl Harness {
             set(
                 if is_open { Timing::OnTime } else { Timing::Late },
                 Clock::Event,
-                END_OF_TIME.min(end - 1),
+                END_OF_TIME.min(end - 1 + delay(spec)),
             );
         }
         if spec.early > 0 && is_open {

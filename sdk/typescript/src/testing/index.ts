@@ -193,7 +193,7 @@ export class Harness {
     await this.windows.get(owner)!.receive(message, this.time, async (routed, accumulator) => {
       const invocation = await this.run(routed, accumulator);
       const data = invocation.values[0]!.get("");
-      reply = invocation.reply;
+      reply ??= invocation.reply;
       return data && text(data);
     });
     return reply;

@@ -48,12 +48,25 @@ export class Timers {
     for (;;) {
       const timer = this.take(({ watermarkOf, due }) => !!watermarkOf && due <= this.watermark(watermarkOf));
       if (timer) return timer;
-      const first = cyclic ? this.pending.find(({ watermarkOf }) => watermarkOf) : undefined;
-      const next = Math.min(this.target, first?.due ?? Infinity);
-      const behind = order.find((type) => this.watermark(type) < next);
-      if (!behind) return undefined;
-      this.watermarks.set(behind, next);
+      const reached = this.watermark(order[0] ?? "");
+      if (this.advanceOne(order, reached)) continue;
+      const first = cyclic ? this.pending.find(({ watermarkOf, due }) => watermarkOf && due > reached) : undefined;
+      if (!this.advanceOne(order, Math.min(this.target, first?.due ?? Infinity))) return undefined;
     }
+  }
+
+  /** Advances the first function that is behind a limit, and reports whether there is one. */
+  private advanceOne(order: string[], limit: number): boolean {
+    for (const type of order) {
+      if (this.watermark(type) < limit) {
+        this.watermarks.set(type, limit);
+        return true;
+      }
+      // A session fires 1 ms after the event time of its results, which must not be late.
+      const firings = this.pending.filter(({ watermarkOf, message }) => watermarkOf === type && message.firing);
+      if (firings[0]?.message.eventTime === limit) limit--;
+    }
+    return false;
   }
 
   private take(isDue: (timer: Timer) => boolean): Timer | undefined {

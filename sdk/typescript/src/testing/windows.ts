@@ -3,6 +3,7 @@
 import { endOfTime, noWatermark } from "../duration.ts";
 import type { Windows } from "../host.ts";
 import { timings, type Window } from "../window.ts";
+import { Calendar } from "./calendar.ts";
 import { encodeKey, text } from "./formats.ts";
 import type { Message } from "./invocation.ts";
 import type { Timers } from "./timers.ts";
@@ -27,6 +28,11 @@ function union(start: number, end: number, others: Contents[]): Contents {
   };
 }
 
+function partsOf({ panes }: Contents): string {
+  const sorted = [...panes].sort(([a], [b]) => a - b);
+  return `[${sorted.map(([, data]) => data).join()}]`;
+}
+
 function toHandler(name: string, message: Message): Message {
   return { ...message, source: undefined, headers: [[":handler", encodeKey(name)], ...(message.headers ?? [])] };
 }
@@ -34,13 +40,19 @@ function toHandler(name: string, message: Message): Message {
 /** The windows of one address. */
 export class KeyWindows {
   private readonly byEnd = new Map<number, Contents>();
+  private readonly calendar?: Calendar;
+  /** A session waits for its end, because a message at that time still joins it. */
+  private readonly delay: number;
   private count = 0;
 
   constructor(
     private readonly spec: Windows,
     private readonly owner: string,
     private readonly timers: Timers,
-  ) {}
+  ) {
+    if (spec.kind === "calendar") this.calendar = new Calendar(spec);
+    this.delay = spec.kind === "session" ? 1 : 0;
+  }
 
   /** Handles a message to the default handler, or one of the windows' timers. */
   async receive(message: Message, now: number, invoke: Invoke): Promise<void> {
@@ -48,19 +60,23 @@ export class KeyWindows {
     const { end, timing } = message.firing;
     const window = this.byEnd.get(end);
     if (!window || (timing === "early" && this.closed(end, message, now))) return;
-    const parts = [...window.panes].sort(([a], [b]) => a - b).map(([, data]) => data);
-    const bounds = `"start":${window.start},"end":${window.end}`;
-    const value = encodeKey(`{${bounds},"timing":${timings.indexOf(timing)},"parts":[${parts.join()}]}`);
+    const date = this.calendar ? `,"date":"${this.calendar.date(window.start)}"` : "";
+    const bounds = `"start":${window.start},"end":${window.end}${date}`;
+    const value = encodeKey(`{${bounds},"timing":${timings.indexOf(timing)},"parts":${partsOf(window)}}`);
     await invoke(toHandler("fire", { ...message, value, eventTime: window.end - 1 }));
+  }
+
+  private due(end: number): number {
+    return Math.min(end - 1 + this.delay, endOfTime);
   }
 
   private closed(end: number, { type }: Message, now: number): boolean {
     if (this.spec.kind === "count") return false;
-    return this.spec.processingTime ? end <= now : Math.min(end - 1, endOfTime) <= this.timers.watermark(type);
+    return this.spec.processingTime ? end <= now : this.due(end) <= this.timers.watermark(type);
   }
 
   private async add(message: Message, now: number, invoke: Invoke): Promise<void> {
-    const { kind, size, slide, offset, lateness, processingTime, full } = this.spec;
+    const { kind, size, lateness, processingTime, full } = this.spec;
     const time = processingTime ? now : message.eventTime;
     const at = kind === "count" ? this.count : time;
     const isLive = (end: number) => !this.closed(end + lateness, message, now);
@@ -69,7 +85,7 @@ export class KeyWindows {
     const windows = [...this.assign(at, time, merged)].filter(([end]) => isLive(end));
     if (!windows[0]) return void (await invoke(toHandler("late", message)));
 
-    const pane = Math.floor((at - offset) / gcd(size, slide));
+    const pane = this.pane(at, merged);
     let data = await invoke(message, windows[0][1].panes.get(pane));
     if (full) data = (data ? `${data},` : "") + text(message.value!);
     this.count++;
@@ -79,6 +95,20 @@ export class KeyWindows {
       this.byEnd.set(end, window);
       if (kind !== "count" || end === this.count) this.schedule(end, message, now);
     }
+    if (merged.length > 1 && !full) {
+      const [{ type, key }, session] = [message, windows[0][1]];
+      data = await invoke(toHandler("window-merge", { type, key, eventTime: at, value: encodeKey(partsOf(session)) }));
+      session.panes = new Map([[pane, data!]]);
+    }
+  }
+
+  /** Returns the pane that a message updates. An aggregating session has one. */
+  private pane(at: number, sessions: Contents[]): number {
+    const { size, slide, offset, full } = this.spec;
+    const pane = this.calendar?.pane(at) ?? Math.floor((at - offset) / gcd(size, slide));
+    const [earlier, later] = sessions.sort((a, b) => a.start - b.start);
+    const joined = later && Math.floor(later.start / size) === pane ? later : earlier;
+    return joined && !full ? [...joined.panes.keys()][0]! : pane;
   }
 
   private *assign(at: number, time: number, merged: Contents[]): Iterable<[end: number, Contents]> {
@@ -86,6 +116,15 @@ export class KeyWindows {
     if (kind === "session") {
       const session = union(at, at + size, merged);
       yield [session.end, session];
+      return;
+    }
+    if (this.calendar) {
+      const pane = this.calendar.pane(at);
+      for (let last = pane; last < pane + size; last++) {
+        const [start, end] = [this.calendar.start(last + 1 - size), this.calendar.start(last + 1)];
+        const skippedDay = end === this.calendar.start(last);
+        if (!skippedDay) yield [end, union(start, end, [this.byEnd.get(end) ?? []].flat())];
+      }
       return;
     }
     const someEnd = kind === "count" ? 0 : offset + size;
@@ -99,13 +138,13 @@ export class KeyWindows {
     const [{ kind, early, processingTime }, { type, key }] = [this.spec, cause];
     const set = (timing: Window["timing"], due: number, watermarkOf?: string) => {
       const sender = { type, key: text(key) };
-      const message = { type, key, sender, value: null, eventTime: due, firing: { end, timing } };
+      const message = { type, key, sender, value: null, eventTime: due - this.delay, firing: { end, timing } };
       this.timers.set({ due, watermarkOf, owner: this.owner, token: `\0${timing} ${end}`, message });
     };
     const closed = this.closed(end, cause, now);
     if (kind === "count") set("onTime", noWatermark, type); // due before any watermark advances
     else if (processingTime) set("onTime", end);
-    else set(closed ? "late" : "onTime", Math.min(end - 1, endOfTime), type);
+    else set(closed ? "late" : "onTime", this.due(end), type);
     if (early > 0 && !closed) set("early", (Math.floor(now / early) + 1) * early);
   }
 }

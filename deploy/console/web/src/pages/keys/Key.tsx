@@ -30,6 +30,8 @@ interface Row {
   name: string;
   type: string;
   json?: string;
+  /** Set for a window state: a description, or the declaration if the key has no state. */
+  windows?: string | object | null;
 }
 
 // The key is in the query, because browsers remove "." and ".." from paths.
@@ -43,9 +45,10 @@ const parameters = (
 
 function parseRows(text: string): Row[] {
   const { states } = parseExact(text) as Schemas["StateView"];
-  return (states ?? []).map(({ name, type, present, value }) => ({
+  return (states ?? []).map(({ name, type, present, value, windows }) => ({
     name,
-    type,
+    type: windows ?? type,
+    windows,
     json: present ? JSON.stringify(value ?? null, null, 2) : undefined,
   }));
 }
@@ -84,7 +87,11 @@ function States({ job, address }: KeyProps) {
                 title: "Value",
                 kind: "wide",
                 cell: (row) =>
-                  row.json === undefined ? <span class="muted">not set</span> : <Value value={row.json} />,
+                  row.json === undefined ? (
+                    <span class="muted">{row.windows ? "no open windows" : "not set"}</span>
+                  ) : (
+                    <Value value={row.json} />
+                  ),
               },
               { title: "Actions", cell: (row) => <Edits job={job} address={address} row={row} /> },
             ]}
@@ -95,7 +102,8 @@ function States({ job, address }: KeyProps) {
   );
 }
 
-function Edits({ job, address, row: { name, type, json } }: KeyProps & { row: Row }) {
+function Edits({ job, address, row: { name, type, json, windows } }: KeyProps & { row: Row }) {
+  if (windows) return <span class="muted">Windows cannot be edited</span>;
   const params = parameters(address, { state: name });
   const set = async (form: FormData) => {
     await unwrap(

@@ -1,0 +1,62 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// windowState returns the index of a function's window state, or -1.
+func windowState(specs []functions.StateSpec) int {
+	return slices.IndexFunc(specs, func(s functions.StateSpec) bool { return s.Windows != nil })
+}
+
+// windowsOf returns the windows of a job's window functions.
+func windowsOf(job *functions.Job) map[functions.TypeName]*functions.Windows {
+	windows := map[functions.TypeName]*functions.Windows{}
+	for i := range job.Modules {
+		for _, f := range job.Modules[i].Description.Functions {
+			if at := windowState(f.States); at >= 0 {
+				windows[f.Type] = f.States[at].Windows
+			}
+		}
+	}
+	return windows
+}
+
+// addWindows fills in the window state among the values that a task has returned. It reads the last
+// checkpoint, because a task has no index of a key's panes.
+func addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, values []StateValue) error {
+	at := windowState(spec.States)
+	i := slices.IndexFunc(values, func(v StateValue) bool { return at >= 0 && v.Name == spec.States[at].Name })
+	if i < 0 || values[i].Windows != "" {
+		return nil
+	}
+	c, err := h.cut(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	read, err := c.Get(ctx, spec.Type, spec.States[at:at+1], key)
+	copy(values[i:], read)
+	return err
+}
+
+// checkWindowEdit refuses an edit of a window state, and the deletion of a key with open windows.
+func checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
+	at := windowState(spec.States)
+	if at < 0 || edit.State != "" && edit.State != spec.States[at].Name {
+		return nil
+	}
+	if values := []StateValue{{Name: spec.States[at].Name}}; edit.State == "" {
+		if err := addWindows(ctx, h, spec, key, values); err != nil || !values[0].Present {
+			return err
+		}
+	}
+	return refusal(http.StatusUnprocessableEntity, "state-value", "windows cannot be edited", fmt.Sprintf(
+		"state %q of %s holds the key's open windows, which only messages and time can change; name another state, or send a correcting message; nothing was changed",
+		spec.States[at].Name, spec.Type))
+}
