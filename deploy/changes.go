@@ -39,6 +39,7 @@ type redriveInput struct {
 // registerVerbs adds what changes a job that exists.
 func (a *API) registerVerbs(api huma.API) {
 	c := a.controller
+	registerDeleteLetters(api, c)
 	for _, verb := range []struct {
 		name, summary string
 		call          func(context.Context, string) (jobmanager.JobView, error)

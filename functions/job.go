@@ -37,6 +37,9 @@ type Job struct {
 	Autoscale *Autoscale `json:"autoscale,omitempty"`
 	// After lists bounded jobs that must finish before this job first starts.
 	After []string `json:"after,omitempty"`
+	// StoreDeadLetters keeps the dead letters of a job with only file and Redis ingresses out of
+	// Kafka. The JobManager sets it if the job cannot use its default dead-letter topic.
+	StoreDeadLetters bool `json:"storeDeadLetters,omitempty"`
 
 	Services []Service         `json:"services,omitempty"`
 	HTTP     HTTPSettings      `json:"http,omitzero"`

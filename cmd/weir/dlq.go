@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,9 +17,9 @@ import (
 )
 
 func dlqCommand(s *shell) *cobra.Command {
-	return parentCommand("dlq", "List and redrive dead letters",
-		"A message that exhausts its retries goes to the job's dead-letter topic.",
-		"  weir dlq list ad-billing", dlqListCommand(s), dlqRedriveCommand(s))
+	return parentCommand("dlq", "List, redrive and delete dead letters",
+		"A message that exhausts its retries becomes a dead letter. It goes to the job's dead-letter topic,\nor is stored with the checkpoint if the job does not use Kafka.",
+		"  weir dlq list ad-billing", dlqListCommand(s), dlqRedriveCommand(s), dlqDeleteCommand(s))
 }
 
 // shownLetter is a dead letter whose value is text where it can be, as weir consume shows it.
@@ -53,8 +54,12 @@ func dlqListCommand(s *shell) *cobra.Command {
 					if function == "" {
 						function = "(none)" // it is not redriven
 					}
+					cause := l.Cause
+					if !strings.HasSuffix(l.RedriveCause, cause) && l.RedriveCause != "" {
+						cause += " (last redrive: " + l.RedriveCause + ")"
+					}
 					t.row(clock(l.Time), l.ID, function, recordtext.FormatKey(cmp.Or(string(l.KeyBytes), l.Key)), l.Source,
-						l.Attempts, redriven(l), l.Cause, l.Where)
+						l.Attempts, redriven(l), cause, l.Where)
 				}
 			})
 		}),
@@ -70,6 +75,8 @@ func redriven(l *jobmanager.DeadLetterView) string {
 		return "?" // the job does not answer
 	case r == nil || r.Times == 0:
 		return "-"
+	case r.Dropped != "":
+		return fmt.Sprintf("%d, dropped as %s", r.Times, r.Dropped)
 	case r.Through:
 		return fmt.Sprintf("%d, succeeded", r.Times)
 	default:
@@ -102,18 +109,68 @@ func dlqRedriveCommand(s *shell) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = s.show(done, func(t *table) {
-				t.row("redriven", fmt.Sprintf("%s, %d already redriven", plural(done.Redriven, "message"), done.Skipped))
-				if done.Unfit > 0 {
-					t.row("skipped", plural(done.Unfit, "dead letter")+" without a function; inspect the record with weir consume and produce a corrected one")
-				}
-			})
-			if err == nil && done.Failed > 0 {
-				err = usererr.New(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
-			}
-			return err
+			return showRedrive(s, done)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "redrive every dead letter of the job")
+	return cmd
+}
+
+// showRedrive prints the result of a redrive, and returns an error if a message failed or was late.
+func showRedrive(s *shell, done jobmanager.RedriveView) error {
+	err := s.show(done, func(t *table) {
+		t.row("redriven", fmt.Sprintf("%s, %d already redriven", plural(done.Redriven, "message"), done.Skipped))
+		if done.Filtered > 0 {
+			t.row("filtered", plural(done.Filtered, "message")+" dropped by a filter or step")
+		}
+		if done.Late > 0 {
+			t.row("late", plural(done.Late, "message")+" dropped by an expired window")
+		}
+		if done.Superseded > 0 {
+			t.row("skipped", plural(done.Superseded, "firing")+" replaced by a later firing")
+		}
+		if done.Unfit > 0 {
+			t.row("skipped", plural(done.Unfit, "dead letter")+" without a function; weir dlq list shows why")
+		}
+		if done.More {
+			t.row("more", "older dead letters may remain; run the command again")
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case done.Failed > 0:
+		return usererr.New(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
+	case done.Late > 0:
+		return usererr.New(plural(done.Late, "message")+" dropped as late",
+			"the window's result is unchanged; correct it downstream, then run weir dlq delete", "see "+see("docs/dead-letters.md"))
+	}
+	return nil
+}
+
+func dlqDeleteCommand(s *shell) *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "delete JOB [ID...]",
+		Short: "Delete dead letters without redriving them",
+		Long: `Deletes dead letters permanently. A letter in Kafka stays in its topic, but is no longer listed,
+counted or redriven.`,
+		Example: `  weir dlq delete shop stored-0-17
+  weir dlq delete shop --all`,
+		Args:              arguments(1, -1),
+		ValidArgsFunction: s.completeJobs,
+		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if all == (len(args) > 1) {
+				return usererr.Usagef("pass either the IDs of dead letters or --all")
+			}
+			var done jobmanager.DeletedLetters
+			request := map[string]any{"ids": args[1:], "all": all}
+			if err := api.Post(ctx, apiclient.JobAction(args[0], "delete-dead-letters"), request, &done); err != nil {
+				return err
+			}
+			return s.show(done, func(t *table) { t.row("deleted", plural(done.Deleted, "dead letter")) })
+		}),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "delete every dead letter of the job")
 	return cmd
 }

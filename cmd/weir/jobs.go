@@ -17,7 +17,7 @@ func jobsCommand(s *shell) *cobra.Command {
 		Use:   "jobs [JOB]",
 		Short: "List jobs, or describe one",
 		Long: `Lists jobs, or describes one. A job that makes no progress is marked as stalled, with the cause. DLQ
-counts the dead letters of the current attempt; weir dlq list also shows earlier ones.`,
+counts the dead letters that are neither redriven nor deleted.`,
 		Example: `  weir jobs
   weir jobs ad-billing -o json`,
 		Args:              arguments(0, 1),

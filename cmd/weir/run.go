@@ -82,6 +82,8 @@ type runner struct {
 	plan   *project.Plan
 	client *apiclient.Client
 	broker string // address of the embedded broker; empty with --kafka
+
+	temporary bool // the data directory is removed at the end
 }
 
 func (r *runner) build(ctx context.Context, path string) (err error) {
@@ -111,7 +113,7 @@ func (r *runner) build(ctx context.Context, path string) (err error) {
 
 // serve runs the server for as long as the job needs it.
 func (r *runner) serve(ctx context.Context, keepData bool) (err error) {
-	if !keepData {
+	if r.temporary = !keepData; r.temporary {
 		if r.set.Data, err = os.MkdirTemp("", "weir-run-"); err != nil {
 			return fmt.Errorf("create a temporary data directory: %w", err)
 		}
@@ -188,7 +190,7 @@ func (r *runner) follow(ctx context.Context, name string) (*jobmanager.JobView, 
 }
 
 func runTotals(job *jobmanager.JobView) string {
-	text := fmt.Sprintf("%s in, %s out", count(job.In), count(job.Out-min(job.DeadLetters, job.Out))) // Out includes dead letters
+	text := fmt.Sprintf("%s in, %s out", count(job.In), count(job.Out-min(job.DeadLettersWritten, job.Out))) // Out includes dead letters
 	if job.Lag > 0 {
 		text += ", lag " + count(job.Lag)
 	}
@@ -252,6 +254,9 @@ func (r *runner) reportDeadLetters(ctx context.Context, job *jobmanager.JobView)
 	for _, l := range letters {
 		cause, _, _ := strings.Cut(l.Cause, "\n")
 		r.warn(fmt.Sprintf("dead letter from %s: %s", cmp.Or(l.Source, l.Function), cause))
+	}
+	if r.temporary && r.broker != "" {
+		r.warn("the dead letters are discarded when this run ends; to keep them, run with --data DIR")
 	}
 	return nil
 }

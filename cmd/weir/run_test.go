@@ -26,6 +26,7 @@ spec: {id: out, address: embedded, topic: out}
 		code                          int
 	}{
 		{input + "key: value}", "run", counts, "3 in, 2 out, 1 dead letter", 0},
+		{input + "key: value}", "run", counts, "dead letters are discarded", 0},
 		{input + "key: value}", "run --data kept", counts, "less than 16 bytes", 0},
 		{input + "key: value}", "run --data kept", counts, "0 in", 0},
 		{input + `key: '""', invalid: {noKey: fail}}`, "run", "", "policy for such records is fail", 1},

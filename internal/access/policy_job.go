@@ -42,7 +42,7 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 	}
 	// Even the default dead-letter topic is checked: a deleted job of another namespace may have used it.
 	for _, module := range job.Modules {
-		c.check(WriteTopic, module.DeadLetter)
+		c.deadLetterTopic(module.DeadLetter)
 	}
 	for _, endpoint := range job.Endpoints() {
 		c.url(strings.ReplaceAll(endpoint.URL, functions.NamePlaceholder, "*"))
@@ -94,10 +94,17 @@ func (c *jobChecker) report(err error) {
 	}
 }
 
+// deadLetterTopic checks a topic unless the job stores its dead letters with its checkpoints.
+func (c *jobChecker) deadLetterTopic(topic string) {
+	if c.job.UsesKafka() {
+		c.check(WriteTopic, topic)
+	}
+}
+
 func (c *jobChecker) ingress(in *functions.Ingress) {
 	c.cluster(in.Cluster)
 	c.registry(in.Registry)
-	c.check(WriteTopic, in.Invalid.DeadLetter)
+	c.deadLetterTopic(in.Invalid.DeadLetter)
 	if in.File != nil {
 		c.check(File, in.File.Path)
 	}

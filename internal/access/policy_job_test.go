@@ -32,7 +32,7 @@ func TestCheckJob(t *testing.T) {
 			"socket":       remote("http+unix://" + path + ".sock/f"),
 			"egress":       {Egresses: []f.Egress{{Topics: []string{owner + "-out"}}}},
 			"any topic":    {Egresses: []f.Egress{{AnyTopic: owner != "a"}}},
-			"dead letter":  {Modules: []f.Module{{DeadLetter: owner + "-dead"}}},
+			"dead letter":  {Modules: []f.Module{{DeadLetter: owner + "-dead"}}, Egresses: []f.Egress{{}}},
 			"service":      {Services: []f.Service{{URL: "https://a.test@" + host}}},
 			"header":       {Services: []f.Service{{Headers: map[string]string{"X-Key": secret}}}},
 			"webhook":      {Webhooks: []f.Webhook{{Secret: secret}}},

@@ -37,7 +37,25 @@ func (c *Config) admitted(job *functions.Job, current *registry.Record, scaling 
 	if err != nil || scaling {
 		return job, err
 	}
+	if !job.StoreDeadLetters && c.storesLetters(job, current) {
+		job = new(*job)
+		job.StoreDeadLetters = true
+	}
 	return job, c.admit(job, current)
+}
+
+// storesLetters reports whether a job that needs Kafka only for its default dead-letter topic runs
+// without it. A job stays with its choice, so that its letters remain listed.
+func (c *Config) storesLetters(job *functions.Job, current *registry.Record) bool {
+	if !job.KafkaOptional() {
+		return false
+	}
+	if current != nil {
+		if running := &current.Version(current.Current).Job; running.KafkaOptional() {
+			return running.StoreDeadLetters
+		}
+	}
+	return c.NoBroker || c.admit(job, current) != nil
 }
 
 // admittedClusterID calls Config.ClusterID if the namespace may use the cluster. The cluster of an

@@ -84,7 +84,8 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 }
 
 func (c *checkpointer) complete(trigger uint64) {
-	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(), EventTime: c.store.manifest.EventTime})
+	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(), EventTime: c.store.manifest.EventTime,
+		LettersFull: c.store.lettersFull() != ""})
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {

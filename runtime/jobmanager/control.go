@@ -8,7 +8,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -150,20 +149,6 @@ func addressesOf(job *functions.Job) map[string]string {
 		addresses[key] = cluster.Address
 	}
 	return addresses
-}
-
-// DeadLetters reads a job's dead-letter topics, and asks the job, when it runs, what became of those that were redriven.
-func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
-	letters, err := readLetters(ctx, m.env, name, Selection{Newest: limit})
-	if h := m.env.jobs.get(name); h != nil {
-		h.markRedriven(ctx, letters)
-	}
-	views := []DeadLetterView{}
-	for i := range letters {
-		letters[i].KeyBytes = statequery.BinaryKey(letters[i].Key)
-		views = append(views, letters[i].DeadLetterView)
-	}
-	return views, err
 }
 
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What

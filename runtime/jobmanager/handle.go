@@ -25,7 +25,8 @@ type jobHandle struct {
 	history   *eventlog.Log
 	lookups   *checkpoint.Lookups
 
-	master *master // only for functions that run in its goroutine
+	master *master    // only for functions that run in its goroutine
+	finish finishHold // likewise
 	inbox  *wire.Inbox[func(context.Context) error]
 	over   chan struct{} // closed when the master has exited
 

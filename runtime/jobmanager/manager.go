@@ -48,6 +48,10 @@ type Config struct {
 	Dispatch router.Dispatch
 	// Webhook verifies a request and returns the call that delivers its event, or nil to drop it.
 	Webhook func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
+	// DecodeLetters, if set, applies the job's formats to the stored letters that have a Record.
+	DecodeLetters func(ctx context.Context, job *functions.Job, letters []Letter, bare bool) []Letter
+	// NoBroker means that the server has no default Kafka cluster.
+	NoBroker bool
 	// Letters reads a job's dead letters, the latest last.
 	Letters func(ctx context.Context, job *functions.Job, which Selection) ([]Letter, error)
 	Log     *slog.Logger
@@ -69,14 +73,6 @@ type Config struct {
 	Superseded func(ctx context.Context) (bool, error)
 	Meter      metric.Meter       // takes Metrics; nil measures nothing
 	Tracing    *telemetry.Tracing // nil traces nothing
-}
-
-// Letter is a dead letter as its topic holds it, with what a redrive needs.
-type Letter struct {
-	DeadLetterView
-	Ext         []byte // the record's own headers, as functions.AppendHeader writes them
-	Idempotency string // of the request that failed, if it had one
-	Bytes       int    // size in memory, including the value and headers
 }
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -42,6 +43,7 @@ func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*com
 	for _, worker := range sortedWorkers(e) {
 		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
+		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
 		file, delta := ack.File, ack.Delta
 		file.Number, delta.Number = next.Number, next.Number
 		if delta.Name != "" {
@@ -114,11 +116,8 @@ func owes(m *checkpoint.Manifest) bool {
 
 func clustersOf(job *functions.Job) map[string]bool {
 	keys := map[string]bool{}
-	for i := range job.Egresses {
-		keys[wire.ClusterKey(job.Egresses[i].Cluster)] = true
-	}
-	for i := range job.Ingresses {
-		keys[wire.ClusterKey(job.Ingresses[i].Cluster)] = true
+	for key := range wire.Clusters(job) {
+		keys[key] = true
 	}
 	return keys
 }

@@ -131,6 +131,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}
+	j.handle.finish.attempt, j.handle.finish.idle = j.store.attempt, e.Idle()
 	if e.Idle() {
 		j.inbox.Put(j.finishIdle) // after this commit's output is released
 	}

@@ -22,7 +22,7 @@ type JobSummary struct {
 	CommittedAt time.Time `json:"committedAt,omitzero"`
 	Gauges
 	Failures    uint64      `json:"failures" doc:"Failed invocations in this attempt."`
-	DeadLetters uint64      `json:"deadLetters" doc:"Dead letters written in this attempt."`
+	DeadLetters uint64      `json:"deadLetters" doc:"Dead letters that are neither redriven nor deleted."`
 	Keys        int64       `json:"keys" doc:"Number of state values."`
 	StateBytes  int64       `json:"stateBytes"`
 	SampledAt   time.Time   `json:"sampledAt,omitzero" doc:"Time of the measurements. Absent if the job is not running or has just started."`
@@ -31,7 +31,7 @@ type JobSummary struct {
 
 // JobProblem says why a job needs attention, and what to do.
 type JobProblem struct {
-	Code     string `json:"code" enum:"failed,record-rejected,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures"`
+	Code     string `json:"code" enum:"failed,record-rejected,dead-letters,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures"`
 	Severity string `json:"severity" enum:"error,warning" doc:"A job with an error makes no progress."`
 	Reason   string `json:"reason"`
 	Advice   string `json:"advice"`
@@ -41,6 +41,7 @@ type JobProblem struct {
 var advice = map[string]string{
 	"failed":          "Fix the cause, then deploy a new version or run: weir restart JOB",
 	"record-rejected": "Fix the topic and resume the job, or divert the record to the dead-letter topic. To see it, run: weir outbox list JOB",
+	"dead-letters":    "Fix the cause and run: weir dlq redrive JOB --all. To discard them, run: weir dlq delete JOB --all",
 	"broker":          "Check that the Kafka brokers are running and that the TaskManagers can reach them. The job continues by itself.",
 	"slots":           "Start another TaskManager, pause another job, or deploy this one with a lower parallelism.",
 	"waiting":         "The job starts by itself when this is available. For details, run: weir events JOB",
@@ -129,7 +130,7 @@ func (s *jobStatus) overview() JobSummary {
 		r = &reading{}
 	} else {
 		summary.Gauges, summary.SampledAt, summary.Failures = r.gauges, r.at, r.stats.Failures
-		summary.DeadLetters, summary.Keys, summary.StateBytes = r.stats.DeadLetters, r.stats.Keys, r.stats.StateBytes
+		summary.Keys, summary.StateBytes = r.stats.Keys, r.stats.StateBytes
 	}
 	summary.Problem = s.problem(&view, r)
 	return summary

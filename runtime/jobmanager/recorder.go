@@ -173,6 +173,6 @@ func (r *recorder) showHistory(view *JobView) {
 	view.Since, view.Cause = e.Time, e.Detail
 	if result := e.Result; result != nil {
 		view.In, view.Out, view.Invocations, view.Fuel = result.In, result.Out, result.Invocations, result.Fuel
-		view.DeadLetters, view.Keys, view.StateBytes = result.DeadLetters, result.Keys, result.StateBytes
+		view.DeadLettersWritten, view.Keys, view.StateBytes = result.DeadLetters, result.Keys, result.StateBytes
 	}
 }

@@ -1,43 +1,51 @@
 package jobmanager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/shadow"
-	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 )
 
 const (
-	// redriveLimit bounds one redrive of all to the newest letters: it has them in memory, without their values.
+	// redriveLimit is the number of letters in topics that one redrive of all covers.
 	redriveLimit = 10_000
-	// redriveBytes bounds the letters that a redrive has in memory with their values; a larger one is alone.
+	// redriveBytes and redriveBatch limit the letters that are read with their values at once.
 	redriveBytes = 32 << 20
-	// markLimit bounds how long a list of letters waits for what only the job knows, at its next commit: a few seconds, for
-	// what is an extra.
-	markLimit = 2 * time.Second
+	redriveBatch = 1000
+	// concurrentRedrives is the number of keys that are redriven at once, and so share commits.
+	concurrentRedrives = 64
 )
 
-// Selection says which dead letters of a job to read.
-type Selection struct {
-	IDs    []string // those that are there of these; none: the newest
-	Newest int      // how many of the newest at most, and no more than one answer can hold unless they are bare
-	Bare   bool     // without values and headers
+// RedriveView is the result of a redrive.
+type RedriveView struct {
+	Redriven   int  `json:"redriven" doc:"Number of messages redriven, including those that failed or were dropped."`
+	Failed     int  `json:"failed" doc:"Number of redriven messages that failed again. They remain dead letters."`
+	Skipped    int  `json:"skipped" doc:"Number of messages skipped because they were already redriven."`
+	Unfit      int  `json:"unfit" doc:"Number of dead letters that cannot be redriven, because the record is still invalid, its value was not kept, or its function no longer exists."`
+	Late       int  `json:"late,omitempty" doc:"Number of redriven messages that a window dropped as late, or whose output it dropped. They remain dead letters."`
+	Filtered   int  `json:"filtered,omitempty" doc:"Number of redriven records that a filter or step dropped."`
+	Superseded int  `json:"superseded,omitempty" doc:"Number of window firings that did not run, because a later firing had replaced them."`
+	More       bool `json:"more,omitempty" doc:"True if the redrive reached its limit, so older letters may remain."`
 }
 
-// Redrive sends dead letters to their functions again, each under the Idempotency-Key of the request that failed, or one
-// made of its own coordinates: a letter that a redrive brought through is not run twice.
+// Redrive sends the dead letters with the given IDs, or all if there are none, to their functions
+// again. A message whose redrive succeeded never runs twice.
 func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
-	letters, err := readLetters(ctx, m.env, name, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
+	source, err := openLetters(ctx, m.env, name)
 	if err != nil {
 		return RedriveView{}, err
 	}
-	namespace, err := with(ctx, m.env.jobs, name, func(j *master) (string, error) { return j.store.version().Job.Namespace, nil })
+	r := &redriver{jobLetters: source, named: len(ids) > 0, done: map[message]bool{}}
+	letters, err := r.list(ctx, ids)
 	if err != nil {
 		return RedriveView{}, err
 	}
@@ -45,136 +53,186 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 	if err != nil {
 		return RedriveView{}, err
 	}
-	view := RedriveView{Unfit: unfit}
-	for len(chosen) > 0 && err == nil {
-		var part Selection
-		wanted := map[message]bool{}
-		for bytes := 0; len(chosen) > 0 && (len(part.IDs) == 0 || bytes+chosen[0].Bytes <= redriveBytes); chosen = chosen[1:] {
-			part.IDs = append(part.IDs, chosen[0].ID)
-			wanted[chosen[0].message()] = true
-			bytes += chosen[0].Bytes
-		}
-		if letters, err = readLetters(ctx, m.env, name, part); err == nil {
-			letters = slices.DeleteFunc(letters, func(l Letter) bool { // those of another cluster may have the same ids
-				unwanted := !wanted[l.message()]
-				delete(wanted, l.message())
-				return unwanted
-			})
-			if len(wanted) > 0 {
-				return view, fmt.Errorf("%d listed dead letters could not be read; run the redrive again", len(wanted))
-			}
-			err = redrive(ctx, m.env.config.Dispatch, namespace, letters, &view)
-		}
+	if r.view.Unfit = unfit; len(chosen) == 0 {
+		return r.view, nil
 	}
-	return view, err
+	release, err := r.reopen(ctx)
+	defer release()
+	for len(chosen) > 0 && err == nil {
+		n := 1
+		for size := chosen[0].Bytes; n < min(len(chosen), redriveBatch) && size+chosen[n].Bytes <= redriveBytes; n++ {
+			size += chosen[n].Bytes
+		}
+		err, chosen = r.sendBatch(ctx, chosen[:n]), chosen[n:]
+	}
+	// The count must reflect the work so far even if the client has timed out.
+	_, closeErr := r.close(context.WithoutCancel(ctx), deadletter.Redriven, r.finished(letters), false)
+	return r.view, cmp.Or(err, closeErr)
 }
 
-// redrive sends letters with their values, and counts what became of them.
-func redrive(ctx context.Context, dispatch router.Dispatch, namespace string, letters []Letter, view *RedriveView) error {
+// redriver carries out one redrive.
+type redriver struct {
+	*jobLetters
+	named bool // the request has IDs
+
+	mu   sync.Mutex // guards the following
+	view RedriveView
+	done map[message]bool // needs no further redrive
+}
+
+// list returns the letters to consider. If there are too many, it leaves out the redriven ones, so
+// that repeated redrives reach all.
+func (r *redriver) list(ctx context.Context, ids []string) ([]Letter, error) {
+	which := Selection{IDs: ids, Newest: max(redriveLimit, len(r.stored)), Bare: true}
+	truncated := func(letters []Letter) bool { return !r.named && r.job.UsesKafka() && len(letters) >= which.Newest }
+	letters, err := r.read(ctx, which)
+	if truncated(letters) && len(r.marks) > 0 {
+		which.Keep = func(l *Letter) bool { return r.marks[l.ref()] == "" }
+		letters, err = r.read(ctx, which)
+	}
+	r.view.More = truncated(letters)
+	return letters, err
+}
+
+// sendBatch reads the values of letters and sends them, in order for each key.
+func (r *redriver) sendBatch(ctx context.Context, batch []*Letter) error {
+	var which Selection
+	wanted := map[message]bool{}
+	for _, l := range batch {
+		which.IDs, wanted[l.message()] = append(which.IDs, l.ID), true
+	}
+	letters, err := r.read(ctx, which)
+	if err != nil {
+		return err
+	}
+	var queues [concurrentRedrives][]*Letter
 	for i := range letters {
-		l := &letters[i]
-		call := &router.Call{Namespace: namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value, Idempotency: l.redriveKey(), Ext: l.Ext, Redrive: true}
-		limited, cancel := context.WithTimeout(ctx, dispatchLimit)
-		answer, err := dispatch(limited, call)
-		cancel()
-		switch {
-		case err != nil:
-			return fmt.Errorf("redrive %s: %w", l.ID, err)
-		case answer.Problem != nil && answer.Status != http.StatusInternalServerError:
-			return answer.Problem
-		case answer.Replayed:
-			view.Skipped++
-		default:
-			view.Redriven++
-			if answer.Problem != nil {
-				view.Failed++
+		if l := &letters[i]; wanted[l.message()] { // another cluster may have the same IDs
+			delete(wanted, l.message())
+			n := r.queueOf(l)
+			queues[n] = append(queues[n], l)
+		}
+	}
+	if len(wanted) > 0 {
+		return fmt.Errorf("%d listed dead letters could not be read; run the redrive again", len(wanted))
+	}
+	var senders errgroup.Group
+	for _, queue := range queues {
+		senders.Go(func() (err error) {
+			for i := 0; i < len(queue) && err == nil; i++ {
+				err = r.send(ctx, queue[i])
+			}
+			return err
+		})
+	}
+	return senders.Wait()
+}
+
+// queueOf assigns a letter to a sender. Records for steps share one, because a step may change keys.
+func (r *redriver) queueOf(l *Letter) uint64 {
+	for i := range r.job.Ingresses {
+		for _, topic := range r.job.Ingresses[i].Topics {
+			if len(topic.Steps) > 0 && topic.Steps[0].String() == l.Function {
+				return 0
 			}
 		}
+	}
+	return functions.Hash([]byte(l.Key)) % concurrentRedrives
+}
+
+// send redrives one letter and records the result.
+func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
+	answer, dropped := router.Answer{Replayed: r.marks[l.ref()] != ""}, deadletter.Filtered
+	if !l.Filtered {
+		ctx, cancel := context.WithTimeout(ctx, dispatchLimit)
+		defer cancel()
+		origin := l.redrive
+		origin.UID, origin.Ref = r.handle.uid, l.ref()
+		answer, err = r.handle.env.config.Dispatch(ctx, &router.Call{
+			Namespace: r.job.Namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value,
+			Idempotency: l.redriveKey(), Ext: origin.Append(slices.Clip(l.Ext)), Redrive: true,
+		})
+		if err != nil {
+			return fmt.Errorf("redrive %s: %w", l.ID, err)
+		}
+		dropped = deadletter.Dropped(&answer)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done[l.message()] = answer.Problem == nil && dropped != deadletter.Late || dropped == deadletter.Superseded
+	switch v := &r.view; {
+	case dropped == deadletter.Superseded:
+		v.Superseded++
+	case dropped == deadletter.Late:
+		v.Redriven, v.Late = v.Redriven+1, v.Late+1
+	case answer.Problem != nil && answer.Status == http.StatusInternalServerError:
+		v.Redriven, v.Failed = v.Redriven+1, v.Failed+1
+	case answer.Problem != nil:
+		if stopped := r.handle.rests.Load(); stopped != nil {
+			return stopped
+		}
+		if r.named || answer.Status != http.StatusNotFound && answer.Status != http.StatusBadRequest {
+			return answer.Problem
+		}
+		v.Unfit++ // a letter for a removed function must not block the others
+	case answer.Replayed:
+		v.Skipped++
+	case dropped == deadletter.Filtered:
+		v.Redriven, v.Filtered = v.Redriven+1, v.Filtered+1
+	default:
+		v.Redriven++
 	}
 	return nil
 }
 
-// redriveKey is the Idempotency-Key of a letter's redrives. The time is in it because a topic that is made anew has the same offsets again.
-func (l *Letter) redriveKey() string {
-	if l.Idempotency != "" {
-		return l.Idempotency
-	}
-	return fmt.Sprintf("dead-letter:%s %d", l.ID, l.Time.UnixMilli())
-}
-
-// message is what a letter is of: several may be of one that failed again and again.
-type message struct{ function, key, redrive string }
-
-func (l *Letter) message() message { return message{l.Function, l.Key, l.redriveKey()} }
-
-// markRedriven asks the tasks of a running job what became of the redrives of letters. Those of which nobody answers in
-// time stay unmarked: who looks at dead letters may do so because the job does not get on.
-func (h *jobHandle) markRedriven(ctx context.Context, letters []Letter) {
-	query := wire.Query{}
-	var asked []*Letter // in the order of the query
+// finished returns the open letters that are done. A record must have reached all of its targets.
+func (r *redriver) finished(letters []Letter) map[deadletter.Ref]bool {
+	refs := map[deadletter.Ref]bool{}
 	for i := range letters {
-		l := &letters[i]
-		if function, err := functions.ParseTypeName(l.Function); err == nil {
-			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey()})
-			asked = append(asked, l)
+		if l := &letters[i]; r.done[l.message()] && r.marks[l.ref()] == "" {
+			refs[l.ref()] = true
 		}
 	}
-	if len(asked) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, markLimit)
-	defer cancel()
-	for _, a := range h.query(ctx, func(wire.Attempt, string) wire.Query { return query }) {
-		for _, r := range a.Redrives {
-			asked[r.Letter].Redriven = &Redriven{Times: r.Times, Through: r.Through}
+	for i := range letters {
+		if l := &letters[i]; l.Function != "" && !r.done[l.message()] {
+			delete(refs, l.ref())
 		}
 	}
+	return refs
 }
 
-// choose picks the letters with these ids, or all when there are none, and counts those without a function among all. Of a message
-// that failed again and again, all are one. A letter that was named and cannot be sent is a refusal: nothing has been sent by then.
+// choose returns one letter for each message among those with the given IDs, or among all. unfit
+// counts the letters that cannot be redriven; naming one of those is an error.
 func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfit int, err error) {
-	missing := slices.Clone(ids)
+	if err := checkLetterIDs(name, letters, ids, "redriven"); err != nil {
+		return nil, 0, err
+	}
 	seen := map[message]bool{}
-	fit := map[string]bool{} // ids; a letter of another cluster may have the same
+	fit := map[string]bool{} // by ID, which a letter of another cluster may share
 	for i := range letters {
 		fit[letters[i].ID] = fit[letters[i].ID] || letters[i].Function != ""
 	}
 	for i := range letters {
 		l := &letters[i]
-		named := slices.Contains(ids, l.ID)
-		missing = slices.DeleteFunc(missing, func(id string) bool { return id == l.ID })
-		switch {
+		switch named := slices.Contains(ids, l.ID); {
 		case len(ids) > 0 && !named:
-		case l.Function != "":
+		case l.Function != "" || l.Filtered:
 			if m := l.message(); !seen[m] {
 				seen[m] = true
 				chosen = append(chosen, l)
 			}
 		case named && fit[l.ID]:
+		case named && l.piece:
+			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven",
+				l.ID+" is one piece of an oversized window, and would give a partial result; nothing was redriven\n"+
+					"compute the result from the pieces in weir dlq list -o json, then delete them")
 		case named:
 			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven", fmt.Sprintf(
-				"%s has no function: its record never became a message, or was too large to keep; nothing was redriven\n"+
-					"inspect the record with weir consume, then produce a corrected one, or deploy a format and expressions that accept it", l.ID))
+				"%s has no function: its record is still invalid, or its value was not kept; nothing was redriven\n"+
+					"weir dlq list %s shows why; deploy settings that accept the record, or send a corrected one and delete the letter", l.ID, name))
 		default:
 			unfit++
 		}
 	}
-	if len(missing) > 0 {
-		return nil, 0, refusal(http.StatusNotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
-			"%q is not a dead letter of job %s; nothing was redriven\nweir dlq list %s shows their ids",
-			missing[0], name, name))
-	}
 	return chosen, unfit, nil
-}
-
-func readLetters(ctx context.Context, env *environment, name string, which Selection) ([]Letter, error) {
-	job, err := with(ctx, env.jobs, name, func(j *master) (functions.Job, error) { return j.store.version().Job, nil })
-	if err != nil || shadow.IsFork(name) { // a fork writes none
-		return nil, err
-	}
-	if err := env.config.admit(&job, nil); err != nil { // reading uses the job's brokers and secrets
-		return nil, err
-	}
-	return env.config.Letters(ctx, &job, which)
 }

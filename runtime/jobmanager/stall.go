@@ -30,6 +30,7 @@ type progress struct {
 	unacknowledged []string      // TaskManagers that have not acknowledged that checkpoint
 	failures       int           // consecutive failed checkpoints
 	lastFailure    string
+	lettersFull    string        // see jobStore.lettersFull
 	idleFor        time.Duration // time since the last commit, less the checkpoint interval
 }
 
@@ -69,6 +70,8 @@ func (p *progress) diagnose() (code, reason string) {
 		return "restarting", "the last attempt failed: " + p.lastError
 	case p.servicesStall:
 		return "service", p.services
+	case p.lettersFull != "":
+		return "dead-letters", p.lettersFull
 	case p.idleFor >= stallAfter && delays != "":
 		return "input", "no records are being processed" + delays
 	}

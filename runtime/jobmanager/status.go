@@ -42,7 +42,7 @@ func (s *jobStatus) summary() JobView {
 	view := JobView{
 		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
 		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
-		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt,
+		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount(),
 	}
 	if s.store.manifest != nil {
 		view.Checkpoint, view.EventTime = s.store.manifest.Number, eventTimeView(s.store.manifest.EventTime)
@@ -68,7 +68,7 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 			view.Held = union(view.Held, a.Stats.Tenant.Held)
 		}
 	}
-	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLetters = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters
+	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLettersWritten = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters
 	view.P99Millis, view.Invocations, view.Fuel = total.P99Millis, total.Invocations, total.Fuel
 	if now := time.Now(); len(answers) > 0 {
 		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > settlePoll {
@@ -98,7 +98,7 @@ func medianMillis(took []time.Duration) float64 {
 func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
 	p := &progress{
 		state: s.life.State(), lastError: s.lastError, waitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), outage: s.outages.cause(),
-		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor,
+		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor, lettersFull: s.store.lettersFull(),
 	}
 	p.services, p.servicesStall = serviceTrouble(stats)
 	if s.life.Blocked() && !s.upstreamStuck {

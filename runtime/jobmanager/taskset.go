@@ -101,7 +101,8 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.slotsOf = s.attempt
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime})
+		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
+			LettersFull: s.lettersFull() != ""})
 	}
 }
 

@@ -60,13 +60,15 @@ type JobView struct {
 	P99Millis   float64        `json:"p99Millis" doc:"99th percentile of the time from arrival to commit in recent checkpoints, in milliseconds."`
 	Keys        int64          `json:"keys" doc:"Number of state values: one per key and state, per response stored for an Idempotency-Key, and per delayed message."`
 	StateBytes  int64          `json:"stateBytes"`
-	DeadLetters uint64         `json:"deadLetters" doc:"Dead letters written in this attempt."`
+	DeadLetters uint64         `json:"deadLetters" doc:"Dead letters that are neither redriven nor deleted."`
 	CreatedAt   time.Time      `json:"createdAt"`
 	From        string         `json:"from,omitempty" doc:"Savepoint that the job was started from."`
 	Savepoint   string         `json:"savepoint,omitempty" doc:"Savepoint that was created. Present only in the response to a stop with a savepoint."`
 	TaskStates  []TaskView     `json:"taskStates,omitempty" doc:"State of each task. Omitted in the list of jobs."`
 	Schedules   []ScheduleView `json:"schedules,omitempty" doc:"Schedules of a running job. Omitted in the list of jobs."`
 	ProgressView
+
+	DeadLettersWritten uint64 `json:"deadLettersWritten,omitempty" doc:"Dead letters written in this attempt."`
 }
 
 // ProgressView reports how a job is advancing, and what holds it back.
@@ -182,36 +184,6 @@ type DeployOptions struct {
 	automatic bool
 	// promotes is the shadow whose version this is, or nil.
 	promotes *registry.Shadow
-}
-
-// DeadLetterView is one message that failed for good, as its dead-letter topic holds it.
-type DeadLetterView struct {
-	ID       string    `json:"id" doc:"Position of the dead letter as topic[partition]@offset. Use it to redrive the letter."`
-	Time     time.Time `json:"time"`
-	Function string    `json:"function,omitempty" doc:"Target function. Absent if the record was rejected before it was routed."`
-	Key      string    `json:"key"`
-	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
-	Source   string    `json:"source,omitempty" doc:"Position of the original record as topic[partition]@offset."`
-	Attempts int       `json:"attempts"`
-	Cause    string    `json:"cause"`
-	Where    string    `json:"where,omitempty" doc:"Location of the failure in the function's source code, if known."`
-	Value    []byte    `json:"value,omitempty" doc:"Original value, in base64."`
-	Redriven *Redriven `json:"redriven,omitempty" doc:"Result of redriving the letter. Absent if the job does not respond or the letter has no function."`
-}
-
-// Redriven tells how often a message was sent again from a dead-letter topic. Letters of one message, of which a redrive
-// failed again, share it.
-type Redriven struct {
-	Times   int  `json:"times"`
-	Through bool `json:"through" doc:"True if the last redrive succeeded."`
-}
-
-// RedriveView tells what a redrive did.
-type RedriveView struct {
-	Redriven int `json:"redriven" doc:"Number of messages redriven."`
-	Failed   int `json:"failed" doc:"Number of redriven messages that failed again. Each produced a new dead letter."`
-	Skipped  int `json:"skipped" doc:"Number of messages skipped because they were already redriven."`
-	Unfit    int `json:"unfit" doc:"Number of dead letters that cannot be redriven, because the record was never routed to a function or was too large to keep."`
 }
 
 // upcoming tells when schedules are due after a moment.

@@ -143,7 +143,9 @@ func (c *Cluster) Start() {
 					letters[i].Value = nil
 				}
 			}
-			return slices.DeleteFunc(letters, func(l jobmanager.Letter) bool { return len(which.IDs) > 0 && !slices.Contains(which.IDs, l.ID) }), nil
+			return slices.DeleteFunc(letters, func(l jobmanager.Letter) bool {
+				return len(which.IDs) > 0 && !slices.Contains(which.IDs, l.ID) || l.Job != "" && which.Keep != nil && !which.Keep(&l)
+			}), nil
 		},
 	}
 	ctx, kill := context.WithCancel(context.Background())

@@ -27,6 +27,8 @@ type Call struct {
 	message  int
 	writer   *abi.Writer
 	spent    int64
+
+	CallerType, CallerKey []byte // of the sending function, if any
 }
 
 // Spend adds to the one unit of fuel that an invocation spends.
@@ -232,6 +234,7 @@ func (i *invoker) group(n int, reader *abi.Reader, writer *abi.Writer) {
 		}
 		c.Value, c.Kind, c.spent = reader.Value, functions.Kind(reader.Kind()), 1
 		c.Ext, c.Time = reader.Ext(), reader.Time()
+		c.CallerType, c.CallerKey = reader.Sender()
 		c.message++
 		before := append([][]byte(nil), c.States...)
 		c.set = map[int][]byte{}

@@ -38,9 +38,10 @@ func (t *task) takesMessages() bool {
 	return t.queue.Bytes() < queue.IngressLimit && t.queue.ParkedBytes() < queue.ParkedLimit && t.outputHasRoom()
 }
 
-// outputHasRoom reports whether the output to other tasks and to Kafka is below its limits.
+// outputHasRoom reports whether the output to other tasks and to Kafka, and the stored dead
+// letters, are below their limits.
 func (t *task) outputHasRoom() bool {
-	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit
+	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit && !t.output.Letters.Full()
 }
 
 // takesLate reports whether delayed messages are late and may be sent despite a backlog.

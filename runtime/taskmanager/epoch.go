@@ -23,7 +23,7 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 	if e == nil {
 		return
 	}
-	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics()}
+	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters()}
 	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)
 }
@@ -57,6 +57,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 		}
 	}
 	w.advanceWatermarks(c.EventTime)
+	w.gateway.setLettersFull(c.LettersFull)
 	w.lanes.Publish(e, c.Number)
 	for s := range e.All {
 		for i := range s.Output.Replies {

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // front brings calls to tasks and answers back to who waits. One serves all workers of a TaskManager.
@@ -248,6 +249,8 @@ func (f *front) enter(g *gateway, call *router.Call, correlation uint64) *router
 	case !runs: // whoever sent the call here knows of a version that takes over, or of one that did
 		refused = refusal(http.StatusServiceUnavailable, "job-not-running", "the version with this function is not running",
 			"the job that has "+call.Type+" is switching versions; retry, with the same Idempotency-Key if you sent one")
+	case !call.Redrive && g.lettersFull() && p.Functions[id].Access(call.Handler) != abi.AccessRead:
+		refused = tooManyLetters(p.Job.Name)
 	case len(call.Key) == 0 || len(call.Key) > keyed.MaxKeyBytes:
 		refused = refusal(http.StatusBadRequest, "bad-key", "invalid key length", fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(call.Key), keyed.MaxKeyBytes))
 	case len(call.Idempotency) > keyed.MaxIdempotencyBytes:

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/inspect"
+	"github.com/weir-run/weir/sdk/abi"
 )
 
 // queryKey passes a query about one address to its task.
@@ -19,6 +20,8 @@ func (g *gateway) queryKey(q *wire.Query) {
 	answer := &wire.Answer{Attempt: g.attempt, ID: q.ID}
 	t := g.owner(q.Key)
 	switch {
+	case q.Close != nil:
+		g.closeLetters(t, q, answer)
 	case q.Since == 0:
 		g.queryState(q, answer)
 	case t == nil || g.ending.Load():
@@ -103,6 +106,9 @@ func (g *gateway) queryLetters(q *wire.Query, answer *wire.Answer) {
 		}})
 		m := readMessage(id, key, correlation)
 		m.Ext = functions.AppendExt(m.Ext, functions.TagIdempotency, []byte(l.Idempotency))
+		if l.Handler != "" {
+			m.Ext = abi.AppendHeader(m.Ext, abi.HeaderHandler, l.Handler)
+		}
 		g.enqueue(m)
 	}
 	if left == 0 {

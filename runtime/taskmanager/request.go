@@ -27,6 +27,9 @@ func checkHandler(f *plan.Function, call *router.Call) *router.Answer {
 
 // addRequest adds a request's handler, query and allowed headers to its message.
 func addRequest(m *functions.Message, p *plan.Plan, call *router.Call) *functions.Message {
+	if call.Redrive {
+		restoreCaller(m, p)
+	}
 	if call.Handler != "" {
 		m.Ext = abi.AppendHeader(m.Ext, abi.HeaderHandler, call.Handler)
 		if p.Functions[m.Target].Access(call.Handler) == abi.AccessRead {

@@ -114,7 +114,13 @@ func done(t *testing.T, task *testTask) map[string]any {
 	output := map[bool][]string{}
 	for r, err := range router.EgressRecords(bytes.Join(task.output.Seal().Outboxes[0], nil)) {
 		letter := len(r.Ext) > 0
-		output[letter] = append(output[letter], fmt.Sprint(*r, err))
+		text := fmt.Sprint(r.Topic, r.Key, r.Value, r.Time, err)
+		for name, value := range router.Headers(r.Ext) {
+			if string(name) != "weir-letter" { // numbered in the order of the failures
+				text += fmt.Sprintf(" %s=%s", name, value)
+			}
+		}
+		output[letter] = append(output[letter], text)
 	}
 	slices.Sort(output[true]) // a record that is refused does not wait for the batch of those before it
 	task.exchange.Flush()

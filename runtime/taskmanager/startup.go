@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
@@ -228,6 +229,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Queue: t.queue, Store: t.spill,
 	})
 	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
+	t.output.Letters.SetJobFull(!job.UsesKafka() && deadletter.Full(s.deploy.Manifest.Letters))
 	t.output.SetJobLog(w.guestLog(id))
 	if s.plan.Shadow != nil {
 		t.output.DryRun = dryrun.NewRecorder(t.scope, state.Backend, &s.deploy.Version.Dictionary)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
@@ -72,6 +73,8 @@ type epochState struct {
 	sealed    *snapshot.Snapshot // waits for the other tasks' barriers
 	requested urgency            // of the checkpoint requested for the open epoch
 	stopped   bool               // the final barrier has passed
+
+	letterChanges []*letterChange // to apply in the open epoch
 }
 
 // spareBuffers alternate with the buffers of a task's inboxes.
@@ -91,6 +94,7 @@ type command struct {
 	rest          bool                // release instances and buffers
 	reclaim       bool                // release state memory that other tasks need
 	committedRead *wire.Query
+	closeLetters  *letterChange
 	eventTime     *checkpoint.EventTime
 }
 
@@ -106,6 +110,9 @@ func (t *task) run(ctx context.Context) error {
 	defer t.yielder.close()
 	defer t.calls.Close()
 	defer t.executor.Remote.Close()
+	if err := t.output.Letters.Open(t.state.Backend); err != nil {
+		return err
+	}
 	if err := t.calls.Restore(); err != nil {
 		return err
 	}
@@ -173,6 +180,9 @@ func (t *task) turn() error {
 		t.worker.want(wire.Want{Now: true})
 	}
 	t.ingress.CheckEnd()
+	if err := t.closeLetters(); err != nil {
+		return err
+	}
 	if err := t.reclaim(); err != nil {
 		return err
 	}
@@ -185,6 +195,9 @@ func (t *task) turn() error {
 		if err := t.ingress.Poll(t.blocked()); err != nil {
 			return err
 		}
+	}
+	if err := t.output.Letters.Flush(); err != nil {
+		return err
 	}
 	if err := t.output.DryRun.Flush(); err != nil {
 		return err
@@ -230,6 +243,8 @@ func (t *task) runCommands() {
 			t.clock.Commit(c.eventTime)
 		case c.reclaim:
 			t.reclaiming.asked = true
+		case c.closeLetters != nil:
+			t.letterChanges = append(t.letterChanges, c.closeLetters)
 		case c.committedRead != nil:
 			t.committedReads = append(t.committedReads, c.committedRead)
 		case c.barrier.Trigger > t.scope.Trigger:
@@ -401,7 +416,7 @@ func (t *task) transmit(s *output.Batch) {
 // observe publishes the state's size and schedules the removal of expired entries.
 func (t *task) observe() {
 	s := t.state.Stats()
-	t.scope.Stats.Keys.Store(s.Keys)
+	t.scope.Stats.Keys.Store(s.Keys - t.state.State(deadletter.State).Keys)
 	t.scope.Stats.StateBytes.Store(s.Bytes + int64(t.timers.Bytes()))
 	t.meter.MeasureState(t.state)
 	t.planReclaim()

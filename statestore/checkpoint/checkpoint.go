@@ -118,6 +118,8 @@ type Manifest struct {
 	// Inline holds snapshot files that are small, by the name by which the others refer to them; see InlineBytes. They follow
 	// the JSON as they are.
 	Inline map[string][]byte `json:"-"`
+	// Letters has an entry for each key group that has had dead letters.
+	Letters []LetterCount `json:"letters,omitempty"`
 	// EventTime is nil unless the job has had an event-time function.
 	EventTime *EventTime `json:"eventTime,omitempty"`
 	// Totals is nil before the first epoch, and in the manifests of earlier releases.

@@ -74,6 +74,7 @@ type Savepoint struct {
 	Tasks       FileRef              `json:"tasks"`              // positions, mailboxes, messages in flight
 	Segments    []FileRef            `json:"segments,omitempty"` // that Tasks refers to
 	SHA256      map[string]string    `json:"sha256,omitempty"`   // of every file, in hexadecimal digits
+	Letters     []LetterCount        `json:"letters,omitempty"`
 	EventTime   *EventTime           `json:"eventTime,omitempty"`
 	Totals      *Totals              `json:"totals,omitempty"`
 }
@@ -146,6 +147,7 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 // clocks; here there is one, which may be ahead.
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
+	s.Letters = m.Letters
 	s.EventTime, s.Totals = m.EventTime, m.Totals
 	to := &summed{Storage: m.Over(storage), sums: map[string]string{}}
 	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
@@ -316,7 +318,7 @@ func (s *Savepoint) Manifest() *Manifest {
 		return ref
 	}
 	m := &Manifest{
-		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Totals: s.Totals,
+		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Letters: s.Letters, Totals: s.Totals,
 		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)},
 	}
 	for _, ref := range s.Segments {

@@ -3,7 +3,6 @@ package adapters
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -13,10 +12,9 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/stacktrace"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
-	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
 const (
@@ -60,14 +58,14 @@ func (a *Set) lettersIn(ctx context.Context, job *functions.Job, in *letterPlace
 	decoder := a.letterDecoder(job)
 	take := func(r *kafkaio.ConsumedRecord) bool {
 		l := letterOf(r)
-		decoder.resolve(ctx, &l, r)
-		if which.Bare {
-			l.Value, l.Ext, l.Cause, l.Where = nil, nil, "", ""
+		if l.Job != job.Name || which.Keep != nil && !which.Keep(&l.Letter) {
+			return l.Time.Before(which.Since) // counting these ends the search
 		}
-		if l.job == job.Name {
-			found.add(l)
+		if decoder.resolve(ctx, &l); which.Bare {
+			l.Strip()
 		}
-		return l.job == job.Name
+		found.add(l)
+		return true
 	}
 	for topic := range in.topics {
 		if there, _, err := client.Exists(ctx, topic); err == nil && !there {
@@ -219,7 +217,6 @@ func letterTopics(job *functions.Job) map[string]*letterPlace {
 
 type jobLetter struct {
 	jobmanager.Letter
-	job       string
 	topic     string
 	partition int32
 	offset    int64
@@ -229,39 +226,7 @@ type jobLetter struct {
 func (l *jobLetter) size() int { return len(l.Value) + len(l.Ext) + len(l.Key) + len(l.Cause) }
 
 func letterOf(r *kafkaio.ConsumedRecord) jobLetter {
-	l := jobLetter{topic: r.Topic, partition: r.Partition, offset: r.Offset}
-	l.ID = fmt.Sprintf("%s[%d]@%d", r.Topic, r.Partition, r.Offset)
-	l.Time, l.Key, l.Value = r.Time, string(r.Key), append([]byte(nil), r.Value...)
-	for _, h := range r.Headers {
-		value := string(h.Value)
-		switch h.Key {
-		case taskmanager.LetterCause:
-			l.Cause = stacktrace.Strip(value)
-			l.Where = stacktrace.Source(value)
-		case taskmanager.LetterFunction:
-			l.Function = value
-		case taskmanager.LetterKey:
-			l.Key = value
-		case taskmanager.LetterWhere:
-			l.Source = value
-			l.Ext = taskmanager.AppendLetterSource(l.Ext, value, r.Value)
-		case taskmanager.LetterAttempts:
-			l.Attempts, _ = strconv.Atoi(value) // written by weir
-		case taskmanager.LetterJob:
-			l.job = value
-		case taskmanager.LetterIdempotency:
-			l.Idempotency = value
-		case taskmanager.LetterType:
-			l.Ext = functions.AppendExt(l.Ext, functions.TagType, h.Value)
-		case taskmanager.LetterEventTime:
-			if at, err := strconv.ParseInt(value, 10, 64); err == nil {
-				l.Ext = functions.AppendExt(l.Ext, functions.TagTimestamp, binary.LittleEndian.AppendUint64(nil, uint64(at)))
-			}
-		case taskmanager.LetterTime:
-		default:
-			l.Ext = functions.AppendHeader(l.Ext, []byte(h.Key), h.Value)
-		}
-	}
-	l.Bytes = l.size()
-	return l
+	id := fmt.Sprintf("%s[%d]@%d", r.Topic, r.Partition, r.Offset)
+	l := jobmanager.ParseLetter(id, router.Record{Key: r.Key, Value: r.Value, Headers: r.Headers, Time: r.Time.UnixMilli()})
+	return jobLetter{Letter: l, topic: r.Topic, partition: r.Partition, offset: r.Offset}
 }

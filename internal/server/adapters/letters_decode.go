@@ -8,13 +8,11 @@ import (
 	"errors"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/format"
-	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
@@ -28,21 +26,45 @@ type letterDecoder struct {
 	outage   error // an unavailable registry is not asked again for each letter
 }
 
-// resolve updates l, which was read from r.
-func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter, r *kafkaio.ConsumedRecord) {
-	if l.Function != "" || l.job != d.job.Name {
+// DecodeLetters does for stored dead letters what Letters does for those in topics.
+func (a *Set) DecodeLetters(ctx context.Context, job *functions.Job, letters []jobmanager.Letter, bare bool) (decoded []jobmanager.Letter) {
+	ctx, cancel := context.WithTimeout(ctx, lettersLimit)
+	defer cancel()
+	d := a.letterDecoder(job)
+	for i := range letters {
+		l := jobLetter{Letter: letters[i]}
+		if d.resolve(ctx, &l); bare {
+			l.Strip()
+		}
+		decoded = append(decoded, l.perTarget()...)
+	}
+	return decoded
+}
+
+// resolve decodes the record of l, if it has one.
+func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter) {
+	if l.Record == nil {
 		return
 	}
-	record, id := originalRecord(r)
-	in, topic := d.origin(id, l.Source[:max(strings.LastIndexByte(l.Source, '['), 0)])
-	if topic == nil || record.Value == nil && in.Invalid.Tombstone != functions.InvalidDeliver {
+	in, topic := d.origin(l.Ingress, l.Source[:max(strings.LastIndexByte(l.Source, '['), 0)])
+	if topic == nil {
+		l.Cause += " (now: the job no longer reads this source)"
 		return
 	}
-	decoded, err := d.decode(ctx, in, topic, record)
-	if err != nil {
+	if oversized(l.Record, in) {
+		return
+	}
+	decoded, err := d.decode(ctx, in, topic, *l.Record)
+	switch {
+	case err != nil:
 		if !strings.HasPrefix(err.Error(), l.Cause) {
 			l.Cause += " (now: " + err.Error() + ")"
 		}
+		return
+	case decoded == nil:
+		l.Cause, l.Filtered = l.Cause+" (now: the filter drops the record)", true
+		return
+	case decoded.Value == nil && in.Invalid.Tombstone != functions.InvalidDeliver:
 		return
 	}
 	l.Key, l.Value, l.targets = string(decoded.Key), bytes.Clone(decoded.Value), topic.Targets
@@ -60,19 +82,13 @@ func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter, r *kafkaio.Co
 	l.Bytes = l.size()
 }
 
-// originalRecord returns the record in a dead letter, and the ID of its ingress if it has one.
-// Weir's headers follow the record's own, starting with the ingress, the timestamp and the cause.
-func originalRecord(r *kafkaio.ConsumedRecord) (record router.Record, ingress string) {
-	cause := len(r.Headers) - 1
-	for cause >= 0 && r.Headers[cause].Key != taskmanager.LetterCause {
-		cause--
+// oversized reports whether a record exceeds the size limit of an ingress.
+func oversized(r *router.Record, in *functions.Ingress) bool {
+	size := len(r.Key) + len(r.Value)
+	for i := 0; i < len(r.Headers) && in.Kafka(); i++ {
+		size += len(r.Headers[i].Key) + len(r.Headers[i].Value)
 	}
-	if cause < 2 || r.Headers[cause-2].Key != router.LetterIngress {
-		return record, ""
-	}
-	record.Key, record.Value, record.Headers = r.Key, r.Value, r.Headers[:cause-2]
-	record.Time, _ = strconv.ParseInt(string(r.Headers[cause-1].Value), 10, 64) // written by Weir
-	return record, string(r.Headers[cause-2].Value)
+	return in.Invalid.MaxBytes > 0 && size > in.Invalid.MaxBytes
 }
 
 // origin returns the entry that reads a topic, or nil. A name takes precedence over a pattern.
@@ -110,9 +126,6 @@ func (d *letterDecoder) decode(ctx context.Context, in *functions.Ingress, topic
 	decoded, err := d.decoders[topic].Decode(ctx, r)
 	if errors.Is(err, format.ErrUnavailable) {
 		d.outage = err
-	}
-	if decoded == nil && err == nil {
-		err = errors.New("the filter drops the record")
 	}
 	return decoded, err
 }

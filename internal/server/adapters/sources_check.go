@@ -34,7 +34,7 @@ func (a *Set) checkConnectors(ctx context.Context, job *functions.Job) (notes []
 	}
 	for i := range job.Ingresses {
 		in := &job.Ingresses[i]
-		note, err := a.checkSource(ctx, &taskmanager.IngressRequest{Spec: in, Log: a.Log})
+		note, err := a.checkSource(ctx, job, &taskmanager.IngressRequest{Spec: in, Log: a.Log})
 		report("ingress "+in.ID, note, err)
 		report("ingress "+in.ID, "", a.checkRegistry(ctx, in.Registry, func(r *format.Registry) error { return r.CheckIngress(ctx, in) }))
 	}
@@ -53,12 +53,12 @@ func (a *Set) checkConnectors(ctx context.Context, job *functions.Job) (notes []
 	return notes, nil
 }
 
-func (a *Set) checkSource(ctx context.Context, r *taskmanager.IngressRequest) (note string, err error) {
+func (a *Set) checkSource(ctx context.Context, job *functions.Job, r *taskmanager.IngressRequest) (note string, err error) {
 	switch in := r.Spec; {
 	case in.Kafka():
 		return "", nil
-	case in.Cluster.Address == functions.EmbeddedCluster && a.Broker.Address == "":
-		return "", errors.New("its dead letters need a Kafka cluster; start the server with --kafka, or use weir dev or weir run")
+	case job.UsesKafka() && in.Cluster.Address == functions.EmbeddedCluster && a.Broker.Address == "":
+		return "", errors.New("its dead letters need a Kafka cluster; start the server with --kafka, or remove deadLetter to store them with the checkpoint")
 	case in.File != nil:
 		n, err := fileio.Check(a.fileConfig(r))
 		return fmt.Sprintf("files of ingress %s: %d", in.ID, n), err

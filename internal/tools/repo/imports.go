@@ -18,8 +18,7 @@ type row struct {
 
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
-	{"functions", []string{"internal/regexcost", "sdk/abi", "internal/yamlfile"}},
-	{"functions", []string{"sdk/zoneinfo", "sdk/abi", "internal/yamlfile"}},
+	{"functions", []string{"internal/regexcost", "sdk/abi", "sdk/zoneinfo", "internal/yamlfile"}},
 	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
@@ -44,16 +43,17 @@ var table = []row{
 	{"statestore/checkpoint/checkpointtest", []string{"statestore/checkpoint", "statestore", "functions"}},
 
 	{"runtime", []string{"runtime/internal/wire"}},
+	{"runtime/internal/deadletter", []string{"functions", "router", "statestore/checkpoint"}},
 	{"runtime/internal/delayed", []string{"functions"}},
 	{"runtime/internal/held", []string{"functions", "router"}},
 	{"runtime/internal/offsets", []string{"functions", "router"}},
 	{"runtime/internal/shadow", []string{"functions", "router"}},
-	{"runtime/internal/wire", []string{"sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
+	{"runtime/internal/wire", []string{"runtime/internal/deadletter", "sdk/abi", "runtime/internal/shadow", "runtime/internal/offsets", "functions", "router", "statestore/checkpoint", "internal/buffers", "internal/certs"}}, // messages carry positions and file names
 	// The simulation is judged by the checker of the e2e proof.
 	{"runtime/internal/sim", []string{"runtime/...", "statestore/...", "router/...", "functions", "sdk/abi", "internal/planted",
 		"internal/statefun", "internal/tools/e2e/history", "internal/tools/e2e/workload"}},
 	{"runtime/runtimetest", []string{"internal/testenv/loopback", "internal/telemetry", "runtime/...", "statestore/...", "router/...", "functions/...", "sdk/abi"}},
-	{"runtime/jobmanager", []string{"sdk/window", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/jobmanager", []string{"sdk/window", "runtime/internal/deadletter", "internal/stacktrace", "runtime/internal/shadow", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "sdk/abi", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 	{"runtime/election", nil},
 	{"runtime/election/electiontest", []string{"runtime/election"}},
 	{"runtime/election/etcd", []string{"functions", "internal/certs"}},
@@ -63,7 +63,7 @@ var table = []row{
 	{"runtime/resourcemanager/subprocess", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/command", []string{"runtime/resourcemanager"}},
 	{"runtime/resourcemanager/kubernetes", []string{"runtime/resourcemanager", "internal/kubeapi"}},
-	{"runtime/taskmanager", []string{"runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
+	{"runtime/taskmanager", []string{"runtime/internal/deadletter", "runtime/internal/shadow", "sdk/window", "runtime/internal/delayed", "runtime/internal/held", "internal/statefun", "internal/stacktrace", "runtime/internal/offsets", "runtime/internal/wire", "statestore", "statestore/checkpoint", "router", "functions", "sdk/abi", "internal/buffers", "internal/failpoint", "internal/telemetry", "internal/planted"}},
 
 	{"deploy/console", nil},
 	{"deploy", []string{"internal/access", "deploy/console", "runtime/jobmanager", "statestore", "statestore/checkpoint", "router", "functions"}},

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
@@ -101,7 +102,7 @@ func (c *custody) commits(m *checkpoint.Manifest, values map[stateKey][]byte) {
 		return
 	}
 	for k := range values {
-		if k.state < functions.MapEntries && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), keyGroups) {
+		if k.state < functions.MapEntries && k.state != deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), keyGroups) {
 			c.world.violate("owners", "manifest %d has key %s in key group %d", m.Number, k.key, k.group)
 		}
 	}

@@ -22,6 +22,9 @@ func ClusterKey(c functions.Cluster) string {
 // Clusters are those that a job reads or writes, by their keys.
 func Clusters(job *functions.Job) map[string]functions.Cluster {
 	clusters := map[string]functions.Cluster{}
+	if !job.UsesKafka() {
+		return clusters
+	}
 	for i := range job.Egresses {
 		clusters[ClusterKey(job.Egresses[i].Cluster)] = job.Egresses[i].Cluster
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -90,6 +91,8 @@ type (
 		Folded  uint64 `json:"folded,omitempty"` // the last epoch whose changes are in a base, or on their way into one
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
+		// LettersFull means that the stored dead letters are at their limit.
+		LettersFull bool `json:"lettersFull,omitempty"`
 	}
 	// Abort tells that a trigger's epoch failed: what it sealed joins the next one.
 	Abort struct {
@@ -116,6 +119,8 @@ type (
 		Trigger uint64 `json:"trigger"` // the last one that any task of the attempt may have sealed for
 
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
+		// LettersFull means that the stored dead letters are at their limit.
+		LettersFull bool `json:"lettersFull,omitempty"`
 	}
 	// Free answers Leave when no job has tasks there, or is about to have.
 	Free struct{}
@@ -143,6 +148,7 @@ type (
 		Erase    []Erased           `json:"erase,omitempty"`   // values in the key group of Key that nobody declares any more
 		Migrate  [][]byte           `json:"migrate,omitempty"` // keys in the key group of Key whose states Function is to move first
 		Letters  []Letter           `json:"letters,omitempty"` // what became of these when they were redriven
+		Close    *deadletter.Change `json:"close,omitempty"`   // dead letters of the key group of Key
 		Stats    bool               `json:"stats,omitempty"`
 		Load     *LoadQuery         `json:"load,omitempty"`     // with Stats
 		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line wanted, from 1
@@ -242,6 +248,8 @@ type (
 		Inline map[string][]byte `json:"-"`
 		// Segments are files beside File that it refers to.
 		Segments []checkpoint.FileRef `json:"segments,omitempty"`
+		// Letters has the counts of the key groups that have had dead letters.
+		Letters []checkpoint.LetterCount `json:"letters,omitempty"`
 		// Progress is set only for a job that uses event time.
 		Progress *Progress `json:"progress,omitempty"`
 		// Totals counts the records since the last commit. Earlier releases send none.
@@ -281,6 +289,7 @@ type (
 		Number  uint64          `json:"number,omitempty"`
 		// Redrives are those of the letters asked for whose addresses are here.
 		Redrives []Redrive `json:"redrives,omitempty"`
+		Closed   int64     `json:"closed,omitempty"` // open letters that Query.Close closed
 		Stats    *Stats    `json:"stats,omitempty"`
 		Logs     []Line    `json:"logs,omitempty"`
 
@@ -291,20 +300,6 @@ type (
 		TaskManager string `json:"-"`
 	}
 )
-
-// Letter names a dead letter's message: its redrives are requests with this Idempotency-Key.
-type Letter struct {
-	Function    functions.TypeName `json:"function"`
-	Key         []byte             `json:"key"`
-	Idempotency string             `json:"idempotency"`
-}
-
-// Redrive tells how often a letter, by its place in the query, was sent again, and whether it came through.
-type Redrive struct {
-	Letter  int  `json:"letter"`
-	Times   int  `json:"times"`
-	Through bool `json:"through"`
-}
 
 // Refused names a record of a committed outbox that its broker refuses for good.
 type Refused struct {

@@ -28,6 +28,7 @@ var features = []feature{
 	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
 		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
 	})},
+	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
 }
 
 // levelOne lists the features of the release that announces Peer.Level 1 and no names. It is frozen.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -50,6 +51,8 @@ func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]
 	for id, c := range changes {
 		s := StateDiff{State: "answers", Added: c.Added, Changed: c.Changed, Removed: c.Removed, Same: c.Same, Bytes: c.Bytes}
 		switch {
+		case id == deadletter.State:
+			s.State = "dead letters"
 		case id == functions.DelayedState:
 			s.State = "delayed messages"
 		case int(id&^functions.MapEntries) < len(states) && id&functions.MapEntries != 0 && id != functions.AnswersState:

@@ -187,15 +187,13 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	}
 	letter := output.Letter{
 		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
-		Function: name.String(), Address: string(key), Attempts: int(m.Attempts),
+		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: keptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
 		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {
 		letter.Value = nil // an encoded message has an empty value instead
 	}
-	if x.scope.Watermarks != nil {
-		letter.Ext = output.WithEventTime(letter.Ext, m.Time)
-	}
+	letter.Ext = output.WithEventTime(letter.Ext, m.Time)
 	return x.output.DeadLetter(&letter)
 }
 

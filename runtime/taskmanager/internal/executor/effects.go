@@ -41,6 +41,8 @@ type applier struct {
 	lastRequest uint64 // the last held.Link.Request; starts at a random number
 
 	captured *capture.Record // nil unless the current call is being recorded
+
+	lateRedrive []byte // see noteLateOutput
 }
 
 // effect is a validated op with its resolved target.
@@ -113,6 +115,9 @@ func (a *applier) send(m *functions.Message, op *effect, eventTime int64) {
 		out.Ext = a.tracer.Sent(m, out.Ext)
 	}
 	a.scope.Load.Sent(load.Function(m.Target), load.Function(op.target), 1)
+	if m.Kind == functions.KindRequest {
+		a.noteLateOutput(m, &out, op)
+	}
 	if op.Kind != abi.Send {
 		a.delay(&out, &op.Op)
 		return
@@ -160,6 +165,7 @@ func (a *applier) cancelDelayed(function uint16, key, token []byte) {
 // answer responds to a request at the next commit, and stores the response if the request has an
 // Idempotency-Key.
 func (a *applier) answer(m *functions.Message, answer router.Answer) error {
+	a.reportLateOutput(m, &answer)
 	if key := functions.Ext(m.Ext, functions.TagIdempotency); key != nil {
 		if err := a.state.SaveAnswer(m, key, &answer); err != nil {
 			return err

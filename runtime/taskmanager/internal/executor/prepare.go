@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
@@ -131,6 +132,9 @@ func (x *Executor) convert(m *functions.Message, to *abi.Message) {
 	x.sequence++
 	to.Kind, to.Time, to.ID, to.SenderType = uint8(m.Kind), m.Time, x.sequence, nil
 	to.SenderKey, to.Value, to.Ext = m.SenderKey, m.Value, m.Ext
+	if m.Kind == functions.KindRequest {
+		to.Kind = uint8(deadletter.OriginalKind(m))
+	}
 	if x.scope.Watermarks != nil {
 		x.addWatermark(m, to)
 	}

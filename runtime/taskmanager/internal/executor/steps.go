@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
@@ -292,5 +290,5 @@ func (c *Chain) Serve(m *functions.Message, run func() (cause string, err error)
 	if cause != "" {
 		return c.x.applier.answer(m, failureAnswer(c.x.scope.Plan.Functions[m.Target].Name.String(), 1, cause))
 	}
-	return c.x.applier.answer(m, router.Answer{Status: http.StatusNoContent})
+	return c.x.applier.answer(m, c.success(m))
 }

@@ -39,6 +39,11 @@ func (rd *Reader) countSkipped() {
 	rd.scope.Stats.Skipped.Add(1)
 }
 
+// undecoded reports whether the ingress passed on a record without applying its format.
+func undecoded(spec *functions.Ingress, record *router.Record) bool {
+	return record.Oversized || record.Value == nil && spec.Invalid.Tombstone != functions.InvalidDeliver
+}
+
 // redrivable returns a copy of an undecoded record with the headers that a redrive needs.
 func redrivable(spec *functions.Ingress, record *router.Record) *router.Record {
 	r := *record

@@ -85,7 +85,7 @@ func (rd *Reader) takeAny(in *Source, fetch *router.Fetch, record *router.Record
 	route := &in.routes[fetch.Topic]
 	key, bad, policy := admit(in.spec, route, record)
 	if bad != "" {
-		if bad == noKey { // a later version may compute one
+		if bad == noKey || undecoded(in.spec, record) { // a later version may accept it
 			record = redrivable(in.spec, record)
 		}
 		return rd.reject(in, fetch, record, bad, policy)

@@ -47,6 +47,9 @@ func (rd *Reader) runSteps(in *Source, fetch *router.Fetch, generator *eventtime
 func (rd *Reader) addInput(in *Source, fetch *router.Fetch, record *router.Record) error {
 	key, bad, policy := admit(in.spec, &in.routes[fetch.Topic], record)
 	if bad != "" {
+		if undecoded(in.spec, record) {
+			record = redrivable(in.spec, record)
+		}
 		return rd.reject(in, fetch, record, bad, policy)
 	}
 	from, rest := len(in.ext), record

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
@@ -118,7 +119,13 @@ func (s *Server) serveRedrive(m *functions.Message, key []byte) error {
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(wire.Redrive{Times: answer.Redriven, Through: answer.Redriven > 0 && answer.Problem == nil})
+	result := wire.Redrive{Times: answer.Redriven, Dropped: deadletter.Dropped(&answer)}
+	if result.Times > 0 && result.Dropped == "" {
+		if result.Through = answer.Problem == nil; !result.Through {
+			result.Cause = answer.Problem.Detail
+		}
+	}
+	body, err := json.Marshal(result)
 	if err != nil {
 		panic(fmt.Sprintf("taskmanager: encode redrive: %v", err))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // epochSamples is the number of messages per epoch whose latency is measured.
@@ -21,6 +22,8 @@ const epochSamples = 16
 type Buffer struct {
 	// DryRun is set in a shadow. Records, dead letters and service calls then go to it instead.
 	DryRun *dryrun.Recorder
+	// Letters must be opened before the task runs.
+	Letters LetterStore
 
 	scope   *scope.Scope
 	account *quota.Account
@@ -41,7 +44,7 @@ type Buffer struct {
 func New(s *scope.Scope, account *quota.Account, limiter *LogLimiter, respond func(uint64, router.Answer)) *Buffer {
 	clusters := len(s.Plan.Clusters)
 	return &Buffer{
-		scope: s, account: account, limiter: limiter, respond: respond,
+		scope: s, account: account, limiter: limiter, respond: respond, Letters: LetterStore{scope: s},
 		outboxes: make([][][]byte, clusters), unacked: newUnacked(clusters),
 	}
 }
@@ -55,8 +58,8 @@ func (o *Buffer) Bytes() int { return o.RecordBytes() + o.replyBytes }
 // HasReplies reports whether a caller waits for the open epoch to commit.
 func (o *Buffer) HasReplies() bool { return len(o.replies) > 0 }
 
-// AwaitsCommit reports whether any record or reply waits for the open epoch to commit.
-func (o *Buffer) AwaitsCommit() bool { return o.outboxBytes > 0 || o.HasReplies() }
+// AwaitsCommit reports whether any record, dead letter or reply waits for the open epoch to commit.
+func (o *Buffer) AwaitsCommit() bool { return o.outboxBytes > 0 || o.HasReplies() || o.Letters.changed }
 
 // Emit copies a record into the buffer.
 func (o *Buffer) Emit(cluster int, delivery functions.Delivery, record *router.EgressRecord) {
@@ -103,7 +106,9 @@ const replyOverhead = 512
 // crash could roll back.
 func (o *Buffer) Reply(m *functions.Message, answer router.Answer) {
 	if r, ok := ReplyFor(m, answer); ok {
-		o.Sample(m.Time)
+		if functions.Ext(m.Ext, functions.TagRedrive) == nil { // a redrive has its original time
+			o.Sample(m.Time)
+		}
 		o.ReplyAtCommit(r)
 	}
 }
@@ -132,6 +137,7 @@ type Sealed struct {
 	Unacked  [][][]byte // chunks of unacknowledged at-least-once records, by cluster
 	Replies  []Reply
 	Samples  []int64 // see Buffer.Sample
+	Letters  []checkpoint.LetterCount
 }
 
 // Seal returns the open epoch's output and starts the next epoch.
@@ -139,5 +145,6 @@ func (o *Buffer) Seal() Sealed {
 	sealed := Sealed{Outboxes: o.outboxes, Unacked: o.unacked.capture(), Replies: o.replies, Samples: o.samples}
 	o.outboxes, o.replies, o.samples = make([][][]byte, len(o.outboxes)), nil, nil
 	o.outboxBytes, o.replyBytes = 0, 0
+	sealed.Letters, o.Letters.changed = o.Letters.counts(), false
 	return sealed
 }

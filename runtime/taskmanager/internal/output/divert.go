@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
@@ -44,7 +45,7 @@ func Divert(p *plan.Plan, outbox [][]byte, refusals []wire.Refused) ([][]byte, e
 func diverted(p *plan.Plan, r router.EgressRecord, refusals []wire.Refused) router.EgressRecord {
 	l := Letter{
 		Topic: p.DefaultDeadLetter(), Key: r.Key, Value: r.Value, Ext: slices.Clone(r.Ext),
-		Cause: refusals[0].Cause, Where: "egress topic " + string(r.Topic), Function: "diverted",
+		Cause: refusals[0].Cause, Where: deadletter.DivertedFrom + string(r.Topic), Function: "diverted",
 	}
 	for _, refused := range refusals {
 		if !refused.Large || refused.Topic != l.Topic {
@@ -56,8 +57,12 @@ func diverted(p *plan.Plan, r router.EgressRecord, refusals []wire.Refused) rout
 		l.strip()
 	}
 	for _, h := range [][2]string{{LetterCause, l.Cause}, {LetterWhere, l.Where},
-		{LetterAttempts, strconv.Itoa(1)}, {LetterJob, p.Job.Name}, {LetterTime, time.Now().UTC().Format(time.RFC3339Nano)}} {
+		{LetterAttempts, strconv.Itoa(1)}, {LetterJob, p.Job.Name}, {deadletter.HeaderUID, p.UID},
+		{LetterTime, time.Now().UTC().Format(time.RFC3339Nano)}} {
 		l.Ext = functions.AppendHeader(l.Ext, []byte(h[0]), []byte(h[1]))
+	}
+	if ref := header(r.Ext, deadletter.HeaderRef); ref != "" && header(r.Ext, deadletter.HeaderUID) == p.UID {
+		l.Ext = functions.AppendHeader(l.Ext, []byte(deadletter.HeaderRef), []byte(ref))
 	}
 	r.Topic, r.Key, r.Value, r.Ext = []byte(l.Topic), l.Key, l.Value, l.Ext
 	return r

@@ -4,10 +4,11 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 )
 
 // LetterEventTime is the header with a dead letter's event time, in decimal Unix milliseconds.
-const LetterEventTime = "weir-event-time"
+const LetterEventTime = deadletter.HeaderEventTime
 
 // WithEventTime adds the header from which a redrive restores a message's event time.
 func WithEventTime(headers []byte, eventTime int64) []byte {

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,23 +11,24 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
 // Headers that are added to a dead letter.
 const (
-	LetterCause       = "weir-cause"
-	LetterFunction    = "weir-function"
-	LetterKey         = "weir-key"
-	LetterWhere       = "weir-coordinates"
-	LetterAttempts    = "weir-attempts"
-	LetterTime        = "weir-time"
-	LetterJob         = "weir-job"
-	LetterIdempotency = "weir-idempotency-key"
-	LetterType        = "weir-value-type"
+	LetterCause       = deadletter.HeaderCause
+	LetterFunction    = deadletter.HeaderFunction
+	LetterKey         = deadletter.HeaderKey
+	LetterWhere       = deadletter.HeaderWhere
+	LetterAttempts    = deadletter.HeaderAttempts
+	LetterTime        = deadletter.HeaderTime
+	LetterJob         = deadletter.HeaderJob
+	LetterIdempotency = deadletter.HeaderIdempotency
+	LetterType        = deadletter.HeaderType
 )
 
-// Letter is a failed message or an invalid record on its way to a dead-letter topic.
+// Letter is a failed message or an invalid record.
 type Letter struct {
 	Topic             string
 	Cluster           int // index into Plan.Clusters; -1 if the job does not use Kafka
@@ -36,7 +38,9 @@ type Letter struct {
 	Attempts          int
 	Idempotency       string
 	ValueType         string
-	bare, cut         bool // strip has removed the value; strip has truncated the key
+	Message           *functions.Message // nil for a record that reached no function
+	Kept              bool               // the message refers to a firing in its window's state
+	bare, cut         bool               // strip has removed the value; strip has truncated the key
 }
 
 // lineBytes limits user-supplied text in log lines and stripped letters.
@@ -46,7 +50,7 @@ const lineBytes = 300
 func Truncate(s string) string { return s[:min(len(s), lineBytes)] }
 
 // strip shrinks a letter that is too large for its topic, because one message must not stop the
-// job. The first call removes the value and the function, so the letter cannot be redriven. The
+// job. The first call removes the value and the function, so this copy cannot be redriven. The
 // second truncates the key.
 func (l *Letter) strip() {
 	if l.bare {
@@ -62,47 +66,89 @@ func (l *Letter) strip() {
 // MaxCauseBytes limits a failure cause, including its stack trace.
 const MaxCauseBytes = 8 << 10
 
-// DeadLetter logs a letter and emits it exactly once, in the epoch that consumes its message.
+// DeadLetter logs a letter and records it exactly once, in the epoch that consumes its message.
 func (o *Buffer) DeadLetter(l *Letter) error {
-	if !l.bare {
-		o.scope.Stats.DeadLetters.Add(1)
-		o.logLetter(l)
-	}
-	if len(l.Cause) > MaxCauseBytes {
-		l.Cause = l.Cause[:MaxCauseBytes]
-	}
+	o.scope.Stats.DeadLetters.Add(1)
+	o.logLetter(l)
+	l.Cause = cmp.Or(l.Cause[:min(len(l.Cause), MaxCauseBytes)], "no cause given")
 	o.scope.Changed()
 	if o.DryRun != nil {
 		o.DryRun.DeadLetter(l.Function, l.Key, l.Value, Truncate(stacktrace.Strip(l.Cause)))
 		return nil
 	}
+	ref, fresh := o.letterRef(l)
+	record, err := o.letterRecord(l, ref)
+	if fresh {
+		if errors.Is(err, router.ErrTooLarge) && !deadletter.Full(o.Letters.counts()) {
+			ref.Place = deadletter.Stored
+			record, err = o.letterRecord(l, ref)
+		}
+		o.Letters.add(ref, &record)
+	}
 	if l.Cluster < 0 {
 		return nil
 	}
-	ext := append([]byte(nil), l.Ext...)
-	for _, h := range [][2]string{{LetterCause, l.Cause}, {LetterFunction, l.Function}, {LetterKey, l.Address}, {LetterWhere, l.Where},
-		{LetterAttempts, strconv.Itoa(l.Attempts)}, {LetterTime, time.UnixMilli(o.scope.Now).UTC().Format(time.RFC3339Nano)},
-		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType}} {
-		if h[1] != "" {
-			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
-		}
-	}
-	record := router.EgressRecord{Topic: []byte(l.Topic), Key: l.Key, Value: l.Value, Time: o.scope.Now, Ext: ext}
-	err := o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
-	if errors.Is(err, router.ErrNoKey) { // a compacted topic accepts an empty key
-		record.Key = []byte{}
-		err = o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
-	}
-	if errors.Is(err, router.ErrTooLarge) && !l.cut {
-		less := *l
+	for less := *l; errors.Is(err, router.ErrTooLarge) && !less.cut; {
 		less.strip()
-		return o.DeadLetter(&less)
+		record, err = o.letterRecord(&less, ref)
 	}
 	if err != nil {
 		return plan.Fatal(fmt.Errorf("cannot write the dead letter of %s %s to topic %s: %w", l.Function, l.Where, l.Topic, err))
 	}
 	o.Emit(l.Cluster, functions.ExactlyOnce, &record)
 	return nil
+}
+
+// letterRef returns the identity of a letter. It is fresh unless a redrive has failed.
+//
+// Letters go to the task's first key group, so that a list reads few groups. A Kept letter
+// is stored in the group of its window instead: it must not expire before the contents that it
+// refers to, and both are deleted together.
+func (o *Buffer) letterRef(l *Letter) (ref deadletter.Ref, fresh bool) {
+	first, _ := o.scope.Range()
+	if ref = (deadletter.Ref{Place: deadletter.Topic, Group: functions.KeyGroup(first)}); l.Cluster < 0 {
+		ref.Place = deadletter.Stored
+	}
+	if m := l.Message; m != nil {
+		if r := deadletter.RedriveOf(m); r != nil && r.UID == o.scope.Plan.UID {
+			return r.Ref, false
+		}
+		if l.Kept {
+			ref.Place, ref.Group = deadletter.Stored, o.scope.GroupOf(m.Key)
+		}
+	}
+	ref.Number = o.Letters.edit(ref.Group).Next
+	return ref, true
+}
+
+// letterRecord encodes a letter. The error says why its topic would refuse the record.
+func (o *Buffer) letterRecord(l *Letter, ref deadletter.Ref) (router.EgressRecord, error) {
+	var origin, caller, callerKey string
+	if m := l.Message; m != nil && !l.bare {
+		if origin = deadletter.OriginName(deadletter.OriginalKind(m)); m.Sender != functions.NoSender {
+			caller, callerKey = o.scope.Plan.Functions[m.Sender].Name.String(), string(m.SenderKey)
+		}
+	}
+	ext := append([]byte(nil), l.Ext...)
+	for _, h := range [][2]string{{LetterCause, l.Cause}, {LetterFunction, l.Function}, {LetterKey, l.Address}, {LetterWhere, l.Where},
+		{LetterAttempts, strconv.Itoa(l.Attempts)}, {LetterTime, time.UnixMilli(o.scope.Now).UTC().Format(time.RFC3339Nano)},
+		{LetterJob, o.scope.Job}, {LetterIdempotency, l.Idempotency}, {LetterType, l.ValueType},
+		{deadletter.HeaderUID, o.scope.Plan.UID}, {deadletter.HeaderRef, ref.String()},
+		{deadletter.HeaderOrigin, origin}, {deadletter.HeaderCaller, caller}, {deadletter.HeaderCallerKey, callerKey}} {
+		if h[1] != "" {
+			ext = functions.AppendHeader(ext, []byte(h[0]), []byte(h[1]))
+		}
+	}
+	record := router.EgressRecord{Topic: []byte(l.Topic), Key: l.Key, Value: l.Value, Time: o.scope.Now, Ext: ext}
+	if l.Cluster < 0 {
+		return record, nil
+	}
+	err := o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
+	if errors.Is(err, router.ErrNoKey) { // a compacted topic accepts an empty key
+		record.Key = []byte{}
+		err = o.scope.Plan.Clusters[l.Cluster].Egress.Check(&record)
+	}
+	return record, err
 }
 
 // Headers returns a copy of the record headers among a message's extensions.

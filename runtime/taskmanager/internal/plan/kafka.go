@@ -56,8 +56,12 @@ func (p *Plan) linkEgresses(job *functions.Job) {
 	}
 }
 
-// ClusterIndex returns the position in Clusters of a cluster that the job names.
+// ClusterIndex returns the position in Clusters of a cluster that the job names, or -1 if the job
+// does not use Kafka.
 func (p *Plan) ClusterIndex(spec functions.Cluster) int {
+	if !p.Job.UsesKafka() {
+		return -1
+	}
 	key := wire.ClusterKey(spec)
 	for i, c := range p.Clusters {
 		if c.Key == key {

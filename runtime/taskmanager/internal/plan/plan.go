@@ -33,6 +33,7 @@ type Module interface {
 
 // Plan is a linked version of a job. It is immutable once tasks use it.
 type Plan struct {
+	UID               string // of the job
 	Version           int
 	Job               *functions.Job
 	Modules           []Module
@@ -66,7 +67,7 @@ type Loader = func(context.Context, *functions.Module) (Module, error)
 // Link loads the modules of a version of the job with the given UID and resolves its names. The
 // caller must close the returned plan even if there is an error.
 func Link(ctx context.Context, uid string, v *wire.Version, load Loader) (*Plan, error) {
-	p := &Plan{Version: v.Number, Job: &v.Job, Shadow: v.Shadow, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
+	p := &Plan{UID: uid, Version: v.Number, Job: &v.Job, Shadow: v.Shadow, IDs: map[string]uint16{}, Egresses: map[string]*Egress{}, DeadLetterCluster: -1}
 	for id, name := range v.Dictionary.Functions {
 		p.Functions = append(p.Functions, Function{Name: name, NameBytes: []byte(name.String()), Module: -1})
 		p.IDs[name.String()] = uint16(id)

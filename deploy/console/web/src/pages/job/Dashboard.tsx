@@ -43,7 +43,7 @@ export function Dashboard({ job }: JobProps) {
               <Stat
                 label="Dead letters"
                 value={compact(job.deadLetters)}
-                note="in this attempt"
+                note="to redrive or delete"
                 alarm={job.deadLetters > 0}
               />
             </dl>

@@ -13,38 +13,64 @@ import { plural, time } from "../../format";
 type Letter = Schemas["DeadLetterView"];
 
 async function redrive(job: string, ids?: string[]): Promise<string> {
-  const { redriven, failed, skipped, unfit } = await unwrap(
+  const { redriven, failed, skipped, unfit, late, filtered, superseded, more } = await unwrap(
     api.POST("/v1/jobs/{job}:redrive", { ...ofJob(job), body: { ids } }),
   );
   return [
     `Redrove ${plural(redriven, "message")}`,
     failed && `${failed} failed again`,
+    late && `${late} dropped as late`,
+    filtered && `${filtered} dropped by a filter or step`,
+    superseded && `${superseded} replaced by a later firing`,
     skipped && `${skipped} already redriven`,
     unfit && `${unfit} cannot be redriven`,
+    more && "older letters may remain",
   ]
     .filter(Boolean)
     .join("; ");
 }
 
+async function remove(job: string, ids?: string[]): Promise<string> {
+  const body = ids ? { ids } : { all: true };
+  const { deleted } = await unwrap(api.POST("/v1/jobs/{job}:delete-dead-letters", { ...ofJob(job), body }));
+  return `Deleted ${plural(deleted, "dead letter")}`;
+}
+
+function Status({ letter: { redriven } }: { letter: Letter }) {
+  if (!redriven?.times) return <>–</>;
+  if (redriven.through) return <Badge tone="good">redriven</Badge>;
+  return <Badge>{redriven.dropped ? `dropped as ${redriven.dropped}` : "failed again"}</Badge>;
+}
+
 export function DeadLetters({ job }: JobProps) {
-  // Each request reads the dead-letter topic, so it is not polled.
+  // Each request reads the dead-letter topic or the checkpoint, so it is not polled.
   const query = usePoll(["dead-letters", job.name], false, (signal) =>
     api.GET("/v1/jobs/{job}/dead-letters", ofJob(job.name, signal)),
   );
-  const action = (letter: Letter) =>
-    letter.redriven?.through ? (
-      <Badge tone="good">redriven</Badge>
-    ) : (
+  const action = (letter: Letter) => (
+    <div class="row">
+      {!letter.redriven?.through && (
+        <Action
+          label="Redrive"
+          namespace={job.namespace}
+          title="Redrive this message?"
+          run={() => redrive(job.name, [letter.id])}
+          unavailable={!letter.function && !letter.filtered && "The record is still invalid, or its value was not kept"}
+        >
+          <p>It is sent to {letter.function ?? "the filter"} again. If it fails, it remains a dead letter.</p>
+        </Action>
+      )}
       <Action
-        label="Redrive"
+        label="Delete"
+        destructive
         namespace={job.namespace}
-        title="Redrive this message?"
-        run={() => redrive(job.name, [letter.id])}
-        unavailable={!letter.function && "The record was never routed to a function"}
+        title="Delete this dead letter?"
+        run={() => remove(job.name, [letter.id])}
       >
-        <p>It is sent to {letter.function} again. If it fails, it becomes a new dead letter.</p>
+        <p>The message can no longer be redriven. This cannot be undone.</p>
       </Action>
-    );
+    </div>
+  );
   return (
     <Panel
       title="Dead letters"
@@ -67,6 +93,16 @@ export function DeadLetters({ job }: JobProps) {
               not listed here.
             </p>
           </Action>
+          <Action
+            label="Delete all"
+            destructive
+            namespace={job.namespace}
+            title="Delete all dead letters?"
+            run={() => remove(job.name)}
+            unavailable={!query.data?.length && !job.deadLetters && "There are no dead letters"}
+          >
+            <p>Every dead letter of {job.name} is deleted, including those not listed here. This cannot be undone.</p>
+          </Action>
         </>
       }
     >
@@ -74,7 +110,7 @@ export function DeadLetters({ job }: JobProps) {
         {(letters) => (
           <Table
             rows={letters?.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time))}
-            rowKey={(l) => l.id}
+            rowKey={(l) => `${l.id} ${l.function ?? ""}`}
             empty="No dead letters"
             columns={[
               { title: "Time", cell: (l) => time(l.time) },
@@ -82,6 +118,7 @@ export function DeadLetters({ job }: JobProps) {
               { title: "Key", cell: (l) => <KeyLink job={job.name} to={l} /> },
               { title: "Cause", kind: "wide", cell: (l) => <Cause letter={l} /> },
               { title: "Attempts", kind: "number", cell: (l) => l.attempts },
+              { title: "Status", cell: (l) => <Status letter={l} /> },
               { title: "Action", cell: action },
             ]}
           />
@@ -105,6 +142,14 @@ function Cause({ letter }: { letter: Letter }) {
               <Value value={letter.cause} />
             </dd>
           </div>
+          {letter.redriveCause && (
+            <div>
+              <dt>Last redrive</dt>
+              <dd>
+                <Value value={letter.redriveCause} />
+              </dd>
+            </div>
+          )}
           <div>
             <dt>Payload {letter.source && `from ${letter.source}`}</dt>
             <dd>

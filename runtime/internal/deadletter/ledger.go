@@ -1,0 +1,123 @@
+// Package deadletter defines how tasks record dead letters, and how the JobManager reads them.
+//
+// A letter is a record with Weir's headers, in a Kafka topic or in keyed state. Either way, the
+// Ledger of one key group numbers and counts it. All of this is ordinary state, so it commits with
+// the epoch that consumed the message, and follows its key group through rescaling and savepoints.
+//
+// A redrive has two idempotent steps. The JobManager sends the message as a request with an
+// idempotency key, and then closes the letter with a Change. If it fails between them, the next
+// redrive gets the stored response and only closes the letter.
+package deadletter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// A job without Kafka applies backpressure while it stores this many letters or bytes.
+const (
+	MaxStored      = 10_000
+	MaxStoredBytes = 64 << 20
+)
+
+// Place says where a letter is.
+type Place string
+
+const (
+	Stored    Place = "stored"    // in keyed state
+	Topic     Place = "topic"     // in Kafka
+	Uncounted Place = "uncounted" // in Kafka, but diverted or written by an earlier release
+)
+
+// Ref identifies a failed message within its job. The letter of a failed redrive has the same Ref.
+type Ref struct {
+	Place  Place              `json:"place"`
+	Group  functions.KeyGroup `json:"group"`
+	Number uint64             `json:"number"` // a hash if the letter is Uncounted
+}
+
+func (r Ref) String() string { return fmt.Sprintf("%s-%d-%d", r.Place, r.Group, r.Number) }
+
+// ParseRef reverses Ref.String.
+func ParseRef(text string) (Ref, bool) {
+	for _, place := range []Place{Stored, Topic, Uncounted} {
+		r := Ref{Place: place}
+		if _, err := fmt.Sscanf(text, string(place)+"-%d-%d", &r.Group, &r.Number); err == nil && r.String() == text {
+			return r, true
+		}
+	}
+	return Ref{}, false
+}
+
+// Mark says why a letter is closed. A stored letter is removed instead of marked.
+type Mark string
+
+const (
+	Redriven Mark = "redriven"
+	Deleted  Mark = "deleted"
+)
+
+// Change closes letters of one key group.
+type Change struct {
+	Group functions.KeyGroup `json:"group"`
+	Mark  Mark               `json:"mark"`
+	Refs  []Ref              `json:"refs,omitempty"`
+	Clear bool               `json:"clear,omitempty"` // also delete all of the group's letters in topics
+}
+
+// Ledger numbers and counts the letters of one key group.
+type Ledger struct {
+	checkpoint.LetterCount
+	Next    uint64 `json:"next"`              // number of the next letter
+	Floor   uint64 `json:"floor,omitempty"`   // Topic letters with lower numbers are deleted
+	Cleared int64  `json:"cleared,omitempty"` // Uncounted letters up to this Unix millisecond are deleted
+
+	UID   string `json:"uid"`
+	Owner string `json:"owner"` // namespace/name of the job
+	// Inherited has Next as of the savepoint, for the UID of each job that this one continues.
+	Inherited map[string]uint64 `json:"inherited,omitempty"`
+}
+
+// Adopt assigns the ledger to a job, and reports whether it belonged to another. A job that starts
+// from a savepoint inherits the letters in topics only if it has the same name and namespace.
+func (l *Ledger) Adopt(uid string, job *functions.Job) bool {
+	owner := job.Namespace + "/" + job.Name
+	switch {
+	case l.UID == uid && l.Owner != "":
+		return false
+	case l.Owner == owner:
+		if l.Inherited == nil {
+			l.Inherited = map[string]uint64{}
+		}
+		l.Inherited[l.UID], l.Marked = l.Next, true
+	default:
+		l.Topic, l.Floor, l.Inherited = 0, l.Next, nil
+	}
+	l.UID, l.Owner = uid, owner
+	return true
+}
+
+// Merge returns counts with the key groups in updates replaced. It changes neither argument.
+func Merge(counts, updates []checkpoint.LetterCount) []checkpoint.LetterCount {
+	all := slices.Concat(updates, counts)
+	slices.SortStableFunc(all, func(a, b checkpoint.LetterCount) int { return cmp.Compare(a.Group, b.Group) })
+	return slices.CompactFunc(all, func(a, b checkpoint.LetterCount) bool { return a.Group == b.Group })
+}
+
+// Sum adds up the counts of key groups.
+func Sum(counts []checkpoint.LetterCount) (sum checkpoint.LetterCount) {
+	for _, c := range counts {
+		sum.Topic, sum.Stored, sum.Bytes = sum.Topic+c.Topic, sum.Stored+c.Stored, sum.Bytes+c.Bytes
+	}
+	return sum
+}
+
+// Full reports whether the stored letters have reached a limit.
+func Full(counts []checkpoint.LetterCount) bool {
+	sum := Sum(counts)
+	return sum.Stored >= MaxStored || sum.Bytes >= MaxStoredBytes
+}

@@ -1,0 +1,125 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// DeletedLetters is the result of deleting dead letters.
+type DeletedLetters struct {
+	Deleted int64 `json:"deleted" doc:"Number of messages deleted. Deleting all counts only those that were not yet redriven."`
+}
+
+// DeleteDeadLetters deletes the dead letters with the given IDs, or all if there are none. A letter
+// in Kafka stays in its topic, but is no longer listed, counted or redriven.
+func (o observer) DeleteDeadLetters(ctx context.Context, job string, ids []string) (DeletedLetters, error) {
+	r, err := openLetters(ctx, o.shared, job)
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	letters, err := r.read(ctx, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
+	if err == nil {
+		err = checkLetterIDs(job, letters, ids, "deleted")
+	}
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	release, err := r.reopen(ctx)
+	defer release()
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	refs := refsOf(letters)
+	if len(ids) > 0 {
+		_, err = r.close(ctx, deadletter.Deleted, refs, false)
+		return DeletedLetters{Deleted: int64(len(refs))}, err
+	}
+	maps.DeleteFunc(refs, func(ref deadletter.Ref, _ bool) bool { return ref.Place != deadletter.Uncounted || r.marks[ref] != "" })
+	closed, err := r.close(ctx, deadletter.Deleted, refsOf(r.stored), true)
+	return DeletedLetters{Deleted: closed + int64(len(refs))}, err
+}
+
+func refsOf(letters []Letter) map[deadletter.Ref]bool {
+	refs := map[deadletter.Ref]bool{}
+	for i := range letters {
+		refs[letters[i].ref()] = true
+	}
+	return refs
+}
+
+// checkLetterIDs returns an error if an ID is not among letters.
+func checkLetterIDs(job string, letters []Letter, ids []string, verb string) error {
+	for _, id := range ids {
+		if !slices.ContainsFunc(letters, func(l Letter) bool { return l.ID == id }) {
+			return refusal(http.StatusNotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
+				"%.300q is not a dead letter of job %s; nothing was %s\nweir dlq list %s shows their ids", id, job, verb, job))
+		}
+	}
+	return nil
+}
+
+// close has the tasks close letters, and waits for the commit. If all is set, they also delete all
+// letters in topics. It returns by how much the job's count fell.
+func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[deadletter.Ref]bool, all bool) (int64, error) {
+	byGroup := map[functions.KeyGroup][]deadletter.Ref{}
+	if all {
+		byGroup[0] = nil // for uncounted letters
+		for _, count := range r.counts {
+			byGroup[count.Group] = nil
+		}
+	}
+	for ref := range refs {
+		byGroup[ref.Group] = append(byGroup[ref.Group], ref)
+	}
+	var closed atomic.Int64
+	var queries errgroup.Group
+	queries.SetLimit(concurrentRedrives)
+	keys := functions.CopyKeys(r.job.KeyGroups)
+	for group, refs := range byGroup {
+		queries.Go(func() error {
+			change := &deadletter.Change{Group: group, Mark: mark, Refs: refs, Clear: all}
+			answer, err := r.handle.askOwner(ctx, &wire.Query{Key: keys[group], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
+			switch {
+			case err == nil:
+				closed.Add(answer.Closed)
+			case !isProblem(err, "unknown-function"): // an earlier release takes the query for a state read
+				return err
+			case mark == deadletter.Deleted:
+				return refusal(http.StatusServiceUnavailable, "job-not-running", "cannot delete dead letters",
+					"a TaskManager of the job runs an older release of Weir; upgrade it and try again")
+			}
+			return nil
+		})
+	}
+	err := queries.Wait()
+	return closed.Load(), err
+}
+
+// openLetterCount returns the number of dead letters that are neither redriven nor deleted.
+func (s *jobStore) openLetterCount() uint64 {
+	if s.manifest == nil {
+		return 0
+	}
+	sum := deadletter.Sum(s.manifest.Letters)
+	return uint64(sum.Topic + sum.Stored)
+}
+
+// lettersFull returns why stored dead letters keep the job from taking input, or "".
+func (s *jobStore) lettersFull() string {
+	if s.manifest == nil || !deadletter.Full(s.manifest.Letters) || s.version().Job.UsesKafka() {
+		return ""
+	}
+	sum := deadletter.Sum(s.manifest.Letters)
+	return fmt.Sprintf("input is paused by %d stored dead letters of %d MiB (the limit is %d or %d MiB); redrive or delete them with weir dlq",
+		sum.Stored, sum.Bytes>>20, deadletter.MaxStored, deadletter.MaxStoredBytes>>20)
+}

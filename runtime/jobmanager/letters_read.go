@@ -1,0 +1,214 @@
+package jobmanager
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// listedLetterBytes keeps a list, whose values are in base64, within the client's limit.
+	listedLetterBytes = 40 << 20
+	// markLimit is how long a list waits for the results of redrives, which need a commit.
+	markLimit = 2 * time.Second
+)
+
+// Selection says which dead letters of a job to read.
+type Selection struct {
+	IDs    []string // if empty, the newest letters; unknown IDs are ignored
+	Newest int      // the maximum number; unless Bare is set, no more than fit in a response
+	Bare   bool     // without values and headers
+	// Keep, if set, reports whether a letter with the job's name is wanted.
+	Keep func(*Letter) bool
+	// Since is the time before which a search for the newest letters may stop.
+	Since time.Time
+}
+
+// DeadLetters lists a job's newest dead letters, the latest last. If the job is running, they have
+// the results of their redrives.
+func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
+	views := []DeadLetterView{}
+	r, err := openLetters(ctx, m.env, name)
+	if err != nil {
+		return views, err
+	}
+	letters, err := r.read(ctx, Selection{Newest: limit})
+	r.markRedriven(ctx, letters)
+	for i := range letters {
+		letters[i].KeyBytes = statequery.BinaryKey(letters[i].Key)
+		views = append(views, letters[i].DeadLetterView)
+	}
+	return views, err
+}
+
+// jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
+type jobLetters struct {
+	handle  *jobHandle
+	job     functions.Job
+	created time.Time
+
+	counts  []checkpoint.LetterCount
+	ledgers map[functions.KeyGroup]deadletter.Ledger
+	marks   map[deadletter.Ref]deadletter.Mark
+	stored  []Letter // the latest last
+}
+
+func openLetters(ctx context.Context, env *environment, name string) (*jobLetters, error) {
+	r, err := with(ctx, env.jobs, name, func(j *master) (*jobLetters, error) {
+		return &jobLetters{handle: j.handle, job: j.store.version().Job, created: j.store.record.CreatedAt.Truncate(time.Millisecond)}, nil
+	})
+	if err != nil || shadow.IsFork(name) { // a fork writes none
+		return r, err
+	}
+	c, err := r.handle.cut(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	defer c.release()
+	r.counts, r.ledgers, r.marks = c.Manifest.Letters, map[functions.KeyGroup]deadletter.Ledger{}, map[deadletter.Ref]deadletter.Mark{}
+	for _, count := range r.counts {
+		if count.Stored == 0 && !count.Marked {
+			continue
+		}
+		g, err := c.Letters(ctx, count.Group)
+		if err != nil {
+			return nil, err
+		}
+		g.Ledger.Adopt(r.handle.uid, &r.job)
+		r.ledgers[count.Group] = g.Ledger
+		maps.Copy(r.marks, g.Marks)
+		for i := range g.Letters {
+			r.stored = append(r.stored, newLetter(g.Letters[i].Ref.String(), &g.Letters[i]))
+		}
+	}
+	slices.SortFunc(r.stored, func(a, b Letter) int {
+		x, y := a.ref(), b.ref()
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(x.Group, y.Group), cmp.Compare(x.Number, y.Number))
+	})
+	return r, nil
+}
+
+// visible reports whether a letter in a topic belongs to this job and is not deleted.
+func (r *jobLetters) visible(l *Letter) bool {
+	ref, uid := l.ref(), l.redrive.UID
+	ledger := r.ledgers[ref.Group]
+	switch {
+	case int(ref.Group) >= r.job.KeyGroups || r.marks[ref] == deadletter.Deleted,
+		ref.Place == deadletter.Topic && ref.Number < ledger.Floor,
+		ref.Place == deadletter.Uncounted && l.Time.UnixMilli() <= ledger.Cleared:
+		return false
+	case uid == "": // Earlier releases wrote only the name, which one job has at a time.
+		return !l.Time.Before(r.created)
+	}
+	return uid == r.handle.uid || ref.Number < ledger.Inherited[uid]
+}
+
+// read returns the selected letters from the topics and the checkpoint, the latest last.
+func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error) {
+	config := &r.handle.env.config
+	if shadow.IsFork(r.job.Name) {
+		return nil, nil
+	}
+	if len(r.job.Ingresses)+len(r.job.Egresses) > 0 { // reading uses the job's brokers, registries and secrets
+		if err := config.admit(&r.job, nil); err != nil {
+			return nil, err
+		}
+	}
+	letters, copies, err := r.readTopics(ctx, which)
+	if err != nil {
+		return nil, err
+	}
+	stored := slices.Clone(r.stored)
+	if len(which.IDs) > 0 {
+		stored = slices.DeleteFunc(stored, func(l Letter) bool { return !slices.Contains(which.IDs, l.ID) })
+		stored = append(stored, copies...)
+	} else {
+		stored = newest(stored, which)
+	}
+	if config.DecodeLetters != nil {
+		stored = config.DecodeLetters(ctx, &r.job, stored, which.Bare)
+	}
+	if len(stored) == 0 {
+		return letters, nil
+	}
+	letters = append(letters, stored...)
+	slices.SortStableFunc(letters, func(a, b Letter) int { return a.Time.Compare(b.Time) })
+	if len(which.IDs) == 0 && !which.Bare {
+		letters = newest(letters, which)
+	}
+	return letters, nil
+}
+
+// readTopics returns the selected letters in topics. If an ID names the topic's copy of a stored
+// letter, copies has the stored letter under that ID.
+func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, copies []Letter, err error) {
+	if !r.job.UsesKafka() {
+		return nil, nil, nil
+	}
+	keep := which.Keep
+	which.Since = time.UnixMilli(r.ledgers[0].Cleared)
+	which.Keep = func(l *Letter) bool {
+		if ref := l.ref(); ref.Place == deadletter.Stored {
+			if len(which.IDs) == 0 || !r.visible(l) {
+				return false
+			}
+			if i := slices.IndexFunc(r.stored, func(s Letter) bool { return s.ref() == ref }); i >= 0 {
+				s := r.stored[i]
+				s.Idempotency = s.redriveKey()
+				s.ID = l.ID
+				copies = append(copies, s)
+			}
+			return false
+		}
+		return r.visible(l) && (keep == nil || keep(l))
+	}
+	letters, err = r.handle.env.config.Letters(ctx, &r.job, which)
+	return letters, copies, err
+}
+
+// newest returns the last letters that are within the limits of a selection.
+func newest(letters []Letter, which Selection) []Letter {
+	letters = letters[max(len(letters)-which.Newest, 0):]
+	for i, size := len(letters)-1, 0; i >= 0 && !which.Bare; i-- {
+		if size += letters[i].Bytes; size > listedLetterBytes {
+			return letters[i+1:]
+		}
+	}
+	return letters
+}
+
+// markRedriven asks the tasks for the results of the letters' redrives. It leaves a letter unmarked
+// if its task does not respond in time, so that the letters of a stalled job can be listed.
+func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
+	query := wire.Query{}
+	var asked []*Letter // in the order of the query
+	for i := range letters {
+		l := &letters[i]
+		if function, err := functions.ParseTypeName(l.Function); err == nil {
+			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey(), Handler: l.handler})
+			asked = append(asked, l)
+		} else if l.Filtered && r.marks[l.ref()] == deadletter.Redriven {
+			l.Redriven = &Redriven{Times: 1, Dropped: deadletter.Filtered}
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, markLimit)
+	defer cancel()
+	for _, a := range r.handle.query(ctx, func(wire.Attempt, string) wire.Query { return query }) {
+		for _, result := range a.Redrives {
+			l := asked[result.Letter]
+			l.Redriven, l.RedriveCause = &Redriven{Times: result.Times, Through: result.Through, Dropped: result.Dropped}, result.Cause
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package jobmanager
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// finishHold keeps a bounded job from finishing while its dead letters are changed. It belongs to
+// the master's goroutine.
+type finishHold struct {
+	holders int
+	attempt wire.Attempt // of the last committed epoch
+	idle    bool         // that epoch would have finished the job
+}
+
+// reopen keeps a bounded job running until release is called. If the job has finished at the end of
+// its input, reopen starts it first; a user could not, because it would finish again at once.
+func (r *jobLetters) reopen(ctx context.Context) (release func(), err error) {
+	if !r.job.Bounded() || IsShadowJob(r.job.Name) {
+		return func() {}, nil
+	}
+	h := r.handle
+	h.post(func(context.Context, *master) error { h.finish.holders++; return nil })
+	release = func() {
+		h.post(func(ctx context.Context, j *master) error {
+			if h.finish.holders--; h.finish.idle && h.finish.attempt == j.store.attempt {
+				return j.finishIdle(ctx)
+			}
+			return nil
+		})
+	}
+	for {
+		settled := false
+		err := h.change(ctx, func(ctx context.Context, j *master) error {
+			if j.store.record.Exhausted && j.life.State() == Finished && j.life.Inactive() {
+				return j.resume(ctx)
+			}
+			settled = !j.store.record.Exhausted && h.route.Load() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
+			return nil
+		})
+		if err != nil {
+			return release, err
+		}
+		if settled {
+			h.stats(ctx) // a TaskManager responds after it has started the tasks
+			return release, nil
+		}
+		select {
+		case <-ctx.Done():
+			return release, ctx.Err()
+		case <-time.After(settlePoll):
+		}
+	}
+}

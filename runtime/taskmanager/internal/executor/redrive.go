@@ -1,0 +1,43 @@
+package executor
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// noteLateOutput records that the request m is a redrive whose output a window will drop. The
+// window may be in another task, but all tasks share the committed watermarks.
+func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
+	if op.Kind == abi.Send && keyed.Redriven(m) && addsToPane(out) && dropsAsLate(a.scope, out.Target, out.Time) {
+		a.lateRedrive = slices.Clone(functions.Ext(m.Ext, functions.TagRedrive))
+	}
+}
+
+// reportLateOutput adds what noteLateOutput recorded for m to its response.
+func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) {
+	if len(a.lateRedrive) > 0 && slices.Equal(a.lateRedrive, functions.Ext(m.Ext, functions.TagRedrive)) {
+		answer.Header, a.lateRedrive = append(answer.Header, [2]string{deadletter.HeaderDropped, deadletter.Late}), nil
+	}
+}
+
+// success returns the response to the request m, which has just passed through the chain.
+func (c *Chain) success(m *functions.Message) router.Answer {
+	answer := router.Answer{Status: http.StatusNoContent}
+	late := func(e Element) bool {
+		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return dropsAsLate(c.x.scope, target, e.Time) })
+	}
+	switch {
+	case !keyed.Redriven(m) || len(c.route.Targets) == 0:
+	case len(c.Outputs) == 0:
+		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Filtered}}
+	case slices.ContainsFunc(c.Outputs, late):
+		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Late}}
+	}
+	return answer
+}

@@ -1,0 +1,190 @@
+package output
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// LetterStore keeps a task's dead-letter ledgers and stored letters in its keyed state. It belongs
+// to the task's goroutine, except for Full and SetJobFull.
+type LetterStore struct {
+	scope   *scope.Scope
+	backend statestore.Backend
+	ledgers []*deadletter.Ledger
+
+	// Writes wait for Flush, because messages fail while views of the state are in use.
+	writes []statestore.Entry
+	dirty  []*deadletter.Ledger
+
+	changed           bool // in the open epoch
+	taskFull, jobFull atomic.Bool
+}
+
+// Open loads the ledgers from the restored state.
+func (s *LetterStore) Open(backend statestore.Backend) error {
+	if s.backend = backend; s.scope.Plan.Shadow != nil || backend.State(deadletter.State).Keys == 0 {
+		return nil
+	}
+	var entries []statestore.Entry
+	for group, end := s.scope.Range(); group < end; group++ {
+		entries = append(entries, letterEntry(functions.KeyGroup(group), deadletter.LedgerKey(functions.KeyGroup(group)), nil))
+	}
+	if err := backend.Read(time.Now().UnixMilli(), entries); err != nil {
+		return fmt.Errorf("read the dead-letter ledgers: %w", err)
+	}
+	for _, e := range entries {
+		if !e.Present {
+			continue
+		}
+		l := new(deadletter.Ledger)
+		if err := json.Unmarshal(e.Value, l); err != nil {
+			return fmt.Errorf("decode the dead-letter ledger of key group %d: %w", e.Group, err)
+		}
+		if s.ledgers = append(s.ledgers, l); l.Adopt(s.scope.Plan.UID, s.scope.Plan.Job) {
+			s.edit(l.Group)
+		}
+	}
+	return s.Flush()
+}
+
+// Full reports whether the task must take no new input because too many letters are stored.
+func (s *LetterStore) Full() bool { return s.taskFull.Load() || s.jobFull.Load() }
+
+// SetJobFull sets whether the letters of all tasks together are at the limit, and reports whether
+// that has changed.
+func (s *LetterStore) SetJobFull(full bool) bool { return s.jobFull.Swap(full) != full }
+
+// letterEntry returns an entry to read or write. A nil value deletes it.
+func letterEntry(group functions.KeyGroup, name string, value []byte) statestore.Entry {
+	key := []byte(name)
+	return statestore.Entry{Group: group, State: deadletter.State, Hash: functions.Hash(key), Key: key, Value: value, Present: value != nil}
+}
+
+func (s *LetterStore) read(group functions.KeyGroup, name string) ([]byte, error) {
+	entries := []statestore.Entry{letterEntry(group, name, nil)}
+	if err := s.backend.Read(s.scope.Now, entries); err != nil || !entries[0].Present {
+		return nil, err
+	}
+	return entries[0].Value, nil
+}
+
+// edit returns the ledger of a key group, which the next Flush writes.
+func (s *LetterStore) edit(group functions.KeyGroup) *deadletter.Ledger {
+	i := slices.IndexFunc(s.ledgers, func(l *deadletter.Ledger) bool { return l.Group == group })
+	if i < 0 {
+		i, s.ledgers = len(s.ledgers), append(s.ledgers, &deadletter.Ledger{LetterCount: checkpoint.LetterCount{Group: group}})
+		s.ledgers[i].Adopt(s.scope.Plan.UID, s.scope.Plan.Job)
+	}
+	if !slices.Contains(s.dirty, s.ledgers[i]) {
+		s.dirty = append(s.dirty, s.ledgers[i])
+	}
+	s.changed = true
+	s.scope.Changed()
+	return s.ledgers[i]
+}
+
+// add counts a new letter, and stores it if that is its place.
+func (s *LetterStore) add(ref deadletter.Ref, record *router.EgressRecord) {
+	l := s.edit(ref.Group)
+	if l.Next++; ref.Place == deadletter.Topic {
+		l.Topic++
+		return
+	}
+	l.Stored, l.Bytes = l.Stored+1, l.Bytes+int64(record.Size())
+	for i, part := range slices.Collect(slices.Chunk(router.AppendEgress(nil, record), deadletter.PartBytes)) {
+		s.writes = append(s.writes, letterEntry(ref.Group, deadletter.PartKey(ref, i), part))
+	}
+}
+
+func (s *LetterStore) counts() (counts []checkpoint.LetterCount) {
+	for _, l := range s.ledgers {
+		counts = append(counts, l.LetterCount)
+	}
+	return counts
+}
+
+// Flush writes the pending changes. It must be called before the state is sealed.
+func (s *LetterStore) Flush() error {
+	if len(s.dirty) == 0 {
+		return nil
+	}
+	writes := s.writes
+	for _, l := range s.dirty {
+		value, err := json.Marshal(l)
+		if err != nil {
+			return err
+		}
+		writes = append(writes, letterEntry(l.Group, deadletter.LedgerKey(l.Group), value))
+	}
+	s.writes, s.dirty = nil, s.dirty[:0]
+	s.taskFull.Store(s.scope.Plan.DeadLetterCluster < 0 && deadletter.Full(s.counts()))
+	if err := s.backend.Write(writes); err != nil {
+		return fmt.Errorf("store dead letters: %w", err)
+	}
+	return nil
+}
+
+// Apply closes letters, whose Refs must be distinct, and returns how many were open. It calls
+// removed for each stored letter that it removes.
+func (s *LetterStore) Apply(c *deadletter.Change, removed func(*deadletter.Letter) error) (closed int64, err error) {
+	l := s.edit(c.Group)
+	before := l.Topic + l.Stored
+	for _, ref := range c.Refs {
+		if ref.Place == deadletter.Stored {
+			err = s.remove(l, ref, removed)
+		} else {
+			err = s.mark(l, ref, c.Mark)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("close dead letter %s: %w", ref, err)
+		}
+	}
+	if c.Clear {
+		l.Topic, l.Floor, l.Cleared, l.Marked = 0, l.Next, s.scope.Now, true
+	}
+	return before - l.Topic - l.Stored, s.Flush()
+}
+
+func (s *LetterStore) mark(l *deadletter.Ledger, ref deadletter.Ref, mark deadletter.Mark) error {
+	old, err := s.read(l.Group, ref.String())
+	if err != nil || deadletter.Mark(old) == deadletter.Deleted {
+		return err
+	}
+	if old == nil && ref.Place == deadletter.Topic && ref.Number >= l.Floor && ref.Number < l.Next && l.Topic > 0 {
+		l.Topic--
+	}
+	l.Marked, s.writes = true, append(s.writes, letterEntry(l.Group, ref.String(), []byte(mark)))
+	return nil
+}
+
+func (s *LetterStore) remove(l *deadletter.Ledger, ref deadletter.Ref, removed func(*deadletter.Letter) error) error {
+	var encoded []byte
+	for i := 0; len(encoded) == i*deadletter.PartBytes; i++ {
+		part, err := s.read(l.Group, deadletter.PartKey(ref, i))
+		if err != nil {
+			return err
+		}
+		if part != nil {
+			encoded, s.writes = append(encoded, part...), append(s.writes, letterEntry(l.Group, deadletter.PartKey(ref, i), nil))
+		}
+	}
+	if encoded == nil {
+		return nil
+	}
+	l.Stored, l.Bytes = l.Stored-1, l.Bytes-int64(len(encoded))
+	letter, err := deadletter.Decode(encoded)
+	if err != nil {
+		return err
+	}
+	return removed(&letter)
+}
