@@ -65,6 +65,7 @@ const (
 	AbortedEpochNotCounted
 	DroppedCountsAsDelivered
 	RetryMissesReply
+	LetterNotStored
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -107,6 +108,7 @@ var Names = []string{
 	"the records of an aborted epoch are not counted",
 	"a record that a step drops counts as delivered",
 	"the retry of a held request misses its reply",
+	"a dead letter is counted but not stored",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 	"a claim counts that is older than the log", "a savepoint whose last sync has failed is taken as it is",

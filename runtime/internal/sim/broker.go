@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
 
@@ -26,6 +27,7 @@ type logs struct {
 	holders map[string]int   // by lane: how often it was taken
 	newest  map[string]*lane // who took it last
 	readers []*ingress
+	firings []jobmanager.Letter
 	parcels [MaxPartitions][]parcelRecord // describes the records of parcelsTopic
 }
 
@@ -394,6 +396,7 @@ func (l *lane) commit(number uint64, outbox [][]byte) error {
 				return err
 			}
 			l.logs.append(string(r.Topic), string(r.Key), string(r.Value))
+			l.logs.noteLetter(r)
 		}
 	}
 	if !planted.Is(planted.MarkerOutsideTheTransaction) {

@@ -26,6 +26,7 @@ func (w *world) judge() {
 	w.judgeCopies()
 	w.judgeTotals()
 	w.ledger.judge()
+	w.judgeLetters()
 	w.judgeCheckpoints()
 	w.judgeEvents()
 }

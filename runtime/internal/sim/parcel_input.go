@@ -98,8 +98,9 @@ func (p *parcelPlan) firstStops() []byte {
 	return []byte{stopIngress}
 }
 
-// produceParcels writes up to 3 records to one partition.
-func (w *world) produceParcels() {
+// produceParcels writes up to 3 records to one partition. The last round also closes the windows,
+// so that they fire during faults.
+func (w *world) produceParcels(last bool) {
 	r, steps := w.random, w.plan.parcels.steps
 	partition := r.IntN(w.plan.partitions)
 	clock := &w.timeline.clocks[partition]
@@ -123,6 +124,9 @@ func (w *world) produceParcels() {
 			parcels = append(parcels, parcel{Route: string([]byte{stopStep, stopBrokenStep})})
 		}
 		w.produceRecord(partition, record, parcels...)
+	}
+	if last {
+		w.closeWindows()
 	}
 }
 

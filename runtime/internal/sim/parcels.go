@@ -55,13 +55,14 @@ type parcelPlan struct {
 	holds   int // requests whose reply is held
 	lulls   int // pauses in which the job can go to sleep
 
-	services, remotes, steps, windows int // 0 or 1, so that Reduce can omit them
+	services, remotes, steps, windows, redrives int // 0 or 1, so that Reduce can omit them
 
 	externalFaults int // per thousand requests to the service or the endpoint
 	connections    int // to each of them
 	distribution   string
 	invalid        functions.InvalidPolicy
 	window         functions.Windows
+	merges         bool // the window function has the optional merge handler
 	coolDown       time.Duration
 }
 
@@ -76,6 +77,7 @@ func (p *plan) drawParcels(r *rand.Rand) {
 		invalid:      pick(r, functions.InvalidDeadLetter, functions.InvalidSkip),
 		coolDown:     pick(r, 2*time.Second, time.Hour, time.Hour),
 	}
+	p.parcels.redrives, p.parcels.merges = r.IntN(2), r.IntN(2) == 0
 	p.weights[external] = 1 << r.IntN(3)
 	p.inputs, p.calls, p.orders, p.latest = p.inputs/8, p.calls/3, p.orders/4, false
 }
@@ -216,7 +218,7 @@ func (w *world) withParcels(job *functions.Job) *functions.Job {
 		case hubType:
 			spec.Handlers = []functions.HandlerSpec{{Name: resultHandler, Access: abi.AccessInternal}}
 		case windowType:
-			describeWindows(spec, plan.window)
+			plan.describeWindows(spec)
 		}
 	}
 	job.Modules = append(job.Modules, module)

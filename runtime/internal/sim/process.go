@@ -113,7 +113,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	return func() { host.done.Go(func() { host.ended("taskmanager", t.Run(host.ctx)) }) }
 }
 
-// lose ends one TaskManager of several, but for the first, through which JobManagers call, and another one comes.
+// lose ends one TaskManager of several, but for the first, and another one comes.
 func (w *world) lose(p *process) {
 	at := 1 + w.random.IntN(len(p.tasks)-1)
 	w.scheduler.note("taskmanager lost")
@@ -140,7 +140,7 @@ func (p *process) log() *slog.Logger {
 func (w *world) newLeader(p *process) (own *process, number uint64) {
 	w.leaderships++
 	own = w.newProcess()
-	own.network, own.tasks = p.network, p.tasks
+	own.network = p.network
 	p.leaders = append(p.leaders, own)
 	p.grant(own)
 	return own, w.leaderships
@@ -153,12 +153,10 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	resources := resourcemanager.New(p.ends[0], resourcemanager.Config{Fixed: true, Log: log})
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
 	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
-		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.tasks[0].Dispatch, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
+		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
 		AwaitInput: p.awaitInput,
 		Check:      func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
-		Letters: func(context.Context, *functions.Job, jobmanager.Selection) ([]jobmanager.Letter, error) {
-			return nil, errors.ErrUnsupported
-		},
+		Letters:    w.logs.letters,
 		Superseded: func(context.Context) (bool, error) {
 			over := in.leader.Load() != p || w.front.Load() != in
 			if over && w.plan.pondering {

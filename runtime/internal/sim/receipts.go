@@ -51,6 +51,7 @@ type ledger struct {
 	counts                    map[string]int64    // by address
 	lastSeq                   map[[2]string]int64 // by sender and remote address
 	firings                   []firing
+	failedFirings             int
 }
 
 func newLedger(w *world) *ledger {
@@ -109,6 +110,10 @@ func (l *ledger) addVisit(r receipt) {
 }
 
 func (l *ledger) addLetter(record Record) {
+	if isFiringLetter(record.Value) {
+		l.failedFirings++
+		return
+	}
 	if at := slices.Index(l.rejected, record.Value); at >= 0 {
 		l.rejected = slices.Delete(l.rejected, at, at+1)
 		return
@@ -133,6 +138,9 @@ func (l *ledger) missing() (check, what string) {
 	if len(l.rejected) > 0 {
 		return "poison", "no dead letter for " + l.rejected[0]
 	}
+	if l.world.needsRedrive() {
+		return "letters", "the letters of failed firings remain open after redrives"
+	}
 	if what := l.compareWindows(); what != "" {
 		return "windows", what
 	}
@@ -156,7 +164,7 @@ func (l *ledger) judge() {
 
 // coverage returns the number of receipts by check.
 func (l *ledger) coverage() map[string]int {
-	n := map[string]int{"sleep": len(l.world.sleep.checked)}
+	n := map[string]int{"sleep": len(l.world.sleep.checked), "letters": l.failedFirings}
 	for _, r := range l.receipts {
 		n[r.Parcel.check()]++
 	}

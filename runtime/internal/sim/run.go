@@ -211,7 +211,7 @@ func (w *world) event(left *plan) bool {
 		{&left.tears, w.tear},
 		{&left.redeploys, func() { w.redeploy(left) }},
 		{&left.samples, w.produceSamples},
-		{&left.parcels.rounds, w.produceParcels},
+		{&left.parcels.rounds, func() { w.produceParcels(left.parcels.rounds == 0) }},
 		{&left.parcels.holds, w.requestHeld},
 		{&left.parcels.lulls, w.beginLull},
 	}

@@ -64,7 +64,9 @@ func (w *world) care() {
 		w.move()
 		return
 	}
-	w.revive()
+	if !w.redrive() {
+		w.revive()
+	}
 }
 
 // beginMove has the job moved from here on.

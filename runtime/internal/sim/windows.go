@@ -56,9 +56,13 @@ func modelsLateness(spec *functions.Windows) bool {
 	return spec.Size == spec.Slide && spec.Lateness == 0
 }
 
-func describeWindows(f *functions.FunctionSpec, spec functions.Windows) {
+func (p *parcelPlan) describeWindows(f *functions.FunctionSpec) {
+	spec := p.window
 	f.States[0].Windows = &spec
 	f.Handlers = []functions.HandlerSpec{{Name: abi.HandlerFire, Access: abi.AccessInternal}, {Name: abi.HandlerLate, Access: abi.AccessInternal}}
+	if p.merges && spec.Kind == abi.WindowSession && !spec.Full {
+		f.Handlers = append(f.Handlers, functions.HandlerSpec{Name: abi.HandlerMerge, Access: abi.AccessInternal})
+	}
 	if spec.EventTime() {
 		f.EventTime = &functions.EventTimeSpec{}
 	}
@@ -73,8 +77,14 @@ type windowPart struct {
 // window is the window function. It collects the IDs of parcels.
 func (w *world) window(c *runtimetest.Call) error {
 	handler := string(abi.PseudoHeader(c.Ext, abi.HeaderHandler))
-	if handler == abi.HandlerFire {
-		return fire(c)
+	switch handler {
+	case abi.HandlerFire:
+		return w.fire(c)
+	case abi.HandlerMerge:
+		var pair [2]windowPart
+		err := json.Unmarshal(c.Value, &pair)
+		c.Set(0, encode(windowPart{IDs: append(pair[0].IDs, pair[1].IDs...)}))
+		return err
 	}
 	r := receipt{Late: handler == abi.HandlerLate}
 	if err := json.Unmarshal(c.Value, &r.Parcel); err != nil {
@@ -94,7 +104,7 @@ func (w *world) window(c *runtimetest.Call) error {
 	return nil
 }
 
-func fire(c *runtimetest.Call) error {
+func (w *world) fire(c *runtimetest.Call) error {
 	var f struct {
 		firing
 		Parts []windowPart
@@ -110,7 +120,10 @@ func fire(c *runtimetest.Call) error {
 	f.Key = c.Key
 	slices.Sort(f.IDs)
 	c.Put(receiptsEgress, windowType+c.Key, encode(receipt{Firing: &f.firing}))
-	if c.Now/firingOutage.Milliseconds()%5 == 0 {
+	switch period := c.Now / firingOutage.Milliseconds(); {
+	case w.plan.parcels.redrives > 0 && (period+f.End)%3 != 0 && !w.calm:
+		return errTerminal
+	case period%5 == 0:
 		return errOrdered
 	}
 	return nil

@@ -45,7 +45,8 @@ func keptID(m *functions.Message) int64 {
 // keep stores a firing in the window state, and makes m refer to it.
 func (w *windower) keep(o *window.Operator, m *functions.Message) error {
 	w.executor.sequence++
-	id, first := int64(w.executor.seed()%window.MaxKeptID)+1, len(w.store.applier.writes)
+	// The ID is stored in decimal. With a fixed length, simulated runs replay exactly.
+	id, first := window.MaxKeptID-int64(w.executor.seed()%(window.MaxKeptID/2)), len(w.store.applier.writes)
 	o.Kept().Keep(id, m.Value)
 	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), headerKept, strconv.FormatInt(id, 10))
 	return w.flush(first)
