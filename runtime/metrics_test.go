@@ -162,6 +162,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 			if slices.Contains(m.Attributes, "service") { // see TestServiceCallsAreMeasuredAndLogged
 				continue
 			}
+			if m.Name == "weir.job.numLateRecordsDropped" { // appears with a window's first late record
+				continue
+			}
 			if !slices.ContainsFunc(points, func(p point) bool { return p.name == m.Name }) {
 				names = append(names, m.Name)
 			}

@@ -46,7 +46,8 @@ func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter) {
 	if l.Record == nil {
 		return
 	}
-	in, topic := d.origin(l.Ingress, l.Source[:max(strings.LastIndexByte(l.Source, '['), 0)])
+	name := l.Source[:max(strings.LastIndexByte(l.Source, '['), 0)]
+	in, topic := d.origin(l.Ingress, name)
 	if topic == nil {
 		l.Cause += " (now: the job no longer reads this source)"
 		return
@@ -54,7 +55,7 @@ func (d *letterDecoder) resolve(ctx context.Context, l *jobLetter) {
 	if oversized(l.Record, in) {
 		return
 	}
-	decoded, err := d.decode(ctx, in, topic, *l.Record)
+	decoded, err := d.decode(ctx, in, topic, name, *l.Record)
 	switch {
 	case err != nil:
 		if !strings.HasPrefix(err.Error(), l.Cause) {
@@ -110,7 +111,7 @@ func (d *letterDecoder) origin(id, topic string) (*functions.Ingress, *functions
 	return in, &in.Topics[i]
 }
 
-func (d *letterDecoder) decode(ctx context.Context, in *functions.Ingress, topic *functions.IngressTopic, r router.Record) (*router.Record, error) {
+func (d *letterDecoder) decode(ctx context.Context, in *functions.Ingress, topic *functions.IngressTopic, name string, r router.Record) (*router.Record, error) {
 	if in.Registry != nil && d.outage != nil {
 		return nil, d.outage
 	}
@@ -123,7 +124,7 @@ func (d *letterDecoder) decode(ctx context.Context, in *functions.Ingress, topic
 			return nil, err
 		}
 	}
-	decoded, err := d.decoders[topic].Decode(ctx, r)
+	decoded, err := d.decoders[topic].DecodeFrom(ctx, name, r)
 	if errors.Is(err, format.ErrUnavailable) {
 		d.outage = err
 	}

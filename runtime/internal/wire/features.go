@@ -19,6 +19,7 @@ type feature struct {
 // features lists what this release supports in addition to levelOne. A new setting that changes a
 // job's results needs a row. Autoscaling has none, because the results are the same without it.
 var features = []feature{
+	{name: "schema-options", used: anyTopic(usesSchemaOptions)},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},
