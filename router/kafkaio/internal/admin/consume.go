@@ -93,7 +93,7 @@ func (c *Client) latest(ctx context.Context, topic string, count, maxBytes int, 
 func (c *Client) read(ctx context.Context, what *Consumption, from map[int32]kgo.Offset, until map[int32]int64, visit func(*ConsumedRecord) error) error {
 	opts := append(c.opts[:len(c.opts):len(c.opts)],
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{what.Topic: from}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(recordbatch.MaxPlainBytes/16))
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(recordbatch.FetchBytes/16))
 	opts = append(opts, recordbatch.ConsumerLimits()...)
 	if !what.Uncommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))

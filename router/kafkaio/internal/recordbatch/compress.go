@@ -12,8 +12,9 @@ const (
 	// plainBytes is the room for decompressed batches that is kept: as much as some polls of small batches take, or one
 	// batch of the usual largest size.
 	plainBytes = 1 << 20
-	// MaxPlainBytes is the most that a batch may decompress to: four times the largest message.
-	MaxPlainBytes = 64 << 20
+	// MaxPlainBytes is the most that a batch may decompress to. Producers make batches of at most some megabytes, and no
+	// real records shrink a hundredfold: what is larger is meant to fill the memory.
+	MaxPlainBytes = 256 << 20
 	// slack is what decompressors want to have behind their output, so as not to move it.
 	slack = 512
 )

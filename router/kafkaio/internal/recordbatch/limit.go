@@ -17,8 +17,11 @@ import (
 // The memory of a parsed record and header. In a batch they can be as small as 7 and 2 bytes.
 const recordBytes, headerBytes = 160, 40
 
+// FetchBytes is the decompressed size after which a consumer takes no further batch of a response.
+const FetchBytes = 64 << 20
+
 // MaxHeaders limits the headers that are parsed at one time.
-const MaxHeaders = MaxPlainBytes / headerBytes
+const MaxHeaders = FetchBytes / headerBytes
 
 // Decompressor returns franz-go's decompressor with the limit MaxPlainBytes. The library creates
 // one with a limit only for a client, which here never connects.
@@ -39,7 +42,7 @@ func ConsumerLimits() []kgo.Opt {
 	return []kgo.Opt{kgo.WithDecompressor(limit), kgo.WithHooks(limit)}
 }
 
-// FetchLimit stops decompressing after MaxPlainBytes, until the next response arrives. The library
+// FetchLimit stops decompressing after FetchBytes, until the next response arrives. The library
 // keeps the records that it has, and fetches the others again.
 type FetchLimit struct{ used atomic.Int64 }
 
@@ -52,12 +55,12 @@ func (l *FetchLimit) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ t
 
 // Decompress implements kgo.Decompressor.
 func (l *FetchLimit) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if l.used.Load() >= MaxPlainBytes {
+	if l.used.Load() >= FetchBytes {
 		return nil, kerr.ThrottlingQuotaExceeded // any retriable error will do
 	}
 	plain, err := Decompressor().Decompress(packed, codec)
 	parsed := parsedBytes(plain)
-	if l.used.Add(int64(len(plain)) + parsed); parsed > MaxPlainBytes {
+	if l.used.Add(int64(len(plain)) + parsed); parsed > FetchBytes {
 		return nil, fmt.Errorf("%w: the batch has too many records or headers", kgo.ErrMaxDecompress)
 	}
 	return plain, err
@@ -65,7 +68,7 @@ func (l *FetchLimit) Decompress(packed []byte, codec kgo.CompressionCodecType) (
 
 // parsedBytes estimates the memory of the records in a batch, up to the first damaged one.
 func parsedBytes(plain []byte) (n int64) {
-	for at := 0; at >= 0 && at < len(plain) && n <= MaxPlainBytes; {
+	for at := 0; at >= 0 && at < len(plain) && n <= FetchBytes; {
 		size, start := VarintAt(plain, at, 32)
 		var record []byte
 		if record, at = bytesAt(plain, start, size); len(record) == 0 {
