@@ -41,6 +41,27 @@ func TestTheGoldenRecordOfFormat2IsRead(t *testing.T) {
 	}
 }
 
+func TestFormat3NamesTheFeaturesThatAReaderNeeds(t *testing.T) {
+	want := recordedV2()
+	want.Versions[0].Job.Ingresses[0].Watermark.FollowClock = true
+	want.Format, want.Features = want.format()
+	golden, err := os.ReadFile("testdata/record-v3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := decodeRecord(golden); err != nil || !reflect.DeepEqual(r, want) || r.Format != 3 {
+		t.Errorf("the golden file is %+v, error %v", r, err)
+	}
+	want.Features = append(want.Features, "of-a-later-release")
+	later, err := want.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := decodeRecord(later); !errors.Is(err, checkpoint.ErrNewer) {
+		t.Errorf("an unknown feature: error %v", err)
+	}
+}
+
 func TestAnOlderReleaseRefusesOnlyRecordsWithNewFeatures(t *testing.T) {
 	deleted, reverted := recordedV2(), recordedV2()
 	deleted.Deleted, reverted.Versions[0].TakenBack = true, true
