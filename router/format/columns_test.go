@@ -11,7 +11,7 @@ import (
 
 func TestColumnTypesAndTimeUnitReachExpressions(t *testing.T) {
 	in := functions.Ingress{File: &functions.FileSource{Columns: map[string]string{"n": "number"}}, Topics: []functions.IngressTopic{{
-		Decoding: functions.Decoding{Format: "csv", Filter: "value.n > 0", Key: "string(value.n / 4)", EventTime: "value.at", EventTimeUnit: "s"},
+		Decoding: functions.Decoding{Format: "csv", Filter: "value.n > 0 && value.n / 4 > 0", Key: "string(value.n / 4.0)", EventTime: "value.at", EventTimeUnit: "s"},
 	}}}
 	const row = `{"n":3,"at":"7"}`
 	r := must(must(NewIngressDecoder(&in, &in.Topics[0], nil)).Decode(t.Context(), router.Record{Value: []byte(row)}))
@@ -21,5 +21,18 @@ func TestColumnTypesAndTimeUnitReachExpressions(t *testing.T) {
 	in.File.Columns = nil
 	if got := fmt.Sprint(Check(&functions.Job{Ingresses: []functions.Ingress{in}})); !strings.Contains(got, `"n" is always a string`) {
 		t.Errorf("with an undeclared column: %s", got)
+	}
+}
+
+func TestBucketsOfANumberColumnStayWhole(t *testing.T) {
+	for key, want := range map[string]string{
+		`value.n / 10 * 10`: "10", `"b" + string(value.n / 10)`: "b1", `value.n / 10 > 1`: "true", `string(value.n / value.d)`: "6.5",
+	} {
+		in := functions.Ingress{
+			File:   &functions.FileSource{Columns: map[string]string{"n": "number", "d": "number", "t": "number"}},
+			Topics: []functions.IngressTopic{{Decoding: functions.Decoding{Format: "csv", Key: key, EventTime: "value.t / 1000000"}}},
+		}
+		row := router.Record{Value: []byte(`{"n":13,"d":2,"t":1714557600999999999}`)}
+		expectDecoded(t, must(NewIngressDecoder(&in, &in.Topics[0], nil)), row, want+" 1714557600999 ")
 	}
 }

@@ -41,7 +41,8 @@ func TestDebeziumLogicalTypes(t *testing.T) {
 		expectDecoded(t, raw, change(c.schema, c.raw), `1 0 {"after":{"c":`+c.raw+"}")
 		expectDecoded(t, convert, change(c.schema, c.raw), `1 0 {"after":{"c":`+c.converted+"}")
 	}
-	r := change("", "1")
+	expectDecoded(t, convert, change("", `"BNI="`), "schemas.enable=true")
+	r := change(`"type":"int32"`, "1")
 	r.Key = []byte(`{"schema":{"type":"struct","fields":[{"field":"id",` + decimalColumn + `}]},"payload":{"id":"BNI="}}`)
 	expectDecoded(t, raw, r, "BNI= 0")
 	expectDecoded(t, convert, r, "12.34 0")

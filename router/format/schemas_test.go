@@ -195,6 +195,27 @@ func TestReaderSchemas(t *testing.T) {
 	}
 }
 
+func servingProtobuf(text string) *Registry {
+	return serving(func(*http.Request) sr.Schema { return sr.Schema{Type: sr.TypeProtobuf, Schema: text} })
+}
+
+func TestAProtobufReaderSchemaNeverChangesAValue(t *testing.T) {
+	const schema = `syntax = "proto3"; message A { repeated B b = 1; } message B { %s n = 1; }`
+	r := servingProtobuf(fmt.Sprintf(schema, "uint32"))
+	for kind, want := range map[string]string{"uint64": `{"n":7}`, "sint32": "written as uint32", "float": "written as uint32"} {
+		d := decoder(functions.Decoding{Format: "protobuf", Key: `"k"`, ReaderSchema: fmt.Sprintf(schema, kind)}, r)
+		expectDecoded(t, d, router.Record{Value: framed(1, "\x00\x0a\x02\x08\x07")}, want)
+	}
+}
+
+func TestAMessageIndexNeverSelectsAMapEntry(t *testing.T) {
+	r := servingProtobuf(`syntax = "proto3"; message A { map<int64, double> m = 1; message In { sint64 c = 1; } }`)
+	for _, index := range []string{"\x04\x00\x00", "\x04\x00\x02"} {
+		d := decoder(functions.Decoding{Format: "protobuf", Key: `"k"`}, r)
+		expectDecoded(t, d, router.Record{Value: framed(1, index+"\x08\x07")}, `{"c":-4}`)
+	}
+}
+
 func TestRateLimitedRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limited, refusals, cache := false, 0, &RegistryCache{}

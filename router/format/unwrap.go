@@ -198,6 +198,9 @@ func (u *unwrapper) replaceHeaders(r *router.Record, idHeader string, names []ro
 
 func (u *unwrapper) unwrapChange(r *router.Record) error {
 	s, err := u.debezium.unwrap(r)
+	if err == nil && u.options.Convert && s.connect == nil && (u.source.schema == nil || u.source.schema.IsJSON()) {
+		return errors.New("logicalTypes is convert, but the event has no column types; use Avro or schemas.enable=true, or remove the setting")
+	}
 	if err != nil || s.connect == nil {
 		return err
 	}

@@ -34,6 +34,29 @@ func Columns(in *functions.Ingress, topic *functions.IngressTopic) *Type {
 
 func (t *Type) table() bool { return t != nil && t.Elem != nil && t.Elem.column != "" }
 
+// setType changes the type of the current record, and returns the previous one.
+func (s *Scope) setType(t *Type) (previous *Type) {
+	previous, s.Type, s.variables = s.Type, t, nil
+	return previous
+}
+
+// dividesIntoBuckets reports whether an expression divides by an integer literal and has no other
+// use for a fraction, like value.age / 10 * 10. As a key or an event time, it treats whole cells
+// as integers, because the keys of existing state depend on that.
+func dividesIntoBuckets(root ast.Expr) bool {
+	divides, fractional := false, false
+	ast.PostOrderVisit(root, ast.NewExprVisitor(func(node ast.Expr) {
+		switch call := node.AsCall(); call.FunctionName() {
+		case operators.Divide:
+			_, literal := call.Args()[1].AsLiteral().(types.Int)
+			divides, fractional = true, fractional || !literal
+		case operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
+			fractional = fractional || slices.ContainsFunc(call.Args(), func(e ast.Expr) bool { return e.AsCall().FunctionName() == operators.Divide })
+		}
+	}))
+	return divides && !fractional
+}
+
 // CheckColumns returns an error if the expression compares a column only with literals of other
 // types, which no row can match. e may be nil.
 func (e *Expr) CheckColumns() error {

@@ -61,6 +61,7 @@ type Expr struct {
 	tree    ast.Expr
 	program cel.Program
 	fast    node // nil if there is no fast path
+	buckets bool // see dividesIntoBuckets
 }
 
 // Compile adds an expression to the scope. It returns nil for an empty source.
@@ -84,7 +85,8 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 	for _, reference := range tree.NativeRep().ReferenceMap() {
 		s.JSON = s.JSON || reference.Name == "value" && !s.Text
 	}
-	return &Expr{scope: s, source: source, tree: tree.NativeRep().Expr(), program: program, fast: s.compile(tree.NativeRep().Expr())}, nil
+	root := tree.NativeRep().Expr()
+	return &Expr{scope: s, source: source, tree: root, program: program, fast: s.compile(root), buckets: dividesIntoBuckets(root)}, nil
 }
 
 // Load makes r the current record. The value of a tombstone is null.

@@ -17,6 +17,9 @@ const (
 
 // Time evaluates a Time and returns Unix milliseconds.
 func (e *Expr) Time() (int64, error) {
+	if e.buckets && e.scope.Type.table() {
+		defer e.scope.setType(e.scope.setType(nil))
+	}
 	v, err := e.eval()
 	if err != nil {
 		return 0, err
@@ -68,10 +71,17 @@ func unixMillis(v value, unit string) (int64, error) {
 		n /= 1e6
 	case unit == "" && n >= year1990 && n < year2100:
 		return 0, fmt.Errorf("%d looks like Unix seconds; set eventTimeUnit: s or use timestamp(), or set eventTimeUnit: ms for a time in 1970", n)
+	case unit == "" && n >= 1990e4 && n < 2100e4 && isDate(n):
+		return 0, fmt.Errorf("%d looks like YYYYMMDD; convert it to the form 2026-01-31, or set eventTimeUnit", n)
 	case unit == "" && n >= 1990e10 && n < 2100e10:
 		return 0, fmt.Errorf("%d looks like YYYYMMDDhhmmss; convert it to the form 20260131T093000, or set eventTimeUnit", n)
 	}
 	return checkTime(n)
+}
+
+func isDate(n int64) bool {
+	_, err := time.Parse("20060102", strconv.FormatInt(n, 10))
+	return err == nil
 }
 
 // ParseTime reads Unix milliseconds or an ISO 8601 time. A time without an offset is UTC.

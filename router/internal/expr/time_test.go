@@ -38,6 +38,7 @@ func TestEventTimeUnits(t *testing.T) {
 		{"value", "", "1714557600.25", "looks like Unix seconds"},
 		{"value", "", "20240501100000", "looks like YYYYMMDDhhmmss"},
 		{"value", "", "1714557600123456", "set eventTimeUnit"},
+		{"value", "", "20240501", "looks like YYYYMMDD"},
 		{"value", "ms", "1714557600", "1714557600 <nil>"},
 		{"value", "s", "1714557600.123", at},
 		{"value", "s", "1714557600.123456789", at},

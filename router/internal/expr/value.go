@@ -180,14 +180,16 @@ func (e *Expr) Bool() (bool, error) {
 
 // AppendKey evaluates a Key and appends it to b. Integers become decimal text.
 func (e *Expr) AppendKey(b []byte) ([]byte, error) {
+	if e.buckets && e.scope.Type.table() {
+		defer e.scope.setType(e.scope.setType(nil))
+	}
 	key, err := e.appendKey(b)
-	if s, t := e.scope, e.scope.Type; err != nil && t.table() {
-		// A fraction cannot be a key, so value.id / 100 on a number column means integer division.
-		s.Type, s.variables = nil, nil
+	if err != nil && e.scope.Type.table() {
+		// A fraction cannot be a key, so value.id / value.size on number columns means integer division.
+		defer e.scope.setType(e.scope.setType(nil))
 		if whole, failure := e.appendKey(b); failure == nil {
 			key, err = whole, nil
 		}
-		s.Type, s.variables = t, nil
 	}
 	return key, err
 }

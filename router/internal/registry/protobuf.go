@@ -105,6 +105,11 @@ func (c *protobufCodec) decode(o *Output, f Frame) {
 		return
 	}
 	d, inline := protobufDecoder{Output: o, types: c.types}, ""
+	if c.hasReader {
+		if descriptor = d.resolve(descriptor, payload); descriptor == nil {
+			return
+		}
+	}
 	if o.name([]byte(descriptor.FullName())); o.options.InlineNames {
 		inline = string(descriptor.FullName())
 	}
@@ -127,18 +132,27 @@ func (c *protobufCodec) locate(f Frame) (descriptor protoreflect.MessageDescript
 	messages := c.file.Messages()
 	descriptor = messages.Get(0)
 	for _, i := range index {
-		if i < 0 || i >= messages.Len() {
+		if descriptor = messageAt(messages, i); descriptor == nil {
 			return nil, nil, fmt.Errorf("there is no message at index %v", index)
 		}
-		descriptor = messages.Get(i)
 		messages = descriptor.Messages()
 	}
-	if !c.hasReader {
-		return descriptor, payload, nil
+	return descriptor, payload, nil
+}
+
+// messageAt returns nil if there is no such message. Some serializers count the generated entry
+// types of map fields, and others do not. A record is never such an entry, so an index that selects
+// one must be of the second kind.
+func messageAt(messages protoreflect.MessageDescriptors, index int) protoreflect.MessageDescriptor {
+	if index >= 0 && index < messages.Len() && !messages.Get(index).IsMapEntry() {
+		return messages.Get(index)
 	}
-	reader, err := c.types.FindMessageByName(descriptor.FullName())
-	if err != nil {
-		return nil, nil, fmt.Errorf("the reader schema has no message %s", descriptor.FullName())
+	for i := range messages.Len() {
+		if m := messages.Get(i); !m.IsMapEntry() {
+			if index--; index == -1 {
+				return m
+			}
+		}
 	}
-	return reader.Descriptor(), payload, nil
+	return nil
 }
