@@ -230,9 +230,9 @@ func (c *Client) describe(ctx context.Context, names ...string) ([]TopicDescript
 	return all, nil
 }
 
-// Create is CreateTopic, except that it returns an error if the topic exists.
+// Create is CreateTopic, except that it adds no setting, and returns an error if the topic exists.
 func (c *Client) Create(ctx context.Context, topic string, partitions int, configs map[string]string) error {
-	return named(CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, InSync: AvailableInSync, Required: configs, Exclusive: true}))
+	return named(CreateDurable(ctx, c.adm, TopicSpec{Name: topic, Partitions: partitions, Required: configs, Exclusive: true}))
 }
 
 // Exists says whether a topic exists, and else which names are close to it, best first.
