@@ -250,7 +250,7 @@ func TestLettersBelongToTheJobsIdentity(t *testing.T) {
 		j.Call("t/fan", "other", "1")
 		j.expect(1, 1)
 		j.recreate("second", j.Job("job", "v1", 1), "first")
-		j.expect(3, 3)
+		j.expect(3, 4)
 		blue := j.Job("job", "v1", 2)
 		blue.Namespace = "blue"
 		j.recreate("third", blue, "third")
@@ -307,6 +307,8 @@ func TestARedriveReportsDroppedMessages(t *testing.T) {
 		want                   jobmanager.RedriveView
 	}{
 		{"by its window", "t/sum", "late", jobmanager.RedriveView{Redriven: 1, Late: 1}},
+		{"by one of two windows", "t/sum", "late", jobmanager.RedriveView{Redriven: 1, Late: 1}},
+		{"by an earlier session", "t/sum", "late", jobmanager.RedriveView{Redriven: 1, Late: 1}},
 		{"after a step", "t/stamp", "late", jobmanager.RedriveView{Redriven: 1, Late: 1}},
 		{"after a function", "t/relay", "late", jobmanager.RedriveView{Redriven: 1, Late: 1}},
 		{"by a step", "t/stamp", "filtered", jobmanager.RedriveView{Redriven: 1, Filtered: 1}},
@@ -330,7 +332,14 @@ func TestARedriveReportsDroppedMessages(t *testing.T) {
 				}
 				j.Modules["v1"] = module
 				w := &windowJob{Cluster: j.Cluster, t: t}
-				job := w.spec(abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10})
+				windows := abi.Windows{Kind: abi.WindowSliding, Size: 10, Slide: 10}
+				switch c.name {
+				case "by one of two windows":
+					windows.Size, windows.Slide = 200_000, 10_000
+				case "by an earlier session":
+					windows = abi.Windows{Kind: abi.WindowSession, Size: 200_000}
+				}
+				job := w.spec(windows)
 				job.Ingresses[0].Topics[0].Targets[0].Name = map[bool]string{true: "relay", false: "sum"}[c.failing == "t/relay"]
 				j.Deploy(job)
 				w.send("bad", "5 1")
@@ -343,6 +352,9 @@ func TestARedriveReportsDroppedMessages(t *testing.T) {
 				j.redrive(c.want)
 				if got := *j.expect(c.want.Late, 1)[0].Redriven; got != (jobmanager.Redriven{Times: 1, Dropped: c.dropped}) {
 					t.Errorf("listed as %+v", got)
+				}
+				if late := stateAfter(t, j.Cluster, 0, "job", jobmanager.Running).Totals.Late; c.failing == "t/sum" && len(late) > 0 {
+					t.Errorf("the open letter also counts as late: %v", late)
 				}
 			})
 		})

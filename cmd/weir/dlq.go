@@ -130,7 +130,7 @@ func showRedrive(s *shell, done jobmanager.RedriveView) error {
 			t.row("skipped", plural(done.Superseded, "firing")+" replaced by a later firing")
 		}
 		if done.Unfit > 0 {
-			t.row("skipped", plural(done.Unfit, "dead letter")+" without a function; weir dlq list shows why")
+			t.row("skipped", plural(done.Unfit, "dead letter")+" that cannot be redriven; weir dlq list shows why")
 		}
 		if done.More {
 			t.row("more", "older dead letters may remain; run the command again")
@@ -143,7 +143,7 @@ func showRedrive(s *shell, done jobmanager.RedriveView) error {
 		return usererr.New(plural(done.Failed, "message")+" failed again", "weir dlq list shows why")
 	case done.Late > 0:
 		return usererr.New(plural(done.Late, "message")+" dropped as late",
-			"the window's result is unchanged; correct it downstream, then run weir dlq delete", "see "+see("docs/dead-letters.md"))
+			"the expired window's result is unchanged; correct it downstream, then run weir dlq delete", "see "+see("docs/dead-letters.md"))
 	}
 	return nil
 }

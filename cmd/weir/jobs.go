@@ -56,8 +56,16 @@ func jobCells(j *jobmanager.JobView) []any {
 	}
 	return []any{
 		j.Name, state, j.Version, fmt.Sprintf("%d/%d", j.Tasks, j.Parallelism), count(int64(j.InRate)), count(int64(j.OutRate)),
-		count(j.Lag), millis(j.EpochMillis), millis(j.P99Millis), count(j.DeadLetters), j.Restarts,
+		lagOf(j), millis(j.EpochMillis), millis(j.P99Millis), count(j.DeadLetters), j.Restarts,
 	}
+}
+
+// lagOf returns "-" if no task is measuring the lag. A sleeping job has none, or it would wake.
+func lagOf(j *jobmanager.JobView) string {
+	if j.Tasks == 0 && j.State != jobmanager.Sleeping {
+		return "-"
+	}
+	return count(j.Lag)
 }
 
 // jobDescription is what weir jobs JOB shows.
@@ -119,7 +127,7 @@ func jobRows(t *table, d *jobDescription) {
 	taskRows(t, d.TaskStates)
 	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
-	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), count(d.Lag), count(d.DeadLetters)))
+	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), lagOf(&d.JobView), count(d.DeadLetters)))
 	describeTotals(d.Totals, func(label, text string) { t.row(label, text) })
 	eventTimeRows(t, d.EventTime)
 	for _, next := range d.Schedules {

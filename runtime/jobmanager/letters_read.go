@@ -52,9 +52,10 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 
 // jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
 type jobLetters struct {
-	handle  *jobHandle
-	job     functions.Job
-	created time.Time
+	handle    *jobHandle
+	job       functions.Job
+	created   time.Time
+	inherited []checkpoint.Period // see registry.Record.Inherited
 
 	counts  []checkpoint.LetterCount
 	ledgers map[functions.KeyGroup]deadletter.Ledger
@@ -64,7 +65,7 @@ type jobLetters struct {
 
 func openLetters(ctx context.Context, env *environment, name string) (*jobLetters, error) {
 	r, err := with(ctx, env.jobs, name, func(j *master) (*jobLetters, error) {
-		return &jobLetters{handle: j.handle, job: j.store.version().Job, created: j.store.record.CreatedAt.Truncate(time.Millisecond)}, nil
+		return &jobLetters{handle: j.handle, job: j.store.version().Job, created: j.store.record.CreatedAt.Truncate(time.Millisecond), inherited: j.store.record.Inherited()}, nil
 	})
 	if err != nil || shadow.IsFork(name) { // a fork writes none
 		return r, err
@@ -107,7 +108,7 @@ func (r *jobLetters) visible(l *Letter) bool {
 		ref.Place == deadletter.Uncounted && l.Time.UnixMilli() <= ledger.Cleared:
 		return false
 	case uid == "": // Earlier releases wrote only the name, which one job has at a time.
-		return !l.Time.Before(r.created)
+		return !l.Time.Before(r.created) || slices.ContainsFunc(r.inherited, func(p checkpoint.Period) bool { return p.Contains(l.Time) })
 	}
 	return uid == r.handle.uid || ref.Number < ledger.Inherited[uid]
 }
@@ -118,10 +119,8 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	if shadow.IsFork(r.job.Name) {
 		return nil, nil
 	}
-	if len(r.job.Ingresses)+len(r.job.Egresses) > 0 { // reading uses the job's brokers, registries and secrets
-		if err := config.admit(&r.job, nil); err != nil {
-			return nil, err
-		}
+	if err := config.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
+		return nil, err
 	}
 	letters, copies, err := r.readTopics(ctx, which)
 	if err != nil {

@@ -81,7 +81,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		if err != nil {
 			return nil, err
 		}
-		p.savepoint, p.from, dictionary = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions}, s.Dictionary
+		p.savepoint, p.from, dictionary = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions, Periods: s.PeriodsFor(job)}, s.Dictionary
 		p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
 	case current != nil:
 		running := current.Version(current.Current)

@@ -55,7 +55,7 @@ type JobView struct {
 	Fuel        uint64         `json:"fuel" doc:"Fuel used by functions in this attempt. See docs/sandbox.md for the unit."`
 	InRate      float64        `json:"inRate" doc:"Messages read per second since the previous request."`
 	OutRate     float64        `json:"outRate"`
-	Lag         int64          `json:"lag" doc:"Records between the job's offsets and the high watermarks."`
+	Lag         int64          `json:"lag" doc:"Records between the job's offsets and the high watermarks. It is measured only while tasks run."`
 	EpochMillis float64        `json:"epochMillis" doc:"Median time from trigger to commit of recent checkpoints, in milliseconds."`
 	P99Millis   float64        `json:"p99Millis" doc:"99th percentile of the time from arrival to commit in recent checkpoints, in milliseconds."`
 	Keys        int64          `json:"keys" doc:"Number of state values: one per key and state, per response stored for an Idempotency-Key, and per delayed message."`

@@ -115,6 +115,18 @@ func (o *Operator) Expired(t int64) bool {
 	return o.expired(last)
 }
 
+// PartlyExpired reports whether some, but not all, windows of a message with Time t have expired.
+func (o *Operator) PartlyExpired(t int64) bool {
+	if t > o.Watermark || !o.Spec.EventTime() || o.Spec.Kind == abi.WindowSession {
+		return false
+	}
+	if o.Spec.Kind == abi.WindowCalendar {
+		return o.expired(o.Assign(t).To) && !o.Expired(t)
+	}
+	first, last := o.ends(o.Assign(t).Pane)
+	return o.expired(first) && !o.expired(last)
+}
+
 // Update is the result of the messages that a guest accepted for one pane.
 type Update struct {
 	Count       int64

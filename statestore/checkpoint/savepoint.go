@@ -77,6 +77,7 @@ type Savepoint struct {
 	Letters     []LetterCount        `json:"letters,omitempty"`
 	EventTime   *EventTime           `json:"eventTime,omitempty"`
 	Totals      *Totals              `json:"totals,omitempty"`
+	Periods     []Period             `json:"periods,omitempty"` // of the job and of those that it continues
 }
 
 // savepointDirectory is the prefix of the names of a savepoint's files.

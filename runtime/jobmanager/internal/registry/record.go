@@ -62,6 +62,16 @@ type Origin struct {
 	Savepoint string          `json:"savepoint"`
 	Versions  []functions.Job `json:"versions"`         // whose states may be in it
 	Shadow    *Shadow         `json:"shadow,omitempty"` // set in the candidate fork of a shadow
+
+	Periods []checkpoint.Period `json:"periods,omitzero"` // see Inherited
+}
+
+// Inherited returns a copy of the periods in which the jobs that this one continues had its name.
+func (r *Record) Inherited() []checkpoint.Period {
+	if r.From == nil {
+		return nil
+	}
+	return slices.Clone(r.From.Periods)
 }
 
 // NewRecord returns the unsaved first record of a job. above is the result of Registry.Vacate.

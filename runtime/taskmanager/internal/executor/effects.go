@@ -42,7 +42,7 @@ type applier struct {
 
 	captured *capture.Record // nil unless the current call is being recorded
 
-	lateRedrive []byte // see noteLateOutput
+	lateRedrives map[string]bool // see noteLate
 }
 
 // effect is a validated op with its resolved target.

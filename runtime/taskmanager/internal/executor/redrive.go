@@ -15,15 +15,28 @@ import (
 // window may be in another task, but all tasks share the committed watermarks.
 func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
 	if op.Kind == abi.Send && keyed.Redriven(m) && addsToPane(out) && dropsAsLate(a.scope, out.Target, out.Time) {
-		a.lateRedrive = slices.Clone(functions.Ext(m.Ext, functions.TagRedrive))
+		a.noteLate(m)
 	}
 }
 
-// reportLateOutput adds what noteLateOutput recorded for m to its response.
-func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) {
-	if len(a.lateRedrive) > 0 && slices.Equal(a.lateRedrive, functions.Ext(m.Ext, functions.TagRedrive)) {
-		answer.Header, a.lateRedrive = append(answer.Header, [2]string{deadletter.HeaderDropped, deadletter.Late}), nil
+// noteLate marks the redrive m as late until its response.
+func (a *applier) noteLate(m *functions.Message) {
+	if a.lateRedrives == nil {
+		a.lateRedrives = map[string]bool{}
 	}
+	a.lateRedrives[string(functions.Ext(m.Ext, functions.TagRedrive))] = true
+}
+
+// reportLateOutput adds what noteLate recorded for m to its response.
+func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) {
+	if len(a.lateRedrives) == 0 || !keyed.Redriven(m) {
+		return
+	}
+	id := string(functions.Ext(m.Ext, functions.TagRedrive))
+	if a.lateRedrives[id] && answer.Problem == nil {
+		answer.Header = append(answer.Header, [2]string{deadletter.HeaderDropped, deadletter.Late})
+	}
+	delete(a.lateRedrives, id)
 }
 
 // success returns the response to the request m, which has just passed through the chain.

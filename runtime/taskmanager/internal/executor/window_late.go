@@ -16,7 +16,9 @@ var errDroppedLate = errors.New("the window has expired")
 // divertLate counts a message whose windows have expired, and addresses it to the late handler.
 func (w *windower) divertLate(m *functions.Message) {
 	s, at := w.executor.scope, len(w.store.memory)
-	s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
+	if !keyed.Redriven(m) { // a redrive reports its own outcome, and may be repeated
+		s.Totals.AddLate(string(s.Plan.Functions[m.Target].NameBytes), 1)
+	}
 	w.store.memory = window.AppendLateExt(w.store.memory, m.Ext)
 	m.Ext = w.store.memory[at:]
 }
@@ -34,5 +36,12 @@ func (w *windower) droppedRedrive(spec *abi.Windows, m *functions.Message, first
 // have expired. It reads no state, so it cannot see an open session that reaches back to that time.
 func dropsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
 	o := window.Operator{Spec: s.Plan.Functions[target].Windows, Watermark: s.Watermark(target)}
-	return o.Spec != nil && !o.Spec.HandlesLate && o.Expired(o.Time(eventTime))
+	return o.Spec != nil && (!o.Spec.HandlesLate && o.Expired(o.Time(eventTime)) || o.PartlyExpired(o.Time(eventTime)))
+}
+
+// notePartlyLate records a redrive that joins an open window, but also belongs to an expired one.
+func (w *windower) notePartlyLate(o *window.Operator, m *functions.Message, t int64) {
+	if keyed.Redriven(m) && (o.PartlyExpired(t) || o.MayMissSession(t)) {
+		w.store.applier.noteLate(m)
+	}
 }

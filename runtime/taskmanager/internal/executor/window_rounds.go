@@ -65,6 +65,9 @@ func (w *windower) takeRound(b *invocation, g *batch.Group, left uint64) (taken 
 			if t < slot.From || t >= slot.To || slot.Room == 0 {
 				continue
 			}
+			if t <= o.Watermark {
+				w.notePartlyLate(o, m, t)
+			}
 			slot.Room--
 			b.Add(m, g.Hash)
 		}
