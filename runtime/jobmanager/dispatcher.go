@@ -15,7 +15,7 @@ type dispatcher struct {
 	env   *environment
 	stale atomic.Uint64 // messages dropped because they belong to another attempt
 
-	webhooks webhookQueues
+	webhooks *webhookQueues
 }
 
 // route handles one message. It never waits for a master.

@@ -102,6 +102,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.shadows = &shadows{manager: m, runs: map[string]*shadowRun{}}
 	m.env.scale = m.Scale
 	m.dispatcher.env, m.deployer.env = m.env, m.env
+	m.dispatcher.webhooks = &webhookQueues{}
 	if config.Meter != nil {
 		m.env.instruments = newInstruments(m.env.jobs, &m.dispatcher.stale, config.Meter)
 	}
