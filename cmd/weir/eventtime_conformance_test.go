@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/apiclient"
 )
 
 func TestGoEventTimeConformance(t *testing.T) { testEventTimeConformance(t, "go", "main.go") }
@@ -46,6 +48,10 @@ func testEventTimeConformance(t *testing.T, language, source string) {
 	write(t, a.dir, source, file(filepath.Base(source)))
 	write(t, a.dir, "module.yaml", eventTimeModuleYAML)
 	a.startDev(t)
+	created := func() (bool, error) { return strings.Contains(a.weir(t, "topics"), "\nin "), nil }
+	if err := apiclient.Poll(t.Context(), patience, apiclient.PollInterval, created); err != nil {
+		t.Fatalf("the ingress did not create its topic: %v", err)
+	}
 	for line := range strings.Lines(file("script.txt")) {
 		parts := strings.Split(strings.TrimSpace(line), " | ")
 		a.weir(t, "produce", "in", "unused", parts[0])
