@@ -27,12 +27,17 @@ func Run(t *testing.T, limit uint64) (child bool) {
 		}
 		return false
 	}
-	build, ok := debug.ReadBuildInfo()
-	if race := ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}); runtime.GOOS == "linux" && !race {
+	if runtime.GOOS == "linux" && !Race() {
 		debug.SetMemoryLimit(int64(limit / 2))
 		if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: limit, Max: limit}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return true
+}
+
+// Race reports whether the race detector is on.
+func Race() bool {
+	build, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/weir-run/weir/internal/testenv/capped"
 )
 
 // doubling returns a record that has 2^depth leaves, and no bytes on the wire.
@@ -32,7 +34,11 @@ func expectRefusal(t *testing.T, name, cause string, run func() string) {
 	runtime.ReadMemStats(&before)
 	expect(t, name, run(), "error: "+cause)
 	runtime.ReadMemStats(&after)
-	if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > 128 { // garbage included
+	limit := uint64(128) // garbage included
+	if capped.Race() {
+		limit *= 8 // sync.Pool then drops items at random, such as the matchers of regexp
+	}
+	if allocated := (after.TotalAlloc - before.TotalAlloc) >> 20; allocated > limit {
 		t.Errorf("%s: allocated %d MiB", name, allocated)
 	}
 }
