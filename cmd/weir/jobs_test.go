@@ -65,7 +65,7 @@ see         docs/errors.md#why-a-job-does-not-run: weir help errors why-a-job-do
 tasks       0 of 1
 values      120, 2.1 kB (state values and stored idempotent responses)
 checkpoint  6 at 2026-11-21 07:14:03
-messages    0 in, 0 out, lag 0, 0 dead letters
+messages    0 in, 0 out, lag -, 0 dead letters
 `
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
