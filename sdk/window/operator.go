@@ -116,15 +116,23 @@ func (o *Operator) Expired(t int64) bool {
 }
 
 // PartlyExpired reports whether some, but not all, windows of a message with Time t have expired.
+// An expired session leaves no trace, so one is assumed unless an open session already includes t.
+// Without a Store, the result for sessions is false.
 func (o *Operator) PartlyExpired(t int64) bool {
-	if t > o.Watermark || !o.Spec.EventTime() || o.Spec.Kind == abi.WindowSession {
+	switch {
+	case t > o.Watermark || !o.Spec.EventTime():
+		return false
+	case o.Spec.Kind == abi.WindowCalendar:
+		return o.expired(o.Assign(t).To) && !o.Expired(t)
+	case o.Spec.Kind == abi.WindowSliding:
+		first, last := o.ends(o.Assign(t).Pane)
+		return o.expired(first) && !o.expired(last)
+	case o.Store == nil || !o.expired(t):
 		return false
 	}
-	if o.Spec.Kind == abi.WindowCalendar {
-		return o.expired(o.Assign(t).To) && !o.Expired(t)
-	}
-	first, last := o.ends(o.Assign(t).Pane)
-	return o.expired(first) && !o.expired(last)
+	o.loadWide()
+	p := o.covering(t / o.Spec.Size)
+	return (!p.Exists || p.First > t) && !o.previous(&Pane{Exists: true, First: t}).Exists
 }
 
 // Update is the result of the messages that a guest accepted for one pane.

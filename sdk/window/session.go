@@ -1,10 +1,6 @@
 package window
 
-import (
-	"slices"
-
-	"github.com/weir-run/weir/sdk/abi"
-)
+import "slices"
 
 // The panes of sessions are as long as the gap, so all messages in a pane belong to one session,
 // and a session is a run of adjacent panes that are joined. An aggregating session usually has one
@@ -59,17 +55,6 @@ func (o *Operator) lateForSession(t int64) bool {
 	o.loadWide()
 	p := o.lastPane(Pane{Exists: true, Last: max(o.covering(t/o.Spec.Size).Last, t)})
 	return o.expired(o.end(&p))
-}
-
-// MayMissSession reports whether a message with Time t is so late that it could belong to an expired
-// session, of which nothing is stored. It cannot if an open session already includes that time.
-func (o *Operator) MayMissSession(t int64) bool {
-	if o.Spec.Kind != abi.WindowSession || !o.Spec.EventTime() || !o.expired(t) {
-		return false
-	}
-	o.loadWide()
-	p := o.covering(t / o.Spec.Size)
-	return (!p.Exists || p.First > t) && !o.previous(&Pane{Exists: true, First: t}).Exists
 }
 
 // addToSession prepares the change from old to p, which may give p another number.

@@ -41,7 +41,7 @@ func dropsAsLate(s *scope.Scope, target uint16, eventTime int64) bool {
 
 // notePartlyLate records a redrive that joins an open window, but also belongs to an expired one.
 func (w *windower) notePartlyLate(o *window.Operator, m *functions.Message, t int64) {
-	if keyed.Redriven(m) && (o.PartlyExpired(t) || o.MayMissSession(t)) {
+	if keyed.Redriven(m) && o.PartlyExpired(t) {
 		w.store.applier.noteLate(m)
 	}
 }
