@@ -9,6 +9,8 @@ import (
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
 	"cel.dev/cel-go/interpreter"
+
+	"github.com/weir-run/weir/internal/values"
 )
 
 const (
@@ -129,21 +131,7 @@ func occurrences(args []ref.Val, limitIndex int) int {
 // checkElements applies maxElements to valid JSON.
 func checkElements(data []byte) error {
 	const objectElements = 8 // the least that a Go map allocates
-	n, quoted := 0, false
-	for i := 0; i < len(data) && len(data) > maxElements/objectElements; i++ {
-		switch c := data[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{':
-			n += objectElements
-		case c == ',' || c == '[':
-			n++
-		}
-	}
-	if n > maxElements {
+	if values.Exceeds(data, objectElements, 1, maxElements) {
 		return errors.New("the value exceeds the limit of 2 million elements for this expression; use plain field paths, or a step")
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+
+	"github.com/weir-run/weir/internal/values"
 )
 
 // Schemas and records come from tenants, so each limit is checked before the work that it bounds.
@@ -46,21 +48,7 @@ var (
 
 // checkTreeSize estimates the memory that JSON text takes after parsing.
 func checkTreeSize(text []byte) error {
-	size, quoted := 0, false
-	for i := 0; i < len(text) && size <= maxTreeBytes; i++ {
-		switch c := text[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{':
-			size += objectBytes
-		case c == ',' || c == '[':
-			size += memberBytes
-		}
-	}
-	if size > maxTreeBytes {
+	if values.Exceeds(text, objectBytes, memberBytes, maxTreeBytes) {
 		return errTreeTooLarge
 	}
 	return nil
