@@ -9,7 +9,7 @@ import (
 )
 
 // NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
-func NamespaceOf(ctx context.Context, m *Manager, name string) (string, error) {
+func (m *Manager) NamespaceOf(ctx context.Context, name string) (string, error) {
 	if h := m.env.jobs.get(name); h != nil {
 		if job := h.owned.Load().job; job != nil {
 			return job.Namespace, nil

@@ -1,8 +1,6 @@
 package jobmanager
 
-import (
-	"time"
-)
+import "time"
 
 // alarm is a master's only timer. It fires at the earliest time that any component asked for, so a
 // component that is woken early must ask again.

@@ -15,12 +15,12 @@ import (
 // Rollback returns to the version that ran before the current one was deployed. The job keeps its
 // state.
 func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
-	return RollbackTo(ctx, m, name, 0)
+	return m.RollbackTo(ctx, name, 0)
 }
 
-// RollbackTo is Manager.Rollback to any retained version, or to the previous one if version is 0.
+// RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
 // It changes nothing if the version is already current.
-func RollbackTo(ctx context.Context, m *Manager, name string, version int) (JobView, error) {
+func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
 		return JobView{}, unknownJob(name)

@@ -55,7 +55,7 @@ func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) 
 func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
 	err := error(checkpoint.ErrNotExist)
 	var s *checkpoint.Savepoint
-	if savepointName.MatchString(name) {
+	if wellFormed(name) {
 		s, err = checkpoint.ReadSavepoint(ctx, c.storage, name)
 	}
 	if errors.Is(err, checkpoint.ErrNotExist) {

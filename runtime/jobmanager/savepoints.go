@@ -12,12 +12,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// savepointName is what a savepoint may be called: an element of a file's name, and of a path of the API.
-var savepointName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,249}$`)
+// savepointName matches NAME or NAME@NAMESPACE, which is used in file names and URL paths.
+var savepointName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*(@[A-Za-z0-9._-]+)?$`)
+
+func wellFormed(name string) bool { return len(name) <= 250 && savepointName.MatchString(name) }
 
 // SavepointView is a savepoint as the API shows it.
 type SavepointView struct {
@@ -39,10 +42,14 @@ type SavepointView struct {
 	UsedBy      []string  `json:"usedBy,omitempty" doc:"Jobs that were started from the savepoint and still read its files, which prevents its deletion. Omitted in lists."`
 }
 
-func defaultName(job string) string { return job + "-" + time.Now().UTC().Format("20060102T150405Z") }
+// defaultName returns a savepoint name made of a job's name and the current time.
+func defaultName(job string) string {
+	name, namespace := qualified.Split(job)
+	return qualified.Join(name+"-"+time.Now().UTC().Format("20060102T150405Z"), namespace)
+}
 
 func checkName(name string) error {
-	if _, err := strconv.ParseUint(name, 10, 64); err != nil && savepointName.MatchString(name) {
+	if _, err := strconv.ParseUint(qualified.Name(name), 10, 64); err != nil && wellFormed(name) {
 		return nil
 	}
 	return refusal(http.StatusUnprocessableEntity, "savepoint-name", "invalid savepoint name",
@@ -247,4 +254,17 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 		return err
 	}
 	return s.Delete(ctx, m.env.config.Storage)
+}
+
+// SavepointIDs returns the sorted cluster-wide names of all savepoints, without reading their files.
+func (m *Manager) SavepointIDs(ctx context.Context) (ids []string, _ error) {
+	const prefix = "savepoints/"
+	files, err := m.env.config.Storage.List(ctx, prefix)
+	for _, file := range files {
+		if id, _, ok := strings.Cut(strings.TrimPrefix(file, prefix), "/"); ok {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -108,7 +109,7 @@ func (d *directory) downstreamOf(name string) (jobs []*jobHandle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, h := range d.byName {
-		if slices.Contains(h.owned.Load().job.After, name) {
+		if slices.Contains(h.owned.Load().job.After, qualified.Name(name)) {
 			jobs = append(jobs, h)
 		}
 	}
@@ -117,8 +118,10 @@ func (d *directory) downstreamOf(name string) (jobs []*jobHandle) {
 
 // inNamespace returns the job with a name, or nil if the namespace has none.
 func (d *directory) inNamespace(namespace, name string) *jobHandle {
-	if h := d.get(name); h != nil && h.owned.Load().job.Namespace == namespace {
-		return h
+	for _, id := range []string{qualified.Join(name, namespace), name} {
+		if h := d.get(id); h != nil && h.owned.Load().job.Namespace == namespace {
+			return h
+		}
 	}
 	return nil
 }
@@ -136,7 +139,7 @@ func (d *directory) checkUpstream(job *functions.Job, current *registry.Record) 
 			problem = "does not exist in namespace " + job.Namespace + "; deploy it first"
 		case !h.owned.Load().job.Bounded():
 			problem = "never finishes; it needs bounded ingresses only, and no schedule"
-		case d.waitsFor(h, job.Name, map[*jobHandle]bool{}):
+		case d.waitsFor(h, qualified.Name(job.Name), map[*jobHandle]bool{}):
 			problem = "itself waits for " + job.Name + "; remove one of the dependencies"
 		default:
 			continue

@@ -11,12 +11,12 @@ import (
 
 // webhook finds a webhook in the current version of a job.
 func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
-	h := d.get(name)
+	h := d.inNamespace(namespace, name)
 	if h == nil {
 		return nil, nil
 	}
 	job := h.owned.Load().job
-	for i := 0; job != nil && job.Namespace == namespace && i < len(job.Webhooks); i++ {
+	for i := range job.Webhooks {
 		if job.Webhooks[i].ID == id {
 			return job, &job.Webhooks[i]
 		}
