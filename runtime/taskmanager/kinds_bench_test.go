@@ -8,14 +8,13 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
 	"github.com/weir-run/weir/internal/testenv/processor"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
 // ServeMaps sets who keeps the maps of the guest.
-func (c called) ServeMaps(m *executor.Maps) { c.Instance.ServeMaps(m) }
+func (c called) ServeMaps(m *Maps) { c.Instance.ServeMaps(m) }
 
 // kindOf is a task whose records go to one of the functions of testdata/kinds.
 func kindOf(b testing.TB, module loaded, kind string, keys int) *testTask {

@@ -1,7 +1,7 @@
 package taskmanager
 
 import (
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 )
 
@@ -27,4 +27,4 @@ type Module = plan.Module
 
 // Maps implements abi.Maps, the host calls through which a running guest accesses maps, lists and
 // aggregates. An Invoker that has the method ServeMaps(*Maps) receives it before each Call.
-type Maps = executor.Maps
+type Maps = collections.Maps

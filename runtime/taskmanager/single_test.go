@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/ingress"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
@@ -29,10 +28,10 @@ func (drawingModule) NewInvoker(func(int, []byte)) (Invoker, error) {
 
 type drawing struct {
 	counting
-	maps *executor.Maps
+	maps *Maps
 }
 
-func (d *drawing) ServeMaps(m *executor.Maps) { d.maps = m }
+func (d *drawing) ServeMaps(m *Maps) { d.maps = m }
 
 func (d *drawing) Call(in []byte, _ int64, _ uint64) ([]byte, error) {
 	if err := d.reader.Open(in); err != nil {

@@ -22,8 +22,8 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 	if x.meter != nil {
 		x.meter.Called(module, &b.Batch, res.fuel)
 	}
-	if x.maps.err != nil {
-		return x.maps.err
+	if x.maps.Err() != nil {
+		return x.maps.Err()
 	}
 	if res.err == nil {
 		res.err = b.result.Open(res.output, b.NumGroups, b.encoder.Counts())
@@ -35,11 +35,11 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 		return x.refuse(b, res.err.Error())
 	}
 	if x.scope.Plan.HasCollections {
-		if x.maps.full && b.Len > 1 {
+		if x.maps.Full() && b.Len > 1 {
 			x.leaveAll(b)
 			return nil
 		}
-		x.maps.resolve()
+		x.maps.Resolve()
 	}
 	x.applier.writes, x.applier.targets = x.applier.writes[:0], targetCache{}
 	x.timers.Recycle()
@@ -50,15 +50,15 @@ func (x *Executor) apply(module int, b *invocation, res response) error {
 		x.applier.effects = nil
 	}
 	x.scope.Changed()
-	if x.maps.err != nil {
-		return x.maps.err
+	if x.maps.Err() != nil {
+		return x.maps.Err()
 	}
 	return x.applier.write()
 }
 
 // applyAll applies the effects of all groups, in order.
 func (x *Executor) applyAll(b *invocation) error {
-	quick := len(x.maps.shared.changes) == 0 && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && x.output.DryRun == nil && !x.scope.Plan.HasWindows
+	quick := !x.maps.NeedsCommit() && len(b.renewals.list) == 0 && !x.tracer.Active() && b.states <= partBytes && x.output.DryRun == nil && !x.scope.Plan.HasWindows
 	end := 0 // end of the current range of groups that may take the fast path
 	for i := 0; i < b.NumGroups; {
 		if i >= end && quick && x.applier.captured == nil {
@@ -83,8 +83,8 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 	g := &b.Groups[i]
 	before := len(x.applier.writes)
 	bad, err := x.applier.stage(b, g)
-	if err == nil && len(x.maps.writes) > 0 {
-		bad, err = g.First, x.maps.stage(i, b.result.Done())
+	if err == nil && x.maps.NeedsStage() {
+		bad, err = g.First, x.maps.Stage(i, b.result.Done())
 	}
 	if err == nil && x.scope.Plan.HasWindows {
 		bad, err = g.First, x.windows.stage(b, i, before)
@@ -100,8 +100,8 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 		x.leave(b, g.First)
 		return nil
 	}
-	if len(x.maps.shared.changes) > 0 {
-		x.maps.broadcast(x.broadcast, i, b.result.Done())
+	if x.maps.NeedsCommit() {
+		x.maps.Commit(x.broadcast, i, b.result.Done())
 	}
 	if len(b.renewals.list) > 0 {
 		x.applier.renew(b, i, before)

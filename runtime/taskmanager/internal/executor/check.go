@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -43,7 +44,7 @@ func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
 			return g.First, fmt.Errorf("state %d of %d bytes is larger than the limit of %d", write.Index, len(write.Value), statestore.MaxValueBytes)
 		}
 		written += len(write.Value)
-		e := extend(&a.writes)
+		e := scratch.Extend(&a.writes)
 		e.Group, e.State, e.Hash, e.Key = functions.GroupOf(g.Hash, a.scope.Groups), function.States[write.Index], g.Hash, b.Messages[g.First].Key
 		e.Value, e.Present, e.Expires = write.Value, !write.Delete, function.Lifetimes.Expiry(write.Index, a.scope.Now)
 	}
@@ -54,7 +55,7 @@ func (a *applier) stage(b *invocation, g *batch.Group) (bad int16, err error) {
 	}
 	a.effects = a.effects[:0]
 	for r.Ops() > 0 {
-		e := extend(&a.effects)
+		e := scratch.Extend(&a.effects)
 		r.NextOp(&e.Op)
 		e.link = nil
 		if err := a.checkOp(function, e); err != nil {

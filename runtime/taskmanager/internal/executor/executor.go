@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/held"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/capture"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/heat"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
@@ -27,6 +28,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/statestore"
 )
@@ -72,7 +74,7 @@ type Executor struct {
 
 	runner  runner
 	applier applier
-	maps    Maps
+	maps    collections.Buffer
 	windows *windower // nil until needed
 
 	batches    []invocation        // by module
@@ -81,7 +83,7 @@ type Executor struct {
 	leftovers  []functions.Message // messages to run again one by one
 	control    []functions.Message // see RunQueued
 	fired      []statestore.Entry  // scratch for Fire
-	timerBytes scratch             // backs the timers in the batches
+	timerBytes scratch.Arena       // backs the timers in the batches
 	prefetched int                 // queue position up to which states were prefetched
 	baseSeed   uint64
 	sequence   uint64 // counts messages and calls
@@ -98,9 +100,9 @@ func New(c Config) *Executor {
 	}
 	x.applier = applier{scope: c.Scope, state: c.State, exchange: c.Exchange, timers: c.Timers, output: c.Output, calls: c.Calls, tracer: c.Tracer}
 	x.applier.lastRequest = 1e19 + c.Seed%8e18 // stored in decimal; a fixed length lets simulated runs replay
-	x.maps = Maps{scope: c.Scope, state: c.State, seed: c.Seed, staged: &x.applier.writes}
+	x.maps = collections.New(c.Scope, c.State, c.Seed, &x.applier.writes)
 	x.runner = runner{
-		scope: c.Scope, account: c.Account, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
+		scope: c.Scope, account: c.Account, state: c.State, maps: &x.maps, log: &functionLog{plan: c.Scope.Plan, write: c.GuestLog},
 		mayScout: c.LocalTasks <= scoutingTasks, invokers: make([]plan.Invoker, modules),
 	}
 	return x
@@ -122,7 +124,7 @@ func (x *Executor) Switch(next *Instances) {
 	x.batches = make([]invocation, len(next.invokers))
 	x.applier.targets = targetCache{}
 	x.windows = nil // the new plan may drop states whose panes are cached
-	x.maps.shrink()
+	x.maps.Shrink()
 	x.scope.Stats.Warm.Store(true)
 }
 
@@ -133,7 +135,7 @@ func (x *Executor) Release() {
 	x.Remote.Shrink()
 	x.timerBytes, x.fired, x.chain, x.windows = nil, nil, nil, nil
 	x.applier.writes, x.applier.effects, x.applier.ext, x.applier.links = nil, nil, nil, nil
-	x.maps.shrink()
+	x.maps.Shrink()
 	x.scope.Stats.Warm.Store(false)
 }
 
@@ -204,7 +206,7 @@ func (x *Executor) Recycle() {
 	clear(x.control)
 	x.control = x.control[:0]
 	x.queue.Recycle()
-	x.timerBytes.recycle()
+	x.timerBytes.Recycle()
 }
 
 // prefetchMessages is the number of queued messages whose states are prefetched together.

@@ -87,7 +87,7 @@ func (x *Executor) addTimer(b *invocation, m *functions.Message, hash uint64) {
 	if x.queue.ParkIfBlocked(m) {
 		return
 	}
-	m.Key, m.Value, m.Ext = x.timerBytes.keep(m.Key), x.timerBytes.keep(m.Value), x.timerBytes.keep(m.Ext) // the entry is about to be deleted
+	m.Key, m.Value, m.Ext = x.timerBytes.Keep(m.Key), x.timerBytes.Keep(m.Value), x.timerBytes.Keep(m.Ext) // the entry is about to be deleted
 	m.SenderKey = m.Key
 	x.scope.Expose()
 	b.Add(m, hash)

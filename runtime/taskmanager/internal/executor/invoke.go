@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/collections"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -49,7 +51,8 @@ func closeAll(invokers []plan.Invoker) {
 type runner struct {
 	scope    *scope.Scope
 	account  *quota.Account
-	maps     *Maps
+	state    *keyed.Store
+	maps     *collections.Buffer
 	log      *functionLog
 	mayScout bool
 

@@ -39,7 +39,7 @@ func (x *Executor) RunReadOnly(m *functions.Message) (router.Answer, error) {
 	}
 	x.scope.Stats.Invocations.Add(1)
 	res, err := x.runner.invoke(&b.Batch, p.request)
-	if err = errors.Join(err, x.maps.err); err != nil {
+	if err = errors.Join(err, x.maps.Err()); err != nil {
 		return router.Answer{}, err
 	}
 	if x.meter != nil {
@@ -69,7 +69,7 @@ func (x *Executor) readResponse(r *abi.Result, migrates bool) (router.Answer, er
 		return rejection(code, string(text)), nil
 	case failed:
 		return answer, fmt.Errorf("%s", text)
-	case r.NextState(new(abi.StateWrite)) && !migrates, len(x.maps.writes) > 0 && x.maps.used == 0, len(x.maps.shared.changes) > 0:
+	case r.NextState(new(abi.StateWrite)) && !migrates, x.maps.Modified():
 		return answer, errReadOnly
 	}
 	for op := new(abi.Op); r.NextOp(op); {

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -61,17 +60,3 @@ func (a *applier) renew(b *invocation, group, first int) {
 func wrote(writes []statestore.Entry, state uint16) bool {
 	return slices.ContainsFunc(writes, func(w statestore.Entry) bool { return w.State == state })
 }
-
-// use renews a map entry that get has just found, and returns an abi.Maps result. Reads do not
-// identify their message, so the write is attributed to the group's first.
-func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
-	e := &m.reads[group]
-	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.scope.Now) {
-		return 0
-	}
-	m.used |= 1 << group
-	return m.write(group, 0, index, key, e.Value, true)
-}
-
-// errRenewal makes a partly failed group run one by one, so that the failed message renews nothing.
-var errRenewal = errors.New("cannot tell which message used a map entry")

@@ -1,11 +1,7 @@
 package executor
 
 import (
-	"slices"
-
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
 	"github.com/weir-run/weir/statestore"
@@ -20,8 +16,6 @@ const (
 	// scoutPause is the number of batches without a scout after one failed or cost more than it
 	// saved. The pause doubles on each repeat, up to longestPause, and halves on success.
 	scoutPause, longestPause = 64, 1 << 14
-	// aheadBytes limits the read-ahead of an iteration, estimated from the mean entry size.
-	aheadBytes = 256 << 10
 )
 
 // scout is a prefetch run: it finds the entries that a batch will read from a remote backend, so
@@ -36,12 +30,14 @@ type scout struct {
 
 // callWithMaps calls a guest that may access collections.
 func (r *runner) callWithMaps(b *batch.Batch, req request, invoker plan.Invoker) ([]byte, error) {
-	found, scouted := r.runScout(b, req)
-	r.maps.serve(b, invoker)
-	out, err := invoker.Call(req.input, req.now, req.seed)
-	if r.maps.remote != nil {
-		r.scouts[req.module].record(min(found, r.maps.prefetch.reads)+r.maps.prefetch.trips, scouted, fuelOf(invoker))
+	if _, remote := r.state.Backend.(statestore.Remote); !remote {
+		r.maps.Serve(b, invoker)
+		return invoker.Call(req.input, req.now, req.seed)
 	}
+	found, scouted := r.runScout(b, req)
+	r.maps.Serve(b, invoker)
+	out, err := invoker.Call(req.input, req.now, req.seed)
+	r.scouts[req.module].record(r.maps.RemoteReads(found), scouted, fuelOf(invoker))
 	return out, err
 }
 
@@ -61,9 +57,6 @@ func (s *scout) record(entries int, scouted, spent int64) {
 // runScout runs a batch on the module's scout if that is likely to pay off, and loads the entries
 // that it missed. It returns their number and the scout's fuel.
 func (r *runner) runScout(b *batch.Batch, req request) (found int, spent int64) {
-	if _, remote := r.maps.state.Backend.(statestore.Remote); !remote {
-		return 0, 0
-	}
 	if r.scouts == nil {
 		r.scouts = make([]scout, len(r.scope.Plan.Modules))
 	}
@@ -84,16 +77,14 @@ func (r *runner) runScout(b *batch.Batch, req request) (found int, spent int64) 
 		s.invoker = fresh
 		r.account.Charge(quota.Fuel, fuelOf(fresh))
 	}
-	r.maps.serve(b, s.invoker)
-	r.maps.prefetch.scouting = true
-	_, err := s.invoker.Call(req.input, req.now, req.seed)
-	r.maps.prefetch.scouting, spent = false, fuelOf(s.invoker)
+	r.maps.Serve(b, s.invoker)
+	var err error
+	found = r.maps.Scout(func() { _, err = s.invoker.Call(req.input, req.now, req.seed) })
+	spent = fuelOf(s.invoker)
 	r.account.Charge(quota.Fuel, spent)
 	if err != nil { // a real failure recurs in the real call
 		s.fail()
 	}
-	found = len(r.maps.prefetch.missed)
-	r.maps.fetch()
 	return found, spent
 }
 
@@ -112,87 +103,4 @@ func (s *scout) close() {
 		s.invoker.Close()
 		s.invoker = nil
 	}
-}
-
-// mayRead reports whether the guest gets the real value of a remote entry. A scout gets only cached
-// ones.
-func (m *Maps) mayRead(e *statestore.Entry) bool {
-	if m.prefetch.scouting {
-		return !m.miss(e)
-	}
-	if m.prefetch.reads++; !m.remote.Cached(e) {
-		m.prefetch.trips++
-	}
-	return true
-}
-
-// miss reports whether a remote entry is uncached, and if so notes it for fetch.
-func (m *Maps) miss(e *statestore.Entry) (missing bool) {
-	if m.remote.Cached(e) {
-		return false
-	}
-	again := func(noted statestore.Entry) bool { return noted.Hash == e.Hash && noted.State == e.State }
-	size := len(e.Key) + m.remote.Largest(e.State)
-	if len(m.prefetch.missed) < keyed.ScanEntries && m.prefetch.missedBytes+size <= keyed.MaxPrefetchBytes && !slices.ContainsFunc(m.prefetch.missed[max(len(m.prefetch.missed)-batch.MaxMessages, 0):], again) {
-		m.prefetch.missedBytes += size
-		m.prefetch.missed = append(m.prefetch.missed, statestore.Entry{Group: e.Group, State: e.State, Hash: e.Hash, Key: slices.Clone(e.Key)})
-	}
-	return true
-}
-
-// fetch loads the missed entries into the backend's cache.
-func (m *Maps) fetch() {
-	if len(m.prefetch.missed) > 0 {
-		m.readAll(m.prefetch.missed)
-	}
-	clear(m.prefetch.missed)
-	m.prefetch.missed, m.prefetch.missedBytes = m.prefetch.missed[:0], 0
-}
-
-// lookAhead loads the next entries of an iteration together if the first is uncached, and adds the
-// cost to work. key returns the nth remaining key. It returns false to stop a scout, which would
-// otherwise skip every entry as absent.
-func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte, work *int64) bool {
-	address := m.state.Home(m.address(group), state)
-	var e statestore.Entry
-	lacks := func(i int) bool {
-		m.name = functions.AppendMapEntry(m.name[:0], address, key(i))
-		e = statestore.Entry{Group: m.keyGroup(group), State: state | functions.MapEntries, Hash: functions.Hash(m.name), Key: m.name}
-		return m.written(e.State, e.Hash, e.Key) == nil && !m.remote.Cached(&e)
-	}
-	if m.prefetch.evicted || !lacks(0) {
-		return true
-	}
-	kept := m.state.State(e.State)
-	for i := range min(left, batch.MaxMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
-		if *work += listedWrite; lacks(i) {
-			m.miss(&e)
-		}
-	}
-	if m.prefetch.scouting {
-		return false
-	}
-	m.fetch()
-	m.prefetch.evicted = lacks(0)
-	return true
-}
-
-// fetchIndexes loads all indexes that stage will read, in one round trip.
-func (m *Maps) fetchIndexes() {
-	for i := range m.writes {
-		if w := &m.writes[i]; w.listed && (w.present != w.existed || w.expires != 0) {
-			m.miss(&statestore.Entry{Group: m.keyGroup(w.group), State: w.state &^ functions.MapEntries, Hash: m.batch.Groups[w.group].Hash, Key: m.address(w.group)})
-		}
-	}
-	m.fetch()
-}
-
-// prefetchState tracks one call's reads from a remote backend.
-type prefetchState struct {
-	scouting    bool               // the guest is a scout
-	evicted     bool               // the cache did not keep what lookAhead loaded, so it stops for this call
-	missed      []statestore.Entry // entries for the next fetch
-	missedBytes int                // upper bound on their size
-	reads       int                // entries that the guest read
-	trips       int                // reads that needed their own round trip
 }

@@ -71,8 +71,8 @@ func (x *Executor) applyRun(b *invocation, from, to int) (n int, err error) {
 		}
 	}
 	run := b.result.Run(b.run[:to-from], x.applier.targets.room(first), runBytes)
-	for i := 0; i < len(run) && len(x.maps.writes) > 0; i++ {
-		if refused := x.maps.stage(from+i, 1); refused != nil {
+	for i := 0; i < len(run) && x.maps.NeedsStage(); i++ {
+		if refused := x.maps.Stage(from+i, 1); refused != nil {
 			b.result.Pass(run[:i+1])
 			x.applier.applySingles(b, run[:i], from)
 			return i + 1, x.fail(b.First(&b.Groups[from+i]), refused.Error())

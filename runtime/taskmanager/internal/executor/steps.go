@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -71,7 +72,7 @@ func (c *Chain) Run(route *plan.Route, inputs []functions.Message, times Timesta
 	c.Outputs, c.effects, c.results, c.size = c.Outputs[:0], c.effects[:0], c.results[:0], 0
 	clear(c.Failures[:])
 	for i := range inputs {
-		e := extend(&c.Outputs)
+		e := scratch.Extend(&c.Outputs)
 		e.Key, e.Value, e.Time, e.Input = inputs[i].Key, inputs[i].Value, inputs[i].Time, i
 	}
 	for at, step := range route.Steps {
@@ -180,7 +181,7 @@ func (c *Chain) collect(at int, e *Element) error {
 		return errors.New(string(text))
 	}
 	for r.Ops() > 0 {
-		op := extend(&c.effects)
+		op := scratch.Extend(&c.effects)
 		op.step, op.cause = step, *e
 		r.NextOp(&op.Op)
 		switch {

@@ -131,6 +131,6 @@ func (w *windower) release(o *window.Operator, id int64) error {
 // there is one. No batch may be running.
 func ReleaseFiring(x *Executor, m *functions.Message) error {
 	w := windowerOf(x)
-	defer w.store.memory.recycle()
+	defer w.store.memory.Recycle()
 	return w.release(w.openAddress(m, functions.Hash(m.Key)), keptID(m))
 }

@@ -29,7 +29,7 @@ func (w *windower) divertLate(m *functions.Message) {
 func (w *windower) droppedRedrive(spec *abi.Windows, m *functions.Message, first int) bool {
 	a := w.store.applier
 	return keyed.Redriven(m) && hasHandler(m, abi.HandlerLate) && !spec.HandlesLate &&
-		len(a.writes) == first && len(a.effects) == 0 && len(w.executor.maps.shared.changes) == 0
+		len(a.writes) == first && len(a.effects) == 0 && !w.executor.maps.NeedsCommit()
 }
 
 // dropsAsLate reports whether a function drops a message with this event time because its windows

@@ -88,7 +88,7 @@ func (w *windower) read(b *invocation) error {
 		e, p := &b.entries[w.slots[i]], &w.panes[i]
 		p.Parse(p.Number, e.Value)
 		if e.Value = p.Data; a.scope.Plan.Functions[b.Groups[i].Target].Windows.Full {
-			p.Data, e.Value, e.Present = w.store.memory.keep(p.Data), nil, false // stage may follow a write
+			p.Data, e.Value, e.Present = w.store.memory.Keep(p.Data), nil, false // stage may follow a write
 		}
 	}
 	b.states = valueBytes(b.entries)

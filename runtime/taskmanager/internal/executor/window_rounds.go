@@ -33,7 +33,7 @@ func (w *windower) call(module int) error {
 		if err = errors.Join(err, w.store.err); err != nil {
 			return err
 		}
-		w.store.memory.recycle()
+		w.store.memory.Recycle()
 	}
 	return nil
 }

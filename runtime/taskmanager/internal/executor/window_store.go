@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
@@ -25,7 +26,7 @@ type paneStore struct {
 	state   uint16
 	err     error // a backend failure, which ends the attempt
 
-	memory  scratch // backs keys, values and rewritten messages for one round
+	memory  scratch.Arena // backs keys, values and rewritten messages for one round
 	entries []statestore.Entry
 }
 
@@ -42,7 +43,7 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 	used := len(s.memory)
 	s.entries = s.entries[:0]
 	for i := range n {
-		s.locate(extend(&s.entries), from.Plus(i))
+		s.locate(scratch.Extend(&s.entries), from.Plus(i))
 	}
 	s.err = errors.Join(s.err, s.applier.state.Read(s.applier.scope.Now, s.entries))
 	s.memory = s.memory[:used]
@@ -57,9 +58,9 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 
 // Write implements window.Store.
 func (s *paneStore) Write(id window.ID, value []byte) {
-	e := extend(&s.applier.writes)
+	e := scratch.Extend(&s.applier.writes)
 	s.locate(e, id)
-	e.Value, e.Present = s.memory.keep(value), value != nil
+	e.Value, e.Present = s.memory.Keep(value), value != nil
 }
 
 // SetTimer implements window.Store.

@@ -1,4 +1,4 @@
-package executor
+package collections
 
 import (
 	"encoding/binary"

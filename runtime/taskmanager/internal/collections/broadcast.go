@@ -1,4 +1,4 @@
-package executor
+package collections
 
 import (
 	"encoding/binary"
@@ -54,8 +54,8 @@ func (m *Maps) writeBroadcast(group, message int, state uint16, key, value []byt
 	return 0
 }
 
-// broadcast submits the changes of a group's first done messages.
-func (m *Maps) broadcast(to *keyed.Broadcaster, group, done int) {
+// Commit submits the broadcast changes of a group's first done messages.
+func (m *Buffer) Commit(to *keyed.Broadcaster, group, done int) {
 	for _, c := range m.shared.changes {
 		if c.group == group && c.message < done {
 			to.Submit(c.value)

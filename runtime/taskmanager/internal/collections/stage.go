@@ -1,21 +1,22 @@
-package executor
+package collections
 
 import (
 	"bytes"
 	"errors"
 
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/statestore"
 )
 
-// resolve finds out which written entries are new, in bulk, before stage needs to know.
-func (m *Maps) resolve() {
+// Resolve finds out which written entries are new, in bulk, before Stage needs to know.
+func (m *Buffer) Resolve() {
 	for writes := m.writes; len(writes) > 0; {
 		some := writes[:min(len(writes), keyed.ScanEntries)]
 		m.unknown, writes = m.unknown[:0], writes[len(some):]
 		for i := range some {
 			if w := &some[i]; w.listed && !w.known {
-				m.fill(extend(&m.unknown), w)
+				m.fill(scratch.Extend(&m.unknown), w)
 			}
 		}
 		if len(m.unknown) == 0 || !m.readAll(m.unknown) {
@@ -33,9 +34,9 @@ func (m *Maps) resolve() {
 	}
 }
 
-// stage moves the writes of a group's first done messages to staged. On an error, it stages
+// Stage moves the writes of a group's first done messages to staged. On an error, it stages
 // nothing.
-func (m *Maps) stage(group, done int) error {
+func (m *Buffer) Stage(group, done int) error {
 	from := m.settled
 	for m.settled < len(m.writes) && m.writes[m.settled].group <= group {
 		m.settled++
@@ -51,10 +52,10 @@ func (m *Maps) stage(group, done int) error {
 			continue
 		}
 		if !w.listed || w.present && w.existed && w.expires == 0 { // the index does not change
-			m.fill(extend(m.staged), w)
+			m.fill(scratch.Extend(m.staged), w)
 			continue
 		}
-		m.fill(extend(&m.finals), w)
+		m.fill(scratch.Extend(&m.finals), w)
 		m.existed = append(m.existed, w.existed)
 	}
 	if len(m.finals) == 0 {

@@ -1,4 +1,5 @@
-package executor
+// Package collections serves a running guest's maps, lists and aggregates; see Buffer.
+package collections
 
 import (
 	"bytes"
@@ -12,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -27,9 +29,38 @@ const (
 	keptWrites = 4 << 20
 )
 
-// Maps implements abi.Maps, the host calls through which a running guest accesses maps, lists and
-// aggregates. Writes are buffered, tagged with their message, until the response says which
-// messages succeeded.
+// Buffer holds one guest call's writes to collections, tagged with their message, until the response
+// says which messages succeeded. Reads see the buffered writes, and nothing reaches the backend
+// during the call, so a failed message leaves no trace.
+//
+// The executor calls Serve before the guest runs, Resolve after it, and then Stage and Commit for
+// each group in order. A Buffer belongs to the task's goroutine.
+type Buffer struct{ Maps }
+
+// New returns a Buffer that appends the writes of successful messages to staged.
+func New(s *scope.Scope, state *keyed.Store, seed uint64, staged *[]statestore.Entry) Buffer {
+	return Buffer{Maps{scope: s, state: state, seed: seed, staged: staged}}
+}
+
+// Err returns a failure of the backend, which must end the attempt.
+func (m *Buffer) Err() error { return m.err }
+
+// Full reports whether a write was refused for lack of room, which a smaller batch may have.
+func (m *Buffer) Full() bool { return m.full }
+
+// NeedsStage reports whether there are writes for Stage.
+func (m *Buffer) NeedsStage() bool { return len(m.writes) > 0 }
+
+// NeedsCommit reports whether there are changes for Commit.
+func (m *Buffer) NeedsCommit() bool { return len(m.shared.changes) > 0 }
+
+// Modified reports whether the call changed a collection. Writes that may be renewals do not count.
+func (m *Buffer) Modified() bool { return m.NeedsStage() && m.used == 0 || m.NeedsCommit() }
+
+// Shrink frees all buffers.
+func (m *Buffer) Shrink() { m.shrink() }
+
+// Maps is the guest's side of a Buffer, and implements abi.Maps. Package taskmanager exports it.
 type Maps struct {
 	scope  *scope.Scope
 	state  *keyed.Store
@@ -38,14 +69,14 @@ type Maps struct {
 	batch  *batch.Batch
 	err    error // a backend failure, which ends the attempt
 
-	writes  []mapWrite // in group order
-	latest  []int32    // hash table of index+1 into writes; a Go map costs 10% of BenchmarkKinds
-	shift   uint8      // see bucket
-	memory  scratch    // backs names and values
-	size    int        // total size of the writes
-	full    bool       // a write was refused, so the messages must run one by one
-	settled int        // number of writes that stage has handled
-	used    uint64     // a bit for each group whose reads renewed an entry
+	writes  []mapWrite    // in group order
+	latest  []int32       // hash table of index+1 into writes; a Go map costs 10% of BenchmarkKinds
+	shift   uint8         // see bucket
+	memory  scratch.Arena // backs names and values
+	size    int           // total size of the writes
+	full    bool          // a write was refused, so the messages must run one by one
+	settled int           // number of writes that stage has handled
+	used    uint64        // a bit for each group whose reads renewed an entry
 	shared  broadcastWrites
 
 	reads   []statestore.Entry // each group's last read, which its next write usually targets
@@ -65,7 +96,6 @@ type Maps struct {
 	changes keyed.Indexer
 }
 
-// shrink frees all buffers.
 func (m *Maps) shrink() { *m = Maps{scope: m.scope, state: m.state, seed: m.seed, staged: m.staged} }
 
 // mapWrite is a message's last write to an entry.
@@ -102,13 +132,13 @@ func (m *Maps) Begin() {
 	}
 }
 
-// serve connects a guest to the collections of a batch.
-func (m *Maps) serve(b *batch.Batch, invoker plan.Invoker) {
+// Serve connects a guest to the collections of a batch.
+func (m *Buffer) Serve(b *batch.Batch, invoker plan.Invoker) {
 	m.batch, m.prefetch.reads, m.prefetch.trips, m.prefetch.evicted = b, 0, 0, false
 	m.remote, _ = m.state.Backend.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {
-		guest.ServeMaps(m)
+		guest.ServeMaps(&m.Maps)
 	}
 }
 
@@ -328,7 +358,7 @@ func (m *Maps) put(w *mapWrite) int {
 		m.size += size
 	}
 	if again {
-		last.value, last.present, last.expires = m.memory.keep(w.value), w.present, w.expires
+		last.value, last.present, last.expires = m.memory.Keep(w.value), w.present, w.expires
 		m.keys.add(last)
 		return 0
 	}
@@ -336,9 +366,9 @@ func (m *Maps) put(w *mapWrite) int {
 		w.known, w.existed = true, e.Present
 	}
 	bucket := m.bucket(w.hash)
-	to := extend(&m.writes) // field by field, as in Batch.Add
+	to := scratch.Extend(&m.writes) // field by field, as in Batch.Add
 	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
-	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.memory.keep(w.name), m.memory.keep(w.value)
+	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.memory.Keep(w.name), m.memory.Keep(w.value)
 	*bucket = int32(len(m.writes))
 	if 2*len(m.writes) > len(m.latest) {
 		m.rehash(64 - m.shift + 2)
@@ -352,3 +382,17 @@ func (m *Maps) overflow() int {
 	m.full = true
 	return abi.MapFull
 }
+
+// use renews a map entry that get has just found, and returns an abi.Maps result. Reads do not
+// identify their message, so the write is attributed to the group's first.
+func (m *Maps) use(group, index int, s *plan.Collection, key []byte) int {
+	e := &m.reads[group]
+	if m.written(s.State|functions.MapEntries, functions.Hash(m.name), m.name) != nil || s.Covers(e.Expires, m.scope.Now) {
+		return 0
+	}
+	m.used |= 1 << group
+	return m.write(group, 0, index, key, e.Value, true)
+}
+
+// errRenewal makes a partly failed group run one by one, so that the failed message renews nothing.
+var errRenewal = errors.New("cannot tell which message used a map entry")

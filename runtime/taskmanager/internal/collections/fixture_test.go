@@ -1,0 +1,54 @@
+package collections
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
+	"github.com/weir-run/weir/statestore"
+)
+
+// fixture drives a Buffer as the executor does.
+type fixture struct {
+	Buffer
+	t      testing.TB
+	call   batch.Batch
+	output []statestore.Entry
+}
+
+func newFixture(t testing.TB, backend statestore.Backend, states ...functions.StateSpec) *fixture {
+	t.Cleanup(func() { _ = backend.Close() })
+	x, s := &fixture{t: t}, tasktest.NewScope(t, nil, states...)
+	x.Buffer = New(s, keyed.New(s, backend), 1, &x.output)
+	return x
+}
+
+// begin starts a call with the same number of messages for each address.
+func (x *fixture) begin(messages int, addresses ...string) {
+	x.call.Reset()
+	for _, address := range addresses {
+		key := []byte(address)
+		for range messages {
+			x.call.Add(&functions.Message{Key: key}, functions.Hash(key))
+		}
+	}
+	x.Serve(&x.call, nil)
+}
+
+// commit ends a call in which so many messages of each group succeeded.
+func (x *fixture) commit(done ...int) {
+	x.output = x.output[:0]
+	x.Resolve()
+	for group, n := range done {
+		if err := x.Stage(group, n); err != nil {
+			x.t.Fatal(err)
+		}
+		x.Commit(nil, group, n)
+	}
+	if err := errors.Join(x.Err(), x.state.Write(x.output)); err != nil {
+		x.t.Fatal(err)
+	}
+}
