@@ -10,7 +10,6 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -109,5 +108,5 @@ func (t *task) releaseLetter(l *deadletter.Letter) error {
 	if !known || t.scope.GroupOf(m.Key) != l.Ref.Group {
 		return nil
 	}
-	return executor.ReleaseFiring(t.executor, m)
+	return t.executor.Windows().ReleaseFiring(m)
 }

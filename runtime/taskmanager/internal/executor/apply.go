@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 )
 
 // manyEffects is the capacity above which the effects buffer is freed. A guest can return about
@@ -87,12 +88,12 @@ func (x *Executor) applyGroup(b *invocation, i int) error {
 		bad, err = g.First, x.maps.Stage(i, b.result.Done())
 	}
 	if err == nil && x.scope.Plan.HasWindows {
-		bad, err = g.First, x.windows.stage(b, i, before)
+		bad, err = g.First, x.windows.Stage(&b.Batch, i, b.result.Done(), before)
 	}
 	if err != nil {
 		x.applier.writes = x.applier.writes[:before]
-		if errors.Is(err, errDroppedLate) {
-			return x.windows.refuseRedrive(b.First(g), "dropped-late", err.Error())
+		if errors.Is(err, windows.ErrDroppedLate) {
+			return x.windows.RefuseRedrive(b.First(g), "dropped-late", err.Error())
 		}
 		if g.Count == 1 {
 			return x.fail(&b.Messages[bad], err.Error())

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
@@ -43,7 +44,7 @@ type response struct {
 func (x *Executor) callModule(i int) error {
 	x.scope.Worked = true
 	if x.scope.Plan.HasWindows {
-		return windowerOf(x).call(i)
+		return x.Windows().Run(i)
 	}
 	return x.callBatch(i)
 }
@@ -151,7 +152,7 @@ func (x *Executor) fail(m *functions.Message, cause string) error {
 // failAttempt is fail, but a terminal failure is the last attempt whatever the retry policy.
 func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool) error {
 	if x.scope.Plan.HasWindows {
-		if ignore, err := windowerOf(x).failed(m, terminal); ignore || err != nil {
+		if ignore, err := x.Windows().Failed(m, terminal); ignore || err != nil {
 			return err
 		}
 	}
@@ -187,7 +188,7 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	}
 	letter := output.Letter{
 		Topic: function.DeadLetter, Cluster: x.scope.Plan.DeadLetterCluster, Key: key, Value: m.Value, Ext: output.Headers(m.Ext), Cause: cause, Where: output.Origin(m.Ext),
-		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: keptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
+		Function: name.String(), Address: string(key), Attempts: int(m.Attempts), Kept: windows.KeptID(m) != 0, Message: new(*m), // a copy, so that m does not escape
 		Idempotency: string(functions.Ext(m.Ext, functions.TagIdempotency)), ValueType: string(functions.Ext(m.Ext, functions.TagType)),
 	}
 	if functions.Ext(m.Ext, functions.TagTombstone) != nil {

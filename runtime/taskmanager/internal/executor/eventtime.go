@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -56,5 +57,5 @@ func uncountLate(s *scope.Scope, m *functions.Message) {
 func countsAsLate(s *scope.Scope, m *functions.Message) bool {
 	return m.Time <= s.Watermark(m.Target) && s.Plan.Functions[m.Target].EventTime != nil &&
 		m.Attempts == 0 && m.Kind != functions.KindMigrate && (m.Sender != m.Target || string(m.SenderKey) != string(m.Key)) &&
-		(s.Plan.Functions[m.Target].Windows == nil || !hasHandler(m, abi.HandlerFire))
+		(s.Plan.Functions[m.Target].Windows == nil || !windows.IsFiring(m))
 }

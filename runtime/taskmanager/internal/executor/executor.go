@@ -30,6 +30,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -75,7 +76,7 @@ type Executor struct {
 	runner  runner
 	applier applier
 	maps    collections.Buffer
-	windows *windower // nil until needed
+	windows *windows.Driver // nil until needed
 
 	batches    []invocation        // by module
 	part       *invocation         // scratch for callParts

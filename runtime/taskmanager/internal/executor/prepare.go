@@ -36,7 +36,7 @@ func (x *Executor) prepare(module int, b *invocation) (prepared, error) {
 
 // readStates reads the states of all groups in one backend call. Filling consecutive groups of one
 // function state by state saves 1% of BenchmarkEngine's instructions.
-func (x *Executor) readStates(b *invocation) error {
+func (x *Executor) readStates(b *invocation) (err error) {
 	b.entries = b.entries[:0]
 	for groups := b.Groups[:b.NumGroups]; len(groups) > 0; {
 		n := sameFunction(groups)
@@ -48,9 +48,10 @@ func (x *Executor) readStates(b *invocation) error {
 		groups = groups[n:]
 	}
 	if x.scope.Plan.HasWindows {
-		return windowerOf(x).read(b)
+		err = x.Windows().Read(&b.Batch, b.entries)
+	} else {
+		err = x.state.Read(x.scope.Now, b.entries)
 	}
-	err := x.state.Read(x.scope.Now, b.entries)
 	b.states = valueBytes(b.entries)
 	return err
 }

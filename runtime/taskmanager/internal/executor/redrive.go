@@ -8,13 +8,14 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
 // noteLateOutput records that the request m is a redrive whose output a window will drop. The
 // window may be in another task, but all tasks share the committed watermarks.
 func (a *applier) noteLateOutput(m, out *functions.Message, op *effect) {
-	if op.Kind == abi.Send && keyed.Redriven(m) && addsToPane(out) && dropsAsLate(a.scope, out.Target, out.Time) {
+	if op.Kind == abi.Send && keyed.Redriven(m) && windows.AddsToPane(out) && windows.DropsAsLate(a.scope, out.Target, out.Time) {
 		a.noteLate(m)
 	}
 }
@@ -43,7 +44,7 @@ func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) 
 func (c *Chain) success(m *functions.Message) router.Answer {
 	answer := router.Answer{Status: http.StatusNoContent}
 	late := func(e Element) bool {
-		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return dropsAsLate(c.x.scope, target, e.Time) })
+		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return windows.DropsAsLate(c.x.scope, target, e.Time) })
 	}
 	switch {
 	case !keyed.Redriven(m) || len(c.route.Targets) == 0:

@@ -1,4 +1,4 @@
-package executor
+package windows
 
 import (
 	"errors"
@@ -18,9 +18,9 @@ var (
 )
 
 // paneStore implements window.Store for the address of one message. Panes are stored like the
-// entries of a map, without an index. Writes are buffered in the applier.
+// entries of a map, without an index. Writes are staged in the executor.
 type paneStore struct {
-	applier *applier
+	task    *Config
 	message *functions.Message
 	group   functions.KeyGroup
 	state   uint16
@@ -45,7 +45,7 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 	for i := range n {
 		s.locate(scratch.Extend(&s.entries), from.Plus(i))
 	}
-	s.err = errors.Join(s.err, s.applier.state.Read(s.applier.scope.Now, s.entries))
+	s.err = errors.Join(s.err, s.task.State.Read(s.task.Scope.Now, s.entries))
 	s.memory = s.memory[:used]
 	for i := range s.entries {
 		if !s.entries[i].Present {
@@ -58,32 +58,32 @@ func (s *paneStore) Read(values [][]byte, from window.ID, n int) [][]byte {
 
 // Write implements window.Store.
 func (s *paneStore) Write(id window.ID, value []byte) {
-	e := scratch.Extend(&s.applier.writes)
+	e := scratch.Extend(s.task.Writes)
 	s.locate(e, id)
 	e.Value, e.Present = s.memory.Keep(value), value != nil
 }
 
 // SetTimer implements window.Store.
 func (s *paneStore) SetTimer(t window.Timer, clock window.Clock, due int64) {
-	a, m, token := s.applier, s.message, s.token(t)
+	m, token := s.message, s.token(t)
 	d := timers.Delayed{Due: due, Token: token, Event: clock == window.EventTime, Message: functions.Message{
 		Target: m.Target, Sender: m.Target, Kind: functions.KindSend, Time: m.Time,
 		Key: m.Key, SenderKey: m.Key, Value: token, Ext: windowTimerExt,
 	}}
 	if clock == window.Immediate {
-		a.deliver(&d.Message)
+		s.task.Executor.Deliver(d.Message)
 		return
 	}
 	if d.Event {
 		d.Due = min(due, functions.EndOfTime)
-		d.Message.Time = d.Due - a.scope.Plan.Functions[m.Target].Windows.Delay() // the time of the firing
+		d.Message.Time = d.Due - s.task.Scope.Plan.Functions[m.Target].Windows.Delay() // the time of the firing
 	}
-	a.writes = append(a.writes, a.timers.Schedule(s.group, &d))
+	*s.task.Writes = append(*s.task.Writes, s.task.Timers.Schedule(s.group, &d))
 }
 
 // CancelTimer implements window.Store.
 func (s *paneStore) CancelTimer(t window.Timer) {
-	s.applier.cancelDelayed(s.message.Target, s.message.Key, s.token(t))
+	*s.task.Writes = append(*s.task.Writes, s.task.Timers.Cancel(s.group, s.message.Target, s.message.Key, s.token(t)))
 }
 
 func (s *paneStore) token(t window.Timer) []byte {

@@ -1,0 +1,40 @@
+package executor
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
+)
+
+// Windows returns the task's window driver, which it creates on first use.
+func (x *Executor) Windows() *windows.Driver {
+	if x.windows == nil {
+		x.windows = windows.New(windows.Config{
+			Executor: windowHost{x}, Scope: x.scope, State: x.state, Queue: x.queue, Timers: x.timers,
+			Output: x.output, Writes: &x.applier.writes, MaxCallBytes: maxCallBytes,
+		})
+	}
+	return x.windows
+}
+
+// windowHost implements windows.Executor.
+type windowHost struct{ *Executor }
+
+func (x windowHost) RunBatch(module int) error     { return x.callBatch(module) }
+func (x windowHost) RunMerge(module int) error     { return x.call(module, &x.batches[module]) }
+func (x windowHost) HasEffects() bool              { return len(x.applier.effects) > 0 || x.maps.NeedsCommit() }
+func (x windowHost) Deliver(m functions.Message)   { x.applier.deliver(&m) }
+func (x windowHost) NoteLate(m *functions.Message) { x.applier.noteLate(m) }
+
+func (x windowHost) Answer(m *functions.Message, a router.Answer) error {
+	return x.applier.answer(m, a)
+}
+
+func (x windowHost) DeadLetter(m *functions.Message, cause string) error {
+	return x.failAttempt(m, cause, true)
+}
+
+func (x windowHost) Random() uint64 {
+	x.sequence++
+	return x.seed()
+}

@@ -1,0 +1,185 @@
+// Package windows connects the window operator of sdk/window to a task; see Driver.
+package windows
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore"
+)
+
+// maxPaneBytes limits an accumulator, or one message of a full window.
+const maxPaneBytes = 4 << 20
+
+// Executor is what a Driver needs from the task's executor.
+type Executor interface {
+	Batch(module int) *batch.Batch
+	// RunBatch runs a module's batch, and RunMerge runs it without counting it as input.
+	RunBatch(module int) error
+	RunMerge(module int) error
+	// HasEffects reports whether the group being staged has effects other than state writes.
+	HasEffects() bool
+	Deliver(m functions.Message) // by value, so that timers do not escape to the heap
+	Answer(m *functions.Message, answer router.Answer) error
+	DeadLetter(m *functions.Message, cause string) error
+	// NoteLate marks a redrive as late in its response.
+	NoteLate(m *functions.Message)
+	Random() uint64
+}
+
+// Config connects a Driver to the other components of its task.
+type Config struct {
+	Executor     Executor
+	Scope        *scope.Scope
+	State        *keyed.Store
+	Queue        *queue.Queue
+	Timers       *timers.Index
+	Output       *output.Buffer
+	Writes       *[]statestore.Entry // the executor's staged writes
+	MaxCallBytes int
+}
+
+// Driver runs the window functions of one task, on the task's goroutine.
+//
+// The guest sees the accumulator of one pane as an ordinary value state. Run therefore divides a
+// batch into rounds in which each address uses one pane, and hands each round to the executor. The
+// executor calls Read and Stage, which redirect the state to that pane, and Failed, which keeps a
+// failed firing in the state until it is redriven.
+type Driver struct {
+	task     Config
+	store    paneStore
+	operator window.Operator
+	cache    window.Cache
+	pending  batch.Batch         // the messages that Run divides into rounds
+	bridges  []functions.Message // for the sessions that the current round has joined
+	merging  *merge              // nil unless the current call is one
+
+	// These fields describe the current call.
+	adding uint64                         // a bit for each group that adds to a pane
+	panes  [batch.MaxMessages]window.Pane // of those groups, before the call
+	slots  [batch.MaxMessages]int         // where their accumulators are in the entries of Read
+}
+
+// New returns a Driver. It caches panes, so a new plan needs a new Driver.
+func New(c Config) *Driver {
+	w := &Driver{task: c}
+	w.store.task = &w.task
+	return w
+}
+
+// open returns the operator for a group's address, or nil if its function has no windows.
+func (w *Driver) open(b *batch.Batch, g *batch.Group) *window.Operator {
+	return w.openAddress(b.First(g), g.Hash)
+}
+
+// openAddress is open for the address of a message, whose key has the given hash.
+func (w *Driver) openAddress(m *functions.Message, hash uint64) *window.Operator {
+	s, o := w.task.Scope, &w.operator
+	f := &s.Plan.Functions[m.Target]
+	if f.Windows == nil {
+		return nil
+	}
+	w.store.message, w.store.group, w.store.state = m, functions.GroupOf(hash, s.Groups), f.States[f.WindowState]
+	o.Spec, o.Store, o.Now, o.Watermark = f.Windows, &w.store, s.Now, s.Watermark(m.Target)
+	o.NarrowPanes = s.NarrowPanes
+	o.Cache, w.cache.State, w.cache.Key = &w.cache, w.store.state, w.store.message.Key
+	return o
+}
+
+// AddsToPane reports whether a message for a window function goes to its default handler.
+func AddsToPane(m *functions.Message) bool {
+	return m.Kind != functions.KindMigrate && abi.PseudoHeader(m.Ext, abi.HeaderHandler) == nil
+}
+
+// Read reads a batch's states, with the accumulators of its panes.
+func (w *Driver) Read(b *batch.Batch, entries []statestore.Entry) error {
+	at := 0
+	w.adding = 0
+	for i := range b.NumGroups {
+		g := &b.Groups[i]
+		f := &w.task.Scope.Plan.Functions[g.Target]
+		if o := w.open(b, g); o != nil && AddsToPane(b.First(g)) {
+			w.adding |= 1 << i
+			w.panes[i].Number, w.slots[i] = o.Locate(o.Time(b.First(g).Time)), at+f.WindowState
+			w.store.locate(&entries[w.slots[i]], window.ID{Pane: w.panes[i].Number})
+		}
+		at += len(f.Reads)
+	}
+	if err := w.task.State.Read(w.task.Scope.Now, entries); err != nil {
+		return err
+	}
+	for i := range b.NumGroups {
+		if w.adding&(1<<i) == 0 {
+			continue
+		}
+		e, p := &entries[w.slots[i]], &w.panes[i]
+		p.Parse(p.Number, e.Value)
+		if e.Value = p.Data; w.task.Scope.Plan.Functions[b.Groups[i].Target].Windows.Full {
+			p.Data, e.Value, e.Present = w.store.memory.Keep(p.Data), nil, false // stage may follow a write
+		}
+	}
+	return w.store.err
+}
+
+// Stage replaces a group's write to the window state by an update of its pane. The group's writes
+// start at index first, and done of its messages succeeded. An error fails the group.
+func (w *Driver) Stage(b *batch.Batch, group, done, first int) error {
+	g := &b.Groups[group]
+	o := w.open(b, g)
+	if o == nil {
+		return nil
+	}
+	u := window.Update{Count: int64(done), First: math.MaxInt64}
+	if i := slices.IndexFunc((*w.task.Writes)[first:], func(e statestore.Entry) bool { return e.State == w.store.state }); i >= 0 {
+		u.Data = (*w.task.Writes)[first+i].Value
+		*w.task.Writes = slices.Delete(*w.task.Writes, first+i, first+i+1)
+	}
+	if u.Count == 0 {
+		return nil
+	}
+	if w.adding&(1<<group) == 0 {
+		return w.stageHandler(o, b.First(g), u.Data, first)
+	}
+	from, at := len(w.store.memory), g.First
+	for range u.Count {
+		m := &b.Messages[at]
+		u.First, u.Last, at = min(u.First, o.Time(m.Time)), max(u.Last, o.Time(m.Time)), b.Next[at]
+		if o.Spec.Full {
+			w.store.memory = window.AppendMessage(append(w.store.memory, ','), m.Value)
+			u.Data = w.store.memory[from+1:]
+		}
+	}
+	if len(u.Data) == 0 || len(u.Data) > maxPaneBytes {
+		return fmt.Errorf("the window's accumulator or message has %d bytes; it must have 1 to %d", len(u.Data), maxPaneBytes)
+	}
+	o.Add(&w.panes[group], &u)
+	if o.Bridged() {
+		w.noteBridge(b.First(g))
+	}
+	return nil
+}
+
+// stageHandler is stage for a message that a named handler has accepted.
+func (w *Driver) stageHandler(o *window.Operator, m *functions.Message, accumulator []byte, first int) error {
+	switch id := KeptID(m); {
+	case id != 0:
+		o.Kept().Release(id)
+	case w.merging != nil && len(accumulator) > 0 && len(accumulator) <= maxPaneBytes:
+		o.Merge(&w.merging.earlier, &w.merging.later, accumulator)
+		w.merging.done = true
+	case w.droppedRedrive(o.Spec, m, first):
+		return ErrDroppedLate
+	}
+	return nil
+}
