@@ -16,6 +16,12 @@
 //	quota     throttles a namespace
 //	monitor   produces metrics and spans
 //
+// The executor delegates to three more:
+//
+//	collections  serves a guest's maps, lists and aggregates
+//	windows      runs window functions
+//	steps        runs the steps of an ingress
+//
 // The worker composes the rest:
 //
 //	plan       resolves a job version

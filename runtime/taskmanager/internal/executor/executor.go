@@ -29,6 +29,7 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/remote"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/windows"
 	"github.com/weir-run/weir/statestore"
@@ -87,8 +88,8 @@ type Executor struct {
 	timerBytes scratch.Arena       // backs the timers in the batches
 	prefetched int                 // queue position up to which states were prefetched
 	baseSeed   uint64
-	sequence   uint64 // counts messages and calls
-	chain      *Chain // nil until steps run
+	sequence   uint64       // counts messages and calls
+	chain      *steps.Chain // nil until steps run
 }
 
 // New returns an Executor. It creates module instances on demand, unless Start does so first.
@@ -276,7 +277,7 @@ func (x *Executor) collect() error {
 		}
 		b := &x.batches[function.Module]
 		if m.Kind == functions.KindRequest {
-			done, err := x.deduplicate(b, &m)
+			done, err := x.deduplicate(b.Messages[:b.Len], &m)
 			if err != nil {
 				return err
 			}
@@ -296,13 +297,13 @@ func (x *Executor) collect() error {
 
 // deduplicate reports whether a request must not run now. It replays the stored response to a
 // repeated Idempotency-Key, and requeues a request whose original is in the same batch.
-func (x *Executor) deduplicate(b *invocation, m *functions.Message) (bool, error) {
+func (x *Executor) deduplicate(batched []functions.Message, m *functions.Message) (bool, error) {
 	key := functions.Ext(m.Ext, functions.TagIdempotency)
 	if key == nil {
 		return false, nil
 	}
-	for i := range b.Len {
-		if keyed.SameRequest(&b.Messages[i], m) {
+	for i := range batched {
+		if keyed.SameRequest(&batched[i], m) {
 			x.queue.Append(m)
 			return true, nil
 		}

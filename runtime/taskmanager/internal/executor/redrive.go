@@ -1,9 +1,6 @@
 package executor
 
 import (
-	"net/http"
-	"slices"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
@@ -38,20 +35,4 @@ func (a *applier) reportLateOutput(m *functions.Message, answer *router.Answer) 
 		answer.Header = append(answer.Header, [2]string{deadletter.HeaderDropped, deadletter.Late})
 	}
 	delete(a.lateRedrives, id)
-}
-
-// success returns the response to the request m, which has just passed through the chain.
-func (c *Chain) success(m *functions.Message) router.Answer {
-	answer := router.Answer{Status: http.StatusNoContent}
-	late := func(e Element) bool {
-		return slices.ContainsFunc(c.route.Targets, func(target uint16) bool { return windows.DropsAsLate(c.x.scope, target, e.Time) })
-	}
-	switch {
-	case !keyed.Redriven(m) || len(c.route.Targets) == 0:
-	case len(c.Outputs) == 0:
-		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Filtered}}
-	case slices.ContainsFunc(c.Outputs, late):
-		answer.Header = [][2]string{{deadletter.HeaderDropped, deadletter.Late}}
-	}
-	return answer
 }

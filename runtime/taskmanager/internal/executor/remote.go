@@ -47,7 +47,7 @@ type remoteHost struct {
 
 func (h *remoteHost) Duplicate(m *functions.Message) (bool, error) {
 	h.batch.Reset()
-	return h.x.deduplicate(&h.batch, m)
+	return h.x.deduplicate(h.batch.Messages[:h.batch.Len], m)
 }
 
 func (h *remoteHost) Check(function uint16, ops []abi.Op) error {

@@ -1,295 +1,81 @@
 package executor
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"slices"
-
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// maxChainBytes limits the results of all steps for one record, since each step can multiply them.
-const maxChainBytes = 64 << 20
-
-// Element is a record on its way through a chain of steps.
-type Element struct {
-	Key, Value []byte
-	Time       int64
-	Input      int // index of the input that it derives from
-}
-
-// Timestamps receives the event times that leave a chain. now is the wall clock.
-type Timestamps interface {
-	Observe(timestamp, now int64)
-	Punctuate(watermark, now int64)
-}
-
-// Chain runs records through the steps of a route, one step at a time. Nothing takes effect before
-// the last step has run, so a record that fails anywhere has no effects and can be redriven whole.
-type Chain struct {
-	// These fields are the results of Run. They are valid until it is called again.
-	Outputs  []Element
-	Failures [batch.MaxMessages]string // the cause by input, or ""
-	Passed   [batch.MaxMessages]bool   // the input led to an output, a message or an egress record
-
-	x       *Executor
-	route   *plan.Route
-	inputs  []functions.Message
-	pending []Element // the input of the running step
-	effects []stepEffect
-	results []byte // backs the elements and effects
-	size    int    // of all results in this run
-	call    invocation
-}
-
-// stepEffect is an op other than an output.
-type stepEffect struct {
-	effect
-	step  uint16
-	cause Element
-}
-
-// Chain returns the executor's chain.
-func (x *Executor) Chain() *Chain {
+// Chain returns the task's chain of steps, which it creates on first use.
+func (x *Executor) Chain() *steps.Chain {
 	if x.chain == nil {
-		x.chain = &Chain{x: x}
+		h := &stepHost{x: x}
+		x.chain = steps.New(h, &h.call.Batch, x.scope, x.meter)
 	}
 	return x.chain
 }
 
-// Run runs at most batch.MaxMessages inputs and applies their sends and egress records. It returns
-// false, without any effect, if the inputs need too much memory and must run one by one. times may
-// be nil.
-func (c *Chain) Run(route *plan.Route, inputs []functions.Message, times Timestamps) (ok bool, err error) {
-	c.route, c.inputs = route, inputs
-	c.Outputs, c.effects, c.results, c.size = c.Outputs[:0], c.effects[:0], c.results[:0], 0
-	clear(c.Failures[:])
-	for i := range inputs {
-		e := scratch.Extend(&c.Outputs)
-		e.Key, e.Value, e.Time, e.Input = inputs[i].Key, inputs[i].Value, inputs[i].Time, i
-	}
-	for at, step := range route.Steps {
-		c.pending, c.Outputs = c.Outputs, c.pending[:0]
-		if at > 0 {
-			c.x.scope.Load.Sent(load.Function(route.Steps[at-1]), load.Function(step), len(c.pending))
-		}
-		for rest := c.pending; len(rest) > 0 && c.size <= maxChainBytes; {
-			n, err := c.invoke(at, rest)
-			if err != nil {
-				return false, err
-			}
-			rest = rest[n:]
-		}
-		if c.size > maxChainBytes {
-			if len(inputs) > 1 {
-				return false, nil
-			}
-			c.fail(step, 0, fmt.Sprintf("the record has grown to more than %d bytes of output", maxChainBytes))
-		}
-		c.Outputs = slices.DeleteFunc(c.Outputs, func(e Element) bool { return c.Failures[e.Input] != "" })
-	}
-	c.markPassed()
-	c.apply(times)
-	return true, nil
+// stepHost implements steps.Executor.
+type stepHost struct {
+	x       *Executor
+	call    invocation
+	effects []effect
 }
 
-func (c *Chain) markPassed() {
-	clear(c.Passed[:])
-	for i := range c.Outputs {
-		c.Passed[c.Outputs[i].Input] = true
-	}
-	for i := range c.effects {
-		if op := &c.effects[i]; op.Kind == abi.Send || op.Kind == abi.Egress {
-			c.Passed[op.cause.Input] = true
-		}
-	}
-}
-
-// invoke runs the step at a position on one batch of the leading elements, and returns their number.
-func (c *Chain) invoke(at int, elements []Element) (n int, err error) {
-	x, b, step := c.x, &c.call, c.route.Steps[at]
-	for b.Reset(); n < len(elements) && !b.Full(); n++ {
-		e, m := &elements[n], &b.Messages[n]
-		m.Target, m.Sender, m.Kind, m.Time = step, functions.NoSender, functions.KindIngress, e.Time
-		if m.Key, m.Value, m.Ext = e.Key, e.Value, c.inputs[e.Input].Ext; at > 0 {
-			m.Ext = InheritedExt(m.Ext)
-		}
-		b.LinkAlone()
-	}
-	switch cause, err := c.callGuest(x.scope.Plan.Functions[step].Module); {
-	case err != nil:
-		return 0, err
-	case cause == "":
-		x.applier.targets = targetCache{}
-		for i := 0; b.result.Next(); i++ {
-			if err := c.collect(at, &elements[i]); err != nil {
-				c.fail(step, elements[i].Input, err.Error())
-			}
-		}
-	case n == 1:
-		c.fail(step, elements[0].Input, cause)
-	default: // find the element at fault
-		for i := 0; i < n && c.size <= maxChainBytes; i++ {
-			if c.Failures[elements[i].Input] != "" {
-				continue
-			}
-			if _, err := c.invoke(at, elements[i:i+1]); err != nil {
-				return 0, err
-			}
-		}
-	}
-	return n, nil
-}
-
-// callGuest calls a module and opens a copy of its result, or returns why the whole call failed.
-func (c *Chain) callGuest(module int) (cause string, err error) {
-	x, b := c.x, &c.call
+func (h *stepHost) Call(module int, memory *scratch.Arena) (r *abi.Result, cause string, err error) {
+	x, b := h.x, &h.call
 	if cause := x.encode(b); cause != "" {
-		return cause, nil
+		return nil, cause, nil
 	}
 	x.scope.Stats.Invocations.Add(uint64(b.Len))
 	res, err := x.runner.invoke(&b.Batch, request{module: module, input: b.encoder.Bytes(), now: x.scope.Now, seed: x.seed()})
 	if err != nil {
-		return "", err
+		return nil, "", err
 	}
 	x.scope.Load.Called(&b.Batch, res.fuel)
 	if x.meter != nil {
 		x.meter.Called(module, &b.Batch, res.fuel)
 	}
 	if res.err == nil {
-		from := len(c.results) // earlier views stay valid if it grows
-		c.results, c.size = append(c.results, res.output...), c.size+len(res.output)
-		res.err = b.result.Open(c.results[from:], b.NumGroups, b.encoder.Counts())
+		res.err = b.result.Open(memory.Keep(res.output), b.NumGroups, b.encoder.Counts())
 	}
 	if res.err != nil {
-		return res.err.Error(), x.runner.replace(module)
+		return nil, res.err.Error(), x.runner.replace(module)
 	}
-	return "", nil
+	x.applier.targets = targetCache{}
+	return &b.result, "", nil
 }
 
-// collect validates and keeps the ops that a step returned for an element.
-func (c *Chain) collect(at int, e *Element) error {
-	r, step := &c.call.result, c.route.Steps[at]
-	if _, text, failed := r.Failure(); failed {
-		return errors.New(string(text))
-	}
-	for r.Ops() > 0 {
-		op := scratch.Extend(&c.effects)
-		op.step, op.cause = step, *e
-		r.NextOp(&op.Op)
-		switch {
-		case op.Kind == abi.Send && len(op.Target) == 0:
-			c.effects = c.effects[:len(c.effects)-1]
-			if err := c.checkOutput(at, &op.Op); err != nil {
-				return err
-			}
-			c.Outputs = append(c.Outputs, Element{Key: op.Key, Value: op.Value, Time: e.Time, Input: e.Input})
-			continue
-		case op.Kind == abi.Stamp:
-			e.Time = op.Delay
-		case op.Kind != abi.Send && op.Kind != abi.Egress && op.Kind != abi.Punctuate:
-			return errors.New("a step cannot reply, set timers or call services; do that in a function")
-		}
-		if err := c.x.applier.checkOp(&c.x.scope.Plan.Functions[step], &op.effect); err != nil {
-			return err
-		}
-	}
-	return nil
+func (h *stepHost) Stage(step uint16, op *abi.Op) (id int, err error) {
+	e := scratch.Extend(&h.effects)
+	e.Op = *op
+	return len(h.effects) - 1, h.x.applier.checkOp(&h.x.scope.Plan.Functions[step], e)
 }
 
-func (c *Chain) checkOutput(at int, op *abi.Op) error {
-	switch last := at == len(c.route.Steps)-1; {
-	case len(op.Key) > keyed.MaxKeyBytes:
-		return fmt.Errorf("output key has %d bytes; the limit is %d", len(op.Key), keyed.MaxKeyBytes)
-	case len(op.Value) > maxSentBytes:
-		return fmt.Errorf("output has %d bytes; the limit is %d", len(op.Value), maxSentBytes)
-	case last && len(c.route.Targets) == 0:
-		return errors.New("the last step has output, but the ingress has no targets; add them to module.yaml")
-	case last && len(op.Key) == 0 && c.route.ByKey():
-		return errors.New("output has no key; set one, or choose another distribution in module.yaml")
-	}
-	return nil
-}
-
-func (c *Chain) fail(step uint16, input int, cause string) {
-	if c.Failures[input] == "" {
-		c.Failures[input] = fmt.Sprintf("step %s: %s", c.x.scope.Plan.Functions[step].Name, cause)
-		c.x.scope.Stats.Failures.Add(1)
-		c.x.meter.Failed(step)
+func (h *stepHost) Apply(id int, m *functions.Message) {
+	if op := &h.effects[id]; op.Kind == abi.Egress {
+		h.x.applier.emit(m, op)
+	} else {
+		h.x.applier.send(m, op, m.Time)
 	}
 }
 
-// apply carries out the effects of the inputs that succeeded. times sees one timestamp per input,
-// the latest of its messages, so that the outputs of one wrong record do not confirm each other.
-// An input without messages counts only if a step or the topic has assigned its event time, because
-// its Kafka timestamp may be far ahead of the times that a later step would have assigned.
-func (c *Chain) apply(times Timestamps) {
-	a, now := &c.x.applier, c.x.scope.Now
-	var latest [batch.MaxMessages]int64   // plus 1; 0 if the input caused no message
-	var assigned [batch.MaxMessages]int64 // likewise, for the last time that a step set
-	m := &c.call.Messages[0]
-	for i := range c.effects {
-		op := &c.effects[i]
-		input := op.cause.Input
-		switch m.Target, m.Key, m.Ext = op.step, op.cause.Key, nil; {
-		case c.Failures[input] != "":
-		case op.Kind == abi.Egress:
-			a.emit(m, &op.effect)
-		case op.Kind == abi.Send:
-			a.send(m, &op.effect, op.cause.Time)
-			latest[input] = max(latest[input], op.cause.Time+1)
-		case op.Kind == abi.Stamp:
-			assigned[input] = op.Delay + 1
-		case op.Kind == abi.Punctuate && times != nil:
-			times.Punctuate(op.Delay, now)
-		}
-	}
-	if times == nil {
-		return
-	}
-	for i := range c.Outputs {
-		e := &c.Outputs[i]
-		latest[e.Input] = max(latest[e.Input], e.Time+1)
-	}
-	for i := range c.inputs {
-		if t := cmp.Or(latest[i], assigned[i]); t > 0 {
-			times.Observe(t-1, now)
-		} else if c.route.AssignsTime && c.Failures[i] == "" {
-			times.Observe(c.inputs[i].Time, now)
-		}
-	}
-}
+func (h *stepHost) Discard() { h.effects = h.effects[:0] }
 
-// InheritedExt returns the extensions that outputs inherit from an input of a Chain. The value type
-// and the tombstone mark, which must come first, describe only the original value.
-func InheritedExt(ext []byte) []byte {
-	for len(ext) > 0 && (ext[0] == abi.TagType || ext[0] == abi.TagTombstone) {
-		_, _, ext, _ = abi.NextExt(ext)
-	}
-	return ext
-}
-
-// Serve answers a request to a step. Unless the request is a duplicate, it calls run, which returns
+// ServeStep answers a request to a step. Unless the request is a duplicate, it calls run, which returns
 // the cause of a failure or "".
-func (c *Chain) Serve(m *functions.Message, run func() (cause string, err error)) error {
-	c.call.Reset()
-	if done, err := c.x.deduplicate(&c.call, m); done || err != nil {
+func (x *Executor) ServeStep(m *functions.Message, run func() (cause string, err error)) error {
+	if done, err := x.deduplicate(nil, m); done || err != nil {
 		return err
 	}
 	cause, err := run()
 	if err != nil {
 		return err
 	}
-	c.x.scope.Changed()
+	x.scope.Changed()
 	if cause != "" {
-		return c.x.applier.answer(m, failureAnswer(c.x.scope.Plan.Functions[m.Target].Name.String(), 1, cause))
+		return x.applier.answer(m, failureAnswer(x.scope.Plan.Functions[m.Target].Name.String(), 1, cause))
 	}
-	return c.x.applier.answer(m, c.success(m))
+	return x.applier.answer(m, x.Chain().Success(m))
 }

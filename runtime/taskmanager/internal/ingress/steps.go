@@ -11,11 +11,11 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/eventtime"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/executor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/load"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/quota"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/steps"
 )
 
 // maxStepHeaders limits the headers of a record for steps, so that they fit into a message along
@@ -53,7 +53,7 @@ func (rd *Reader) addInput(in *Source, fetch *router.Fetch, record *router.Recor
 		return rd.reject(in, fetch, record, bad, policy)
 	}
 	from, rest := len(in.ext), record
-	if record.Value == nil { // the mark must come first; see executor.InheritedExt
+	if record.Value == nil { // the mark must come first; see steps.InheritedExt
 		in.ext = functions.AppendExt(in.ext, functions.TagTombstone, nil)
 		rest = &router.Record{Value: []byte{}, Headers: record.Headers, Offset: record.Offset}
 	}
@@ -65,7 +65,7 @@ func (rd *Reader) addInput(in *Source, fetch *router.Fetch, record *router.Recor
 }
 
 func (rd *Reader) runInputs(in *Source, route *plan.Route, inputs []functions.Message, generator *eventtime.Generator) error {
-	var times executor.Timestamps
+	var times steps.Timestamps
 	if generator != nil {
 		times = generator
 	}
@@ -107,7 +107,7 @@ func (rd *Reader) rejectInput(in *Source, route *plan.Route, m *functions.Messag
 }
 
 // distribute sends the outputs of the last step to the route's targets. direct is as in Route.
-func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outputs []executor.Element, direct bool) error {
+func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outputs []steps.Element, direct bool) error {
 	if len(outputs) == 0 {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 	m, byKey, sent := functions.Message{Sender: functions.NoSender, Kind: functions.KindIngress}, route.ByKey(), 0
 	for i := range outputs {
 		e := &outputs[i]
-		m.Key, m.Value, m.Time, m.Ext = e.Key, e.Value, e.Time, executor.InheritedExt(inputs[e.Input].Ext)
+		m.Key, m.Value, m.Time, m.Ext = e.Key, e.Value, e.Time, steps.InheritedExt(inputs[e.Input].Ext)
 		for task, end := rd.receivers(route); task < end; task++ {
 			if !byKey {
 				m.Key = rd.taskKey(task)
@@ -141,7 +141,7 @@ func (rd *Reader) distribute(route *plan.Route, inputs []functions.Message, outp
 }
 
 // prefetchOutputs is like Prefetch for outputs that need several batches.
-func (rd *Reader) prefetchOutputs(route *plan.Route, outputs []executor.Element) error {
+func (rd *Reader) prefetchOutputs(route *plan.Route, outputs []steps.Element) error {
 	if !route.ByKey() || len(outputs) <= batch.MaxMessages {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (rd *Reader) taskKey(task int) []byte {
 // chain starts with that step. It does not affect the watermark.
 func (rd *Reader) Inject(m *functions.Message) error {
 	chain := rd.executor.Chain()
-	return chain.Serve(m, func() (string, error) {
+	return rd.executor.ServeStep(m, func() (string, error) {
 		routes := rd.routesFrom(m.Target, output.OriginTopic(m.Ext))
 		if len(routes) != 1 {
 			return fmt.Sprintf("%d matching topics start with this step, but a request needs exactly one", len(routes)), nil
