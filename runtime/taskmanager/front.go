@@ -13,7 +13,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -58,15 +57,10 @@ func ownerKey(tenant, functionType string) string { return tenant + "\x00" + fun
 
 // expect notes the functions of a job that is about to run: who calls them early is told to come back.
 func (f *front) expect(uid string, job *functions.Job) {
-	if shadow.IsFork(job.Name) {
-		return
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i := range job.Modules {
-		for _, t := range job.Modules[i].Types() {
-			f.known[ownerKey(job.Namespace, t.String())] = uid
-		}
+	for _, key := range callable(job) {
+		f.known[key] = uid
 	}
 }
 
@@ -79,17 +73,11 @@ func (f *front) gone(uid string) {
 
 // open lets calls in for the functions of a worker that has started, or that switches to another version.
 func (f *front) open(g *gateway, p *plan.Plan) {
-	if p.Shadow != nil { // calls go to the live job
-		return
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.disown(g)
-	for i := range p.Job.Modules {
-		for _, t := range p.Job.Modules[i].Types() {
-			key := ownerKey(p.Job.Namespace, t.String())
-			f.owners[key], f.known[key] = g, g.attempt.Job
-		}
+	for _, key := range callable(p.Job) {
+		f.owners[key], f.known[key] = g, g.attempt.Job
 	}
 }
 

@@ -33,7 +33,7 @@ import (
 // startup builds a worker's tasks from a checkpoint. It holds what only that step needs.
 type startup struct {
 	worker *worker
-	config *Config
+	config *Config // open adapters only through this; see Config.grantedTo
 	deploy *wire.Deploy
 	group  *errgroup.Group // runs the attempt's goroutines
 	plan   *plan.Plan
@@ -45,7 +45,7 @@ type startup struct {
 }
 
 func newStartup(w *worker, group *errgroup.Group, d *wire.Deploy) *startup {
-	return &startup{worker: w, config: &w.manager.config, deploy: d, group: group, seed: rand.Uint64(), limiter: &output.LogLimiter{Quiet: w.manager.config.QuietFailures}}
+	return &startup{worker: w, config: w.manager.config.grantedTo(&d.Version), deploy: d, group: group, seed: rand.Uint64(), limiter: &output.LogLimiter{Quiet: w.manager.config.QuietFailures}}
 }
 
 // run prepares everything up to the start of the tasks. Pending outboxes are published before it
@@ -112,10 +112,6 @@ func (s *startup) startSpiller(ctx context.Context) {
 
 func (s *startup) openEgresses(ctx context.Context) error {
 	for i, c := range s.plan.Clusters {
-		if s.plan.Shadow != nil {
-			c.Egress = dryrun.Egress{}
-			continue
-		}
 		request := egressRequest(s.plan, i)
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
 		egress, err := s.config.Egress(request)
