@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/backoff"
 )
 
 const (
@@ -374,18 +375,12 @@ func (f *fleet) keep(now time.Time, name string, s *slots) {
 func (f *fleet) fail(now time.Time, name string) {
 	f.spoilt[name], f.failed = now, now
 	if !now.Before(f.resume) {
-		f.resume = now.Add(doubled(retryPause, f.failures, maxRetryPause))
+		f.resume = now.Add(backoff.Delay(retryPause, maxRetryPause, f.failures+1))
 		f.failures++
 	}
 }
 
 // patience is how long one may take to register.
-func (f *fleet) patience() time.Duration { return doubled(registerLimit, f.failures, maxRegisterLimit) }
-
-// doubled is a time that doubles so many times, up to a limit.
-func doubled(d time.Duration, times int, limit time.Duration) time.Duration {
-	for ; times > 0 && d < limit; times-- {
-		d *= 2
-	}
-	return min(d, limit)
+func (f *fleet) patience() time.Duration {
+	return backoff.Delay(registerLimit, maxRegisterLimit, f.failures+1)
 }

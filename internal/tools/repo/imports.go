@@ -93,6 +93,7 @@ var table = []row{
 	{"internal/buffers", nil},
 	{"internal/prefetch", nil},
 	{"internal/short", nil},
+	{"internal/backoff", nil},
 	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
 	{"internal/tsbuild", []string{"sdk/typescript"}},
@@ -168,7 +169,7 @@ func checkImport(f *File, target string) string {
 		return ""
 	case twoRoles(dir, target):
 		return fmt.Sprintf("%s imports another role, %s: roles talk in wire messages", dir, target)
-	case f.Go.Test || matchAny(own.allow, target):
+	case f.Go.Test || matchAny(own.allow, target) || target == "internal/backoff" && !match("sdk/...", dir):
 		return ""
 	}
 	return fmt.Sprintf("%s may not import %s", dir, target)

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/weir-run/weir/internal/backoff"
 )
 
 const (
@@ -22,25 +24,25 @@ type Retry struct {
 
 // Do calls try until it succeeds. It returns false if ctx ends first.
 func (r *Retry) Do(ctx context.Context, try func() error) bool {
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for n := 1; ; n++ {
 		err := try()
 		switch {
 		case ctx.Err() != nil:
 			return false
-		case err == nil && backoff == minBackoff:
+		case err == nil && n == 1:
 			return true
 		case err == nil:
 			r.cause.Store("")
 			r.Log.Info("ingress resumed", "ingress", r.Ingress)
 			return true
-		case backoff == minBackoff:
+		case n == 1:
 			r.Log.Warn("ingress paused; retrying", "ingress", r.Ingress, "err", err)
 		}
 		r.cause.Store(fmt.Sprintf("ingress %s is paused: %v", r.Ingress, err))
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(backoff):
+		case <-time.After(backoff.Delay(minBackoff, maxBackoff, n)):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"time"
+
+	"github.com/weir-run/weir/internal/backoff"
 )
 
 const (
@@ -58,20 +60,20 @@ func (h *Host) unwant(address string) {
 }
 
 func (d *dialer) run(ctx context.Context) {
-	pause, since := firstPause, time.Now()
-	for {
+	since := time.Now()
+	for retry := 1; ; retry++ {
 		connected, err := d.connect(ctx)
 		if connected {
-			pause, since = firstPause, time.Now()
+			retry, since = 1, time.Now()
 		} else if err != nil && time.Since(since) > reachLimit {
 			d.host.unreachable(d.address, err)
 		}
+		pause := backoff.Delay(firstPause, lastPause, retry)
 		wait := time.NewTimer(pause/2 + rand.N(pause/2)) // so that processes that lost the same peer do not come back at once
 		select {
 		case <-ctx.Done():
 		case <-d.unwanted:
 		case <-wait.C:
-			pause = min(2*pause, lastPause)
 			continue
 		}
 		wait.Stop()

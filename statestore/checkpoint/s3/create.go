@@ -196,7 +196,7 @@ func (u *upload) commit(ctx context.Context) error {
 func (u *upload) decide(ctx context.Context, work time.Duration, send func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, patience+work)
 	defer cancel()
-	for wait := firstBackoff; ; wait = min(2*wait, maxBackoff) {
+	for n := 1; ; n++ {
 		began := time.Now()
 		err := u.attempt(limited, u.timeout+work, send)
 		if err == nil {
@@ -206,7 +206,7 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 		case refused:
 			return err
 		case rejected:
-			if ended := pause(limited, wait); ended != nil {
+			if ended := pause(limited, n); ended != nil {
 				return fmt.Errorf("%w: %w", ended, err)
 			}
 		case unclear:
@@ -231,7 +231,7 @@ func (u *upload) look(ctx context.Context, cause error, until time.Time) error {
 		return err
 	}
 	err := u.retry(ctx, head)
-	for wait := firstBackoff; fateOf(err) == missing && time.Now().Before(until) && pause(ctx, wait) == nil; wait = min(2*wait, maxBackoff) {
+	for n := 1; fateOf(err) == missing && time.Now().Before(until) && pause(ctx, n) == nil; n++ {
 		err = u.retry(ctx, head)
 	}
 	switch {

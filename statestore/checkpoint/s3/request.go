@@ -14,6 +14,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/weir-run/weir/internal/backoff"
 )
 
 const (
@@ -101,7 +103,7 @@ func (s *Storage) attempt(ctx context.Context, within time.Duration, send func(c
 func (s *Storage) retry(ctx context.Context, send func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for wait := firstBackoff; ; wait = min(2*wait, maxBackoff) {
+	for n := 1; ; n++ {
 		err := s.attempt(ctx, s.timeout, send)
 		if err == nil {
 			return nil
@@ -109,14 +111,15 @@ func (s *Storage) retry(ctx context.Context, send func(context.Context) error) e
 		if f := fateOf(err); f != rejected && f != unclear {
 			return err
 		}
-		if ended := pause(ctx, wait); ended != nil {
+		if ended := pause(ctx, n); ended != nil {
 			return fmt.Errorf("%w: %w", ended, err)
 		}
 	}
 }
 
-// pause waits for about so long, each time for another time, so that many clients do not come back at once.
-func pause(ctx context.Context, wait time.Duration) error {
+// pause waits before retry n. Jitter keeps clients from retrying at the same time.
+func pause(ctx context.Context, n int) error {
+	wait := backoff.Delay(firstBackoff, maxBackoff, n)
 	timer := time.NewTimer(wait/2 + rand.N(wait))
 	defer timer.Stop()
 	select {

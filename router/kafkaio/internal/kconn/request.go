@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/router"
 )
 
@@ -64,12 +65,7 @@ func Retriable(err error) bool {
 }
 
 // Backoff is the wait before retry n, from 1.
-func Backoff(n int) time.Duration {
-	if n > 10 {
-		return MaxBackoff
-	}
-	return min(FirstBackoff<<max(n-1, 0), MaxBackoff)
-}
+func Backoff(n int) time.Duration { return backoff.Delay(FirstBackoff, MaxBackoff, n) }
 
 // Pause waits before retry n, or ends with ctx.
 func Pause(ctx context.Context, n int) error { return Sleep(ctx, Backoff(n)) }

@@ -13,13 +13,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/monitor"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -62,10 +61,8 @@ type Dispatcher struct {
 
 	committed atomic.Uint64 // the last committed trigger
 	awaited   atomic.Bool   // a call waits for a commit
-	results   *wire.Inbox[result]
-	ctx       context.Context // of the requests; nil until the first one
-	cancel    context.CancelFunc
-	requests  sync.WaitGroup
+	pool      *dispatch.Pool[attempt]
+	cancel    context.CancelFunc // ends the requests in flight
 }
 
 // ticket tracks a pending call. The request itself stays in the state until it is sent.
@@ -91,7 +88,9 @@ type line struct {
 	meter    *monitor.Service
 }
 
-type result struct {
+// attempt is one request of a call, and its outcome.
+type attempt struct {
+	request  *router.ServiceRequest
 	ticket   *ticket
 	response router.ServiceResponse
 	err      error
@@ -99,7 +98,13 @@ type result struct {
 
 // New returns a Dispatcher without calls. Restored calls arrive through Restore or Due.
 func New(c Config) *Dispatcher {
-	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, results: wire.NewInbox[result](c.Wake)}
+	ctx, cancel := context.WithCancel(context.Background())
+	pool := dispatch.NewPool(c.Wake, func(a *attempt) {
+		began := time.Now()
+		a.response, a.err = c.Send(ctx, a.request)
+		a.ticket.line.meter.Requested(ctx, a.response.Status, time.Since(began))
+	})
+	return &Dispatcher{Config: c, tickets: map[string]*ticket{}, pool: pool, cancel: cancel}
 }
 
 // Pending returns the number of calls without a result.
@@ -189,11 +194,12 @@ func (d *Dispatcher) Committed(trigger uint64) {
 // Turn handles finished attempts and starts new ones, unless the queue has no room for results.
 func (d *Dispatcher) Turn() error {
 	if len(d.tickets) == 0 {
+		d.pool.Shrink()
 		return nil
 	}
-	for _, r := range d.results.Take(nil) {
+	for _, r := range d.pool.Take(nil) {
 		r.ticket.line.inFlight--
-		if err := d.finish(&r); err != nil {
+		if err := d.finish(r); err != nil {
 			return err
 		}
 	}
@@ -249,30 +255,21 @@ func (d *Dispatcher) start(t *ticket, service *functions.Service) error {
 	job := d.Scope.Plan.Job
 	switch {
 	case service == nil:
-		return d.finish(&result{ticket: t, err: fmt.Errorf("the job no longer declares this service (%w)", router.ErrPermanent)})
+		return d.finish(&attempt{ticket: t, err: fmt.Errorf("the job no longer declares this service (%w)", router.ErrPermanent)})
 	case job.HTTP.CallsDisabled || d.Send == nil:
-		return d.finish(&result{ticket: t, err: fmt.Errorf("service calls are turned off for this job (%w)", router.ErrPermanent)})
+		return d.finish(&attempt{ticket: t, err: fmt.Errorf("service calls are turned off for this job (%w)", router.ErrPermanent)})
 	}
 	c, err := d.load(t)
 	if c == nil {
 		return err
 	}
-	if d.ctx == nil {
-		d.ctx, d.cancel = context.WithCancel(context.Background())
-	}
-	request := c.request(job.Namespace, service)
 	t.line.inFlight++
-	d.requests.Go(func() {
-		began := time.Now()
-		response, err := d.Send(d.ctx, request)
-		t.line.meter.Requested(d.ctx, response.Status, time.Since(began))
-		d.results.Put(result{t, response, err})
-	})
+	d.pool.Start(&attempt{ticket: t, request: c.request(job.Namespace, service)})
 	return nil
 }
 
 // finish schedules a retry, or replaces the call with a message that carries its result.
-func (d *Dispatcher) finish(r *result) error {
+func (d *Dispatcher) finish(r *attempt) error {
 	t := r.ticket
 	c, err := d.load(t)
 	if c == nil {
@@ -312,10 +309,8 @@ func (d *Dispatcher) reportFailure(c *call, retry bool) {
 // Close cancels the requests in flight. It restores the alarms of their calls, because the next
 // attempt may adopt the timer index instead of rebuilding it.
 func (d *Dispatcher) Close() {
-	if d.cancel != nil {
-		d.cancel()
-	}
-	d.requests.Wait()
+	d.cancel()
+	d.pool.Close()
 	for _, key := range slices.Sorted(maps.Keys(d.tickets)) { // sorted, so that simulated runs replay
 		t := d.tickets[key]
 		d.Timers.NoteCall(t.group, t.key)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 )
@@ -19,7 +20,7 @@ const maxRetryAfter = 24 * time.Hour
 
 // record counts an attempt, sets LastError if it failed, and decides whether and when to retry.
 // service is nil if the job no longer declares it.
-func (c *call) record(r *result, service *functions.Service, now int64) (wait time.Duration, retry bool) {
+func (c *call) record(r *attempt, service *functions.Service, now int64) (wait time.Duration, retry bool) {
 	c.Attempts++
 	switch {
 	case r.err != nil:
@@ -34,7 +35,7 @@ func (c *call) record(r *result, service *functions.Service, now int64) (wait ti
 	if service == nil || c.Attempts >= service.Retry.Attempts || errors.Is(r.err, router.ErrPermanent) {
 		return 0, false
 	}
-	return max(backoff(service.Retry, c.Attempts), retryAfter(r.response.Header, time.UnixMilli(now))), true
+	return max(retryDelay(service.Retry, c.Attempts), retryAfter(r.response.Header, time.UnixMilli(now))), true
 }
 
 // mayBeInProgress reports whether the service may still be working on an earlier attempt. It then
@@ -46,13 +47,9 @@ func (c *call) mayBeInProgress() bool {
 	return c.LastError != "" && !strings.HasPrefix(c.LastError, "dial ")
 }
 
-// backoff doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.
-func backoff(policy functions.Retry, attempts int) time.Duration {
-	wait := policy.Backoff
-	for ; attempts > 1 && wait < policy.MaxBackoff; attempts-- {
-		wait *= 2
-	}
-	wait = min(wait, policy.MaxBackoff)
+// retryDelay doubles with each attempt. Up to 20% of jitter spreads the calls that failed together.
+func retryDelay(policy functions.Retry, attempts int) time.Duration {
+	wait := backoff.Delay(policy.Backoff, policy.MaxBackoff, attempts)
 	return wait - rand.N(wait/5+1)
 }
 

@@ -22,7 +22,7 @@ func TestRetryAfter(t *testing.T) {
 
 func TestBackoff(t *testing.T) {
 	for attempts, most := range map[int]time.Duration{1: time.Second, 3: 4 * time.Second, 99: time.Minute} {
-		if got := backoff(functions.Retry{Backoff: time.Second, MaxBackoff: time.Minute}, attempts); got > most || got < most*4/5 {
+		if got := retryDelay(functions.Retry{Backoff: time.Second, MaxBackoff: time.Minute}, attempts); got > most || got < most*4/5 {
 			t.Errorf("after %d attempts: got %v, want 80%% to 100%% of %v", attempts, got, most)
 		}
 	}
@@ -35,7 +35,7 @@ func TestConflictIsRetriedWhileAnEarlierAttemptMayBeRunning(t *testing.T) {
 	for _, statuses := range [][]int{{409}, {429, 409}, {504, 409, 200}, {timeout, 409, 409, 200}, {timeout, 409, 409, 409}} {
 		var c call
 		for i, status := range statuses {
-			var r result
+			var r attempt
 			if r.response.Status = status; status == timeout {
 				r.err = errors.New("timed out after 10s")
 			}

@@ -18,8 +18,6 @@ const batchBytes = 512 << 10
 // name.
 type call struct {
 	address *address
-	worker  chan *call
-	index   int             // in endpoint.busy
 	count   int             // number of messages, from the start of the address's pending ones
 	schema  statefun.Schema // the states in the request
 	state   []byte          // the stored state that the request was built from
@@ -84,7 +82,9 @@ func (d *Dispatcher) startCalls() error {
 			refused = append(refused, c)
 			continue
 		}
-		f.endpoint.start(c)
+		f.endpoint.calls++
+		f.endpoint.bytes += len(c.request)
+		d.pool.Start(c)
 	}
 	for _, c := range refused {
 		if err := d.fail(c, c.err); err != nil {
@@ -175,14 +175,15 @@ func (d *Dispatcher) protocolAddress(function uint16, key []byte) statefun.Addre
 }
 
 func (d *Dispatcher) completeCalls() error {
-	if d.done = d.completed.Take(d.done); len(d.done) == 0 {
+	if d.done = d.pool.Take(d.done[:0]); len(d.done) == 0 {
 		return nil
 	}
 	defer clear(d.done)
 	d.Scope.Worked = true
 	d.entries = d.entries[:0]
 	for _, c := range d.done {
-		c.address.function.endpoint.finish(c)
+		e := c.address.function.endpoint
+		e.calls, e.bytes = e.calls-1, e.bytes-len(c.request)
 		d.entries = append(d.entries, d.entry(c.address))
 	}
 	if err := d.State.Read(d.Scope.Now, d.entries); err != nil {

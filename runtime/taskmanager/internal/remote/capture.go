@@ -24,10 +24,8 @@ func (d *Dispatcher) allocate(size int) []byte {
 // their buffers.
 func (d *Dispatcher) Capture() []queue.Part {
 	var runs [][]byte
-	for _, e := range d.endpoints {
-		for _, c := range e.busy {
-			runs = append(runs, c.address.pending)
-		}
+	for c := range d.pool.InFlight {
+		runs = append(runs, c.address.pending)
 	}
 	for _, a := range d.retries {
 		runs = append(runs, a.pending)

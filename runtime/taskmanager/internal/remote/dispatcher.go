@@ -19,7 +19,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/statefun"
-	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
@@ -73,7 +73,7 @@ type Dispatcher struct {
 	addresses map[name]*address
 	waiting   []*function // those with ready addresses
 	retries   retryHeap
-	completed *wire.Inbox[*call]
+	pool      *dispatch.Pool[call]
 	chunk     []byte // what allocate has not handed out yet
 
 	// Scratch buffers.
@@ -122,7 +122,7 @@ func New(c Config) (*Dispatcher, error) {
 		return nil, errors.New("this TaskManager cannot call remote functions")
 	}
 	d := &Dispatcher{
-		Config: c, completed: wire.NewInbox[*call](c.Wake),
+		Config: c, pool: dispatch.NewPool(c.Wake, (*call).send),
 		endpoints: map[functions.TypeName]*endpoint{}, functions: map[name]*function{}, addresses: map[name]*address{},
 	}
 	for _, spec := range job.Endpoints() {
@@ -131,7 +131,7 @@ func New(c Config) (*Dispatcher, error) {
 			d.Close()
 			return nil, fmt.Errorf("open endpoint %s: %w", spec.Functions, err)
 		}
-		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client, completed: d.completed}
+		d.endpoints[spec.Functions] = &endpoint{spec: spec, client: client}
 	}
 	c.Queue.SetHolder(d)
 	return d, nil
@@ -143,8 +143,9 @@ func (d *Dispatcher) Close() {
 		return
 	}
 	for _, e := range d.endpoints {
-		e.close()
+		e.client.Close()
 	}
+	d.pool.Close()
 }
 
 // Add copies a message for a remote function.
@@ -274,9 +275,7 @@ func (d *Dispatcher) Shrink() {
 	if d == nil {
 		return
 	}
-	for _, e := range d.endpoints {
-		e.stopIdle()
-	}
+	d.pool.Shrink()
 	d.request, d.response = statefun.Request{}, statefun.Response{}
 	d.entries, d.messages, d.values, d.stored = nil, nil, nil, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/internal/statefun"
 )
 
@@ -117,7 +118,7 @@ func (d *Dispatcher) exhausted(c *call, m *functions.Message) bool {
 }
 
 func (d *Dispatcher) retryLater(a *address, policy *functions.Retry, failures int) {
-	wait := min(policy.Backoff<<min(failures-1, 20), policy.MaxBackoff)
+	wait := backoff.Delay(policy.Backoff, policy.MaxBackoff, failures)
 	a.retry.due = d.Scope.Steady + max(wait.Milliseconds(), 1)
 	heap.Push(&d.retries, a)
 }

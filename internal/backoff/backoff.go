@@ -1,0 +1,14 @@
+// Package backoff computes exponential retry delays.
+package backoff
+
+import "time"
+
+// Delay returns the wait before retry n, counting from 1. It starts at first, and doubles with each
+// retry up to limit. It keeps no state, because some callers store their counts in checkpoints.
+func Delay(first, limit time.Duration, n int) time.Duration {
+	doublings := max(n-1, 0)
+	if first > limit>>doublings {
+		return limit
+	}
+	return first << doublings
+}
