@@ -16,7 +16,7 @@ func (j *Job) hasKafkaConnector() bool {
 // dead-letter topic other than the default one.
 func (j *Job) KafkaOptional() bool {
 	named := func(topic string) bool {
-		return topic != j.Name+deadLetterSuffix && topic != j.KafkaPrefix+j.Name+deadLetterSuffix
+		return topic != j.kafkaName()+deadLetterSuffix && topic != j.KafkaPrefix+j.kafkaName()+deadLetterSuffix
 	}
 	return len(j.Ingresses) > 0 && !j.hasKafkaConnector() &&
 		!slices.ContainsFunc(j.Modules, func(m Module) bool { return named(m.DeadLetter) }) &&

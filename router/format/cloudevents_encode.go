@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/router"
 )
 
@@ -26,7 +27,7 @@ type attributes map[string]string
 // CloudEventEncoder returns an encoder for the Kafka binding of CloudEvents 1.0. The value becomes
 // the data, and the record's ce_ and content-type headers override the default attributes.
 func CloudEventEncoder(job *functions.Job, spec functions.CloudEvents) router.Encoder {
-	source := cmp.Or(spec.Source, "/weir/"+job.Namespace+"/"+job.Name)
+	source := cmp.Or(spec.Source, "/weir/"+job.Namespace+"/"+qualified.Name(job.Name))
 	return func(r *router.EgressRecord) error {
 		event := attributes{
 			"specversion": "1.0", "id": rand.Text(), "source": source, "type": spec.Type,

@@ -94,6 +94,7 @@ var table = []row{
 	{"internal/prefetch", nil},
 	{"internal/short", nil},
 	{"internal/backoff", nil},
+	{"internal/qualified", nil},
 	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
 	{"internal/tsbuild", []string{"sdk/typescript"}},
@@ -113,6 +114,9 @@ var table = []row{
 	{"internal/tools", everything},
 	{"internal/tools/e2e/statefun", append([]string{"internal/tools/bench/machine"}, everything...)},
 }
+
+// common packages may be imported by any package outside the SDK.
+var common = []string{"internal/backoff", "internal/qualified"}
 
 var everything = []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}
 
@@ -169,7 +173,7 @@ func checkImport(f *File, target string) string {
 		return ""
 	case twoRoles(dir, target):
 		return fmt.Sprintf("%s imports another role, %s: roles talk in wire messages", dir, target)
-	case f.Go.Test || matchAny(own.allow, target) || target == "internal/backoff" && !match("sdk/...", dir):
+	case f.Go.Test || matchAny(own.allow, target) || matchAny(common, target) && !match("sdk/...", dir):
 		return ""
 	}
 	return fmt.Sprintf("%s may not import %s", dir, target)

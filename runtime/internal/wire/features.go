@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -20,6 +21,7 @@ type feature struct {
 // job's results needs a row. Autoscaling has none, because the results are the same without it.
 var features = []feature{
 	{name: "schema-options", used: anyTopic(usesSchemaOptions)},
+	{name: "qualified-names", used: func(v *Version) bool { return qualified.Is(v.Job.Name) }},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},
