@@ -59,11 +59,10 @@ const (
 
 // API serves the control API. Its methods may be called from many goroutines.
 type API struct {
-	cfg        Config
-	controller Controller
-	guard      guard
-	mux        *verbMux
-	document   []byte
+	cfg      Config
+	guard    guard
+	mux      *verbMux
+	document []byte
 
 	endStreams sync.Once
 	ended      chan struct{} // closed by EndStreams
@@ -72,10 +71,9 @@ type API struct {
 // New makes the API.
 func New(cfg Config, controller Controller) (*API, error) {
 	a := &API{
-		cfg:        cfg,
-		controller: controller,
-		ended:      make(chan struct{}),
-		mux:        &verbMux{ServeMux: http.NewServeMux(), verbs: map[string]map[string]http.HandlerFunc{}},
+		cfg:   cfg,
+		ended: make(chan struct{}),
+		mux:   &verbMux{ServeMux: http.NewServeMux(), verbs: map[string]map[string]http.HandlerFunc{}},
 	}
 	if cfg.Log == nil {
 		a.cfg.Log = slog.New(slog.DiscardHandler)
@@ -85,23 +83,12 @@ func New(cfg Config, controller Controller) (*API, error) {
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
 	config.CreateHooks = nil // they add $schema to every answer
 	api := humago.New(a.mux, config)
-	a.guard = guard{cfg.Access, controller, cfg.Modules, a.cfg.Log, cfg.Reserve}
+	a.guard = guard{
+		access: cfg.Access, controller: controller, directory: extension[directory](controller),
+		modules: cfg.Modules, log: a.cfg.Log, reserve: cfg.Reserve,
+	}
 	a.guard.protect(api)
-	a.guard.registerTokens(api)
-	a.guard.registerPolicies(api)
-	a.guard.registerAudit(api)
-	api.UseMiddleware(refuseShadowChanges)
-	a.registerModules(api)
-	a.registerJobs(api)
-	a.registerVerbs(api)
-	a.registerShadows(api)
-	a.registerSavepoints(api)
-	a.registerCheckpoints(api)
-	a.registerQuotas(api)
-	a.registerTaskManagers(api)
-	a.registerViews(api)
-	a.registerState(api)
-	a.registerHealth(api)
+	a.registerRoutes(api, controller)
 	describeOthers(api, cfg.Metrics != nil)
 	// Every error of the API is a router.Problem, which has one field more than huma's own.
 	if model := api.OpenAPI().Components.Schemas.Map()["ErrorModel"]; model != nil {
@@ -119,6 +106,29 @@ func New(cfg Config, controller Controller) (*API, error) {
 	a.registerConsole()
 	a.mux.HandleFunc("/", notFound)
 	return a, nil
+}
+
+// registerRoutes gives each group of routes the part of the Controller that it declares.
+func (a *API) registerRoutes(api huma.API, c Controller) {
+	a.guard.registerTokens(api)
+	a.guard.registerPolicies(api)
+	a.guard.registerAudit(api)
+	api.UseMiddleware(refuseShadowChanges)
+	a.registerModules(api)
+	jobRoutes{a, c, extension[moduleKeeper](c)}.register(api)
+	a.registerVerbs(api, c)
+	registerRollbackTo(api, extension[versionSwitcher](c))
+	registerDeleteLetters(api, extension[letterDeleter](c))
+	shadowRoutes{a, extension[shadower](c)}.register(api)
+	a.registerSavepoints(api, c)
+	registerCheckpoints(api, c)
+	registerQuotas(api, c)
+	registerTaskManagers(api, c.TaskManagers)
+	viewRoutes{a, c}.register(api)
+	registerGraph(api, extension[grapher](c))
+	dashboardRoutes{a, extension[observer](c)}.register(api)
+	stateRoutes{a, c}.register(api)
+	a.registerHealth(api, c.Ready)
 }
 
 // ServeHTTP serves one request. Invocations go past the mux, which would redirect keys that look like unclean paths.

@@ -22,7 +22,8 @@ type Access struct {
 // guard applies access control to the API's operations, and serves the routes that administer it.
 type guard struct {
 	access     *Access // nil allows everything
-	controller Controller
+	controller inventory
+	directory  directory // may be nil
 	modules    *Modules
 	log        *slog.Logger
 	reserve    Reserve // may be nil

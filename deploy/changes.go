@@ -9,6 +9,24 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// jobChanger changes existing jobs.
+type jobChanger interface {
+	Cancel(ctx context.Context, job string) (jobmanager.JobView, error)
+	CancelDiscarding(ctx context.Context, job string) (jobmanager.JobView, error)
+	Restart(ctx context.Context, job string) (jobmanager.JobView, error)
+	Rollback(ctx context.Context, job string) (jobmanager.JobView, error)
+	Pause(ctx context.Context, job string) (jobmanager.JobView, error)
+	Resume(ctx context.Context, job string) (jobmanager.JobView, error)
+	Scale(ctx context.Context, job string, parallelism int, options jobmanager.DeployOptions) (jobmanager.DeployedView, error)
+	Divert(ctx context.Context, job, lane string) (jobmanager.LaneView, error)
+	Redrive(ctx context.Context, job string, ids []string) (jobmanager.RedriveView, error)
+}
+
+// versionSwitcher is an optional extension of Controller.
+type versionSwitcher interface {
+	RollbackTo(ctx context.Context, job string, version int) (jobmanager.JobView, error)
+}
+
 type divertInput struct {
 	JobPath
 	Body struct {
@@ -37,9 +55,7 @@ type redriveInput struct {
 }
 
 // registerVerbs adds what changes a job that exists.
-func (a *API) registerVerbs(api huma.API) {
-	c := a.controller
-	registerDeleteLetters(api, c)
+func (a *API) registerVerbs(api huma.API, c jobChanger) {
 	for _, verb := range []struct {
 		name, summary string
 		call          func(context.Context, string) (jobmanager.JobView, error)
@@ -56,8 +72,6 @@ func (a *API) registerVerbs(api huma.API) {
 				return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return verb.call(ctx, in.Job) })
 			})
 	}
-	// A route of its own, because an older server would ignore a parameter and pick another version.
-	huma.Register(api, verbOperation("rollback-to", "Switch to a retained version, keeping the current state"), a.rollbackTo)
 	scale := verbOperation("scale", "Change the parallelism of a running job")
 	scale.Errors = append(scale.Errors, http.StatusUnprocessableEntity, http.StatusTooManyRequests)
 	huma.Register(api, scale, func(ctx context.Context, in *scaleInput) (*body[jobmanager.DeployedView], error) {
@@ -82,13 +96,15 @@ func (a *API) registerVerbs(api huma.API) {
 		})
 }
 
-func (a *API) rollbackTo(ctx context.Context, in *rollbackInput) (*body[jobmanager.JobView], error) {
-	m, ok := a.controller.(*jobmanager.Manager)
-	if !ok {
-		return nil, newProblem(http.StatusConflict, "no-older-version", "cannot roll back to that version", "this controller can only return to the previous version")
-	}
-	return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
-		return jobmanager.RollbackTo(ctx, m, in.Job, in.Version)
+// registerRollbackTo adds a separate route, because an older server would ignore a parameter of
+// rollback and pick another version.
+func registerRollbackTo(api huma.API, c versionSwitcher) {
+	op := verbOperation("rollback-to", "Switch to a retained version, keeping the current state")
+	huma.Register(api, op, func(ctx context.Context, in *rollbackInput) (*body[jobmanager.JobView], error) {
+		if c == nil {
+			return nil, newProblem(http.StatusConflict, "no-older-version", "cannot roll back to that version", "this controller can only return to the previous version")
+		}
+		return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) { return c.RollbackTo(ctx, in.Job, in.Version) })
 	})
 }
 

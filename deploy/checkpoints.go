@@ -9,6 +9,13 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// checkpointReader inspects the checkpoints of a job.
+type checkpointReader interface {
+	Checkpoint(ctx context.Context, job string, number uint64) (jobmanager.CheckpointDetail, error)
+	VerifyCheckpoint(ctx context.Context, job string, number uint64) (jobmanager.CheckpointView, error)
+	DiffCheckpoints(ctx context.Context, job string, from, to uint64) (jobmanager.CheckpointDiff, error)
+}
+
 // CheckpointPath names a checkpoint of a job by its path. It is exported because huma looks past embedded types that are not.
 type CheckpointPath struct {
 	JobPath
@@ -21,8 +28,7 @@ type diffInput struct {
 }
 
 // registerCheckpoints adds what looks into checkpoints.
-func (a *API) registerCheckpoints(api huma.API) {
-	c := a.controller
+func registerCheckpoints(api huma.API, c checkpointReader) {
 	operation := func(id, method, path, summary string) huma.Operation {
 		return huma.Operation{
 			OperationID: id, Method: method, Path: "/v1/jobs/{job}/checkpoints/{number}" + path, Summary: summary, Tags: []string{"jobs"},

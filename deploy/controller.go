@@ -94,3 +94,21 @@ type Controller interface {
 	// Ready is nil when jobs can be deployed and called; otherwise the error says what is missing.
 	Ready(ctx context.Context) error
 }
+
+// extension returns c as the optional interface T, or nil. Controller cannot gain methods without
+// breaking its implementations, so each newer group of routes declares such an interface.
+func extension[T any](c Controller) T {
+	t, _ := c.(T)
+	return t
+}
+
+// The JobManager has every extension.
+var _ interface {
+	directory
+	grapher
+	letterDeleter
+	moduleKeeper
+	observer
+	shadower
+	versionSwitcher
+} = (*jobmanager.Manager)(nil)

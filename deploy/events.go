@@ -17,7 +17,7 @@ type eventsInput struct {
 	Follow bool   `query:"follow" doc:"Stream events as they occur, one JSON object per line."`
 }
 
-func (a *API) registerEvents(api huma.API) {
+func (a viewRoutes) registerEvents(api huma.API) {
 	list := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[[]jobmanager.Event](), true, "Events")
 	huma.Register(api, huma.Operation{
 		OperationID: "list-events",
@@ -36,7 +36,7 @@ func (a *API) registerEvents(api huma.API) {
 	}, a.events)
 }
 
-func (a *API) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
+func (a viewRoutes) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
 	events, err := bounded(ctx, func(ctx context.Context) ([]jobmanager.Event, error) {
 		return a.controller.Events(ctx, in.Job, in.After, false)
 	})

@@ -14,9 +14,9 @@ type grapher interface {
 	Graph(ctx context.Context, job string) (jobmanager.GraphView, error)
 }
 
-func (a *API) registerGraph(api huma.API) {
-	register(a, api, "get-graph", "/v1/jobs/{job}/graph", "Get the job graph with its current load", func(ctx context.Context, job string) (jobmanager.GraphView, error) {
-		if g, ok := a.controller.(grapher); ok {
+func registerGraph(api huma.API, g grapher) {
+	register(api, "get-graph", "/v1/jobs/{job}/graph", "Get the job graph with its current load", func(ctx context.Context, job string) (jobmanager.GraphView, error) {
+		if g != nil {
 			return g.Graph(ctx, job)
 		}
 		return jobmanager.GraphView{}, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not provide job graphs")

@@ -12,7 +12,7 @@ type Health struct {
 	Status string `json:"status" enum:"ok"`
 }
 
-func (a *API) registerHealth(api huma.API) {
+func (a *API) registerHealth(api huma.API, ready func(context.Context) error) {
 	huma.Register(api, huma.Operation{
 		OperationID: "health",
 		Extensions:  needs("", noToken),
@@ -32,7 +32,7 @@ func (a *API) registerHealth(api huma.API) {
 		Tags:        []string{"server"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[Health], error) {
-		if err := a.controller.Ready(ctx); err != nil {
+		if err := ready(ctx); err != nil {
 			return nil, newProblem(http.StatusServiceUnavailable, "not-ready", "not ready", err.Error())
 		}
 		return &body[Health]{Body: Health{Status: "ok"}}, nil

@@ -19,12 +19,28 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// Jobs, savepoints and modules have cluster-wide names. This file finds their namespaces, and makes
-// those of other namespaces look absent.
+// This file finds the namespaces of jobs, savepoints and modules, and makes those of other
+// namespaces look absent.
+
+// inventory describes the jobs and savepoints that a guard protects.
+type inventory interface {
+	Jobs(ctx context.Context) ([]jobmanager.JobView, error)
+	Job(ctx context.Context, job string) (jobmanager.JobView, error)
+	Versions(ctx context.Context, job string) ([]jobmanager.VersionView, error)
+	Savepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
+}
+
+// directory is an optional extension of Controller. A Controller that has it accepts qualified
+// names as IDs. Its methods do not wait for a job.
+type directory interface {
+	NamespaceOf(ctx context.Context, job string) (string, error)
+	JobIDs(ctx context.Context) ([]string, error)
+	SavepointIDs(ctx context.Context) ([]string, error)
+}
 
 func (g *guard) lookUpNamespace(ctx context.Context, job string) (string, error) {
-	if m, ok := g.controller.(*jobmanager.Manager); ok {
-		return jobmanager.NamespaceOf(ctx, m, job)
+	if g.directory != nil {
+		return g.directory.NamespaceOf(ctx, job)
 	}
 	view, err := g.controller.Job(ctx, job)
 	return view.Namespace, err

@@ -19,6 +19,27 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+// jobStore holds jobs and their versions.
+type jobStore interface {
+	Deploy(ctx context.Context, job *functions.Job, options jobmanager.DeployOptions) (jobmanager.DeployedView, error)
+	Jobs(ctx context.Context) ([]jobmanager.JobView, error)
+	Job(ctx context.Context, job string) (jobmanager.JobView, error)
+	Versions(ctx context.Context, job string) ([]jobmanager.VersionView, error)
+	Delete(ctx context.Context, job string) error
+}
+
+// moduleKeeper is an optional extension of Controller. It returns the digests that savepoints use.
+type moduleKeeper interface {
+	SavepointModules(ctx context.Context) (map[string]bool, error)
+}
+
+// jobRoutes deploys, lists and deletes jobs.
+type jobRoutes struct {
+	*API
+	controller jobStore
+	savepoints moduleKeeper // may be nil
+}
+
 // deployInput is PUT /v1/jobs/{job}: a job as JSON, or the text of a module.yaml.
 type deployInput struct {
 	JobPath
@@ -29,7 +50,7 @@ type deployInput struct {
 	RawBody     []byte
 }
 
-func (a *API) registerJobs(api huma.API) {
+func (a jobRoutes) register(api huma.API) {
 	huma.Register(api, huma.Operation{
 		OperationID:      "deploy-job",
 		Extensions:       needs(access.Deployer, inAnyNamespace),
@@ -60,7 +81,7 @@ func (a *API) registerJobs(api huma.API) {
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.JobView], error) {
 		return bounded(ctx, visible(a.controller.Jobs, func(v *jobmanager.JobView) string { return v.Namespace }))
 	})
-	register(a, api, "get-job", "/v1/jobs/{job}", "Describe a job", a.controller.Job)
+	register(api, "get-job", "/v1/jobs/{job}", "Describe a job", a.controller.Job)
 	huma.Register(api, huma.Operation{
 		OperationID:   "delete-job",
 		Method:        http.MethodDelete,
@@ -77,7 +98,7 @@ func (a *API) registerJobs(api huma.API) {
 	})
 }
 
-func (a *API) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
+func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
 	return bounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) {
 		job, err := decodeJob(in.ContentType, in.RawBody)
 		if err != nil {
@@ -104,7 +125,7 @@ func (a *API) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.Dep
 const unusedAge = time.Hour
 
 // sweep removes modules of versions that are gone. The deployment has succeeded whether or not that works.
-func (a *API) sweep(ctx context.Context) {
+func (a jobRoutes) sweep(ctx context.Context) {
 	keep, err := a.used(ctx)
 	if err == nil {
 		err = a.cfg.Modules.Sweep(keep, time.Now().Add(-unusedAge))
@@ -115,14 +136,16 @@ func (a *API) sweep(ctx context.Context) {
 }
 
 // used are the digests that any savepoint or any version of any job names.
-func (a *API) used(ctx context.Context) (map[string]bool, error) {
+func (a jobRoutes) used(ctx context.Context) (map[string]bool, error) {
 	jobs, err := a.controller.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	keep, err := a.savepointModules(ctx)
-	if err != nil {
-		return nil, err
+	keep := map[string]bool{}
+	if a.savepoints != nil {
+		if keep, err = a.savepoints.SavepointModules(ctx); err != nil {
+			return nil, err
+		}
 	}
 	for i := range jobs {
 		versions, err := a.controller.Versions(ctx, jobs[i].Name)
@@ -201,7 +224,7 @@ func (a *API) complete(ctx context.Context, name string, job *functions.Job) err
 }
 
 // register adds a GET on one job.
-func register[V any](a *API, api huma.API, id, path, summary string, call func(context.Context, string) (V, error)) {
+func register[V any](api huma.API, id, path, summary string, call func(context.Context, string) (V, error)) {
 	huma.Register(api, huma.Operation{
 		OperationID: id,
 		Method:      http.MethodGet,

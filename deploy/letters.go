@@ -14,8 +14,6 @@ type letterDeleter interface {
 	DeleteDeadLetters(ctx context.Context, job string, ids []string) (jobmanager.DeletedLetters, error)
 }
 
-var _ letterDeleter = (*jobmanager.Manager)(nil)
-
 type deleteLettersInput struct {
 	JobPath
 	Body struct {
@@ -24,15 +22,14 @@ type deleteLettersInput struct {
 	}
 }
 
-func registerDeleteLetters(api huma.API, c Controller) {
+func registerDeleteLetters(api huma.API, deleter letterDeleter) {
 	op := verbOperation("delete-dead-letters", "Delete dead letters without redriving them")
 	op.Errors = append(op.Errors, http.StatusUnprocessableEntity)
 	huma.Register(api, op, func(ctx context.Context, in *deleteLettersInput) (*body[jobmanager.DeletedLetters], error) {
 		if in.Body.All == (len(in.Body.IDs) > 0) {
 			return nil, huma.Error422UnprocessableEntity("set either ids or all; nothing was deleted")
 		}
-		deleter, ok := c.(letterDeleter)
-		if !ok {
+		if deleter == nil {
 			return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server cannot delete dead letters")
 		}
 		return bounded(ctx, func(ctx context.Context) (jobmanager.DeletedLetters, error) {

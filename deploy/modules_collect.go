@@ -110,13 +110,3 @@ func (m *Modules) expire(ctx context.Context, digest string, used bool) (removed
 	}
 	return true, nil
 }
-
-// savepointModules returns the digests that savepoints use, if the Controller knows them.
-func (a *API) savepointModules(ctx context.Context) (map[string]bool, error) {
-	if c, ok := a.controller.(interface {
-		SavepointModules(context.Context) (map[string]bool, error)
-	}); ok {
-		return c.SavepointModules(ctx)
-	}
-	return map[string]bool{}, nil
-}

@@ -25,19 +25,22 @@ type observer interface {
 	EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit jobmanager.TimerEdit) error
 }
 
-var _ observer = (*jobmanager.Manager)(nil)
+// dashboardRoutes serves the dashboard API.
+type dashboardRoutes struct {
+	*API
+	controller observer // may be nil
+}
 
 var errNoObserver = newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not provide the dashboard API")
 
 // observe registers a GET that the observer serves.
-func observe[I, V any](a *API, api huma.API, op huma.Operation, call func(context.Context, observer, *I) (V, error)) {
+func observe[I, V any](a dashboardRoutes, api huma.API, op huma.Operation, call func(context.Context, observer, *I) (V, error)) {
 	op.Method, op.Tags, op.Errors = http.MethodGet, []string{"dashboard"}, append(op.Errors, http.StatusNotFound)
 	huma.Register(api, op, func(ctx context.Context, in *I) (*body[V], error) {
-		o, ok := a.controller.(observer)
-		if !ok {
+		if a.controller == nil {
 			return nil, errNoObserver
 		}
-		return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, o, in) })
+		return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, a.controller, in) })
 	})
 }
 
@@ -50,7 +53,7 @@ type historyInput struct {
 	After time.Time `query:"after" doc:"Return only points after this time."`
 }
 
-func (a *API) registerObserver(api huma.API) {
+func (a dashboardRoutes) register(api huma.API) {
 	observe(a, api, huma.Operation{
 		OperationID: "get-overview", Path: "/v1/overview", Summary: "Summarize all jobs, with their load and problems",
 		Extensions: needs(access.Viewer, inAnyNamespace),

@@ -66,7 +66,7 @@ type rescheduleInput struct {
 	}
 }
 
-func (a *API) registerKeyViews(api huma.API) {
+func (a dashboardRoutes) registerKeyViews(api huma.API) {
 	observe(a, api, huma.Operation{
 		OperationID: "search-keys", Path: "/v1/jobs/{job}/keys", Summary: "Search a function's keys", Errors: []int{http.StatusBadRequest},
 		Description: "Each request reads the latest checkpoint for about a second. Continue while the response has a cursor.",
@@ -89,7 +89,7 @@ func (a *API) registerKeyViews(api huma.API) {
 	})
 }
 
-func (a *API) registerTimerEdits(api huma.API) {
+func (a dashboardRoutes) registerTimerEdits(api huma.API) {
 	operation := func(id, method, summary string) huma.Operation {
 		return huma.Operation{
 			OperationID: id, Method: method, Path: "/v1/jobs/{job}/timers/{id}", Summary: summary, Tags: []string{"state"},
@@ -105,13 +105,12 @@ func (a *API) registerTimerEdits(api huma.API) {
 	})
 }
 
-func (a *API) editTimer(ctx context.Context, in *TimerQuery, edit jobmanager.TimerEdit) error {
-	o, ok := a.controller.(observer)
-	if !ok {
+func (a dashboardRoutes) editTimer(ctx context.Context, in *TimerQuery, edit jobmanager.TimerEdit) error {
+	if a.controller == nil {
 		return errNoObserver
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	edit.ID, edit.By = in.ID, in.by()
-	return answer(o.EditTimer(ctx, in.Job, in.function, in.Key, edit))
+	return answer(a.controller.EditTimer(ctx, in.Job, in.function, in.Key, edit))
 }

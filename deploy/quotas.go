@@ -12,6 +12,13 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// quotaStore holds the limits of namespaces.
+type quotaStore interface {
+	Quotas(ctx context.Context) ([]jobmanager.QuotaView, error)
+	Quota(ctx context.Context, namespace string) (jobmanager.QuotaView, error)
+	SetQuota(ctx context.Context, namespace string, quota functions.Quota) (jobmanager.QuotaView, error)
+}
+
 // NamespacePath names a tenant by its path. It is exported because huma looks past embedded types that are not.
 type NamespacePath struct {
 	Namespace string `path:"namespace" pattern:"^[A-Za-z0-9._-]+$" maxLength:"255" example:"ads" doc:"Job namespace."`
@@ -23,7 +30,7 @@ type quotaInput struct {
 }
 
 // registerQuotas adds what limits the jobs of a namespace, and shows what they use.
-func (a *API) registerQuotas(api huma.API) {
+func registerQuotas(api huma.API, c quotaStore) {
 	huma.Register(api, huma.Operation{
 		OperationID: "list-quotas",
 		Extensions:  needs(access.Viewer, inAnyNamespace),
@@ -33,7 +40,7 @@ func (a *API) registerQuotas(api huma.API) {
 		Tags:        []string{"quotas"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.QuotaView], error) {
-		return bounded(ctx, visible(a.controller.Quotas, func(v *jobmanager.QuotaView) string { return v.Namespace }))
+		return bounded(ctx, visible(c.Quotas, func(v *jobmanager.QuotaView) string { return v.Namespace }))
 	})
 	huma.Register(api, huma.Operation{
 		OperationID: "get-quota",
@@ -44,7 +51,7 @@ func (a *API) registerQuotas(api huma.API) {
 		Tags:        []string{"quotas"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *NamespacePath) (*body[jobmanager.QuotaView], error) {
-		return bounded(ctx, func(ctx context.Context) (jobmanager.QuotaView, error) { return a.controller.Quota(ctx, in.Namespace) })
+		return bounded(ctx, func(ctx context.Context) (jobmanager.QuotaView, error) { return c.Quota(ctx, in.Namespace) })
 	})
 	huma.Register(api, huma.Operation{
 		OperationID:     "set-quota",
@@ -59,7 +66,7 @@ func (a *API) registerQuotas(api huma.API) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.QuotaView, error) {
 			entry := &callerOf(ctx).audit
 			entry.Namespace, entry.Detail = in.Namespace, fmt.Sprintf("%+v", in.Body)
-			return a.controller.SetQuota(ctx, in.Namespace, in.Body)
+			return c.SetQuota(ctx, in.Namespace, in.Body)
 		})
 	})
 }

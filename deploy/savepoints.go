@@ -10,6 +10,17 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// savepointStore creates and manages savepoints.
+type savepointStore interface {
+	Stop(ctx context.Context, job string) (jobmanager.JobView, error)
+	StopWithSavepoint(ctx context.Context, job, savepoint string) (jobmanager.JobView, error)
+	CreateSavepoint(ctx context.Context, job, savepoint string) (jobmanager.SavepointView, error)
+	Savepoints(ctx context.Context) ([]jobmanager.SavepointView, error)
+	Savepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
+	VerifySavepoint(ctx context.Context, savepoint string) (jobmanager.SavepointView, error)
+	DeleteSavepoint(ctx context.Context, savepoint string) error
+}
+
 type savepointInput struct {
 	JobPath
 	Body struct {
@@ -29,8 +40,7 @@ type SavepointPath struct {
 }
 
 // registerSavepoints adds what makes savepoints and looks at them.
-func (a *API) registerSavepoints(api huma.API) {
-	c := a.controller
+func (a *API) registerSavepoints(api huma.API, c savepointStore) {
 	huma.Register(api, verbOperation("stop", "Take a final checkpoint, publish its output and stop the job"),
 		func(ctx context.Context, in *stopInput) (*body[jobmanager.JobView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {

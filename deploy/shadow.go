@@ -20,14 +20,20 @@ type shadower interface {
 	DiscardShadow(ctx context.Context, job string) error
 }
 
+// shadowRoutes serves shadow deployments.
+type shadowRoutes struct {
+	*API
+	controller shadower // may be nil
+}
+
 type shadowInput struct {
 	JobPath
 	ContentType string `header:"Content-Type"`
 	RawBody     []byte
 }
 
-// registerShadows must follow registerJobs, because a shadow has the body of a deployment.
-func (a *API) registerShadows(api huma.API) {
+// register must follow that of jobRoutes, because a shadow has the body of a deployment.
+func (a shadowRoutes) register(api huma.API) {
 	const path = "/v1/jobs/{job}/shadow"
 	huma.Register(api, huma.Operation{
 		OperationID: "start-shadow", Method: http.MethodPut, Path: path, Tags: []string{"jobs"},
@@ -52,7 +58,7 @@ func (a *API) registerShadows(api huma.API) {
 	})
 }
 
-func (a *API) startShadow(ctx context.Context, in *shadowInput) (*body[jobmanager.ShadowView], error) {
+func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[jobmanager.ShadowView], error) {
 	return withShadows(ctx, a, func(ctx context.Context, s shadower) (jobmanager.ShadowView, error) {
 		job, err := decodeJob(in.ContentType, in.RawBody)
 		if err == nil {
@@ -68,18 +74,17 @@ func (a *API) startShadow(ctx context.Context, in *shadowInput) (*body[jobmanage
 	})
 }
 
-func shadowHandler[V any](a *API, call func(shadower, context.Context, string) (V, error)) func(context.Context, *JobPath) (*body[V], error) {
+func shadowHandler[V any](a shadowRoutes, call func(shadower, context.Context, string) (V, error)) func(context.Context, *JobPath) (*body[V], error) {
 	return func(ctx context.Context, in *JobPath) (*body[V], error) {
 		return withShadows(ctx, a, func(ctx context.Context, s shadower) (V, error) { return call(s, ctx, in.Job) })
 	}
 }
 
-func withShadows[V any](ctx context.Context, a *API, call func(context.Context, shadower) (V, error)) (*body[V], error) {
-	s, ok := a.controller.(shadower)
-	if !ok {
+func withShadows[V any](ctx context.Context, a shadowRoutes, call func(context.Context, shadower) (V, error)) (*body[V], error) {
+	if a.controller == nil {
 		return nil, newProblem(http.StatusNotFound, "no-such-route", "no such route", "this server does not run shadows")
 	}
-	return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, s) })
+	return bounded(ctx, func(ctx context.Context) (V, error) { return call(ctx, a.controller) })
 }
 
 // refuseShadowChanges is middleware that makes the jobs of a shadow read-only.

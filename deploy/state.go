@@ -21,6 +21,24 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// stateStore reads and edits keyed state.
+type stateStore interface {
+	State(ctx context.Context, job string, function functions.TypeName, key string, read jobmanager.StateRead) (jobmanager.StateView, error)
+	EditState(ctx context.Context, job string, function functions.TypeName, key string, edit jobmanager.StateEdit) (jobmanager.StateView, error)
+	Keys(ctx context.Context, job string, function functions.TypeName, keys jobmanager.KeyRange) (jobmanager.KeyPage, error)
+	EachKey(ctx context.Context, job string, function functions.TypeName, keys jobmanager.KeyRange, yield func(jobmanager.KeyView) bool) error
+	MigrateState(ctx context.Context, job string, function functions.TypeName, by string) (jobmanager.MigratedState, error)
+	DropState(ctx context.Context, job string, function functions.TypeName, state, by string) (jobmanager.DroppedState, error)
+	CountState(ctx context.Context, job, at string) (jobmanager.StateCounts, error)
+	DiffState(ctx context.Context, job, from, to string, yield func(jobmanager.ValueDiff) bool) error
+}
+
+// stateRoutes serves the state of functions.
+type stateRoutes struct {
+	*API
+	controller stateStore
+}
+
 const (
 	// maxValueBytes bounds a value that is set, as a call's body is bounded.
 	maxValueBytes = 1 << 20
@@ -127,8 +145,8 @@ type differencesInput struct {
 	To   string `query:"to" maxLength:"250" doc:"Checkpoint number or savepoint name to compare to. Defaults to the latest checkpoint."`
 }
 
-// registerState adds what reads and changes the state of functions.
-func (a *API) registerState(api huma.API) {
+// register adds what reads and changes the state of functions.
+func (a stateRoutes) register(api huma.API) {
 	const key, function = keyRoute, "/v1/jobs/{job}/state/{namespace}/{function}"
 	schema := func(t reflect.Type, name string) *huma.MediaType {
 		return &huma.MediaType{Schema: api.OpenAPI().Components.Schemas.Schema(t, true, name)}
@@ -185,7 +203,7 @@ func (a *API) registerState(api huma.API) {
 	})
 }
 
-func (a *API) state(ctx context.Context, in *stateInput) (*huma.StreamResponse, error) {
+func (a stateRoutes) state(ctx context.Context, in *stateInput) (*huma.StreamResponse, error) {
 	view, err := bounded(ctx, func(ctx context.Context) (jobmanager.StateView, error) {
 		function, err := in.function()
 		if err != nil {
@@ -214,7 +232,7 @@ func (a *API) state(ctx context.Context, in *stateInput) (*huma.StreamResponse, 
 	}}, nil
 }
 
-func (a *API) setState(ctx context.Context, in *setInput) (*body[jobmanager.StateView], error) {
+func (a stateRoutes) setState(ctx context.Context, in *setInput) (*body[jobmanager.StateView], error) {
 	kind, _, _ := strings.Cut(in.ContentType, ";")
 	form := jobmanager.ValueForm(strings.TrimSpace(kind))
 	switch form {
@@ -227,7 +245,7 @@ func (a *API) setState(ctx context.Context, in *setInput) (*body[jobmanager.Stat
 	return a.edit(ctx, &in.Edit, jobmanager.StateEdit{Form: form, Value: bytes.Clone(in.RawBody)})
 }
 
-func (a *API) edit(ctx context.Context, in *Edit, edit jobmanager.StateEdit) (*body[jobmanager.StateView], error) {
+func (a stateRoutes) edit(ctx context.Context, in *Edit, edit jobmanager.StateEdit) (*body[jobmanager.StateView], error) {
 	return bounded(ctx, func(ctx context.Context) (jobmanager.StateView, error) {
 		function, err := in.function()
 		if err != nil {
@@ -238,7 +256,7 @@ func (a *API) edit(ctx context.Context, in *Edit, edit jobmanager.StateEdit) (*b
 	})
 }
 
-func (a *API) migrateState(ctx context.Context, in *struct {
+func (a stateRoutes) migrateState(ctx context.Context, in *struct {
 	FunctionPath
 	Asker
 }) (*body[jobmanager.MigratedState], error) {
@@ -251,7 +269,7 @@ func (a *API) migrateState(ctx context.Context, in *struct {
 	})
 }
 
-func (a *API) dropState(ctx context.Context, in *struct {
+func (a stateRoutes) dropState(ctx context.Context, in *struct {
 	FunctionPath
 	Asker
 	State string `query:"state" required:"true" minLength:"1" doc:"Name of the state to drop. For broadcast state, use the function type weir/broadcast."`
@@ -265,7 +283,7 @@ func (a *API) dropState(ctx context.Context, in *struct {
 	})
 }
 
-func (a *API) keys(ctx context.Context, in *keysInput) (*huma.StreamResponse, error) {
+func (a stateRoutes) keys(ctx context.Context, in *keysInput) (*huma.StreamResponse, error) {
 	function, err := in.function()
 	if err != nil {
 		return nil, err
@@ -308,7 +326,7 @@ func (in *keysInput) next(last string) string {
 
 // export answers with one JSON object a line, to the end or not at all: after an error the connection is cut, so that nobody takes a part
 // for the whole. One that comes before anything was sent is a problem as any.
-func (a *API) export(call func(ctx context.Context, yield func(any) bool) error) *huma.StreamResponse {
+func (a stateRoutes) export(call func(ctx context.Context, yield func(any) bool) error) *huma.StreamResponse {
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		ctx, cancel := a.streaming(hc.Context())
 		defer cancel()

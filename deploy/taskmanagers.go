@@ -11,7 +11,7 @@ import (
 )
 
 // registerTaskManagers adds what shows where tasks may run.
-func (a *API) registerTaskManagers(api huma.API) {
+func registerTaskManagers(api huma.API, list func(context.Context) ([]jobmanager.TaskManagerView, error)) {
 	huma.Register(api, huma.Operation{
 		OperationID: "list-taskmanagers",
 		Extensions:  needs(access.Viewer, inCluster),
@@ -21,6 +21,6 @@ func (a *API) registerTaskManagers(api huma.API) {
 		Tags:        []string{"taskmanagers"},
 		Errors:      []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, _ *struct{}) (*body[[]jobmanager.TaskManagerView], error) {
-		return bounded(ctx, listed(a.controller.TaskManagers))
+		return bounded(ctx, listed(list))
 	})
 }

@@ -12,6 +12,23 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
+// jobReader describes a job.
+type jobReader interface {
+	Job(ctx context.Context, job string) (jobmanager.JobView, error)
+	Versions(ctx context.Context, job string) ([]jobmanager.VersionView, error)
+	Checkpoints(ctx context.Context, job string) ([]jobmanager.CheckpointView, error)
+	Events(ctx context.Context, job string, after uint64, wait bool) ([]jobmanager.Event, error)
+	Lanes(ctx context.Context, job string) ([]jobmanager.LaneView, error)
+	Logs(ctx context.Context, job string, follow bool, yield func(jobmanager.LogLine) bool) error
+	DeadLetters(ctx context.Context, job string, limit int) ([]jobmanager.DeadLetterView, error)
+}
+
+// viewRoutes serves the history and the output of a job.
+type viewRoutes struct {
+	*API
+	controller jobReader
+}
+
 // deadLettersInput bounds one answer by its maximum: each dead letter may hold a record of a megabyte.
 type deadLettersInput struct {
 	JobPath
@@ -25,13 +42,11 @@ type logsInput struct {
 	Key      string `query:"key" doc:"Return only lines of this key."`
 }
 
-func (a *API) registerViews(api huma.API) {
-	register(a, api, "list-versions", "/v1/jobs/{job}/versions", "List versions", array(a.controller.Versions))
-	register(a, api, "list-checkpoints", "/v1/jobs/{job}/checkpoints", "List checkpoints", array(a.controller.Checkpoints))
+func (a viewRoutes) register(api huma.API) {
+	register(api, "list-versions", "/v1/jobs/{job}/versions", "List versions", array(a.controller.Versions))
+	register(api, "list-checkpoints", "/v1/jobs/{job}/checkpoints", "List checkpoints", array(a.controller.Checkpoints))
 	a.registerEvents(api)
-	a.registerGraph(api)
-	a.registerObserver(api)
-	register(a, api, "list-lanes", "/v1/jobs/{job}/outbox", "List the lanes that publish exactly-once output", array(a.controller.Lanes))
+	register(api, "list-lanes", "/v1/jobs/{job}/outbox", "List the lanes that publish exactly-once output", array(a.controller.Lanes))
 	huma.Register(api, huma.Operation{
 		OperationID: "list-dead-letters",
 		Method:      http.MethodGet,
@@ -62,7 +77,7 @@ func (a *API) registerViews(api huma.API) {
 }
 
 // logs streams lines. The job is looked up first, so that an unknown one is a problem and not an empty stream.
-func (a *API) logs(ctx context.Context, in *logsInput) (*huma.StreamResponse, error) {
+func (a viewRoutes) logs(ctx context.Context, in *logsInput) (*huma.StreamResponse, error) {
 	if _, err := a.controller.Job(ctx, in.Job); err != nil {
 		return nil, answer(err)
 	}
