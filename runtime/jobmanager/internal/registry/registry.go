@@ -189,7 +189,7 @@ func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err er
 	case err != nil || r == nil:
 		return 0, err
 	case r.Deleted:
-		return r.Sequence, g.Remove(ctx, r)
+		return r.Sequence, errors.Join(g.Remove(ctx, r), g.retire(ctx, r))
 	}
 	mine, err := g.own(ctx, recordName(job, r.Sequence))
 	if err == nil && mine == nil {
@@ -287,6 +287,9 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 	}
 	if time.Since(r.DeletedAt) < TombstoneRetention {
 		return nil
+	}
+	if err := g.retire(ctx, r); err != nil {
+		return err
 	}
 	if err := g.storage.Delete(ctx, tombstone); err != nil {
 		return fmt.Errorf("delete %s: %w", tombstone, err)

@@ -1,0 +1,72 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+const (
+	// retiredPrefix has a file for each plain ID of a deleted job that used Kafka. The job's consumer
+	// group and dead-letter topic outlive its tombstone, so the file keeps its namespace.
+	retiredPrefix   = "retired/"
+	retiredWord     = "weir-retired" // of checkpoint.SealText
+	retiredFormat   = 1
+	maxRetiredBytes = 1024
+)
+
+// KafkaOwner returns the namespace to which the Kafka names that derive from a plain job ID belong,
+// or "" if no current or deleted job with that ID has used Kafka.
+func (g *Registry) KafkaOwner(ctx context.Context, job string) (string, error) {
+	r, err := g.Newest(ctx, job)
+	if err != nil && !errors.Is(err, checkpoint.ErrNotExist) { // the tombstone may just have expired
+		return "", err
+	}
+	if r != nil && r.kafkaOwner() != "" {
+		return r.kafkaOwner(), nil
+	}
+	name := retiredPrefix + job
+	body, err := smallfile.Read(ctx, g.storage, name, maxRetiredBytes)
+	if errors.Is(err, checkpoint.ErrNotExist) {
+		return "", nil
+	}
+	if err == nil {
+		body, _, err = checkpoint.OpenText(retiredWord, retiredFormat, body)
+	}
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", name, err)
+	}
+	return strings.TrimSpace(string(body)), nil
+}
+
+func (r *Record) kafkaOwner() (namespace string) {
+	for i := range r.Versions {
+		if job := &r.Versions[i].Job; job.UsesKafka() && !qualified.Is(r.Name) && !shadow.IsFork(r.Name) {
+			namespace = job.Namespace
+		}
+	}
+	return namespace
+}
+
+// retire records the owner of a tombstone that is about to be removed or superseded.
+func (g *Registry) retire(ctx context.Context, r *Record) error {
+	namespace := r.kafkaOwner()
+	if namespace == "" {
+		return nil
+	}
+	err := g.storage.Create(ctx, retiredPrefix+r.Name, func(w io.Writer) error {
+		_, err := w.Write(checkpoint.SealText(retiredWord, retiredFormat, []byte(namespace+"\n")))
+		return err
+	})
+	if err != nil && !errors.Is(err, checkpoint.ErrExists) {
+		return fmt.Errorf("record the namespace of deleted job %s: %w", r.Name, err)
+	}
+	return nil
+}
