@@ -39,7 +39,7 @@ func place(c *weir.Call, cart Cart) error {
 	}
 	order.Set(c, Order{Cart: cart, Status: "reserving"})
 	c.Send("shop/item#reserve", cart.Item, cart.Quantity)
-	return weir.Hold(c, "place")
+	return c.Hold("place")
 }
 
 func reserved(c *weir.Call, r Reservation) error {
@@ -77,7 +77,7 @@ func cancel(c *weir.Call, _ []byte) error {
 	}
 	refund(c)
 	setStatus(c, "refunding")
-	return weir.Hold(c, "cancel")
+	return c.Hold("cancel")
 }
 
 func refunded(c *weir.Call, r weir.Result) error {
@@ -105,7 +105,7 @@ func refund(c *weir.Call) {
 
 // finish sets the order's status and responds to the request that waits for the token, if any.
 func finish(c *weir.Call, token string, code int, status string) error {
-	return weir.Complete(c, token, weir.Response{Status: code, JSON: setStatus(c, status)})
+	return c.Complete(token, weir.Response{Status: code, JSON: setStatus(c, status)})
 }
 
 func setStatus(c *weir.Call, status string) Order {

@@ -27,17 +27,17 @@ var errHoldToken = errors.New("the token of a held reply must have 1 to 255 byte
 
 // Respond is like [Call.Reply], with a status and headers. The invocation's effects are committed
 // whatever the status; to discard them, return a [Terminal] error.
-func Respond(c *Call, r Response) error { return reply(c, r.op(c, abi.Respond)) }
+func (c *Call) Respond(r Response) error { return reply(c, r.op(c, abi.Respond)) }
 
-// Hold keeps the HTTP request waiting until an invocation of the same address calls [Complete] with
-// the token. It replaces the reply, and does nothing if the message is not a request. Several
+// Hold keeps the HTTP request waiting until an invocation of the same address calls [Call.Complete]
+// with the token. It replaces the reply, and does nothing if the message is not a request. Several
 // requests can wait for one token.
-func Hold(c *Call, token string) error {
+func (c *Call) Hold(token string) error {
 	return reply(c, &abi.Op{Kind: abi.Hold, Topic: holdToken(c, token)})
 }
 
 // Complete responds to the requests that the current address holds under the token, if any.
-func Complete(c *Call, token string, r Response) error {
+func (c *Call) Complete(token string, r Response) error {
 	op := r.op(c, abi.Complete)
 	op.Topic = holdToken(c, token)
 	c.pass.Op(op)
@@ -98,11 +98,11 @@ func encodeHTTP(c *Call, header Header, body []byte, json any) (value, ext []byt
 }
 
 // RawQuery returns the request's query string as it was sent, without the "?".
-func RawQuery(c *Call) string { return string(abi.PseudoHeader(c.pass.Ext(), abi.HeaderQuery)) }
+func (c *Call) RawQuery() string { return string(abi.PseudoHeader(c.pass.Ext(), abi.HeaderQuery)) }
 
 // Query returns the first value of a query parameter, or "" if there is none.
-func Query(c *Call, name string) string {
-	for _, pair := range strings.Split(RawQuery(c), "&") {
+func (c *Call) Query(name string) string {
+	for _, pair := range strings.Split(c.RawQuery(), "&") {
 		if key, value, _ := strings.Cut(pair, "="); unescape(key) == name {
 			return unescape(value)
 		}
@@ -130,3 +130,18 @@ func unescape(s string) string {
 func isPseudoHeader(c *Call, name []byte) bool {
 	return len(name) > 0 && name[0] == ':' && abi.PseudoHeader(c.pass.Ext(), view(name)) != nil
 }
+
+// Respond is equivalent to [Call.Respond].
+func Respond(c *Call, r Response) error { return c.Respond(r) }
+
+// Hold is equivalent to [Call.Hold].
+func Hold(c *Call, token string) error { return c.Hold(token) }
+
+// Complete is equivalent to [Call.Complete].
+func Complete(c *Call, token string, r Response) error { return c.Complete(token, r) }
+
+// RawQuery is equivalent to [Call.RawQuery].
+func RawQuery(c *Call) string { return c.RawQuery() }
+
+// Query is equivalent to [Call.Query].
+func Query(c *Call, name string) string { return c.Query(name) }
