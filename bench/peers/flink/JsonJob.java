@@ -58,7 +58,7 @@ final class JsonJob {
         .build();
   }
 
-  private record Write(String topic) implements KafkaRecordSerializationSchema<Tuple2<String, byte[]>> {
+  record Write(String topic) implements KafkaRecordSerializationSchema<Tuple2<String, byte[]>> {
     @Override
     public ProducerRecord<byte[], byte[]> serialize(Tuple2<String, byte[]> r, KafkaSinkContext c, Long time) {
       return new ProducerRecord<>(topic, r.f0.getBytes(StandardCharsets.UTF_8), r.f1);

@@ -37,5 +37,10 @@
       <artifactId>log4j-slf4j-impl</artifactId>
       <version>2.25.1</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.avro</groupId>
+      <artifactId>avro</artifactId>
+      <version>1.11.4</version>
+    </dependency>
   </dependencies>
 </project>

@@ -60,13 +60,15 @@ func (r JSONRun) Named(name string) *JSONRow {
 }
 
 // Table returns the run as it appears on the results page.
-func (r JSONRun) Table() (string, error) {
+func (r JSONRun) Table() (string, error) { return renderPart("json", r) }
+
+func renderPart(name string, data any) (string, error) {
 	t, err := parseLayout()
 	if err != nil {
 		return "", err
 	}
 	var text strings.Builder
-	err = t.ExecuteTemplate(&text, "json", r)
+	err = t.ExecuteTemplate(&text, name, data)
 	return text.String(), err
 }
 

@@ -27,6 +27,7 @@ var layout string
 type results struct {
 	Default, Large scenarios
 	JSON           JSONRun
+	Six, Extras    MixRun
 	Peers          peerRuns
 	Sweeps         []struct {
 		Name, Cost, Taken string
@@ -54,6 +55,7 @@ func Render(root string) (page, headline string, err error) {
 	var r results
 	for name, into := range map[string]any{
 		"results": &r.Default, "large": &r.Large, "peers-json": &r.JSON, "peers": &r.Peers, "sweep": &r.Sweeps,
+		"peers-six": &r.Six, "peers-extras": &r.Extras,
 	} {
 		text, err := os.ReadFile(filepath.Join(root, "bench", name+".json"))
 		if err == nil {

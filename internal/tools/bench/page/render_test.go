@@ -30,7 +30,7 @@ func repository(t *testing.T, results map[string]string) string {
 	root := t.TempDir()
 	err := errors.Join(os.Mkdir(root+"/bench", 0o755), os.Mkdir(root+"/docs", 0o755),
 		os.WriteFile(root+"/README.md", []byte(page.FiguresBegin+page.FiguresEnd), 0o644))
-	for _, name := range []string{"results", "large", "peers-json", "peers", "sweep"} {
+	for _, name := range []string{"results", "large", "peers-json", "peers", "sweep", "peers-six", "peers-extras"} {
 		err = errors.Join(err, os.WriteFile(root+"/bench/"+name+".json", []byte(cmp.Or(results[name], "null")), 0o644))
 	}
 	if err != nil {
@@ -104,4 +104,16 @@ func TestJSONRowsAreComparedWithFlinkOnTheSameWorkload(t *testing.T) {
 	assertContains(t, filepath.Join(root, page.ResultsPage),
 		"| Go | 292 | 1.46 | 10 | 0.13 |", "| Go | 146 |  | 30 |  |", "| Go | 40 | 0.8 | 20 | 0.5 |",
 		"(2g heap)", "takes 2 times the CPU, and peak RSS is 3 times")
+}
+
+func TestEverydayFunctionsShowTheGeometricMeanAndRange(t *testing.T) {
+	root := repository(t, map[string]string{"peers-six": `{"baseline": "old", "rows": [
+		{"weir": {"recordsPerCPUSecond": 800, "peakResidentMB": 30}, "flink": {"recordsPerCPUSecond": 100, "peakResidentMB": 90},
+			"baseline": {"recordsPerCPUSecond": 200, "peakResidentMB": 20}},
+		{"weir": {"recordsPerCPUSecond": 200}, "flink": {"recordsPerCPUSecond": 400}}]}`})
+	if err := page.Publish(root); err != nil {
+		t.Fatal(err)
+	}
+	assertContains(t, filepath.Join(root, "README.md"), "| 400 | 200 | 2 (0.5 to 8) |")
+	assertContains(t, filepath.Join(root, page.ResultsPage), "| 800 | 100 | 8 | 30 | 90 | 4 | 1.5 |")
 }

@@ -111,16 +111,25 @@ func (c *contest) runJSON(ctx context.Context, sets []dataset, kafka string, pub
 		}
 		return err
 	})
-	b.result.Versions = fmt.Sprintf("weir %s, %s, Apache Flink %s, Apache Kafka %s",
-		c.version, runtime.Version(), cmp.Or(c.versions[page.Flink], "not used"), c.brokerIs)
+	b.result.Versions = c.describeVersions()
 	table, err := b.result.Table()
 	fmt.Print("\n", table, "\n")
 	if err = errors.Join(failed, err); err != nil || !publish {
 		return err
 	}
-	text, err := json.MarshalIndent(b.result, "", "  ")
+	return publishResult(page.JSONFile, b.result)
+}
+
+func (c *contest) describeVersions() string {
+	return fmt.Sprintf("weir %s, %s, Apache Flink %s, Apache Kafka %s",
+		c.version, runtime.Version(), cmp.Or(c.versions[page.Flink], "not used"), c.brokerIs)
+}
+
+// publishResult stores a result and regenerates the pages.
+func publishResult(file string, result any) error {
+	text, err := json.MarshalIndent(result, "", "  ")
 	if err == nil {
-		err = os.WriteFile(page.JSONFile, append(text, '\n'), 0o644)
+		err = os.WriteFile(file, append(text, '\n'), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write results: %w", err)
