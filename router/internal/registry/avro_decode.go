@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -159,7 +160,11 @@ func (d *avroDecoder) bytes(p *avroPlan, b []byte) {
 	case kind == logicalBigDecimal:
 		d.decimal(inner.take(inner.long()), inner.long(), true)
 	case kind == logicalUUID:
-		d.JSON = fmt.Appendf(d.JSON, `"%x-%x-%x-%x-%x"`, b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+		d.raw(`"`)
+		for _, part := range [...][]byte{b[:4], b[4:6], b[6:8], b[8:10], b[10:]} {
+			d.JSON = append(hex.AppendEncode(d.JSON, part), '-')
+		}
+		d.JSON[len(d.JSON)-1] = '"'
 	case kind == logicalDuration:
 		d.JSON = fmt.Appendf(d.JSON, `{"Months":%d,"Days":%d,"Milliseconds":%d}`, inner.littleEndian(4), inner.littleEndian(4), inner.littleEndian(4))
 	default:
@@ -207,23 +212,46 @@ func (d *avroDecoder) record(p *avroPlan, named bool, depth int) {
 	if named && (!d.options.InlineNames || len(d.path) == 0) {
 		d.name(p.name)
 	}
+	base := len(d.ends)
+	d.ends = append(d.ends, len(d.JSON))
 	for i := 0; i < len(p.fields) && d.err == nil; i++ {
-		f := &p.fields[i]
-		if f.plan == nil {
+		if f := &p.fields[i]; f.plan == nil {
 			d.skip(written[i].of, depth)
-			continue
-		}
-		if d.beginMember(f.name); f.fallback == nil {
-			d.value(f.plan, false, depth)
 		} else {
-			rest := d.in
-			d.in = f.fallback
-			d.value(f.plan, false, depth)
-			d.in = rest
+			d.field(f, depth)
 		}
-		d.endMember()
+		d.ends = append(d.ends, len(d.JSON))
 	}
-	d.closeObject(first)
+	switch ends := d.ends[base:]; {
+	case d.err != nil:
+	case named && d.options.InlineNames: // the plan does not have the place of the name
+		for _, i := range p.order {
+			d.members = append(d.members, member{p.fields[i].name, ends[i], ends[i+1]})
+		}
+		d.reorder(first)
+	case !p.sorted && d.spend((len(d.JSON)-ends[0])/copiedPerStep):
+		d.scratch = append(d.scratch[:0], d.JSON[ends[0]:]...)
+		at := ends[0]
+		for _, i := range p.order {
+			at += copy(d.JSON[at:], d.scratch[ends[i]-ends[0]:ends[i+1]-ends[0]])
+		}
+	}
+	d.ends, d.members = d.ends[:base], d.members[:first]
+	d.close('}')
+}
+
+func (d *avroDecoder) field(f *fieldPlan, depth int) {
+	d.path = append(d.path, segment{f.name, -1})
+	d.JSON = append(d.JSON, f.key...)
+	if f.fallback == nil {
+		d.value(f.plan, false, depth)
+	} else {
+		rest := d.in
+		d.in = f.fallback
+		d.value(f.plan, false, depth)
+		d.in = rest
+	}
+	d.endElement()
 }
 
 func (d *avroDecoder) skip(t *avroType, depth int) {

@@ -2,24 +2,26 @@ package registry
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 )
 
 func (c avroCodec) appendFromJSON(b, value []byte) ([]byte, error) {
-	v, err := parseJSON(value)
+	t := tokenizers.Get().(*tokenizer)
+	defer tokenizers.Put(t)
+	v, err := t.parse(value)
 	if err != nil {
 		return nil, err
 	}
 	e := newAvroEncoder(b, len(value))
+	e.stack = t.stack
 	if _, err := e.value(c.plan.writer, v, 0); err != nil {
 		return nil, err
 	}
+	t.stack = e.stack
 	if c.plan.writer.kind == avroBytes { // Confluent's deserializer expects no length for this schema
 		_, size := binary.Varint(e.out[len(b):])
 		return slices.Delete(e.out, len(b), len(b)+size), nil
@@ -27,12 +29,14 @@ func (c avroCodec) appendFromJSON(b, value []byte) ([]byte, error) {
 	return e.out, nil
 }
 
-// avroEncoder writes generic JSON values.
+// avroEncoder writes JSON values.
 type avroEncoder struct {
 	out       []byte
 	steps     int   // that remain
 	exceeded  error // a limit, after which a union must not try another branch
-	inDefault bool  // values have the form that the specification gives to defaults
+	stack     tokenStack
+	ranks     bool // a union compares the fit of the next value
+	inDefault bool // values have the form that the specification gives to defaults
 }
 
 func newAvroEncoder(b []byte, inputBytes int) *avroEncoder {
@@ -83,21 +87,14 @@ func (e *fieldError) Error() string {
 	return text
 }
 
-func mismatch(t *avroType, v any) error {
-	got := "null"
-	switch v.(type) {
-	case bool:
-		got = "a boolean"
-	case json.Number:
-		got = "a number"
-	case string:
-		got = "a string"
-	case []any:
-		got = "an array"
-	case object:
-		got = "an object"
-	}
-	return errors.New("got " + got + ", want " + t.name)
+type unknownFieldError struct{ record, field string }
+
+func (e unknownFieldError) Error() string {
+	return fmt.Sprintf("record %s has no field %.80q", e.record, e.field)
+}
+
+func mismatch(t *avroType, v *token) error {
+	return errors.New("got " + v.kind.String() + ", want " + t.name)
 }
 
 func appendAvroBytes[T string | []byte](b []byte, data T) []byte {
@@ -106,9 +103,11 @@ func appendAvroBytes[T string | []byte](b []byte, data T) []byte {
 
 func (e *avroEncoder) long(n int) { e.out = binary.AppendVarint(e.out, int64(n)) }
 
-func (e *avroEncoder) spend(v any, depth int) error {
+func (e *avroEncoder) spend(v *token, depth int) error {
 	const maxDefaultSteps = 2 << 20 // defaults take steps in proportion to the output
-	e.steps -= 1 + (len(as[string](v))+len(as[json.Number](v)))/copiedPerStep
+	if e.steps--; v.kind < jsonArray {
+		e.steps -= len(v.text) / copiedPerStep
+	}
 	switch {
 	case e.exceeded != nil:
 	case depth > maxAvroDepth:
@@ -121,33 +120,31 @@ func (e *avroEncoder) spend(v any, depth int) error {
 	return e.exceeded
 }
 
-func (e *avroEncoder) value(t *avroType, v any, depth int) (fit, error) {
+func (e *avroEncoder) value(t *avroType, v *token, depth int) (fit, error) {
 	if err := e.spend(v, depth); err != nil {
 		return 0, err
 	}
-	members, isObject := v.(object)
-	elements, isArray := v.([]any)
 	switch {
 	case t.kind == avroUnion:
 		return fitExact, e.union(t, v, depth)
-	case t.kind == avroRecord && isObject:
-		return fitExact, e.record(t, members, depth+1)
-	case t.kind == avroMap && isObject:
-		return fitExact, e.entries(t.element, members, depth+1)
-	case t.kind == avroArray && isArray:
-		return fitExact, e.array(t.element, elements, depth+1)
-	case v == nil && !e.inDefault && (t.element != nil || t.kind == avroBytes && t.logical.kind == notLogical):
+	case t.kind == avroRecord && v.kind == jsonObject:
+		return fitExact, e.record(t, v, depth+1)
+	case t.kind == avroMap && v.kind == jsonObject:
+		return fitExact, e.entries(t.element, v, depth+1)
+	case t.kind == avroArray && v.kind == jsonArray:
+		return fitExact, e.array(t.element, v, depth+1)
+	case v.kind == jsonNull && !e.inDefault && (t.element != nil || t.kind == avroBytes && t.logical.kind == notLogical):
 		e.long(0) // Go writes empty slices and maps as null
 		return fitReinterpreted, nil
 	}
 	return e.scalar(t, v)
 }
 
-func (e *avroEncoder) array(t *avroType, elements []any, depth int) error {
-	if len(elements) > 0 {
-		e.long(len(elements))
+func (e *avroEncoder) array(t *avroType, v *token, depth int) error {
+	if v.count > 0 {
+		e.long(int(v.count))
 	}
-	for _, element := range elements {
+	for element := v.first; element != nil; element = element.next {
 		if _, err := e.value(t, element, depth); err != nil {
 			return err
 		}
@@ -156,15 +153,17 @@ func (e *avroEncoder) array(t *avroType, elements []any, depth int) error {
 	return nil
 }
 
-func (e *avroEncoder) entries(t *avroType, members object, depth int) error {
-	if e.steps -= len(members); len(members) > 0 {
+func (e *avroEncoder) entries(t *avroType, v *token, depth int) error {
+	members := e.stack.pushSorted(v)
+	defer e.stack.pop(int(v.count))
+	if e.steps -= int(v.count); len(members) > 0 {
 		e.long(len(members))
 	}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		e.steps -= len(name) / copiedPerStep
-		e.out = appendAvroBytes(e.out, name)
-		if _, err := e.value(t, members[name], depth); err != nil {
-			return inField(name, err)
+	for _, m := range members {
+		e.steps -= len(m.name) / copiedPerStep
+		e.out = appendAvroBytes(e.out, m.name)
+		if _, err := e.value(t, m, depth); err != nil {
+			return inField(m.name, err)
 		}
 	}
 	e.long(0)
@@ -173,21 +172,15 @@ func (e *avroEncoder) entries(t *avroType, members object, depth int) error {
 
 func (t *avroType) hasName(name string) bool { return name == t.name || name == shortName(t.name) }
 
-func (e *avroEncoder) record(t *avroType, members object, depth int) error {
-	for name, member := range members {
-		e.steps -= len(name) / copiedPerStep
-		switch _, known := t.index[name]; {
-		case known || e.inDefault:
-			e.steps--
-		case name != nameMember:
-			return fmt.Errorf("record %s has no field %.80q", t.name, name)
-		case !t.hasName(as[string](member)):
-			return fmt.Errorf("%s is %.80q, want %s", nameMember, as[string](member), t.name)
-		}
+func (e *avroEncoder) record(t *avroType, v *token, depth int) error {
+	members := e.stack.push(len(t.fields))
+	defer e.stack.pop(len(t.fields))
+	if err := e.assign(t, v, members); err != nil {
+		return err
 	}
 	for i := range t.fields {
 		var err error
-		if member, ok := members[t.fields[i].name]; ok {
+		if member := members[i]; member != nil {
 			_, err = e.value(t.fields[i].of, member, depth)
 		} else {
 			err = e.defaultValue(&t.fields[i], depth)
@@ -195,6 +188,32 @@ func (e *avroEncoder) record(t *avroType, members object, depth int) error {
 		if err != nil {
 			return inField(t.fields[i].name, err)
 		}
+	}
+	return nil
+}
+
+// assign finds the member of v for each field of a record.
+func (e *avroEncoder) assign(t *avroType, v *token, members []*token) error {
+	var typeName *token
+	e.steps -= len(members) / copiedPerStep
+	for i, m := 0, v.first; m != nil; i, m = i+1, m.next {
+		e.steps -= 1 + len(m.name)/copiedPerStep
+		known := i < len(t.fields) && t.fields[i].name == m.name
+		if !known {
+			i, known = t.index[m.name]
+		}
+		switch {
+		case known:
+			members[i] = m
+		case e.inDefault:
+		case m.name == nameMember:
+			typeName = m
+		default:
+			return unknownFieldError{t.name, m.name}
+		}
+	}
+	if typeName != nil && (typeName.kind != jsonString || !t.hasName(typeName.text)) {
+		return fmt.Errorf("%s is %.80q, want %s", nameMember, typeName.text, t.name)
 	}
 	return nil
 }
@@ -214,14 +233,17 @@ func (e *avroEncoder) defaultValue(f *avroField, depth int) error {
 }
 
 // union writes a plain value, or else one of the form {"branch name": value}.
-func (e *avroEncoder) union(t *avroType, v any, depth int) error {
+func (e *avroEncoder) union(t *avroType, v *token, depth int) error {
 	err := e.bestBranch(t, v, "", depth)
-	if wrapper := as[object](v); err != nil && len(wrapper) == 1 && !e.final(err) {
-		for name, inner := range wrapper {
-			if slices.ContainsFunc(t.branches, func(b *avroType) bool { return b.hasName(name) }) {
-				return e.bestBranch(t, inner, name, depth)
-			}
-		}
+	if err == nil || v.kind != jsonObject || v.count == 0 || e.final(err) {
+		return err
+	}
+	inner := v.first
+	for ; inner.next != nil && inner.next.name == inner.name; e.steps-- {
+		inner = inner.next
+	}
+	if inner.next == nil && slices.ContainsFunc(t.branches, func(b *avroType) bool { return b.hasName(inner.name) }) {
+		return e.bestBranch(t, inner, inner.name, depth)
 	}
 	return err
 }
@@ -232,19 +254,21 @@ func (e *avroEncoder) final(err error) bool {
 }
 
 // bestBranch tries each branch, or only those with the given name.
-func (e *avroEncoder) bestBranch(t *avroType, v any, name string, depth int) (failure error) {
+func (e *avroEncoder) bestBranch(t *avroType, v *token, name string, depth int) (failure error) {
 	var best, rival *avroType
 	var bestFit fit
 	start := len(e.out)
 	isFullName := name != "" && slices.ContainsFunc(t.branches, func(b *avroType) bool { return b.name == name })
 	e.steps -= len(t.branches) / stepsPerByte
 	for i, b := range t.branches {
-		if name != "" && (!b.hasName(name) || isFullName && b.name != name) || b.kind == avroNull && v != nil {
+		if name != "" && (!b.hasName(name) || isFullName && b.name != name) || b.kind == avroNull && v.kind != jsonNull {
 			continue
 		}
 		end := len(e.out)
 		e.long(i)
-		switch f, err := e.value(b, v, depth); {
+		e.ranks = len(t.branches) != 2 || t.branches[1-i].kind != avroNull
+		f, err := e.value(b, v, depth)
+		switch e.ranks = false; {
 		case err != nil && e.final(err):
 			return err
 		case err != nil:

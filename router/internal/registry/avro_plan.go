@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,6 +17,8 @@ type avroPlan struct {
 	name    []byte // of a record
 
 	fields    []fieldPlan // the writer's fields, then the reader's defaults
+	order     []int       // of the fields that the reader has, by name
+	sorted    bool        // they are written in that order
 	symbols   [][]byte    // nil for a symbol that the reader lacks
 	element   *avroPlan   // of an array or map; or the branch to use if only the reader is a union
 	branches  []*avroPlan
@@ -23,9 +26,9 @@ type avroPlan struct {
 }
 
 type fieldPlan struct {
-	name     []byte
-	plan     *avroPlan // nil if the reader lacks the field
-	fallback []byte    // the encoded default, if the writer lacks the field
+	name, key []byte
+	plan      *avroPlan // nil if the reader lacks the field
+	fallback  []byte    // the encoded default, if the writer lacks the field
 }
 
 // planner applies the schema resolution rules of the Avro specification.
@@ -171,7 +174,14 @@ func (c *planner) record(p *avroPlan) error {
 		if err := c.defaults.defaultValue(&f, 0); err != nil {
 			return fmt.Errorf("reader schema %s: %w", r.name, inField(f.name, err))
 		}
-		p.fields = append(p.fields, fieldPlan{[]byte(f.name), c.plan(f.of, f.of), append([]byte{}, c.defaults.out[start:]...)})
+		p.fields = append(p.fields, fieldPlan{name: []byte(f.name), plan: c.plan(f.of, f.of), fallback: append([]byte{}, c.defaults.out[start:]...)})
 	}
+	for i := range p.fields {
+		if f := &p.fields[i]; f.plan != nil {
+			f.key, p.order = memberKey(f.name), append(p.order, i)
+		}
+	}
+	slices.SortFunc(p.order, func(a, b int) int { return bytes.Compare(p.fields[a].name, p.fields[b].name) })
+	p.sorted = slices.IsSorted(p.order)
 	return nil
 }

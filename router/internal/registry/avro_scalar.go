@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -14,14 +13,13 @@ import (
 )
 
 // scalar writes a value of a type that contains no other type.
-func (e *avroEncoder) scalar(t *avroType, v any) (fit, error) {
-	text, isText := v.(string)
-	number, isNumber := v.(json.Number)
+func (e *avroEncoder) scalar(t *avroType, v *token) (fit, error) {
+	text, isText, isNumber := v.text, v.kind == jsonString, v.kind == jsonNumber
 	switch integer := t.kind == avroInt || t.kind == avroLong; {
-	case t.kind == avroNull && v == nil:
-	case t.kind == avroBoolean && v == true:
+	case t.kind == avroNull && v.kind == jsonNull:
+	case t.kind == avroBoolean && v.kind == jsonBool && text == "true":
 		e.out = append(e.out, 1)
-	case t.kind == avroBoolean && v == false:
+	case t.kind == avroBoolean && v.kind == jsonBool:
 		e.out = append(e.out, 0)
 	case t.kind == avroString && isText:
 		e.out = appendAvroBytes(e.out, text)
@@ -33,11 +31,11 @@ func (e *avroEncoder) scalar(t *avroType, v any) (fit, error) {
 		e.long(i)
 		return fitConverted, nil
 	case integer && isNumber:
-		return e.integer(t, string(number))
+		return e.integer(t, text)
 	case integer && isText && t.logical.unit != 0:
 		return e.time(t, text)
 	case (t.kind == avroFloat || t.kind == avroDouble) && (isNumber || isText):
-		f, err := e.float(t, text+string(number))
+		f, err := e.float(t, text)
 		if isText {
 			f = max(f, fitReinterpreted)
 		}
@@ -102,6 +100,9 @@ func (e *avroEncoder) float(t *avroType, text string) (fit, error) {
 	} else if e.out = binary.LittleEndian.AppendUint32(e.out, math.Float32bits(float32(f))); single != f && !math.IsNaN(f) {
 		return fitCoarse, nil
 	}
+	if !e.ranks {
+		return fitExact, nil
+	}
 	places := -1
 	if f == math.Trunc(f) {
 		places = 0 // the shortest form of a large integer hides that it was rounded
@@ -113,20 +114,19 @@ func (e *avroEncoder) float(t *avroType, text string) (fit, error) {
 	return fitExact, nil
 }
 
-func (e *avroEncoder) bytes(t *avroType, v any) (f fit, err error) {
-	text, isText := v.(string)
-	number, isNumber := v.(json.Number)
+func (e *avroEncoder) bytes(t *avroType, v *token) (f fit, err error) {
+	text, isText, isNumber := v.text, v.kind == jsonString, v.kind == jsonNumber
 	var b []byte
 	switch l := &t.logical; {
 	case isText && e.inDefault:
 		b, err = latin1(text)
 	case (l.kind == logicalDecimal || l.kind == logicalBigDecimal) && (isNumber || isText && !l.connect):
-		if b, err = decimalBytes(t, text+string(number)); isText {
+		if b, err = decimalBytes(t, text); isText {
 			f = fitReinterpreted
 		}
 		e.steps -= len(b) / 4
-	case l.kind == logicalDuration && as[object](v) != nil:
-		b, err = durationBytes(as[object](v))
+	case l.kind == logicalDuration && v.kind == jsonObject:
+		b, err = e.duration(v)
 	case !isText:
 		err = mismatch(t, v)
 	case l.kind == logicalUUID:
@@ -180,11 +180,14 @@ func decimalBytes(t *avroType, text string) ([]byte, error) {
 	}
 }
 
-func durationBytes(members object) (b []byte, err error) {
-	names := []string{"Months", "Days", "Milliseconds"}
+func (e *avroEncoder) duration(v *token) (b []byte, err error) {
+	names, distinct := []string{"Months", "Days", "Milliseconds"}, len(e.stack.pushSorted(v))
+	e.stack.pop(int(v.count))
+	e.steps -= int(v.count)
 	for _, name := range names {
-		n, err := strconv.ParseUint(string(as[json.Number](members[name])), 10, 32)
-		if err != nil || len(members) != len(names) {
+		m := v.member(name)
+		n, err := strconv.ParseUint(m.text, 10, 32)
+		if err != nil || m.kind != jsonNumber || distinct != len(names) {
 			return nil, errors.New("a duration must have the unsigned integers Months, Days and Milliseconds")
 		}
 		b = binary.LittleEndian.AppendUint32(b, uint32(n))

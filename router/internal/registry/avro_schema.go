@@ -54,7 +54,7 @@ type avroField struct {
 	name       string
 	aliases    []any
 	of         *avroType
-	fallback   any // the default, which is checked only if it is used
+	fallback   *token // the default, which is checked only if it is used
 	hasDefault bool
 }
 
@@ -263,7 +263,8 @@ func (p *avroParser) fields(t *avroType, fields []any, namespace string, depth i
 	for i := 0; i < len(fields) && p.err == nil; i++ {
 		f, attributes := &t.fields[i], as[object](fields[i])
 		f.name, f.aliases = as[string](attributes["name"]), as[[]any](attributes["aliases"])
-		f.fallback, f.hasDefault = attributes["default"]
+		fallback, hasDefault := attributes["default"]
+		f.fallback, f.hasDefault = tokenize(fallback), hasDefault
 		p.checkName(f.name)
 		if t.index[f.name] = i; len(t.index) <= i {
 			p.fail("record %s has two fields named %.80q", t.name, f.name)

@@ -230,7 +230,12 @@ func (n exactNumber) unscaled(precision, scale int) (*big.Int, error) {
 	case len(n.digits)+zeros > maxDigits || scale > maxDecimalScale:
 		return nil, errDecimalTooLarge
 	}
-	i, _ := new(big.Int).SetString(n.digits+strings.Repeat("0", zeros), 10) // parseExact checked the digits
+	i, digits := new(big.Int), n.digits+strings.Repeat("0", zeros)
+	if small, err := strconv.ParseInt(digits, 10, 64); err == nil {
+		i.SetInt64(small)
+	} else {
+		i.SetString(digits, 10) // parseExact checked the digits
+	}
 	if n.negative {
 		i.Neg(i)
 	}

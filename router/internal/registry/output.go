@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
@@ -44,7 +45,9 @@ type Output struct {
 	steps, maxSteps int
 	headerBytes     int
 	path            []segment
-	members         []member // of all open objects
+	members         []member    // of all open objects
+	wire            []wireValue // of all open Protobuf messages
+	ends            []int       // of the fields of all open Avro records
 	scratch         []byte
 }
 
@@ -63,7 +66,7 @@ type member struct {
 func (o *Output) reset(options Options, inputBytes int) {
 	*o = Output{
 		JSON: o.JSON[:0], Names: o.Names[:0], path: o.path[:0], members: o.members[:0], scratch: o.scratch,
-		options: options, maxSteps: options.MaxBytes + stepsPerByte*inputBytes,
+		wire: o.wire[:0], ends: o.ends[:0], options: options, maxSteps: options.MaxBytes + stepsPerByte*inputBytes,
 	}
 }
 
@@ -86,10 +89,16 @@ func (o *Output) spend(steps int) bool {
 
 // fits reports whether decoding may continue with n more bytes of JSON.
 func (o *Output) fits(n int) bool {
-	if o.err == nil && n > o.options.MaxBytes-len(o.JSON) {
-		o.err = fmt.Errorf("the value has more than %d bytes as JSON (invalid.maxBytes)", o.options.MaxBytes)
+	if n > o.options.MaxBytes-len(o.JSON) {
+		o.fail(tooLargeError(o.options.MaxBytes))
 	}
 	return o.err == nil
+}
+
+type tooLargeError int
+
+func (limit tooLargeError) Error() string {
+	return fmt.Sprintf("the value has more than %d bytes as JSON (invalid.maxBytes)", int(limit))
 }
 
 func (o *Output) raw(s string)    { o.JSON = append(o.JSON, s...) }
@@ -105,10 +114,7 @@ func (o *Output) binary(b []byte) {
 func (o *Output) text(s []byte) {
 	o.raw(`"`)
 	for len(s) > 0 && o.fits(len(s)) {
-		n := 0
-		for n < len(s) && s[n] >= ' ' && s[n] < utf8.RuneSelf && s[n] != '"' && s[n] != '\\' {
-			n++
-		}
+		n := plainPrefix(s)
 		if o.JSON, s = append(o.JSON, s[:n]...), s[n:]; len(s) == 0 {
 			break
 		}
@@ -124,6 +130,28 @@ func (o *Output) text(s []byte) {
 		s = s[n:]
 	}
 	o.raw(`"`)
+}
+
+// plainPrefix returns the number of leading ASCII bytes that need no escape.
+func plainPrefix(s []byte) (n int) {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; n+8 <= len(s); n += 8 {
+		w := binary.LittleEndian.Uint64(s[n:])
+		if (w|(w-ones*' ')|((w^ones*'"')-ones)|((w^ones*'\\')-ones))&highBits != 0 {
+			break
+		}
+	}
+	for n < len(s) && s[n] >= ' ' && s[n] < utf8.RuneSelf && s[n] != '"' && s[n] != '\\' {
+		n++
+	}
+	return n
+}
+
+// memberKey returns the text before a member's value.
+func memberKey(name []byte) []byte {
+	o := Output{options: Options{MaxBytes: math.MaxInt}}
+	o.text(name)
+	return append(o.JSON, ':')
 }
 
 // float writes a finite number as encoding/json does, and any other as a string.
@@ -144,11 +172,28 @@ func (o *Output) float(f float64, bits int) {
 		if n := len(o.JSON); string(o.JSON[n-3:n-1]) == "-0" { // e-07
 			o.JSON = append(o.JSON[:n-2], o.JSON[n-1])
 		}
+	case bits == 64 && abs < 1e9 && f != math.Trunc(f) && math.RoundToEven(abs*1e6)/1e6 == abs:
+		o.millionths(f)
 	default:
 		if o.JSON = strconv.AppendFloat(o.JSON, f, 'f', -1, bits); f == math.Trunc(f) {
 			o.wholeDouble()
 		}
 	}
+}
+
+// millionths writes a fraction that has at most 6 decimal places and 15 digits, such as a price. No
+// two such decimals are the same double, so this is its shortest form (BenchmarkCodec).
+func (o *Output) millionths(f float64) {
+	if f < 0 {
+		o.raw("-")
+	}
+	n := int64(math.RoundToEven(math.Abs(f) * 1e6))
+	o.integer(n / 1e6)
+	b := append(o.JSON, '.')
+	for rest := uint32(n % 1e6); rest > 0; rest = rest % 1e5 * 10 {
+		b = append(b, byte('0'+rest/1e5))
+	}
+	o.JSON = b
 }
 
 func (o *Output) wholeDouble() {
@@ -219,7 +264,16 @@ func (o *Output) closeObject(first int) {
 	for i := 1; i < len(members) && sorted; i++ {
 		sorted = bytes.Compare(members[i-1].name, members[i].name) < 0
 	}
-	if !sorted && o.spend((len(o.JSON)-members[0].start)/copiedPerStep) {
+	if !sorted {
+		o.reorder(first)
+	}
+	o.members = o.members[:first]
+	o.close('}')
+}
+
+// reorder sorts the text of the open object's members.
+func (o *Output) reorder(first int) {
+	if members := o.members[first:]; o.spend((len(o.JSON) - members[0].start) / copiedPerStep) {
 		start := members[0].start
 		slices.SortStableFunc(members, func(a, b member) int { return bytes.Compare(a.name, b.name) })
 		o.scratch, o.JSON = append(o.scratch[:0], o.JSON[start:]...), o.JSON[:start]
@@ -229,8 +283,6 @@ func (o *Output) closeObject(first int) {
 			}
 		}
 	}
-	o.members = o.members[:first]
-	o.close('}')
 }
 
 var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")

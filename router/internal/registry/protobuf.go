@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
@@ -23,7 +24,8 @@ type protobufCodec struct {
 	output protoreflect.MessageDescriptor
 	index  []byte // the encoded position of output in file
 
-	hasReader bool // types is from a reader schema
+	plans   map[protoreflect.FullName]*messagePlan
+	readers map[protoreflect.FullName]*messagePlan // if set, types is from that reader schema too
 }
 
 func newProtobuf(s *source, size *protobufSize) (*protobufCodec, error) {
@@ -60,7 +62,7 @@ func newProtobuf(s *source, size *protobufSize) (*protobufCodec, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.index = header[headerBytes:]
+	c.index, c.plans = header[headerBytes:], planProtobuf(file, sources)
 	return c, nil
 }
 
@@ -77,12 +79,29 @@ func (c *protobufCodec) appendFromJSON(b, value []byte) (_ []byte, err error) {
 	if err := checkTreeSize(value); err != nil {
 		return nil, err
 	}
-	value = c.withoutName(value)
-	m := dynamicpb.NewMessage(c.output)
+	b = append(b, c.index...)
+	if out, ok := c.appendByPlan(b, value); ok {
+		return out, nil
+	}
+	return c.appendMessage(b, c.output, c.withoutName(value))
+}
+
+func (c *protobufCodec) appendByPlan(b, value []byte) ([]byte, bool) {
+	t := tokenizers.Get().(*tokenizer)
+	defer tokenizers.Put(t)
+	v, err := t.parse(value)
+	e := planEncoder{codec: c, stack: &t.stack, out: b}
+	ok := err == nil && !t.lossy && strings.Trim(t.rest, " \t\r\n") == "" && e.message(c.plans[c.output.FullName()], v, 0)
+	return e.out, ok
+}
+
+// appendMessage converts JSON with the library.
+func (c *protobufCodec) appendMessage(b []byte, descriptor protoreflect.MessageDescriptor, value []byte) ([]byte, error) {
+	m := dynamicpb.NewMessage(descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: c.types, RecursionLimit: maxProtobufDepth}).Unmarshal(value, m); err != nil {
 		return nil, err
 	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(b, c.index...), m)
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, m)
 }
 
 // withoutName removes the member that Options.InlineNames adds, if it names the output message.
@@ -104,8 +123,33 @@ func (c *protobufCodec) decode(o *Output, f Frame) {
 		o.fail(err)
 		return
 	}
+	if !c.decodeByPlan(o, descriptor, payload) {
+		wasted := o.Cost()
+		o.reset(o.options, len(f.Payload))
+		c.decodeByLibrary(o, descriptor, payload)
+		o.steps += wasted
+	}
+}
+
+func (c *protobufCodec) decodeByPlan(o *Output, descriptor protoreflect.MessageDescriptor, payload []byte) bool {
+	d, p := planDecoder{protobufDecoder{Output: o, types: c.types}}, c.plans[descriptor.FullName()]
+	if writer := p; c.readers != nil {
+		if p = c.readers[descriptor.FullName()]; p == nil {
+			return false
+		}
+		d.readable(writer, p, payload, 0)
+	}
+	var inline []byte
+	if o.name(p.name); o.options.InlineNames {
+		inline = p.name
+	}
+	d.convert(p, payload, inline, 0)
+	return o.fits(0)
+}
+
+func (c *protobufCodec) decodeByLibrary(o *Output, descriptor protoreflect.MessageDescriptor, payload []byte) {
 	d, inline := protobufDecoder{Output: o, types: c.types}, ""
-	if c.hasReader {
+	if c.readers != nil {
 		if descriptor = d.resolve(descriptor, payload); descriptor == nil {
 			return
 		}
@@ -121,7 +165,9 @@ func (c *protobufCodec) decode(o *Output, f Frame) {
 // locate returns the message type of a frame, and its payload without the message index.
 func (c *protobufCodec) locate(f Frame) (descriptor protoreflect.MessageDescriptor, payload []byte, err error) {
 	var index []int
-	if payload = f.Payload; f.index == nil {
+	if payload = f.Payload; f.index == nil && len(payload) > 0 && payload[0] == 0 { // the first message
+		payload = payload[1:]
+	} else if f.index == nil {
 		index, payload, err = new(sr.ConfluentHeader).DecodeIndex(payload, maxProtobufDepth)
 	} else if len(f.index) > 0 {
 		index, _, err = new(sr.ConfluentHeader).DecodeIndex(f.index, maxProtobufDepth)

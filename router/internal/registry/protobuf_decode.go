@@ -89,12 +89,18 @@ func (d *protobufDecoder) measureField(f protoreflect.FieldDescriptor, content [
 
 // hasOwnForm reports whether the JSON of a message is something other than its fields.
 func (d *protobufDecoder) hasOwnForm(name protoreflect.FullName) bool {
+	return isWellKnown(name) || d.options.Convert && name == confluentDecimal
+}
+
+const confluentDecimal = "confluent.type.Decimal"
+
+func isWellKnown(name protoreflect.FullName) bool {
 	switch name.Name() {
 	case "Any", "Timestamp", "Duration", "FieldMask", "Struct", "ListValue", "Value", "BoolValue", "BytesValue",
 		"StringValue", "DoubleValue", "FloatValue", "Int32Value", "Int64Value", "UInt32Value", "UInt64Value":
 		return name.Parent() == "google.protobuf"
 	}
-	return d.options.Convert && name == "confluent.type.Decimal"
+	return false
 }
 
 // message writes m. If typeName is not empty, an object of fields has it as a member.

@@ -105,7 +105,7 @@ func (s *Schema) ReadAs(reader *Schema) (*Schema, error) {
 		}
 	case *protobufCodec:
 		if r, ok := reader.codec.(*protobufCodec); ok {
-			return &Schema{codec: &protobufCodec{file: w.file, types: r.types, hasReader: true}, size: s.size}, nil
+			return &Schema{codec: &protobufCodec{file: w.file, types: r.types, plans: w.plans, readers: r.plans}, size: s.size}, nil
 		}
 	}
 	return nil, errors.New("the reader schema is of another format")
