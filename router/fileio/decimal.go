@@ -76,7 +76,7 @@ func (s *survey) count(t *table) {
 // markOf returns the decimal mark that a cell suggests, and whether it could group thousands instead.
 func markOf(text string) (mark string, ambiguous bool) {
 	_, text = cutSign(leadingMinus(text))
-	return guessDecimal(text), ambiguousNumber.MatchString(text)
+	return guessDecimal(text), len(text) > 4 && notDigit(rune(text[len(text)-4])) && ambiguousNumber.MatchString(text)
 }
 
 // decimalFor returns the decimal mark with which to read a cell. A column has only one.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"unicode"
 
 	"github.com/weir-run/weir/internal/values"
 	"github.com/weir-run/weir/router"
@@ -89,6 +90,29 @@ func (d *debezium) unwrap(r *router.Record) (s source, err error) {
 // field, so the primary key {"id":7} reaches the same address as key: value.id. Other objects become
 // compact JSON with sorted fields.
 func flattenKey(data []byte) ([]byte, error) {
+	if key, ok := scalarKey(data); ok {
+		return bytes.Clone(key), nil
+	}
+	return flattenAnyKey(data)
+}
+
+// scalarKey handles the usual keys without parsing them: a plain string or a positive integer,
+// alone or as the only member of an object.
+func scalarKey(data []byte) ([]byte, bool) {
+	plain := func(s []byte) bool {
+		return len(s) >= 2 && s[0] == '"' && bytes.IndexByte(s[1:], '"') == len(s)-2 && values.Verbatim(s) &&
+			!bytes.ContainsFunc(s, unicode.IsControl)
+	}
+	if name, rest, _ := bytes.Cut(data, []byte(":")); bytes.HasPrefix(name, []byte("{")) && plain(name[1:]) && bytes.HasSuffix(rest, []byte("}")) {
+		data = rest[:len(rest)-1]
+	}
+	if plain(data) {
+		return data[1 : len(data)-1], true
+	}
+	return data, len(data) > 0 && data[0] != '0' && len(bytes.TrimLeft(data, "0123456789")) == 0
+}
+
+func flattenAnyKey(data []byte) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	var key any

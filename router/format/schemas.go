@@ -47,6 +47,7 @@ type schemaCache struct {
 	known   map[schemaKey]*lookup
 	readers map[*functions.Decoding]*registry.Schema
 	bytes   int
+	last    *lookup // the last result of get, which most records share
 }
 
 // newSchemaCache returns nil if r is nil.
@@ -58,7 +59,10 @@ func newSchemaCache(r *Registry) *schemaCache {
 }
 
 func (c *schemaCache) get(key schemaKey) (*registry.Schema, error) {
-	found := c.known[key]
+	if c.last == nil || c.last.key != key {
+		c.last = c.known[key]
+	}
+	found := c.last
 	if found == nil || found.err != nil && time.Since(found.added) > failureTTL {
 		return nil, missingSchema{key}
 	}
@@ -67,6 +71,7 @@ func (c *schemaCache) get(key schemaKey) (*registry.Schema, error) {
 
 // add always has room for two schemas, which the key and value of one record may need.
 func (c *schemaCache) add(l *lookup) {
+	c.last = nil
 	if len(c.known) >= maxSchemas || c.bytes > maxSchemaBytes && len(c.known) > 1 {
 		clear(c.known)
 		clear(c.readers)

@@ -48,6 +48,7 @@ type Scope struct {
 
 	budget    budget // of the current evaluation
 	picker    values.Picker
+	partial   bool // variables has only the fields of one expression
 	record    *router.Record
 	picked    bool           // the fast path may run
 	variables map[string]any // for cel-go; built on first use
@@ -61,6 +62,7 @@ type Expr struct {
 	tree    ast.Expr
 	program cel.Program
 	fast    node // nil if there is no fast path
+	reads   *reads
 	buckets bool // see dividesIntoBuckets
 }
 
@@ -86,7 +88,9 @@ func (s *Scope) Compile(source string, want Result) (*Expr, error) {
 		s.JSON = s.JSON || reference.Name == "value" && !s.Text
 	}
 	root := tree.NativeRep().Expr()
-	return &Expr{scope: s, source: source, tree: root, program: program, fast: s.compile(root), buckets: dividesIntoBuckets(root)}, nil
+	mentioned := newReads(s.picker.Add(nil))
+	mentioned.collect(&s.picker, ast.NavigateAST(tree.NativeRep()))
+	return &Expr{scope: s, reads: mentioned, source: source, tree: root, program: program, fast: s.compile(root), buckets: dividesIntoBuckets(root)}, nil
 }
 
 // Load makes r the current record. The value of a tombstone is null.
@@ -109,6 +113,7 @@ func (e *Expr) String() string { return e.source }
 
 func (e *Expr) eval() (value, error) {
 	if e.fast != nil && e.scope.picked {
+		e.scope.budget = maxWork
 		if v := e.fast(); v.kind != other {
 			return v, nil
 		}
@@ -117,7 +122,7 @@ func (e *Expr) eval() (value, error) {
 }
 
 func (e *Expr) interpret() (value, error) {
-	if err := e.scope.bind(); err != nil {
+	if err := e.scope.bind(e.reads); err != nil {
 		return value{}, err
 	}
 	e.scope.budget = budget(maxWork + workPerByte*len(e.scope.record.Value))
@@ -128,11 +133,12 @@ func (e *Expr) interpret() (value, error) {
 	return fromCEL(result), nil
 }
 
-func (s *Scope) bind() error {
-	if s.variables != nil {
+func (s *Scope) bind(mentioned *reads) (err error) {
+	if s.variables != nil && !s.partial {
 		return nil
 	}
 	var parsed any
+	s.variables, s.partial = nil, s.picked && s.JSON && !mentioned.whole
 	switch {
 	case s.record.Value == nil:
 	case s.Text:
@@ -141,9 +147,12 @@ func (s *Scope) bind() error {
 		if err := checkElements(s.record.Value); err != nil {
 			return err
 		}
-		decoder := json.NewDecoder(bytes.NewReader(s.record.Value))
-		decoder.UseNumber()
-		if err := decoder.Decode(&parsed); err != nil {
+		if s.partial {
+			parsed, err = mentioned.parse()
+		} else {
+			parsed, err = parseJSON(s.record.Value)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,8 @@ func FuzzFastPathAgreesWithCEL(f *testing.F) {
 		"value", "value.a", `value["a"].b`, "has(value.a)", "has(value.a.b)", "!value.a", "value.a ? value.b : 1",
 		"string(value.a)", "int(value.a)", `value.a in [1, 7]`, `value.a in ["x", value.b]`, "value.a.startsWith(value.b)",
 		"value.a.endsWith(value.b)", "value.a.contains(value.b)", `key + "/" + headers.h + string(value.a)`, "has(headers.x)",
+		"value.a.lowerAscii()", "value.a.upperAscii().trim()", "size(value.a)", "value.a.substring(value.b)", "value.a.indexOf(value.b)",
+		`value.a.replace("x", value.b)`, `value.a.matches("^x")`, "value.a.matches(value.b)", "timestamp(value.a) == value.b", "int(timestamp(value.a))",
 	}
 	for op := range strings.FieldsSeq("== != < <= > >= + - * / % && ||") {
 		sources = append(sources, "value.a "+op+" value.b")
@@ -53,7 +55,10 @@ func FuzzFastPathAgreesWithCEL(f *testing.F) {
 		}
 		for _, e := range all {
 			got, gotErr := e.eval()
-			if want, wantErr := e.interpret(); got != want || (gotErr == nil) != (wantErr == nil) {
+			picked := s.picked
+			s.picked = false // parse the whole value
+			want, wantErr := e.interpret()
+			if s.picked = picked; got != want || (gotErr == nil) != (wantErr == nil) {
 				t.Errorf("%s on %s = %v, %v; CEL returns %v, %v", e, input, got, gotErr, want, wantErr)
 			}
 		}

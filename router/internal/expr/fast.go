@@ -9,6 +9,7 @@ import (
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
+	"cel.dev/cel-go/common/types/ref"
 )
 
 // node evaluates part of an expression on the current record. It returns the zero value to decline.
@@ -135,11 +136,38 @@ func (s *Scope) compileCall(call ast.CallExpr) node {
 		return func() value { return s.toString(args[0]()) }
 	case "int":
 		return func() value { return toInt(args[0]()) }
+	case "lowerAscii", "upperAscii", "trim", "substring", "replace", "indexOf", "size", "matches", "timestamp":
+		return s.library(name, args, operands[len(operands)-1].Kind() == ast.LiteralKind)
 	}
 	if apply := binaryOperators[name]; apply != nil && len(args) == 2 {
 		return func() value { return apply(args[0](), args[1]()) }
 	}
 	return nil
+}
+
+// library calls cel-go's implementation of a function on strings and integers, without the
+// interpreter. literal reports whether the last argument is a constant.
+func (s *Scope) library(name string, args []node, literal bool) node {
+	env, _ := environment() // Compile has checked the error
+	site := &callSite{function: name, binding: env.bindings[name], budget: &s.budget, literal: literal}
+	converted := make([]ref.Val, len(args))
+	return func() value {
+		defer func() {
+			clear(converted)
+			_ = recover() // the budget is spent, which the interpreter reports
+		}()
+		for i, arg := range args {
+			switch v := arg(); v.kind {
+			case text:
+				converted[i] = types.String(v.s)
+			case integer:
+				converted[i] = types.Int(v.n)
+			default:
+				return value{}
+			}
+		}
+		return fromCEL(site.call(converted...))
+	}
 }
 
 func choose(condition, yes, no node) node {

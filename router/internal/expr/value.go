@@ -24,7 +24,7 @@ const (
 	unsigned  // only from cel-go
 	decimal   // only from cel-go; s has the digits of a number that no other kind can hold
 	binary    // only from cel-go
-	timestamp // only from cel-go; n is Unix milliseconds
+	timestamp // n is Unix milliseconds
 )
 
 // value is a scalar that fits in registers. s may be a view of the current record.
