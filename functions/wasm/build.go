@@ -27,7 +27,7 @@ func build(ctx context.Context, cache wazero.CompilationCache, b []byte) (_ *pre
 	if refusal != nil {
 		return nil, refusal
 	}
-	w := rewrite(m, plans)
+	w := rewrite(m.optimize(plans))
 	p := &preparedFile{module: w.encode()}
 	limits, snapshot := trialLimits(), w.bakeable && m.snapshot
 	if w.bakeable {

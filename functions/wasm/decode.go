@@ -72,6 +72,7 @@ type module struct {
 	segments  []segment
 	dataCount []byte // the section as it was
 	names     []byte // the content of the name section
+	producers []byte // the content of the producers section
 	standard  bool   // made by the standard Go toolchain: it leaves a go:buildid section
 	snapshot  bool   // it has a snapshotSection
 	reshapes  bool   // an instruction writes to a table or names a segment: memory and globals are not all its state
@@ -121,6 +122,7 @@ type body struct {
 	localGroups uint32
 	locals      []byte // the groups, without their count
 	localCount  uint64
+	freeLocals  uint64 // the last locals were added by optimize, and cost no fuel to read or write
 	code        []byte
 	at          int // byte offset of code in the module
 }
@@ -278,6 +280,8 @@ func (m *module) section(id byte, c *cursor) {
 			m.standard = true
 		case snapshotSection:
 			m.snapshot = true
+		case "producers":
+			m.producers = c.b[c.at:]
 		case "name":
 			m.names = c.b[c.at:]
 		}

@@ -2,6 +2,7 @@ package wasm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -9,11 +10,11 @@ import (
 // for every instance: so one compilation serves both.
 func (w *metered) encode() []byte {
 	m := w.m
-	imports := w.importSection()
+	imports, functions := w.importSection(), w.functionSection() // both may add a type
 	out := append(make([]byte, 0, len(w.code)+len(m.data)+(64<<10)), header...)
 	out = appendSection(out, secType, w.typeSection())
 	out = appendSection(out, secImport, imports)
-	out = appendSection(out, secFunction, m.functionSection())
+	out = appendSection(out, secFunction, functions)
 	if m.tables != nil {
 		out = appendSection(out, secTable, m.tables)
 	}
@@ -74,9 +75,14 @@ func (w *metered) importSection() []byte {
 	return b
 }
 
-func (m *module) functionSection() []byte {
-	b := appendUint(nil, uint64(len(m.funcs)))
-	for _, t := range m.funcs {
+func (w *metered) functionSection() []byte {
+	helper := w.typeOf([]byte{typeI32, typeI32, typeI32}, nil)
+	return appendIndices(nil, slices.Concat(w.m.funcs, slices.Repeat([]uint32{helper}, helpers)))
+}
+
+func appendIndices(b []byte, indices []uint32) []byte {
+	b = appendUint(b, uint64(len(indices)))
+	for _, t := range indices {
 		b = appendUint(b, uint64(t))
 	}
 	return b
@@ -105,9 +111,6 @@ func (w *metered) globalSection() []byte {
 
 // constExpr is a constant expression with its function indices moved.
 func (w *metered) constExpr(expr []byte) []byte {
-	if !w.added {
-		return expr
-	}
 	var out []byte
 	c := &cursor{b: expr}
 	for !c.done() {
@@ -183,11 +186,14 @@ func (w *metered) nameSection() []byte {
 			continue
 		}
 		n := sub.count("names", maxFunctions+maxImports)
-		names := appendUint(nil, uint64(n))
+		names := appendUint(nil, uint64(n)+helpers)
 		for range n {
 			names = appendUint(names, uint64(w.index(sub.u32())))
 			name := sub.take(sub.u32())
 			names = appendName(names, strings.ToValidUTF8(string(name[:min(len(name), maxNameBytes)]), ""))
+		}
+		for helper, name := range helperNames {
+			names = appendName(appendUint(names, w.helperIndex(uint32(helper))), name)
 		}
 		if sub.refusal != nil || c.refusal != nil {
 			return nil

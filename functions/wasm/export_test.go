@@ -92,3 +92,16 @@ func AsksAtOnce(b []byte) bool {
 
 // SetRootFS replaces the file system from which the engine reads cgroup limits.
 func SetRootFS(e *Engine, root fs.FS) { e.root = root }
+
+// OptimizedShare returns the share of a module's functions whose control flow goopt recovers.
+func OptimizedShare(b []byte) float64 {
+	m, _ := decode(b)
+	optimized, _ := m.optimize(nil)
+	n := 0
+	for _, b := range optimized.bodies {
+		if b.freeLocals > 0 && b.code[0] == opGlobalGet { // a stack guard starts with a local.get
+			n++
+		}
+	}
+	return float64(n) / float64(len(m.bodies))
+}

@@ -38,7 +38,10 @@ const (
 	opF32Const     = 0x43
 	opF64Const     = 0x44
 	opI32Eqz       = 0x45
-	opI32LtS       = 0x48
+	opI32GeU       = 0x4F
+	opI64GeS       = 0x59
+	opI64Or        = 0x84
+	opI64ExtendS   = 0xAC
 	opI64LtS       = 0x53
 	opI32Add       = 0x6A
 	opI32Sub       = 0x6B
@@ -64,6 +67,9 @@ const (
 	miscTableGrow  = 15
 	miscTableFill  = 17
 )
+
+// simdConst follows opSIMD in a v128.const.
+const simdConst = 12
 
 // bulk says whether an instruction behind opMisc works on as much as the count on top of the stack says.
 func bulk(misc uint32) bool {

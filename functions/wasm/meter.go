@@ -58,6 +58,7 @@ const (
 	editNarrowed                 // likewise, where it is taken from
 	editProbe                    // ahead of an access; arg: place in plan.probes
 	editBulk                     // the count on top of the stack is charged
+	editHelper                   // a memory.copy or memory.fill; arg: the helper that replaces it
 	editCopy                     // a short memory.copy; arg: its size
 	editClear                    // a short memory.fill with 0; arg: its size
 )
@@ -116,6 +117,7 @@ type planner struct {
 	c      *cursor
 	blocks []openBlock
 	locals uint64 // of the function, its parameters included
+	free   uint64 // the first local that costs no fuel
 	piece  int32  // current
 	full   uint32
 	way         // to this place
@@ -137,6 +139,7 @@ func (m *module) planFunction(i int, full uint32) (plan, *Refusal) {
 	b := &m.bodies[i]
 	w := planner{c: &cursor{b: b.code, base: b.at}, full: full, linear: true}
 	w.locals = b.localCount + uint64(len(m.types[m.funcs[i]].params))
+	w.free = w.locals - b.freeLocals
 	w.pieces = append(w.pieces, piece{checked: true})
 	w.blocks = append(w.blocks, openBlock{op: opBlock})
 	for !w.c.done() && len(w.blocks) > 0 {
@@ -173,6 +176,9 @@ func (w *planner) instruction(m *module) {
 		}
 		return
 	}
+	if w.isFree(op) {
+		return
+	}
 	w.instructions++
 	switch op {
 	case opIf:
@@ -199,8 +205,7 @@ func (w *planner) instruction(m *module) {
 	case opMisc:
 		w.spend(1, at)
 		if bulk(misc) && !w.shortCopy(at) {
-			w.bulk = true
-			w.edits = append(w.edits, edit{at: int32(at), kind: editBulk})
+			w.planBulk(at)
 		}
 	case opBrIf, opBr, opBrTable: // paid where their labels were read
 		w.linear = false
@@ -378,7 +383,9 @@ func (w *planner) end() {
 	if b.op == opIf { // without an else: its body may be passed by
 		w.way = w.join(b.entry)
 	}
-	if (w.piece != b.piece || w.dead && w.instructions > b.guard) && len(w.blocks) > 0 {
+	if w.optimized() && !w.c.done() && w.c.b[w.c.at] == opNop {
+		w.piece = b.piece // goopt marks code that nearly always runs if the block does
+	} else if (w.piece != b.piece || w.dead && w.instructions > b.guard) && len(w.blocks) > 0 {
 		w.begin(w.c.at, false)
 	}
 	w.dead = false

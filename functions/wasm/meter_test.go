@@ -236,7 +236,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{9: "sha256:2e46c183c12c16da2e7f0289d808d7eb076a2bd4661b4ce54ca2ffe2f34e5782"}
+	want := map[int]string{10: "sha256:8267e514834b14c23498b59772a2422eded8211e2982862601b6c61243d0d29d"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

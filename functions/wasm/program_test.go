@@ -322,7 +322,7 @@ func (m *module) canonical() []byte {
 	out := append([]byte(nil), header...)
 	out = appendSection(out, secType, w.typeSection())
 	out = appendSection(out, secImport, w.importSection())
-	out = appendSection(out, secFunction, m.functionSection())
+	out = appendSection(out, secFunction, appendIndices(nil, m.funcs))
 	if m.tables != nil {
 		out = appendSection(out, secTable, m.tables)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code or images change.
-const rewriterVersion = 9
+const rewriterVersion = 10
 
 // Names that the rewriter exports to the host.
 const (
@@ -44,18 +44,25 @@ func rewrite(m *module, plans []plan) *metered {
 	}
 	w.fuel = uint32(len(m.globals))
 	w.depth = w.fuel + 1
-	w.code = appendUint(w.code, uint64(len(m.bodies)))
+	w.code = appendUint(w.code, uint64(len(m.bodies))+helpers)
 	var scratch []byte
 	for i := range m.bodies {
 		scratch = w.function(scratch[:0], i, &plans[i])
 		w.code = appendUint(w.code, uint64(len(scratch)))
 		w.code = append(w.code, scratch...)
 	}
+	for helper := range uint32(helpers) {
+		scratch = w.helper(scratch[:0], helper)
+		w.code = append(appendUint(w.code, uint64(len(scratch))), scratch...)
+	}
 	return w
 }
 
 // index is a function's index after the yield import was added.
 func (w *metered) index(f uint32) uint32 {
+	if int64(f) >= int64(len(w.m.imports)+len(w.m.funcs)) {
+		return uint32(w.helperIndex(helpers)) // still out of range
+	}
 	if w.added && f >= w.yield {
 		return f + 1
 	}
@@ -85,21 +92,24 @@ func (w *metered) function(out []byte, i int, p *plan) []byte {
 	out = appendUint(out, uint64(b.localGroups)+2)
 	out = append(out, b.locals...)
 	out = append(out, 1, typeI64, byte(2+len(p.narrowed)), typeI32)
-	out = w.charge(out, p.pieces[0], locals)
-	code := b.code
-	if p.calls {
-		frame := w.m.frame(i, p)
-		out = w.enter(out, frame, locals)
-		out = append(out, opBlock)
-		out = w.blockType(out, t.results)
-		out = w.instructions(out, code, p, locals)
-		out = appendIndexed(out, opGlobalGet, uint64(w.depth))
-		out = appendSigned(append(out, opI32Const), frame)
-		out = appendIndexed(append(out, opI32Add), opGlobalSet, uint64(w.depth))
-		out = w.check(appendIndexed(out, opGlobalGet, uint64(w.fuel)))
-		return append(out, opEnd)
+	if !p.calls {
+		return w.instructions(w.charge(out, p.pieces[0], locals), b.code, p, locals)
 	}
-	return w.instructions(out, code, p, locals)
+	// The calls of yield follow the code, so that the normal path has no taken branch.
+	frame, entry := w.m.frame(i, p), p.pieces[0]
+	if entry.checked { // together with the depth
+		entry = piece{cost: max(entry.cost, 1)}
+	}
+	out = w.charge(out, entry, locals)
+	out = append(w.addDepth(out, -frame), opLoop, blockEmpty, opBlock, blockEmpty)
+	out = append(appendIndexed(out, opGlobalGet, uint64(w.depth)), opI64ExtendS)
+	out = append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Or, opI64Const, 0, opI64LtS, opBrIf, 0)
+	out = w.blockType(append(out, opBlock), t.results)
+	out = w.blockType(append(out, opBlock), t.results)
+	out = w.addDepth(w.instructions(out, b.code, p, locals), frame)
+	out = append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Const, 0, opI64LtS, opBrIf, 0, opReturn, opEnd)
+	out = append(appendIndexed(out, opCall, uint64(w.yield)), opReturn, opEnd)
+	return append(appendIndexed(out, opCall, uint64(w.yield)), opBr, 0, opEnd, opUnreachable, opEnd)
 }
 
 func (w *metered) blockType(out, results []byte) []byte {
@@ -143,6 +153,8 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 			out = p.probe(out, e.arg, locals)
 		case editCopy, editClear:
 			out = appendShortCopy(out, e, locals)
+		case editHelper:
+			out = appendIndexed(out, opCall, w.helperIndex(e.arg))
 		case editBulk:
 			out = w.chargeCount(out, locals)
 		}
@@ -168,14 +180,15 @@ func (w *metered) charge(out []byte, p piece, locals scratchLocals) []byte {
 func (w *metered) settle(out []byte, locals scratchLocals) []byte {
 	out = appendIndexed(out, opLocalTee, locals.long)
 	out = appendIndexed(out, opGlobalSet, uint64(w.fuel))
-	return w.check(appendIndexed(out, opLocalGet, locals.long))
+	return w.check(appendIndexed(out, opLocalGet, locals.long), locals.long)
 }
 
-// check yields when the number on top of the stack is below zero.
-func (w *metered) check(out []byte) []byte {
-	out = append(out, opI64Const, 0, opI64LtS, opIf, blockEmpty)
-	out = appendIndexed(out, opCall, uint64(w.yield))
-	return append(out, opEnd)
+// check yields if the number on top of the stack is below zero. It does not use an if, after which
+// wazero would repeat its bounds checks.
+func (w *metered) check(out []byte, scratch uint64) []byte {
+	out = append(appendIndexed(out, opLocalSet, scratch), opBlock, blockEmpty)
+	out = append(appendIndexed(out, opLocalGet, scratch), opI64Const, 0, opI64GeS, opBrIf, 0)
+	return append(appendIndexed(out, opCall, uint64(w.yield)), opEnd)
 }
 
 // chargeCount charges the instruction that follows by the count on top of the stack, which it leaves there.
@@ -188,16 +201,11 @@ func (w *metered) chargeCount(out []byte, locals scratchLocals) []byte {
 	return appendIndexed(out, opLocalGet, locals.short)
 }
 
-// enter takes a frame from the depth, and yields below zero: the host ends the call.
-func (w *metered) enter(out []byte, frame int64, locals scratchLocals) []byte {
+// addDepth adds to the remaining call depth. If it is below zero at a yield, the host ends the call.
+func (w *metered) addDepth(out []byte, units int64) []byte {
 	out = appendIndexed(out, opGlobalGet, uint64(w.depth))
-	out = appendSigned(append(out, opI32Const), frame)
-	out = appendIndexed(append(out, opI32Sub), opLocalTee, locals.short)
-	out = appendIndexed(out, opGlobalSet, uint64(w.depth))
-	out = appendIndexed(out, opLocalGet, locals.short)
-	out = append(out, opI32Const, 0, opI32LtS, opIf, blockEmpty)
-	out = appendIndexed(out, opCall, uint64(w.yield))
-	return append(out, opEnd)
+	out = appendSigned(append(out, opI32Const), units)
+	return appendIndexed(append(out, opI32Add), opGlobalSet, uint64(w.depth))
 }
 
 func appendIndexed(b []byte, op byte, index uint64) []byte { return appendUint(append(b, op), index) }
