@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/internal/yamlfile"
@@ -21,7 +22,30 @@ const (
 	kindKafkaEgress  = "io.statefun.kafka.v1/egress"
 )
 
-var kinds = []string{kindJob, kindModule, kindSchedule, kindService, kindKafkaIngress, kindKafkaEgress, kindFile, kindRedis, kindWebhook, kindEndpoint}
+// documentKind says how to read the spec of one kind of document.
+type documentKind struct {
+	name string
+	list string // the list in Job that it extends, for the paths of problems
+	read func(*parsing, *object)
+}
+
+// documentKinds returns all kinds, and the names of those that errors suggest.
+func documentKinds() (all []documentKind, suggested []string) {
+	endpoint := func(kind string) documentKind {
+		return documentKind{kind, "endpoints", func(p *parsing, o *object) { p.endpoint(kind, o) }}
+	}
+	all = []documentKind{{kindJob, "", (*parsing).parseJobSpec}, {kindModule, "modules", (*parsing).module}}
+	for _, k := range connectorKinds {
+		all = append(all, documentKind{k.Name, k.Role.list(), k.read})
+	}
+	all = append(all, documentKind{kindService, "services", (*parsing).service}, endpoint(kindEndpoint))
+	for _, k := range all {
+		suggested = append(suggested, k.name)
+	}
+	return append(all, endpoint(kindEndpointV1),
+		documentKind{kindPlaygroundIngress, "playground", (*parsing).playgroundIngress},
+		documentKind{kindPlaygroundEgress, "egresses", (*parsing).playgroundEgress}), suggested
+}
 
 // refusedKinds are StateFun's kinds that Weir does not run, and what to do instead.
 var refusedKinds = map[string]string{
@@ -35,6 +59,7 @@ type parsing struct {
 	found    findings
 	warnings []Problem
 	job      *Job
+	counts   map[string]int // documents read, by documentKind.list
 
 	endpoints    []Endpoint
 	defaultStart string // of ingresses
@@ -52,7 +77,7 @@ func ParseJob(source []byte, file string, env Lookup) (*Job, error) {
 // ParseProjectJob is ParseJob for a file next to the source code of a module. A StateFun file
 // without endpoints uses that module, which takes the place of embedded Java functions.
 func ParseProjectJob(source []byte, file string, env Lookup, module string) (*Job, error) {
-	p := &parsing{lookup: limited(env), found: findings{source: newSource(file)}, job: &Job{}}
+	p := &parsing{lookup: limited(env), found: findings{source: newSource(file)}, job: &Job{}, counts: map[string]int{}}
 	p.job.source = p.found.source
 	documents, err := yamlfile.Parse(source)
 	if bad, ok := errors.AsType[*yamlfile.Error](err); ok {
@@ -103,43 +128,24 @@ func (p *parsing) document(body *yamlfile.Node) int {
 		kindValue.problem("save its module.yaml entry as a file, and deploy that", "this is a Kubernetes ConfigMap")
 		return 0
 	}
+	all, kinds := documentKinds()
 	if !kindValue.present() {
 		kindValue.problem("use one of "+strings.Join(kinds, ", "), "kind is missing")
 	}
 	spec := root.field("spec")
 	root.done()
-	switch kind {
-	case "":
-	case kindJob:
+	switch i := slices.IndexFunc(all, func(k documentKind) bool { return k.name == kind }); {
+	case kind == "":
+	case kind == kindJob:
 		p.jobDocument(spec, root.at)
 		return 1
-	case kindModule:
-		p.module(p.value(spec.node, fmt.Sprintf("modules[%d]", len(p.job.Modules)), spec.at).object())
-	case kindService:
-		p.service(p.value(spec.node, fmt.Sprintf("services[%d]", len(p.job.Services)), spec.at).object())
-	case kindSchedule:
-		p.schedule(p.value(spec.node, fmt.Sprintf("schedules[%d]", len(p.job.Schedules)), spec.at).object())
-	case kindKafkaIngress:
-		p.kafkaIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
-	case kindFile:
-		p.fileIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
-	case kindRedis:
-		p.redisIngress(p.value(spec.node, fmt.Sprintf("ingresses[%d]", len(p.job.Ingresses)), spec.at).object())
-	case kindWebhook:
-		p.webhook(p.value(spec.node, fmt.Sprintf("webhooks[%d]", len(p.job.Webhooks)), spec.at).object())
-	case kindEndpoint, kindEndpointV1:
-		p.endpoint(kind, p.value(spec.node, fmt.Sprintf("endpoints[%d]", len(p.endpoints)), spec.at).object())
-	case kindPlaygroundIngress:
-		p.playgroundIngress(spec)
-	case kindPlaygroundEgress:
-		p.playgroundEgress(spec)
-	case kindKafkaEgress:
-		p.kafkaEgress(p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object())
+	case i >= 0:
+		list := all[i].list
+		all[i].read(p, p.value(spec.node, fmt.Sprintf("%s[%d]", list, p.counts[list]), spec.at).object())
+		p.counts[list]++
+	case refusedKinds[kind] != "":
+		kindValue.problem(refusedKinds[kind], "kind %s is a StateFun kind that Weir does not support", kind)
 	default:
-		if fix, refused := refusedKinds[kind]; refused {
-			kindValue.problem(fix, "kind %s is a StateFun kind that Weir does not support", kind)
-			return 0
-		}
 		kindValue.problem(didYouMean(kind, kinds), "unknown kind %q", kind)
 	}
 	return 0

@@ -83,7 +83,7 @@ func (p *parsing) sasl(v value) *SASL {
 // jaas reads a JAAS line into s. A reference to a whole line is kept for SASL.Resolve.
 func (p *parsing) jaas(v value, s *SASL) {
 	line := strings.TrimSpace(v.secret())
-	if line == "" || strings.HasPrefix(line, "${") && strings.Index(line, "}") == len(line)-1 {
+	if line == "" || oneReference(line) {
 		s.JAAS = line
 		return
 	}

@@ -268,3 +268,36 @@ func joinPath(path, name string) string {
 	}
 	return path + "." + name
 }
+
+type pair struct {
+	name  string
+	value value
+}
+
+// pairs reads a mapping, or a list of mappings, whose keys are the user's own.
+func (p *parsing) pairs(v value) []pair {
+	objects := []*object{}
+	if v.kind() == yamlfile.List {
+		for _, element := range v.list() {
+			objects = append(objects, element.object())
+		}
+	} else {
+		objects = append(objects, v.object())
+	}
+	var pairs []pair
+	for _, o := range objects {
+		for _, name := range o.order {
+			pairs = append(pairs, pair{name, o.entry(name)})
+		}
+	}
+	return pairs
+}
+
+func (p *parsing) warn(v value, format string, args ...any) {
+	if len(p.warnings) == maxProblems {
+		return
+	}
+	p.warnings = append(p.warnings, Problem{
+		File: p.found.source.file, Line: v.at.line, Column: v.at.column, Path: v.path, What: fmt.Sprintf(format, args...),
+	})
+}

@@ -118,15 +118,14 @@ func (p *parsing) legacyComponent(o *object, kindField string) {
 	}})
 }
 
-func (p *parsing) playgroundIngress(spec value) {
-	o := p.value(spec.node, "playground", spec.at).object()
+func (p *parsing) playgroundIngress(o *object) {
+	o.path, p.found.source.places["playground"] = "playground", o.at // not a list
 	p.playgroundPort(o, &p.job.Playground.IngressPort, "use POST /in/{namespace}/{name}/{key}")
 	o.done()
 }
 
 // playgroundEgress declares a Kafka egress to the server's own cluster.
-func (p *parsing) playgroundEgress(spec value) {
-	o := p.value(spec.node, fmt.Sprintf("egresses[%d]", len(p.job.Egresses)), spec.at).object()
+func (p *parsing) playgroundEgress(o *object) {
 	p.playgroundPort(o, &p.job.Playground.EgressPort, "read its topics with weir consume")
 	out := Egress{
 		ID: PlaygroundEgress, Cluster: Cluster{Address: EmbeddedCluster}, Topics: o.field("topics").texts(),

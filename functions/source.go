@@ -74,61 +74,6 @@ type Registry struct {
 	TLS      *TLS   `json:"tls,omitempty"`
 }
 
-// The types of CSV columns.
-const (
-	ColumnString  = "string"
-	ColumnNumber  = "number"
-	ColumnInteger = "integer"
-	ColumnBoolean = "boolean"
-)
-
-// FileSource is the input of a file ingress (kind weir.v1/file).
-type FileSource struct {
-	Path     string `json:"path"`               // a file, or a pattern of filepath.Match
-	Encoding string `json:"encoding,omitempty"` // of files without a byte order mark
-
-	Delimiter string            `json:"delimiter,omitempty"` // CSV; default: detected
-	Decimal   string            `json:"decimal,omitempty"`   // CSV decimal separator
-	Columns   map[string]string `json:"columns,omitempty"`   // required CSV columns and their types
-	// ColumnNames names the columns of CSV files that have no header.
-	ColumnNames []string `json:"columnNames,omitempty"`
-	// Untrimmed keeps the spaces around CSV cells, and the carriage returns in quoted ones.
-	Untrimmed bool `json:"untrimmed,omitempty"`
-}
-
-// RedisSource is the server of a Redis Streams ingress (kind weir.v1/redis-streams).
-type RedisSource struct {
-	Address  string `json:"address"`
-	Database int    `json:"database,omitempty"`
-	Username string `json:"username,omitempty"`
-	Password string `json:"password,omitempty"`
-	TLS      *TLS   `json:"tls,omitempty"`
-	// ValueField names the field that holds the value; the other fields become headers. By default
-	// the value is a JSON object of all fields.
-	ValueField string `json:"valueField,omitempty"`
-}
-
-// The signature schemes of webhooks.
-const (
-	SignatureStandard = "standard" // Standard Webhooks, in webhook-* or svix-* headers
-	SignatureSvix     = "svix"     // the same as SignatureStandard
-	SignatureGitHub   = "github"
-	SignatureStripe   = "stripe"
-)
-
-// Webhook is an HTTP endpoint that passes events to a function (kind weir.v1/webhook).
-type Webhook struct {
-	ID     string   `json:"id"`
-	Target TypeName `json:"target"`
-	// Secret refers to one or more secrets, each on its own line.
-	Secret string `json:"secret,omitempty"`
-	// Signature is the sender's signature scheme. The default is SignatureStandard.
-	Signature string `json:"signature,omitempty"`
-	// Unsigned accepts requests without a signature.
-	Unsigned bool `json:"unsigned,omitempty"`
-	Decoding
-}
-
 // Kafka reports whether the ingress reads from Kafka. Other ingresses use their Cluster only for
 // dead letters.
 func (in *Ingress) Kafka() bool { return in.File == nil && in.Redis == nil }

@@ -3,7 +3,6 @@ package functions
 import (
 	"fmt"
 	"math/bits"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -70,24 +69,13 @@ func (j *Job) check(f *findings) {
 	}
 	tooMany(f, "modules", len(j.Modules))
 	tooMany(f, "ingresses", len(j.Ingresses))
+	tooMany(f, "schedules", len(j.Schedules))
+	tooMany(f, "webhooks", len(j.Webhooks))
 	tooMany(f, "egresses", len(j.Egresses))
 	for i := range j.Modules {
 		j.checkModule(f, i)
 	}
-	seen := map[string]string{}
-	for i := range j.Ingresses {
-		path := fmt.Sprintf("ingresses[%d]", i)
-		unique(f, seen, path+".id", "ingress", j.Ingresses[i].ID)
-		j.checkIngress(f, path, &j.Ingresses[i])
-	}
-	j.checkSchedules(f, seen)
-	j.checkWebhooks(f, seen)
-	clear(seen)
-	for i := range j.Egresses {
-		path := fmt.Sprintf("egresses[%d]", i)
-		unique(f, seen, path+".id", "egress", j.Egresses[i].ID)
-		checkEgress(f, path, &j.Egresses[i])
-	}
+	j.checkConnectors(f)
 	j.checkDescriptions(f)
 }
 
@@ -224,22 +212,6 @@ func (j *Job) checkIngress(f *findings, path string, in *Ingress) {
 
 func checkIngressTopic(f *findings, path string, in *Ingress, i int) {
 	t, at := &in.Topics[i], fmt.Sprintf("%s.topics[%d]", path, i)
-	switch {
-	case !in.Kafka(): // see checkSource
-	case t.Topic != "" && t.Pattern != "":
-		f.add(at+".pattern", "keep one of the two", "topic and pattern are both set")
-	case t.Topic == "" && t.Pattern == "":
-		f.add(at+".topic", "set topic, or pattern", "a topics entry has neither topic nor pattern")
-	case t.Topic != "":
-		checkTopic(f, at+".topic", t.Topic)
-	default:
-		if _, err := regexp.Compile(t.Pattern); err != nil {
-			f.add(at+".pattern", "write an RE2 expression that matches whole topic names", "pattern %q: %v", t.Pattern, err)
-		}
-		if t.Create != 0 {
-			f.add(at+".create", "use topic instead of pattern, or remove create", "create cannot be combined with a pattern")
-		}
-	}
 	for k := range i {
 		if t.Topic != "" && in.Topics[k].Topic == t.Topic {
 			f.add(at+".topic", "list the targets of both in one entry", "topic %s is listed twice", t.Topic)
@@ -280,32 +252,6 @@ func checkType(f *findings, path string, t TypeName) bool {
 		f.add(path, "write namespace/name", "malformed function type: %v", err)
 	}
 	return err == nil
-}
-
-func checkEgress(f *findings, path string, out *Egress) {
-	before := len(f.problems)
-	checkID(f, path+".id", "egress", out.ID)
-	checkCluster(f, path+".cluster", &out.Cluster)
-	oneOf(f, path+".delivery", string(out.Delivery), string(ExactlyOnce), string(AtLeastOnce))
-	if !out.AnyTopic || len(f.problems) == before { // the default topic comes from the id
-		checkTopic(f, path+".topic", out.Topic)
-	}
-	tooMany(f, path+".topics", len(out.Topics))
-	for i, topic := range out.Topics {
-		if topic != out.Topic {
-			checkTopic(f, fmt.Sprintf("%s.topics[%d]", path, i), topic)
-		}
-	}
-	if !slices.Contains(out.Topics, out.Topic) {
-		f.add(path+".topics", "add it to topics", "topics does not include the default topic %q", out.Topic)
-	}
-	checkEncoding(f, path, out)
-	within(f, path+".create", int64(out.Create), 0, maxPartitions)
-	oneOf(f, path+".compression", out.Compression, compressions...)
-	if out.TxnTimeout < time.Second || out.TxnTimeout > maxTxnTimeout {
-		f.add(path+".transactionTimeout", "the broker's transaction.max.timeout.ms also applies",
-			"transactionTimeout %v is not between 1s and %v", out.TxnTimeout, maxTxnTimeout)
-	}
 }
 
 // checkID accepts a name, or namespace/name as StateFun writes it.

@@ -1,9 +1,13 @@
 package functions
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
+
+// ScheduleKind declares weir.v1/schedule.
+var ScheduleKind = &ConnectorKind{
+	Name: kindSchedule, Role: scheduleRole, read: (*parsing).schedule, check: checkSchedule,
+	Doc:  "Invokes a function [at set times](schedules.md).",
+	Uses: func(Connector, *Dependencies) {},
+}
 
 // Schedule sends one message to one address each time that it is due (kind weir.v1/schedule).
 type Schedule struct {
@@ -71,7 +75,8 @@ func (p *parsing) schedule(o *object) {
 	p.job.Schedules = append(p.job.Schedules, s)
 }
 
-func checkSchedule(f *findings, path string, s *Schedule) {
+func checkSchedule(f *findings, path string, c Connector) {
+	s := c.Schedule
 	checkID(f, path+".id", "schedule", s.ID)
 	if _, err := parseTimes(s.Schedule); err != nil {
 		f.add(path+".schedule", scheduleForms, "schedule %q: %v", s.Schedule, err)
@@ -93,14 +98,4 @@ func checkSchedule(f *findings, path string, s *Schedule) {
 	oneOf(f, path+".missed", string(s.Missed), string(MissedOnce), string(MissedSkip), string(MissedAll))
 	within(f, path+".maxMissed", int64(s.MaxMissed), 1, maxMissed)
 	oneOf(f, path+".overlap", string(s.Overlap), string(OverlapQueue), string(OverlapSkip))
-}
-
-// checkSchedules checks schedules; their ids are those of ingresses, since both have positions.
-func (j *Job) checkSchedules(f *findings, seen map[string]string) {
-	tooMany(f, "schedules", len(j.Schedules))
-	for i := range j.Schedules {
-		path := fmt.Sprintf("schedules[%d]", i)
-		unique(f, seen, path+".id", "ingress", j.Schedules[i].ID)
-		checkSchedule(f, path, &j.Schedules[i])
-	}
 }

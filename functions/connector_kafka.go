@@ -2,11 +2,11 @@ package functions
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/weir-run/weir/internal/yamlfile"
 )
 
 const (
@@ -30,6 +30,39 @@ var (
 	compressions = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 )
 
+// KafkaIngressKind declares io.statefun.kafka.v1/ingress.
+var KafkaIngressKind = &ConnectorKind{
+	Name: kindKafkaIngress, Role: IngressRole, Replayable: true, read: (*parsing).kafkaIngress, check: checkKafkaIngress,
+	Doc: "Reads Kafka topics. See [TLS](kafka.md#tls), [authentication](kafka.md#authentication), " +
+		"[properties](module-yaml.md#statefun-compatibility) and [offsets](module-yaml.md#offsets).",
+	Uses: func(c Connector, d *Dependencies) {
+		d.Add(UsesGroup, c.Ingress.Group)
+		for _, t := range c.Ingress.Topics {
+			if d.Add(UsesReadTopic, t.Topic); t.Pattern != "" {
+				prefix := "" // the pattern may match any topic that starts with it
+				if pattern, err := regexp.Compile(t.Pattern); err == nil {
+					prefix, _ = pattern.LiteralPrefix()
+				}
+				d.Add(UsesReadTopic, prefix+"*")
+			}
+		}
+	},
+}
+
+// KafkaEgressKind declares io.statefun.kafka.v1/egress.
+var KafkaEgressKind = &ConnectorKind{
+	Name: kindKafkaEgress, Role: EgressRole, read: (*parsing).kafkaEgress, check: checkKafkaEgress,
+	Doc: "Writes to [Kafka topics](module-yaml.md#egress-topics).",
+	Uses: func(c Connector, d *Dependencies) {
+		d.addCluster(c.Egress.Cluster)
+		d.Add(UsesWriteTopic, c.Egress.Topic)
+		d.Add(UsesWriteTopic, c.Egress.Topics...)
+		if c.Egress.AnyTopic {
+			d.Add(UsesWriteTopic, "*")
+		}
+	},
+}
+
 // kafkaIngress reads the spec of io.statefun.kafka.v1/ingress.
 func (p *parsing) kafkaIngress(o *object) {
 	in := Ingress{ID: o.required("id", "name the ingress, such as ads/clicks")}
@@ -52,57 +85,11 @@ func (p *parsing) kafkaIngress(o *object) {
 	p.addIngress(o, in)
 }
 
-// addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
-func (p *parsing) addIngress(o *object, in Ingress) {
-	in.Registry = p.registry(o.field("schemaRegistry"))
-	parseWatermark(o.field("watermark"), &in)
-	invalid := o.field("invalid").object()
-	in.Invalid = Invalid{
-		NoKey:      InvalidPolicy(invalid.field("noKey").text(string(InvalidDeadLetter))),
-		Tombstone:  InvalidPolicy(invalid.field("tombstone").text(string(InvalidDeadLetter))),
-		Oversize:   InvalidPolicy(invalid.field("oversize").text(string(InvalidDeadLetter))),
-		Malformed:  InvalidPolicy(invalid.field("malformed").text("")),
-		DeadLetter: invalid.field("deadLetter").text(""),
-		MaxBytes:   int(invalid.field("maxBytes").size(defaultMaxRecordBytes)),
-	}
-	invalid.done()
-	o.done()
-	in.ExplicitID = in.DerivedID()
-	p.job.Ingresses = append(p.job.Ingresses, in)
-}
-
 func (p *parsing) ingressTopic(o *object) IngressTopic {
 	t := p.routing(o)
 	t.Topic, t.Pattern = o.field("topic").text(""), o.field("pattern").text("")
 	t.Create = partitions(o.field("create"))
 	o.done()
-	return t
-}
-
-// routing reads the fields that topics, files and streams share.
-func (p *parsing) routing(o *object) IngressTopic {
-	t := IngressTopic{
-		ValueType: o.field("valueType").text(""),
-		KeyHeader: o.field("keyHeader").text(""),
-		Decoding:  decoding(o),
-	}
-	t.Steps, t.Distribution = parseSteps(o.field("steps")), o.field("distribution").text("")
-	targets := o.field("targets")
-	for _, element := range targets.list() {
-		text, ok := element.scalar()
-		if !ok {
-			continue
-		}
-		target, err := ParseTypeName(text)
-		if err != nil {
-			element.problem("use the namespace/name that the module registers", "target: %v", err)
-			continue
-		}
-		t.Targets = append(t.Targets, target)
-	}
-	if !targets.present() && len(t.Steps) == 0 {
-		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")
-	}
 	return t
 }
 
@@ -183,30 +170,6 @@ func (p *parsing) offsets(v value) map[string]int64 {
 	return offsets
 }
 
-type pair struct {
-	name  string
-	value value
-}
-
-// pairs reads a mapping, or a list of mappings, whose keys are the user's own.
-func (p *parsing) pairs(v value) []pair {
-	objects := []*object{}
-	if v.kind() == yamlfile.List {
-		for _, element := range v.list() {
-			objects = append(objects, element.object())
-		}
-	} else {
-		objects = append(objects, v.object())
-	}
-	var pairs []pair
-	for _, o := range objects {
-		for _, name := range o.order {
-			pairs = append(pairs, pair{name, o.entry(name)})
-		}
-	}
-	return pairs
-}
-
 // kafkaEgress reads the spec of io.statefun.kafka.v1/egress.
 func (p *parsing) kafkaEgress(o *object) {
 	out := Egress{ID: o.required("id", "use the name that functions write to, such as counts or ads/charges")}
@@ -254,11 +217,49 @@ func (e *Egress) fillTopics() {
 	e.Topics = append([]string{e.Topic}, e.Topics...)
 }
 
-func (p *parsing) warn(v value, format string, args ...any) {
-	if len(p.warnings) == maxProblems {
-		return
+func checkKafkaIngress(f *findings, path string, c Connector) {
+	for i := range c.Ingress.Topics {
+		t, at := &c.Ingress.Topics[i], fmt.Sprintf("%s.topics[%d]", path, i)
+		switch {
+		case t.Topic != "" && t.Pattern != "":
+			f.add(at+".pattern", "keep one of the two", "topic and pattern are both set")
+		case t.Topic == "" && t.Pattern == "":
+			f.add(at+".topic", "set topic, or pattern", "a topics entry has neither topic nor pattern")
+		case t.Topic != "":
+			checkTopic(f, at+".topic", t.Topic)
+		default:
+			if _, err := regexp.Compile(t.Pattern); err != nil {
+				f.add(at+".pattern", "write an RE2 expression that matches whole topic names", "pattern %q: %v", t.Pattern, err)
+			}
+			if t.Create != 0 {
+				f.add(at+".create", "use topic instead of pattern, or remove create", "create cannot be combined with a pattern")
+			}
+		}
 	}
-	p.warnings = append(p.warnings, Problem{
-		File: p.found.source.file, Line: v.at.line, Column: v.at.column, Path: v.path, What: fmt.Sprintf(format, args...),
-	})
+}
+
+func checkKafkaEgress(f *findings, path string, c Connector) {
+	out, before := c.Egress, len(f.problems)
+	checkID(f, path+".id", "egress", out.ID)
+	checkCluster(f, path+".cluster", &out.Cluster)
+	oneOf(f, path+".delivery", string(out.Delivery), string(ExactlyOnce), string(AtLeastOnce))
+	if !out.AnyTopic || len(f.problems) == before { // the default topic comes from the id
+		checkTopic(f, path+".topic", out.Topic)
+	}
+	tooMany(f, path+".topics", len(out.Topics))
+	for i, topic := range out.Topics {
+		if topic != out.Topic {
+			checkTopic(f, fmt.Sprintf("%s.topics[%d]", path, i), topic)
+		}
+	}
+	if !slices.Contains(out.Topics, out.Topic) {
+		f.add(path+".topics", "add it to topics", "topics does not include the default topic %q", out.Topic)
+	}
+	checkEncoding(f, path, out)
+	within(f, path+".create", int64(out.Create), 0, maxPartitions)
+	oneOf(f, path+".compression", out.Compression, compressions...)
+	if out.TxnTimeout < time.Second || out.TxnTimeout > maxTxnTimeout {
+		f.add(path+".transactionTimeout", "the broker's transaction.max.timeout.ms also applies",
+			"transactionTimeout %v is not between 1s and %v", out.TxnTimeout, maxTxnTimeout)
+	}
 }

@@ -1,0 +1,72 @@
+package functions
+
+// WebhookKind declares weir.v1/webhook.
+var WebhookKind = &ConnectorKind{
+	Name: kindWebhook, Role: webhookRole, read: (*parsing).webhook, check: checkWebhook,
+	Doc:  "Verifies the events that a [webhook](sources.md#webhooks) receives, and passes them to a function.",
+	Uses: func(c Connector, d *Dependencies) { d.Add(UsesSecret, c.Webhook.Secret) },
+}
+
+// The signature schemes of webhooks.
+const (
+	SignatureStandard = "standard" // Standard Webhooks, in webhook-* or svix-* headers
+	SignatureSvix     = "svix"     // the same as SignatureStandard
+	SignatureGitHub   = "github"
+	SignatureStripe   = "stripe"
+)
+
+// Webhook is an HTTP endpoint that passes events to a function (kind weir.v1/webhook).
+type Webhook struct {
+	ID     string   `json:"id"`
+	Target TypeName `json:"target"`
+	// Secret refers to one or more secrets, each on its own line.
+	Secret string `json:"secret,omitempty"`
+	// Signature is the sender's signature scheme. The default is SignatureStandard.
+	Signature string `json:"signature,omitempty"`
+	// Unsigned accepts requests without a signature.
+	Unsigned bool `json:"unsigned,omitempty"`
+	Decoding
+}
+
+// webhook reads the spec of weir.v1/webhook.
+func (p *parsing) webhook(o *object) {
+	w := Webhook{ID: o.required("id", "name the webhook, such as payments"), Secret: o.field("secret").secret(), Decoding: decoding(o)}
+	w.Signature = o.field("signature").text("")
+	target, unsigned := o.field("target"), o.field("unsigned")
+	if !target.present() {
+		target.problem("set the function to invoke, such as shop/payment", "target is missing")
+	}
+	w.Target = convert(target, TypeName{}, ParseTypeName)
+	var ok bool
+	if w.Unsigned, ok = unsigned.boolean(); unsigned.present() && !ok {
+		unsigned.problem("", "unsigned must be true or false")
+	}
+	o.done()
+	p.job.Webhooks = append(p.job.Webhooks, w)
+}
+
+func checkWebhook(f *findings, path string, c Connector) {
+	w := c.Webhook
+	if err := checkName(w.ID); err != nil {
+		f.add(path+".id", "", "webhook id %q: %v", w.ID, err)
+	}
+	checkType(f, path+".target", w.Target)
+	emptyOrOneOf(f, path+".format", w.Format, FormatJSON, FormatText, FormatCloudEvents)
+	checkEventTimeUnit(f, path, &w.Decoding)
+	emptyOrOneOf(f, path+".signature", w.Signature, SignatureStandard, SignatureSvix, SignatureGitHub, SignatureStripe)
+	if w.Unsigned && w.Signature != "" {
+		f.add(path+".signature", "replace unsigned with a secret", "signature does not apply to an unsigned webhook")
+	}
+	if w.KeyFormat != "" {
+		f.add(path+".keyFormat", "remove it", "keyFormat does not apply to webhooks")
+	}
+	if w.Key == "" && w.Format != FormatCloudEvents {
+		f.add(path+".key", "add an expression, such as key: value.data.id", "key is missing")
+	}
+	switch {
+	case w.Unsigned == (w.Secret != ""):
+		f.add(path+".secret", "for the secret, "+useReference, "a webhook needs either secret or unsigned: true")
+	case literal(w.Secret):
+		f.add(path+".secret", useReference, "secret must be a reference, because the job is stored and shown by the API")
+	}
+}
