@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,16 +27,10 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 		c.check(WriteTopic, job.KafkaPrefix+"*")
 		c.check(Group, job.KafkaPrefix+"*")
 	}
-	for i := range job.Ingresses {
-		c.ingress(&job.Ingresses[i])
-	}
-	for _, out := range job.Egresses {
-		c.cluster(out.Cluster)
-		c.registry(out.Registry)
-		c.check(WriteTopic, out.Topic)
-		c.check(WriteTopic, out.Topics...)
-		if out.AnyTopic {
-			c.check(WriteTopic, "*")
+	for _, part := range job.Connectors() {
+		c.dependencies(part.Dependencies())
+		if part.Ingress != nil {
+			c.deadLetterTopic(part.Ingress.Invalid.DeadLetter)
 		}
 	}
 	// Even the default dead-letter topic is checked: a deleted job of another namespace may have used it.
@@ -53,7 +46,9 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 					*path = filepath.Join(env.SecretsDir, *path)
 				}
 			}
-			c.tls(&t)
+			var files functions.Dependencies
+			files.AddTLS(&t)
+			c.dependencies(files)
 		}
 	}
 	for _, service := range job.Services {
@@ -61,9 +56,6 @@ func (p Policy) CheckJob(job *functions.Job, env Environment) error {
 		for _, value := range service.Headers {
 			c.secrets(value)
 		}
-	}
-	for _, hook := range job.Webhooks {
-		c.secrets(hook.Secret)
 	}
 	return errors.Join(c.errs...)
 }
@@ -101,73 +93,24 @@ func (c *jobChecker) deadLetterTopic(topic string) {
 	}
 }
 
-func (c *jobChecker) ingress(in *functions.Ingress) {
-	c.cluster(in.Cluster)
-	c.registry(in.Registry)
-	c.deadLetterTopic(in.Invalid.DeadLetter)
-	if in.File != nil {
-		c.check(File, in.File.Path)
-	}
-	if redis := in.Redis; redis != nil {
-		c.check(Host, redis.Address)
-		c.secrets(redis.Username, redis.Password)
-		c.tls(redis.TLS)
-	}
-	if !in.Kafka() {
-		return
-	}
-	c.check(Group, in.Group)
-	for _, topic := range in.Topics {
-		c.check(ReadTopic, topic.Topic)
-		if topic.Pattern != "" {
-			// The policy must allow every topic that starts with the pattern's literal prefix.
-			prefix := ""
-			if pattern, err := regexp.Compile(topic.Pattern); err == nil {
-				prefix, _ = pattern.LiteralPrefix()
-			}
-			c.check(ReadTopic, prefix+"*")
+var dependencyKinds = map[functions.DependencyType]Kind{
+	functions.UsesHost: Host, functions.UsesFile: File, functions.UsesBroker: Broker,
+	functions.UsesReadTopic: ReadTopic, functions.UsesWriteTopic: WriteTopic, functions.UsesGroup: Group,
+}
+
+// dependencies refuses every type of dependency that it does not know.
+func (c *jobChecker) dependencies(all functions.Dependencies) {
+	for _, d := range all {
+		switch kind, known := dependencyKinds[d.Type]; {
+		case known:
+			c.check(kind, d.Name)
+		case d.Type == functions.UsesURL:
+			c.url(d.Name)
+		case d.Type == functions.UsesSecret:
+			c.secrets(d.Name)
+		default:
+			c.report(fmt.Errorf("%w: %s", ErrForbidden, d.Name))
 		}
-	}
-}
-
-// cluster allows the server's own cluster, where the topic patterns confine a job.
-func (c *jobChecker) cluster(cluster functions.Cluster) {
-	if cluster.Address != functions.EmbeddedCluster {
-		for address := range strings.SplitSeq(cluster.Address, ",") {
-			c.check(Broker, strings.TrimSpace(address))
-		}
-	}
-	c.tls(cluster.TLS)
-	if cluster.SASL != nil {
-		c.sasl(cluster.SASL)
-	}
-}
-
-func (c *jobChecker) sasl(s *functions.SASL) {
-	c.secrets(s.References()...) // includes a token file
-	if !strings.HasPrefix(s.TokenEndpoint, "file:") {
-		c.url(s.TokenEndpoint)
-	}
-	c.check(File, s.TokenEndpointCA)
-	// A JAAS line can name a token endpoint. ParseJob splits it into fields, but a job in JSON may not.
-	whole := strings.HasPrefix(s.JAAS, "${") && strings.Index(s.JAAS, "}") == len(s.JAAS)-1
-	if s.Mechanism == "OAUTHBEARER" && s.JAAS != "" && !whole {
-		c.report(fmt.Errorf("%w: cannot check sasl.jaas against the namespace policy; use one reference to the whole line, or separate fields", ErrForbidden))
-	}
-}
-
-func (c *jobChecker) registry(r *functions.Registry) {
-	if r != nil {
-		c.url(r.URL)
-		c.secrets(r.Username, r.Password)
-		c.tls(r.TLS)
-	}
-}
-
-func (c *jobChecker) tls(t *functions.TLS) {
-	if t != nil {
-		c.check(File, t.CA, t.Cert, t.Key)
-		c.secrets(t.TruststorePassword, t.KeystorePassword, t.KeyPassword)
 	}
 }
 
