@@ -53,7 +53,7 @@ func parseAutoscale(v value) *Autoscale {
 	}
 	a := &Autoscale{Min: o.field("min").integer(1), CoolDown: period("coolDown"), IdleAfter: period("idleAfter")}
 	limit := o.field("max")
-	if a.Max = limit.integer(max(a.Min, 1)); !limit.present() {
+	if a.Max = limit.integer(0); !limit.present() {
 		v.problem("write autoscale: {min: 1, max: 8}", "autoscale has no max")
 	}
 	return a

@@ -23,7 +23,8 @@ func (p *parsing) config(o *object) map[string]string {
 	}
 	config := map[string]string{}
 	for _, name := range o.order {
-		if v := o.entry(name); v.kind() == yamlfile.Bool {
+		v := o.entry(name)
+		if v.shape.accepts("boolean"); v.kind() == yamlfile.Bool {
 			config[name] = v.node.Text
 		} else {
 			config[name] = v.text("")

@@ -42,25 +42,24 @@ var formatByExtension = map[string]string{
 
 // fileIngress reads the spec of weir.v1/file. The files form one topic, named after the ingress.
 func (p *parsing) fileIngress(o *object) {
-	in := Ingress{ID: o.required("id", "name the ingress, such as orders"), Start: Start{Type: earliest}, Bounded: &Bound{Type: latest}}
+	in := Ingress{ID: o.id("name the ingress, such as orders"), Start: Start{Type: earliest}, Bounded: &Bound{Type: latest}}
 	path := o.path
 	o.path = path + ".file"
 	in.File = &FileSource{
-		Path:      o.required("path", "name a file or a pattern, such as data/*.csv"),
-		Encoding:  o.field("encoding").text(""),
-		Delimiter: o.field("delimiter").text(""),
-		Decimal:   o.field("decimal").text(""),
+		Path: o.required("path", "name a file or a pattern, such as data/*.csv").
+			doc("A file or pattern, relative to module.yaml. Files may be gzipped.").text(""),
+		Encoding:  o.field("encoding").doc("Default: the byte order mark, else UTF-8, else Windows-1252.").text(""),
+		Delimiter: o.field("delimiter").doc("The CSV delimiter. Default: detected.").text(""),
+		Decimal:   o.field("decimal").doc("The CSV decimal separator. Default: detected.", ".", ",").text(""),
 	}
-	for _, name := range o.field("columnNames").list() {
+	for _, name := range o.field("columnNames").doc("For CSV without a header: the names of all columns in order.").list() {
 		in.File.ColumnNames = append(in.File.ColumnNames, name.text(""))
 	}
-	if trim := o.field("trim"); trim.present() {
-		on, ok := trim.boolean()
-		if in.File.Untrimmed = !on; !ok {
-			trim.problem("", "trim must be true or false")
-		}
-	}
-	if columns := p.pairs(o.field("columns")); len(columns) > 0 {
+	in.File.Untrimmed = !o.field("trim").
+		doc("Removes spaces around unquoted CSV cells, and turns line breaks in quoted cells into LF.").flag(true)
+	types := o.field("columns").doc("Required CSV columns, each `string`, `number`, `integer` or `boolean`. " +
+		"Other columns are strings. Rows above this header are skipped.")
+	if columns := p.pairs(types); len(columns) > 0 {
 		in.File.Columns = map[string]string{}
 		for _, column := range columns {
 			in.File.Columns[column.name] = column.value.text("")

@@ -65,21 +65,21 @@ var KafkaEgressKind = &ConnectorKind{
 
 // kafkaIngress reads the spec of io.statefun.kafka.v1/ingress.
 func (p *parsing) kafkaIngress(o *object) {
-	in := Ingress{ID: o.required("id", "name the ingress, such as ads/clicks")}
+	in := Ingress{ID: o.id("name the ingress, such as ads/clicks")}
 	cluster, properties := p.cluster(o)
 	in.Cluster = cluster
-	in.Group = o.field("consumerGroupId").text(properties.group)
-	topics := o.field("topics")
+	in.Group = o.field("consumerGroupId").
+		doc("Receives offsets for lag monitoring; recovery does not use them. Default: named after the job.").text(properties.group)
+	topics := o.required("topics", "list at least one, such as - {topic: clicks, targets: [ads/impression]}").
+		doc("The topics to read.")
 	for _, element := range topics.list() {
 		in.Topics = append(in.Topics, p.ingressTopic(element.object()))
 	}
-	if !topics.present() {
-		topics.problem("list at least one, such as - {topic: clicks, targets: [ads/impression]}", "topics is missing")
-	}
-	in.Start = p.start(o.field("startupPosition").object())
+	in.Start = p.start(o, startTypes...)
 	fallback(&properties.reset, p.defaultStart)
-	in.Start.Reset = o.field("autoOffsetResetPosition").text(properties.reset)
-	if bounded := o.field("bounded"); bounded.present() {
+	in.Start.Reset = o.field("autoOffsetResetPosition").
+		doc("Applies at the first start if a group offset is missing or out of range.", earliest, latest).text(properties.reset)
+	if bounded := o.field("bounded").doc("Makes the ingress end."); bounded.present() {
 		in.Bounded = bound(bounded.object())
 	}
 	p.addIngress(o, in)
@@ -87,7 +87,9 @@ func (p *parsing) kafkaIngress(o *object) {
 
 func (p *parsing) ingressTopic(o *object) IngressTopic {
 	t := p.routing(o)
-	t.Topic, t.Pattern = o.field("topic").text(""), o.field("pattern").text("")
+	t.Topic = o.field("topic").doc("The topic's name. Set either this or `pattern`.").text("")
+	t.Pattern = o.field("pattern").
+		doc("An RE2 expression for whole names. New topics and partitions are found within 10 s.").text("")
 	t.Create = partitions(o.field("create"))
 	o.done()
 	return t
@@ -95,7 +97,7 @@ func (p *parsing) ingressTopic(o *object) IngressTopic {
 
 // partitions reads create: a number of partitions, true for the default, or false.
 func partitions(v value) int {
-	if yes, ok := v.boolean(); ok {
+	if yes, ok := v.doc("Creates a missing topic with this many partitions; `true` means 4.").boolean(); ok {
 		if yes {
 			return createdPartitions
 		}
@@ -104,8 +106,9 @@ func partitions(v value) int {
 	return v.integer(0)
 }
 
-func (p *parsing) start(o *object) Start {
-	kind := o.field("type")
+func (p *parsing) start(ingress *object, types ...string) Start {
+	o := ingress.field("startupPosition").doc("Where a new ingress starts.").object()
+	kind := o.field("type").doc("The position.", types...)
 	s := Start{Type: kind.text(p.defaultStart)}
 	at, offsets := moment(o, "startupPosition", kind), o.field("offsets")
 	switch s.Type {
@@ -123,10 +126,8 @@ func (p *parsing) start(o *object) Start {
 
 // bound reads where an ingress ends, written as a start is.
 func bound(o *object) *Bound {
-	kind := o.field("type")
-	if !kind.present() {
-		kind.problem("use one of "+strings.Join(boundTypes, ", "), "type is missing")
-	}
+	kind := o.required("type", "use one of "+strings.Join(boundTypes, ", ")).
+		doc("`latest` as of the start, or the first record at or after `time` or `date`.", boundTypes...)
 	b := &Bound{Type: kind.text("")}
 	at := moment(o, "bounded", kind)
 	if b.Type == "date" || b.Type == atTimestamp {
@@ -172,7 +173,7 @@ func (p *parsing) offsets(v value) map[string]int64 {
 
 // kafkaEgress reads the spec of io.statefun.kafka.v1/egress.
 func (p *parsing) kafkaEgress(o *object) {
-	out := Egress{ID: o.required("id", "use the name that functions write to, such as counts or ads/charges")}
+	out := Egress{ID: o.id("use the name that functions write to, such as counts or ads/charges")}
 	cluster, properties := p.cluster(o)
 	out.Cluster = cluster
 	timeout := defaultTxnTimeout
@@ -180,21 +181,23 @@ func (p *parsing) kafkaEgress(o *object) {
 		timeout = properties.txnTimeout
 	}
 	fallback(&properties.compression, defaultCompression)
-	semantic := o.field("deliverySemantic").object()
-	kind := semantic.field("type")
+	semantic := o.field("deliverySemantic").doc("The delivery guarantee.").object()
+	kind := semantic.field("type").
+		doc("Default: the job's `delivery`. `none` means at-least-once, with a warning.", string(ExactlyOnce), string(AtLeastOnce), "none")
 	out.Delivery = Delivery(kind.text(""))
 	if out.Delivery == "none" {
 		out.Delivery = AtLeastOnce
 		p.warn(kind, "deliverySemantic none is treated as at-least-once")
 	}
 	millis := semantic.field("transactionTimeoutMillis").integer(int(timeout / time.Millisecond))
-	out.TxnTimeout = semantic.field("transactionTimeout").duration(time.Duration(millis) * time.Millisecond)
+	out.TxnTimeout = semantic.field("transactionTimeout").
+		doc("1s to 15m. Also limits how long a dead server blocks consumers. Recovery extends it for large output.").duration(time.Duration(millis) * time.Millisecond)
 	semantic.done()
 	out.Encoding = p.encoding(o)
-	out.Topic = o.field("topic").text("")
-	out.Topics = o.field("topics").texts()
+	out.Topic = o.field("topic").doc("The default topic. If unset, the first of `topics`, or `id` without its namespace.").text("")
+	out.Topics = o.field("topics").doc("The allowed topics. A write to another fails the invocation.").texts()
 	out.Create = partitions(o.field("create"))
-	out.Compression = o.field("compression").text(properties.compression)
+	out.Compression = o.field("compression").doc("The codec of record batches.", compressions...).text(properties.compression)
 	o.done()
 	out.AnyTopic = out.Topic == "" && len(out.Topics) == 0
 	out.fillTopics()

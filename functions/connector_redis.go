@@ -31,31 +31,29 @@ type RedisSource struct {
 
 // redisIngress reads the spec of weir.v1/redis-streams. Each stream is a topic.
 func (p *parsing) redisIngress(o *object) {
-	in := Ingress{ID: o.required("id", "name the ingress, such as orders")}
+	in := Ingress{ID: o.id("name the ingress, such as orders")}
 	path := o.path
 	o.path = path + ".redis"
 	in.Redis = &RedisSource{
-		Address:    o.required("address", "write host:port"),
-		Database:   o.field("database").integer(0),
-		Username:   o.field("username").secret(),
-		Password:   o.field("password").secret(),
+		Address:    o.required("address", "write host:port").doc("The server's `host:port`.").text(""),
+		Database:   o.field("database").doc("The database number. Default: 0.").integer(0),
+		Username:   o.field("username").doc("The ACL user.").secret(),
+		Password:   o.field("password").doc("A secret reference.").secret(),
 		TLS:        p.tls(o.field("tls")),
-		ValueField: o.field("valueField").text(""),
+		ValueField: o.field("valueField").doc("The field that holds the value. Default: a JSON object of all fields.").text(""),
 	}
 	o.path = path
-	streams := o.field("streams")
-	if !streams.present() {
-		streams.problem("list at least one, such as - {stream: orders, key: value.customer, targets: [shop/customer]}", "streams is missing")
-	}
+	streams := o.required("streams", "list at least one, such as - {stream: orders, key: value.customer, targets: [shop/customer]}").
+		doc("The streams to read.")
 	streams.path = path + ".topics"
 	for _, element := range streams.list() {
 		entry := element.object()
 		topic := p.routing(entry)
-		topic.Topic = entry.required("stream", "set the Redis key of the stream")
+		topic.Topic = entry.required("stream", "set the Redis key of the stream").doc("The Redis key.").text("")
 		entry.done()
 		in.Topics = append(in.Topics, topic)
 	}
-	in.Start = p.start(o.field("startupPosition").object())
+	in.Start = p.start(o, earliest, latest)
 	p.addIngress(o, in)
 }
 

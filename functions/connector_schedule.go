@@ -55,22 +55,21 @@ const (
 // schedule reads the spec of weir.v1/schedule.
 func (p *parsing) schedule(o *object) {
 	s := Schedule{
-		ID:       o.required("id", "name the schedule, such as nightly"),
-		Schedule: o.required("schedule", scheduleForms),
-		TimeZone: o.field("timeZone").text(defaultTimeZone),
+		ID:       o.id("name the schedule, such as nightly"),
+		Schedule: o.required("schedule", scheduleForms).doc("A cron expression or an interval.").text(""),
+		TimeZone: o.field("timeZone").doc("An IANA name. The database is built in.").text(defaultTimeZone),
 	}
-	target := o.field("target")
-	if !target.present() {
-		target.problem("set the function to invoke, such as reports/nightly", "target is missing")
-	}
+	target := o.required("target", "set the function to invoke, such as reports/nightly").doc("The function type.")
 	s.Target = convert(target, TypeName{}, ParseTypeName)
-	s.Key = o.field("key").text(s.ID)
-	s.Value = o.field("value").text("")
-	s.ValueType = o.field("valueType").text("")
-	s.Jitter = o.field("jitter").duration(0)
-	s.Missed = MissedPolicy(o.field("missed").text(string(MissedOnce)))
-	s.MaxMissed = o.field("maxMissed").integer(defaultMaxMissed)
-	s.Overlap = OverlapPolicy(o.field("overlap").text(string(OverlapQueue)))
+	s.Key = o.field("key").doc("The key. Default: `id`.").text(s.ID)
+	s.Value = o.field("value").doc("The message, up to 64 KiB. Default: JSON with the schedule and the time.").text("")
+	s.ValueType = o.field("valueType").doc("The type name of `value`.").text("")
+	s.Jitter = o.field("jitter").doc("The maximum delay, up to 24h. Each schedule uses one fixed offset within it.").duration(0)
+	s.Missed = MissedPolicy(o.field("missed").
+		doc("The policy for missed runs.", string(MissedOnce), string(MissedSkip), string(MissedAll)).text(string(MissedOnce)))
+	s.MaxMissed = o.field("maxMissed").doc("The limit for `missed: all`, up to 1,000.").integer(defaultMaxMissed)
+	s.Overlap = OverlapPolicy(o.field("overlap").
+		doc("`skip` omits a run while the previous run's own message is queued or being retried.", string(OverlapQueue), string(OverlapSkip)).text(string(OverlapQueue)))
 	o.done()
 	p.job.Schedules = append(p.job.Schedules, s)
 }

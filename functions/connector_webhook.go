@@ -30,17 +30,14 @@ type Webhook struct {
 
 // webhook reads the spec of weir.v1/webhook.
 func (p *parsing) webhook(o *object) {
-	w := Webhook{ID: o.required("id", "name the webhook, such as payments"), Secret: o.field("secret").secret(), Decoding: decoding(o)}
-	w.Signature = o.field("signature").text("")
-	target, unsigned := o.field("target"), o.field("unsigned")
-	if !target.present() {
-		target.problem("set the function to invoke, such as shop/payment", "target is missing")
-	}
+	w := Webhook{ID: o.id("name the webhook, such as payments")}
+	w.Secret = o.field("secret").doc("A reference to one or more secrets, each on its own line.").secret()
+	w.Decoding = decoding(o)
+	w.Signature = o.field("signature").
+		doc("The sender's scheme. Default: `standard`.", SignatureStandard, SignatureSvix, SignatureGitHub, SignatureStripe).text("")
+	target := o.required("target", "set the function to invoke, such as shop/payment").doc("The function type.")
 	w.Target = convert(target, TypeName{}, ParseTypeName)
-	var ok bool
-	if w.Unsigned, ok = unsigned.boolean(); unsigned.present() && !ok {
-		unsigned.problem("", "unsigned must be true or false")
-	}
+	w.Unsigned = o.field("unsigned").doc("`true` accepts requests without a signature, and replaces `secret`.").flag(false)
 	o.done()
 	p.job.Webhooks = append(p.job.Webhooks, w)
 }

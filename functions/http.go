@@ -33,13 +33,7 @@ func (p *parsing) httpSettings(o *object) (s HTTPSettings) {
 	for _, name := range o.field("requestHeaders").texts() {
 		s.RequestHeaders = append(s.RequestHeaders, strings.ToLower(name))
 	}
-	if calls := o.field("calls"); calls.present() {
-		enabled, ok := calls.boolean()
-		if !ok {
-			calls.problem("", "calls must be true or false")
-		}
-		s.CallsDisabled = !enabled
-	}
+	s.CallsDisabled = !o.field("calls").flag(true)
 	o.done()
 	return s
 }

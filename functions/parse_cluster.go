@@ -9,8 +9,9 @@ const addressHint = `use a comma-separated list of host:port, or "embedded" for 
 
 // cluster reads how to connect to Kafka. Weir's own fields override Kafka client properties.
 func (p *parsing) cluster(o *object) (Cluster, *clientProperties) {
-	properties := p.clientProperties(o.field("properties"))
-	address := o.field("address")
+	properties := p.clientProperties(o.field("properties").doc("Kafka client properties. Weir's own fields take precedence."))
+	address := o.field("address").
+		doc("Comma-separated `host:port`, or `embedded` for the server's cluster. Default: `bootstrap.servers`.")
 	c := Cluster{Address: address.text(properties.servers), TLS: p.tls(o.field("tls")), SASL: p.sasl(o.field("sasl"))}
 	if c.Address == "" && !address.present() {
 		address.problem(addressHint, "address is missing")
@@ -27,6 +28,7 @@ func (p *parsing) cluster(o *object) (Cluster, *clientProperties) {
 }
 
 func (p *parsing) tls(v value) *TLS {
+	v.doc("`true`, or the certificates to use.")
 	enabled, isBool := v.boolean()
 	if enabled {
 		return &TLS{}
@@ -57,11 +59,11 @@ func (p *parsing) tls(v value) *TLS {
 }
 
 func (p *parsing) sasl(v value) *SASL {
-	if !v.present() {
+	if !v.doc("Authentication. With `embedded`, `tls` and `sasl` default to the server's.").present() {
 		return nil
 	}
 	o := v.object()
-	s := &SASL{Mechanism: strings.ToUpper(o.required("mechanism", "use one of "+strings.Join(saslMechanisms, ", ")))}
+	s := &SASL{Mechanism: strings.ToUpper(o.required("mechanism", "use one of "+strings.Join(saslMechanisms, ", ")).text(""))}
 	var line value
 	for _, field := range s.fields() {
 		switch v := o.field(field.name); {

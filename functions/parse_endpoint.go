@@ -26,12 +26,9 @@ var defaultEndpoint = Endpoint{
 // endpoint reads the spec of an HTTP endpoint of either version.
 func (p *parsing) endpoint(kind string, o *object) {
 	e, before := defaultEndpoint, len(p.found.problems)
-	types := o.field("functions")
-	if !types.present() {
-		types.problem("write namespace/name or namespace/*", "functions is missing")
-	}
+	types := o.required("functions", "write namespace/name or namespace/*")
 	e.Functions = convert(types, TypeName{}, parsePattern)
-	e.URL = o.required("urlPathTemplate", "set the URL of the service, such as http://localhost:8000/statefun")
+	e.URL = o.required("urlPathTemplate", "set the URL of the service, such as http://localhost:8000/statefun").text("")
 	e.MaxBatch = max(o.field("maxNumBatchRequests").integer(e.MaxBatch), 0)
 	e.Command = o.field("command").text("")
 	if retry := o.field("retry"); retry.present() {

@@ -47,10 +47,11 @@ func (p *parsing) parseJobSpec(o *object) {
 	j.Autoscale, j.After = parseAutoscale(o.field("autoscale")), o.field("after").texts()
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").text("")
-	j.Delivery = Delivery(o.field("delivery").text(string(ExactlyOnce)))
+	j.Delivery = Delivery(o.field("delivery").
+		doc("The default for egresses.", string(ExactlyOnce), string(AtLeastOnce)).text(string(ExactlyOnce)))
 	j.Checkpoints = p.checkpoints(o.field("checkpoints").object())
 	state := o.field("state").object()
-	j.State.Backend = state.field("backend").text("")
+	j.State.Backend = state.field("backend").doc("Where state is kept. Default: `memory`.", stateBackends...).text("")
 	state.done()
 	j.HTTP = p.httpSettings(o.field("http").object())
 	j.Config = p.config(o.field("config").object())
@@ -78,7 +79,7 @@ func (p *parsing) checkpoints(o *object) Checkpoints {
 func (p *parsing) restart(o *object) Restart {
 	d := defaultRestart
 	r := Restart{
-		Strategy:   o.field("strategy").text(d.Strategy),
+		Strategy:   o.field("strategy").doc("When a failed job restarts.", restartStrategies...).text(d.Strategy),
 		Delay:      o.field("delay").duration(d.Delay),
 		MaxDelay:   o.field("maxDelay").duration(d.MaxDelay),
 		Multiplier: o.field("multiplier").float(d.Multiplier),
@@ -95,7 +96,7 @@ func (p *parsing) restart(o *object) Restart {
 // module reads the spec of weir.v1/module.
 func (p *parsing) module(o *object) {
 	m := Module{
-		File:       o.required("file", "set the path of the .wasm file, relative to module.yaml"),
+		File:       o.required("file", "set the path of the .wasm file, relative to module.yaml").text(""),
 		Build:      o.field("build").text(""),
 		DeadLetter: o.field("deadLetter").text(""),
 	}

@@ -2,6 +2,7 @@ package functions
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,6 +29,8 @@ type value struct {
 	at   place
 	path string // in the Job
 	name string // in the source, as errors call it
+
+	shape *shape // set instead of node while the schema is recorded
 }
 
 func (v value) called(name string) value {
@@ -35,7 +38,7 @@ func (v value) called(name string) value {
 	return v
 }
 
-func (v value) present() bool { return v.node != nil }
+func (v value) present() bool { return v.node != nil || v.shape != nil }
 
 func (v value) problem(fix, format string, args ...any) {
 	v.p.found.addAt(v.at, v.path, fix, format, args...)
@@ -43,6 +46,7 @@ func (v value) problem(fix, format string, args ...any) {
 
 // raw is the text of a scalar as written, references kept.
 func (v value) raw() (string, bool) {
+	v.shape.accepts("string", "number")
 	switch v.kind() {
 	case yamlfile.Scalar:
 		return v.node.Text, true
@@ -76,7 +80,7 @@ func (v value) scalar() (string, bool) {
 }
 
 func (v value) text(fallback string) string {
-	if !v.present() {
+	if v.shape.defaultsTo(fallback); !v.present() {
 		return fallback
 	}
 	if text, ok := v.scalar(); ok {
@@ -103,14 +107,25 @@ func (v value) secret() string {
 
 // boolean returns the value if it is true or false.
 func (v value) boolean() (yes, ok bool) {
-	if !v.present() {
+	if v.shape.acceptsSpelled("boolean", booleanPattern); v.node == nil {
 		return false, false
 	}
 	text, _ := expand(v.node.Text, v.p.lookup) // the caller goes on to read it as another type, and reports that
 	return yamlfile.ParseBool(text)
 }
 
+// flag returns a value that must be true or false.
+func (v value) flag(fallback bool) bool {
+	v.shape.defaultsTo(fallback)
+	yes, ok := v.boolean()
+	if !ok && v.present() {
+		v.problem("", "%s must be true or false", v.name)
+	}
+	return yes || !ok && fallback
+}
+
 func (v value) integer(fallback int) int {
+	v.shape.acceptsSpelled("number", integerPattern)
 	return convert(v, fallback, func(text string) (int, error) {
 		n, err := strconv.Atoi(text)
 		if err != nil {
@@ -138,7 +153,7 @@ func (v value) size(fallback int64) int64 { return convert(v, fallback, ParseSiz
 
 // convert reads a scalar with parse, or reports why it cannot be read.
 func convert[T any](v value, fallback T, parse func(string) (T, error)) T {
-	if !v.present() {
+	if v.shape.defaultsTo(fallback); !v.present() {
 		return fallback
 	}
 	text, ok := v.scalar()
@@ -159,6 +174,10 @@ func convert[T any](v value, fallback T, parse func(string) (T, error)) T {
 
 // list is the elements of a sequence; an absent or empty value has none.
 func (v value) list() []value {
+	if v.shape.accepts("array"); v.shape != nil {
+		v.shape.Items = &shape{}
+		return []value{{p: v.p, shape: v.shape.Items}}
+	}
 	switch v.kind() {
 	case yamlfile.Null:
 		return nil
@@ -187,6 +206,9 @@ func (v value) texts() []string {
 // object is the fields of a mapping; an absent or empty value has none. The caller ends with done.
 func (v value) object() *object {
 	o := &object{value: v, fields: make(map[string]field)}
+	if v.shape.accepts("object"); v.shape != nil {
+		v.shape.Properties, o.order = map[string]*shape{}, []string{"any"}
+	}
 	switch v.kind() {
 	case yamlfile.Null:
 	case yamlfile.Mapping:
@@ -219,7 +241,7 @@ func (o *object) field(name string) value {
 	path := joinPath(o.path, name)
 	written, ok := o.fields[name]
 	if !ok {
-		return value{p: o.p, at: o.at, path: path, name: name}
+		return value{p: o.p, at: o.at, path: path, name: name, shape: o.shape.property(name)}
 	}
 	v := o.p.value(written.node, path, written.at).called(name)
 	if v.kind() == yamlfile.Null {
@@ -231,26 +253,33 @@ func (o *object) field(name string) value {
 // entry takes a field of a mapping whose keys are the user's own; the key is part of the path as it is.
 func (o *object) entry(name string) value {
 	o.known = append(o.known, name)
-	return o.p.value(o.fields[name].node, fmt.Sprintf("%s[%s]", o.path, name), o.fields[name].at).called(name)
+	v := o.p.value(o.fields[name].node, fmt.Sprintf("%s[%s]", o.path, name), o.fields[name].at).called(name)
+	if o.shape != nil {
+		v.shape = &shape{}
+		o.shape.Others = v.shape
+	}
+	return v
 }
 
-// required takes the text of a field that must be there.
-func (o *object) required(name, fix string) string {
+// required takes a field that must be there.
+func (o *object) required(name, fix string) value {
+	if o.shape != nil {
+		o.shape.Required = append(o.shape.Required, name)
+	}
 	v := o.field(name)
 	if !v.present() {
 		v.problem(fix, "%s is missing", name)
 	}
-	return v.text("")
+	return v
 }
 
 // done reports every field that nobody took.
 func (o *object) done() {
+	if o.shape != nil {
+		o.shape.Others = false
+	}
 	for _, name := range o.order {
-		known := false
-		for _, k := range o.known {
-			known = known || k == name
-		}
-		if !known {
+		if !slices.Contains(o.known, name) {
 			o.unknown(name)
 		}
 	}
@@ -276,6 +305,7 @@ type pair struct {
 
 // pairs reads a mapping, or a list of mappings, whose keys are the user's own.
 func (p *parsing) pairs(v value) []pair {
+	v.shape.accepts("array")
 	objects := []*object{}
 	if v.kind() == yamlfile.List {
 		for _, element := range v.list() {

@@ -4,29 +4,30 @@ import "slices"
 
 func decoding(o *object) Decoding {
 	return Decoding{
-		Format:    o.field("format").text(""),
-		KeyFormat: o.field("keyFormat").text(""),
-		Key:       o.field("key").text(""),
-		Filter:    o.field("filter").text(""),
-		EventTime: o.field("eventTime").text(""),
+		Format:    o.field("format").doc("The format of values.").text(""),
+		KeyFormat: o.field("keyFormat").doc("The format of record keys.").text(""),
+		Key:       o.field("key").doc("An expression for the function's key.").text(""),
+		Filter:    o.field("filter").doc("An expression that drops the record if it is false.").text(""),
+		EventTime: o.field("eventTime").doc("An expression for the record's timestamp.").text(""),
 
-		EventTimeUnit: o.field("eventTimeUnit").text(""),
-		ReaderSchema:  o.field("readerSchema").text(""),
-		ReaderSubject: o.field("readerSubject").text(""),
-		LogicalTypes:  o.field("logicalTypes").text(""),
-		RecordNames:   o.field("recordNames").text(""),
+		EventTimeUnit: o.field("eventTimeUnit").doc("The unit of a numeric `eventTime`.", "s", "ms", "us", "ns").text(""),
+		ReaderSchema:  o.field("readerSchema").doc("The schema to convert records to.").text(""),
+		ReaderSubject: o.field("readerSubject").doc("The subject that has the reader schema.").text(""),
+		LogicalTypes:  o.field("logicalTypes").doc("`convert` decodes Debezium's logical types.").text(""),
+		RecordNames:   o.field("recordNames").doc("`inline` puts Avro and Protobuf record names in the value.").text(""),
 	}
 }
 
 func (p *parsing) encoding(o *object) Encoding {
-	events := o.field("cloudEvents").object()
+	events := o.field("cloudEvents").doc("Settings of `format: cloudevents`.").object()
 	defer events.done()
 	return Encoding{
-		Format:   o.field("format").text(""),
+		Format: o.field("format").
+			doc("Encodes the JSON that functions write.", FormatJSON, FormatAvro, FormatProtobuf, FormatCloudEvents).text(""),
 		Registry: p.registry(o.field("schemaRegistry")),
-		Subject:  o.field("subject").text(""),
-		Schema:   o.field("schema").text(""),
-		Message:  o.field("message").text(""),
+		Subject:  o.field("subject").doc("The schema's subject. Default: `TOPIC-value`.").text(""),
+		Schema:   o.field("schema").doc("A schema to register. Default: the subject's latest version.").text(""),
+		Message:  o.field("message").doc("The Protobuf message. Default: the schema's first.").text(""),
 		CloudEvents: CloudEvents{
 			Mode: events.field("mode").text(""), Type: events.field("type").text(""), Source: events.field("source").text(""),
 		},
@@ -34,13 +35,13 @@ func (p *parsing) encoding(o *object) Encoding {
 }
 
 func (p *parsing) registry(v value) *Registry {
-	if !v.present() {
+	if !v.doc("The registry for Avro and Protobuf.").present() {
 		return nil
 	}
 	o := v.object()
 	defer o.done()
 	return &Registry{
-		URL:      o.required("url", "write schemaRegistry: {url: http://localhost:8081}"),
+		URL:      o.required("url", "write schemaRegistry: {url: http://localhost:8081}").text(""),
 		Username: o.field("username").secret(),
 		Password: o.field("password").secret(),
 		TLS:      p.tls(o.field("tls")),
@@ -66,8 +67,8 @@ func (j *Job) fillDeadLetterClusters() {
 // addIngress reads the fields that all kinds of ingress share, and adds the ingress to the job.
 func (p *parsing) addIngress(o *object, in Ingress) {
 	in.Registry = p.registry(o.field("schemaRegistry"))
-	parseWatermark(o.field("watermark"), &in)
-	invalid := o.field("invalid").object()
+	parseWatermark(o.field("watermark").doc("How event time advances."), &in)
+	invalid := o.field("invalid").doc("What happens to records that cannot become messages.").object()
 	in.Invalid = Invalid{
 		NoKey:      InvalidPolicy(invalid.field("noKey").text(string(InvalidDeadLetter))),
 		Tombstone:  InvalidPolicy(invalid.field("tombstone").text(string(InvalidDeadLetter))),
@@ -85,12 +86,13 @@ func (p *parsing) addIngress(o *object, in Ingress) {
 // routing reads the fields that topics, files and streams share.
 func (p *parsing) routing(o *object) IngressTopic {
 	t := IngressTopic{
-		ValueType: o.field("valueType").text(""),
-		KeyHeader: o.field("keyHeader").text(""),
+		ValueType: o.field("valueType").doc("A type name that is passed with the value.").text(""),
+		KeyHeader: o.field("keyHeader").doc("Takes the key from this header.").text(""),
 		Decoding:  decoding(o),
 	}
-	t.Steps, t.Distribution = parseSteps(o.field("steps")), o.field("distribution").text("")
-	targets := o.field("targets")
+	t.Steps = parseSteps(o.field("steps").doc("Stateless steps that run before the targets."))
+	t.Distribution = o.field("distribution").doc("How the output of steps reaches the targets. Default: `key`.").text("")
+	targets := o.field("targets").doc("Function types, each of which receives every record. Required without `steps`.")
 	for _, element := range targets.list() {
 		text, ok := element.scalar()
 		if !ok {
@@ -107,4 +109,9 @@ func (p *parsing) routing(o *object) IngressTopic {
 		targets.problem("list the functions that receive the records, such as [ads/impression]", "targets is missing")
 	}
 	return t
+}
+
+// id reads the ID of a connector.
+func (o *object) id(fix string) string {
+	return o.required("id", fix).doc("Its name in the job.").text("")
 }

@@ -57,8 +57,8 @@ func (j *Job) Service(id string) *Service {
 
 func (p *parsing) service(o *object) {
 	s := Service{
-		ID:          o.required("id", "name the service, such as payments"),
-		URL:         o.required("url", "set the base URL, such as https://payments.example.com/v1"),
+		ID:          o.required("id", "name the service, such as payments").text(""),
+		URL:         o.required("url", "set the base URL, such as https://payments.example.com/v1").text(""),
 		Timeout:     o.field("timeout").duration(defaultServiceTimeout),
 		Concurrency: o.field("concurrency").integer(defaultServiceConcurrency),
 		Retry:       p.retry(o.field("retry").object(), defaultServiceRetry),
