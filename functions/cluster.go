@@ -16,7 +16,15 @@ type Cluster struct {
 	Address string `json:"address"` // comma-separated host:port, or EmbeddedCluster
 	TLS     *TLS   `json:"tls,omitempty"`
 	SASL    *SASL  `json:"sasl,omitempty"`
+	// Settings makes this the destination of an egress of a registered kind instead. Address is then
+	// the result of ConnectorKind.Destination.
+	Settings *ConnectorSettings `json:"connector,omitempty"`
 }
+
+// Kafka reports whether c is a Kafka cluster.
+func (c Cluster) Kafka() bool { return c.Settings == nil }
+
+const notKafka = "only the cluster of an egress can have connector settings"
 
 // TLS holds file names and references to passwords, never file contents.
 type TLS struct {
@@ -41,6 +49,9 @@ func (t *TLS) References() []string {
 const useReference = "use ${env:" + SecretPrefix + "NAME} or ${file:PATH}"
 
 func checkCluster(f *findings, path string, c *Cluster) {
+	if !c.Kafka() {
+		f.add(path, "remove them", notKafka)
+	}
 	if len(c.Address) > maxAddress {
 		f.add(path+".address", "", "address is %d bytes long; the limit is %d", len(c.Address), maxAddress)
 		return

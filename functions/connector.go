@@ -10,7 +10,8 @@ import (
 // Package router/connector pairs it with the code that opens it.
 //
 // The built-in kinds are declared in this package, because their settings are typed fields of Job,
-// and because ParseJob must read them in a program that imports nothing else.
+// and because ParseJob must read them in a program that imports nothing else. Other kinds list
+// their Fields, and jobs store them as ConnectorSettings.
 type ConnectorKind struct {
 	Name string // of the document kind, such as weir.v1/file
 	Doc  string // a short paragraph of Markdown; links are relative to docs
@@ -18,11 +19,22 @@ type ConnectorKind struct {
 	// Replayable lets shadows read the ingress. It must then stop at router.Position.End, and
 	// reading must not change the source.
 	Replayable bool
-	// Uses lists what a connector uses outside Weir, for the namespace policy.
+	// Uses lists what a connector uses outside Weir, for the namespace policy. The hosts, files and
+	// secrets in Fields are included without it.
 	Uses func(Connector, *Dependencies)
 
-	read  func(*parsing, *object)                     // adds a document's spec to the job
-	check func(f *findings, path string, c Connector) // validates what is specific to the kind
+	Fields []Field
+	// Validate, if set, checks ranges and combinations after each field has passed its type's check.
+	Validate func(*ConnectorSettings) (field string, err error)
+	// Bounded is set if the ingress ends.
+	Bounded bool
+	// Destination names where an egress writes, without credentials. It is shown to users, and is
+	// part of lane IDs, so it must return the same text in every release.
+	Destination func(*ConnectorSettings) string
+
+	registered bool
+	read       func(*parsing, *object)                     // adds a document's spec to the job
+	check      func(f *findings, path string, c Connector) // validates what is specific to the kind
 }
 
 // ConnectorRole is the part that a connector plays in a job.
@@ -55,9 +67,10 @@ func connectorKind(name string) *ConnectorKind {
 
 // Connector is a view of one ingress, egress, schedule or webhook of a job.
 type Connector struct {
-	Kind string
-	Role ConnectorRole
-	ID   string
+	Kind     string
+	Role     ConnectorRole
+	ID       string
+	Settings *ConnectorSettings // nil if the kind is built in
 
 	// The one that matches Role is set.
 	Ingress  *Ingress
@@ -71,7 +84,7 @@ func (c Connector) String() string { return string(c.Role) + " " + c.ID }
 
 // Declaration returns the connector's kind, or an error if this program has none for its role.
 func (c Connector) Declaration() (*ConnectorKind, error) {
-	if k := connectorKind(c.Kind); k != nil && k.Role == c.Role {
+	if k := connectorKind(c.Kind); k != nil && k.Role == c.Role && k.registered == (c.Settings != nil) {
 		return k, nil
 	}
 	return nil, fmt.Errorf("this release of Weir has no %s of kind %.100q", c.Role, c.Kind)
@@ -81,6 +94,8 @@ func (c Connector) Declaration() (*ConnectorKind, error) {
 func (in *Ingress) Connector() Connector {
 	c := Connector{Kind: kindKafkaIngress, Role: IngressRole, ID: in.ID, Ingress: in}
 	switch {
+	case in.Settings != nil:
+		c.Kind, c.Settings = in.Settings.Kind, in.Settings
 	case in.File != nil:
 		c.Kind = kindFile
 	case in.Redis != nil:
@@ -98,6 +113,9 @@ func (in *Ingress) Replayable() bool {
 // Connector returns the view of the egress.
 func (e *Egress) Connector() Connector {
 	c := Connector{Kind: kindKafkaEgress, Role: EgressRole, ID: e.ID, Egress: e}
+	if s := e.Cluster.Settings; s != nil {
+		c.Kind, c.Settings = s.Kind, s
+	}
 	return c
 }
 

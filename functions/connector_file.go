@@ -8,7 +8,7 @@ import (
 
 // FileKind declares weir.v1/file.
 var FileKind = &ConnectorKind{
-	Name: kindFile, Role: IngressRole, read: (*parsing).fileIngress, check: checkFile,
+	Name: kindFile, Role: IngressRole, Bounded: true, read: (*parsing).fileIngress, check: checkFile,
 	Doc:  "Reads [files](sources.md#files) of JSON lines, CSV or text, and then ends.",
 	Uses: func(c Connector, d *Dependencies) { d.Add(UsesFile, c.Ingress.File.Path) },
 }
@@ -65,11 +65,9 @@ func (p *parsing) fileIngress(o *object) {
 			in.File.Columns[column.name] = column.value.text("")
 		}
 	}
-	o.path = path + ".topics[0]"
-	topic := p.routing(o)
-	topic.Topic = in.ID
-	fallback(&topic.Format, formatByExtension[filepath.Ext(strings.TrimSuffix(strings.ToLower(in.File.Path), ".gz"))])
-	o.path, in.Topics = path, []IngressTopic{topic}
+	o.path = path
+	in.Topics = p.soleTopic(o, in.ID)
+	fallback(&in.Topics[0].Format, formatByExtension[filepath.Ext(strings.TrimSuffix(strings.ToLower(in.File.Path), ".gz"))])
 	p.addIngress(o, in)
 }
 

@@ -28,8 +28,8 @@ const (
 type Dependencies []Dependency
 
 // Dependencies returns everything that the connector uses, except its dead-letter topic.
-func (c Connector) Dependencies() (d Dependencies) {
-	kind, err := c.Declaration()
+func (c Connector) Dependencies() Dependencies {
+	kind, d, err := c.inspect()
 	if err != nil {
 		return Dependencies{{UsesUnknown, err.Error()}}
 	}
@@ -40,7 +40,9 @@ func (c Connector) Dependencies() (d Dependencies) {
 	if c.Egress != nil {
 		d.addRegistry(c.Egress.Registry)
 	}
-	kind.Uses(c, &d)
+	if kind.Uses != nil {
+		kind.Uses(c, &d)
+	}
 	return d
 }
 
@@ -71,6 +73,9 @@ func (d *Dependencies) addRegistry(r *Registry) {
 
 // addCluster omits the address of the server's own cluster, where topic patterns confine a job.
 func (d *Dependencies) addCluster(c Cluster) {
+	if !c.Kafka() {
+		d.Add(UsesUnknown, notKafka)
+	}
 	if c.Address != EmbeddedCluster {
 		for address := range strings.SplitSeq(c.Address, ",") {
 			d.Add(UsesBroker, strings.TrimSpace(address))

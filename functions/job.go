@@ -115,7 +115,7 @@ type Retry struct {
 	MaxBackoff time.Duration `json:"maxBackoff"` // 10s
 }
 
-// Ingress reads Kafka topics (kind io.statefun.kafka.v1/ingress), files or Redis streams.
+// Ingress is a replayable input. It reads Kafka unless File, Redis or Settings is set.
 type Ingress struct {
 	ID      string         `json:"id"`
 	Cluster Cluster        `json:"cluster"`
@@ -129,9 +129,10 @@ type Ingress struct {
 	// AwaitTopics lets the job deploy before its topics exist, as a StateFun job can.
 	AwaitTopics bool `json:"awaitTopics,omitempty"`
 
-	File     *FileSource  `json:"file,omitempty"`
-	Redis    *RedisSource `json:"redis,omitempty"`
-	Registry *Registry    `json:"schemaRegistry,omitempty"`
+	File     *FileSource        `json:"file,omitempty"`
+	Redis    *RedisSource       `json:"redis,omitempty"`
+	Settings *ConnectorSettings `json:"connector,omitempty"` // of a registered kind
+	Registry *Registry          `json:"schemaRegistry,omitempty"`
 
 	Watermark Watermark `json:"watermark,omitzero"`
 }
@@ -192,7 +193,8 @@ type Invalid struct {
 // InvalidDeliver hands a tombstone on to the function as an empty value.
 const InvalidDeliver InvalidPolicy = "deliver"
 
-// Egress is one Kafka egress (kind io.statefun.kafka.v1/egress, StateFun's fields and ours).
+// Egress is an output. It writes to Kafka unless Cluster.Settings is set, in which case the fields
+// after Topics are unused.
 type Egress struct {
 	ID          string        `json:"id"` // as functions name it: "counts" or "ads/charges"
 	Cluster     Cluster       `json:"cluster"`

@@ -48,12 +48,12 @@ func (p *parsing) registry(v value) *Registry {
 	}
 }
 
-// fillDeadLetterClusters gives file and Redis ingresses the job's first Kafka cluster, or else the
+// fillDeadLetterClusters gives the other ingresses the job's first Kafka cluster, or else the
 // server's own.
 func (j *Job) fillDeadLetterClusters() {
 	cluster := Cluster{Address: EmbeddedCluster}
-	if len(j.Egresses) > 0 {
-		cluster = j.Egresses[0].Cluster
+	if i := slices.IndexFunc(j.Egresses, kafkaEgress); i >= 0 {
+		cluster = j.Egresses[i].Cluster
 	} else if i := slices.IndexFunc(j.Ingresses, func(in Ingress) bool { return in.Kafka() }); i >= 0 {
 		cluster = j.Ingresses[i].Cluster
 	}
@@ -114,4 +114,13 @@ func (p *parsing) routing(o *object) IngressTopic {
 // id reads the ID of a connector.
 func (o *object) id(fix string) string {
 	return o.required("id", fix).doc("Its name in the job.").text("")
+}
+
+// soleTopic reads the routing fields of an ingress that has them directly in its spec.
+func (p *parsing) soleTopic(o *object, name string) []IngressTopic {
+	path := o.path
+	o.path += ".topics[0]"
+	topic := p.routing(o)
+	topic.Topic, o.path = name, path
+	return []IngressTopic{topic}
 }

@@ -76,4 +76,4 @@ type Registry struct {
 
 // Kafka reports whether the ingress reads from Kafka. Other ingresses use their Cluster only for
 // dead letters.
-func (in *Ingress) Kafka() bool { return in.File == nil && in.Redis == nil }
+func (in *Ingress) Kafka() bool { return in.File == nil && in.Redis == nil && in.Settings == nil }
