@@ -1,9 +1,9 @@
-// Package router is how messages enter and leave a job: the Ingress and Egress contracts, the records they carry as views
-// into batches of bytes, and the encoding of egress records in an outbox.
+// Package router defines how messages enter and leave a job: the Ingress and Egress contracts, their
+// records, and the encoding of an outbox. Package connector registers their implementations.
 //
-// It hides every protocol behind two contracts, each crossed once per batch. Positions are owned by the checkpoint: an
-// adapter starts where it is told and never remembers. It is not the routing of messages between tasks
-// (runtime/taskmanager).
+// The contracts use Kafka's terms for every system. A topic is any named input or output, such as a
+// stream or a table, and a partition is an ordered part of one. Checkpoints own the read positions,
+// so an ingress starts where it is told to and stores nothing itself.
 package router
 
 import (
@@ -20,13 +20,13 @@ type Partition struct {
 	ID      int32  `json:"partition"`
 }
 
-// Position is where a partition resumes, with what proves that it is still the same log.
+// Position is where a partition resumes. TopicID and LeaderEpoch detect a replaced log.
 type Position struct {
 	Partition
 	TopicID     [16]byte `json:"topicId"`
 	Offset      int64    `json:"offset"`          // the next record to read
 	LeaderEpoch int32    `json:"leaderEpoch"`     // of the last record read; -1 unknown
-	End         int64    `json:"end,omitempty"`   // of a bounded ingress: the first offset that is not read; 0: it has none, -1: nothing is read
+	End         int64    `json:"end,omitempty"`   // exclusive end offset; 0 if unbounded, -1 if nothing is to be read
 	State       State    `json:"state,omitempty"` // what else the ingress needs to resume there
 	// OnTimeFrom is the partition's watermark plus 1. The task sets it, and ingresses ignore it.
 	OnTimeFrom int64 `json:"onTimeFrom,omitempty"`
@@ -34,14 +34,14 @@ type Position struct {
 	Unconfirmed int64 `json:"unconfirmed,omitempty"`
 }
 
-// Record is one record as a view into the fetch that brought it: valid until the next Poll.
+// Record is an input record. Its bytes are valid until the next Poll.
 type Record struct {
 	Key       []byte // nil: no key
 	Value     []byte // nil: a tombstone
 	Headers   []Header
 	Time      int64 // unix ms
 	Offset    int64
-	Oversized bool // larger than the ingress allows: still whole, for the dead letter
+	Oversized bool // exceeds the ingress's limit; it is complete, for its dead letter
 }
 
 // Header is one header of a record.
@@ -50,8 +50,8 @@ type Header struct {
 	Value []byte
 }
 
-// Fetch is a run of records of one partition, in order. Next is the position after its last record: control records and
-// aborted ones are left out but moved past, so Records may be empty.
+// Fetch holds consecutive records of one partition, and the position after them. Records may be
+// empty if only the position advances, as it does past an aborted transaction.
 type Fetch struct {
 	Partition Partition
 	Topic     int // index into functions.Ingress.Topics
@@ -68,75 +68,99 @@ type Fetch struct {
 	Missing int
 }
 
-// Ingress reads one ingress for one task. Run is called once, from a goroutine of the task manager; Poll and Positions
-// from the task's. It never blocks the task.
+// Ingress reads one task's share of an input. Run has its own goroutine. The other methods must not
+// block, because the task calls them.
 type Ingress interface {
-	// Run fetches until ctx is done, and joins what it started. An error ends the attempt (ErrTopicGone, ErrTruncated,
-	// ErrAuth are named); a broker that cannot be reached is waited for, with a warning in the log.
+	// Run fetches until ctx is done, and joins the goroutines that it started. It is called once.
+	// If the source is unavailable, Run logs a warning and waits. An error restarts the job, except
+	// that ErrTopicGone, ErrTruncated, ErrUnreadable, ErrStart and ErrAuth fail it.
 	Run(ctx context.Context) error
-	// Ready has a token when Poll may have something again, after it has returned nil. Who got a fetch polls on without one: a token for each
-	// would wake another processor two thousand times a second.
+	// Ready receives a value when Poll, having returned nil, may have a fetch again. There is no
+	// signal per fetch, so the caller must poll until it gets nil.
 	Ready() <-chan struct{}
-	// Poll returns the next fetch of up to about max records, or nil. The last one is given back by this call.
+	// Poll returns the next fetch, with up to about max records, or nil. It invalidates the
+	// previous fetch.
 	Poll(max int) *Fetch
-	// Positions are those from which this task starts, one for every partition it owns, as far as they are known: called
-	// at every seal; the task overrides them with the Next of what it has consumed. Settled says that the start of
-	// every partition known so far has been resolved.
+	// Positions returns the start position of each partition that the task owns. At a checkpoint,
+	// the task replaces them with the Next of the fetches that it has consumed. settled reports
+	// whether every partition discovered so far has a start position.
 	Positions() (p []Position, settled bool)
-	// Done says that the ingress is bounded, that every partition of this task has been handed out up to its end, and that
-	// none will come: Poll returns nil from then on. It stays true. An ingress without an end is never done.
+	// Done reports whether the ingress is bounded and Poll has returned all of the task's records.
+	// Once true, it stays true.
 	Done() bool
-	// Committed tells that the positions are in a committed checkpoint: for the consumer group's offsets, in background.
+	// Committed reports that a committed checkpoint has these positions. The ingress may pass them
+	// on in the background, as Kafka's does to its consumer group.
 	Committed(p []Position)
 }
 
-// Lane publishes exactly-once output in the order of epochs. Calls come from one goroutine. It keeps no view of an outbox that is published.
+// Lane publishes a task's output exactly once, in checkpoint order.
+//
+// The output of one checkpoint is an outbox, which has the checkpoint's number. The lane writes an
+// outbox and its number, the marker, in one transaction. After a crash, the marker shows which
+// outboxes are still unpublished. Numbers increase, but may have gaps. Different lanes are not
+// ordered relative to each other.
+//
+// Only Cookie is called concurrently with other methods. A lane must not retain an outbox after
+// publishing it.
 type Lane interface {
-	// Recover fences every earlier holder of the lane's id, reads its marker, and publishes in order those pending outboxes
-	// that lie above it. The first act of a new lane is marker 0. known says that a manifest names this lane; last is
-	// that manifest's number. ErrMarker when the marker is absent though known, or above last.
+	// Recover fences all earlier lanes with the same ID, so that they can no longer publish. It
+	// then publishes, in order, the pending outboxes whose numbers are above the marker. A new lane
+	// writes marker 0. last is the number of the restored checkpoint, and known is set if that lists
+	// the lane. Recover returns ErrMarker if a known lane has no marker, or if it is above last.
 	Recover(ctx context.Context, known bool, last uint64, cookie []byte, pending []Pending) error
-	// Cookie is kept in the manifest of the next outbox and handed to Recover with it.
+	// Cookie returns bytes that the next checkpoint stores for Recover. It must not block.
 	Cookie() []byte
-	// Prepare is a head start for the Publish with the same number and outbox, while the epoch is still undecided: it may write
-	// both into a transaction, which it leaves open, so that nothing is visible. What fails in it is for Publish to meet again.
+	// Prepare may write an outbox in an open transaction while its checkpoint is being committed.
+	// Nothing may become visible. It may also do nothing, and leaves errors to Publish.
 	Prepare(ctx context.Context, number uint64, outbox [][]byte)
-	// Discard gives up what Prepare began: its epoch failed. Without it the next Publish or Prepare does.
+	// Discard aborts the prepared transaction, if there is one. So does the next Prepare, or a
+	// Publish with another number.
 	Discard(ctx context.Context)
-	// Publish writes one outbox and its marker in one transaction, or ends the one that Prepare with the same number began; when
-	// it returns nil they are visible under read_committed. It retries what can heal; any error ends the attempt. ErrRefused
-	// names a record refused for good, here and in Recover; with ErrTooLarge when that is for its size.
+	// Publish commits an outbox with its marker, and returns when both are visible. It retries
+	// during an outage, which applies backpressure. An error ends the job's attempt. If the
+	// destination permanently refuses a record, Publish and Recover either store its dead letter
+	// (see EgressRequest), or publish nothing and return a *Refused.
 	Publish(ctx context.Context, number uint64, outbox [][]byte) error
-	// Close gives the connections back; it publishes nothing.
+	// Close releases the lane's connections without publishing.
 	Close() error
 }
 
-// Pending is an outbox that may or may not have been published.
+// Pending is a committed outbox that may already be published.
 type Pending struct {
 	Number uint64
-	Outbox [][]byte // each a run of AppendEgress encodings
+	Outbox [][]byte // each element holds whole records; see EgressRecords
 }
 
-// Egress is one Kafka cluster as seen by one job in one worker: several egress ids may share it.
+// Egress is a job's connection to one destination, shared by the job's tasks in one process. It is
+// safe for concurrent use.
 type Egress interface {
-	// Run keeps metadata fresh until ctx is done.
+	// Run does background work, such as refreshing metadata, until ctx is done.
 	Run(ctx context.Context) error
-	// Check says whether the broker would take the record: topic known, size within its limit. It is called when effects
-	// apply, from task goroutines, and may wait only briefly, for the metadata of an undeclared topic; an error fails the invocation. Of records of one batch that have the same
-	// topic, a key and no headers, one that is no larger than another that has passed need not be asked for.
+	// Check returns an error if the destination would refuse a record. That fails the invocation
+	// that wrote it. Tasks call Check, so it may wait only briefly. For Kafka, they skip a keyed
+	// record without headers if a larger one for the same topic has just passed.
 	Check(r *EgressRecord) error
-	// Lane opens the exactly-once publisher with this id. Nothing is sent before Recover.
+	// Lane returns the lane with an ID. It sends nothing before Recover.
 	Lane(id string) (Lane, error)
-	// Adopt takes over a lane of another Egress for the same cluster, which may be closed by then. All that the lane was given is
-	// published, and nobody else has had its id since: it goes on as it is, without Recover. When it is false the lane is as before.
+	// Adopt takes over a lane from the previous attempt's Egress, which may be closed. The lane has
+	// published everything and has not been fenced, so it continues without Recover. Adopt may
+	// always return false, and then leaves the lane unchanged.
 	Adopt(l Lane) bool
-	// Send sends encoded records at once (at-least-once) and calls done, from any goroutine, when all of them are
-	// acknowledged or one failed for good. batch belongs to the egress until done. Order is kept per partition.
+	// Send writes at-least-once records without waiting for a checkpoint, in order for each key. It
+	// calls done, from any goroutine, after all are acknowledged or one has failed permanently.
+	// The egress owns batch until then.
 	Send(batch []byte, done func(error))
+	// Close releases the connections, except those of lanes.
 	Close() error
 }
 
-// Call is one request for an address, as HTTP and other request ingresses make it.
+// Delayer is an Ingress or Egress that can explain a stall.
+type Delayer interface {
+	// Delay returns what it is currently waiting for, or "". It is safe for concurrent use.
+	Delay() string
+}
+
+// Call is a request to one function instance, usually from HTTP.
 type Call struct {
 	Namespace   string // tenant
 	Type        string // namespace/name
@@ -157,16 +181,16 @@ type Call struct {
 	Anonymous bool
 }
 
-// Answer is what a call gets back after the commit point of its effects.
+// Answer is the response to a Call. It is sent after the effects of the call are committed.
 type Answer struct {
 	Status int // HTTP status: 200 with a reply, 204 without, 202 for Async; 4xx and 5xx with Problem
 	Body   []byte
 	Epoch  uint64 // the checkpoint that committed it
-	// Fuel is what the invocation spent, in units: its share, when it was called with others. A stored answer has none.
+	// Fuel is the fuel that the invocation used, or its share of a batch. It is not stored.
 	Fuel int64 `json:"-"`
-	// Replayed says that this is the stored answer to an earlier request with the same Idempotency-Key.
+	// Replayed marks the stored answer to an earlier request with the same Idempotency-Key.
 	Replayed bool
-	// Redriven is how often the request was sent again as a dead letter. It is kept with a stored answer.
+	// Redriven counts the redrives of the request's dead letter. It is stored with the answer.
 	Redriven int `json:",omitempty"`
 	// Problem is set instead of Body when the invocation failed or could not be accepted.
 	Problem *Problem
@@ -176,7 +200,7 @@ type Answer struct {
 	Held []byte `json:",omitempty"`
 }
 
-// Problem is an error as RFC 9457 tells it.
+// Problem is an error in the format of RFC 9457.
 type Problem struct {
 	Type   string `json:"type"`
 	Title  string `json:"title"`
@@ -185,35 +209,36 @@ type Problem struct {
 	Docs   string `json:"docs,omitempty"`
 }
 
-// Dispatch brings a call to the owner of its address and waits for the answer. It fails only when ctx ends; all else is a Problem.
+// Dispatch sends a call to the task that owns its key, and waits for the answer. It returns an error
+// only if ctx ends; other failures are in Answer.Problem.
 type Dispatch func(ctx context.Context, call *Call) (Answer, error)
 
 var (
-	// ErrTopicGone: a topic was deleted, or re-created under the same name, while its position is in the checkpoint.
+	// ErrTopicGone means that a topic with a checkpointed position was deleted or re-created.
 	ErrTopicGone = errors.New("topic is gone or was re-created")
-	// ErrTruncated: the position lies outside of the log.
+	// ErrTruncated means that the source no longer has the records at a position.
 	ErrTruncated = errors.New("position is outside of the log")
-	// ErrAuth: the broker refuses the credentials.
+	// ErrAuth means that the server has rejected the credentials.
 	ErrAuth = errors.New("credentials are refused")
-	// ErrMarker: a lane's marker is absent, or above the manifest.
+	// ErrMarker means that a lane's marker is missing or contradicts the checkpoint.
 	ErrMarker = errors.New("lane marker does not fit the manifest")
-	// ErrStart: what the job says of where an ingress starts can never be resolved.
+	// ErrStart means that the start position of an ingress can never be resolved.
 	ErrStart = errors.New("start position is not valid")
-	// ErrRefused: the broker refuses a committed record for good.
+	// ErrRefused means that the destination permanently refuses a committed record.
 	ErrRefused = errors.New("record is refused by the broker")
-	// ErrUnknownTopic: the topic of an egress record does not exist.
+	// ErrUnknownTopic means that the topic of an egress record does not exist.
 	ErrUnknownTopic = errors.New("topic does not exist")
 	// ErrNoKey is returned by Egress.Check for a record without a key whose topic requires one.
 	ErrNoKey = errors.New("record has no key")
-	// ErrTooLarge: the record is larger than the topic takes.
+	// ErrTooLarge means that a record exceeds the size limit of its topic.
 	ErrTooLarge = errors.New("record is too large for the topic")
 )
 
-// DiscoveryInterval is how often new topics and partitions are looked for: Flink's default is 5 minutes, Kafka's
-// metadata.max.age.ms too; ten seconds costs one small request.
+// DiscoveryInterval is the time between searches for new topics and partitions. It is shorter than
+// Flink's 5 minutes because a search is one small request.
 const DiscoveryInterval = 10 * time.Second
 
-// Error makes a Problem an error, so that a refusal travels as one from where it is found to who asked.
+// Error returns the title and the detail.
 func (p *Problem) Error() string {
 	if p.Detail == "" {
 		return p.Title
@@ -221,7 +246,9 @@ func (p *Problem) Error() string {
 	return p.Title + ": " + p.Detail
 }
 
-// Refused says which record of a committed outbox a broker refuses for good. It wraps ErrRefused.
+// Refused identifies a committed record that the destination permanently refuses. It suspends the
+// job until an operator fixes the cause or diverts the record. It wraps ErrRefused and Err, which
+// should wrap ErrTooLarge if the size is the cause.
 type Refused struct {
 	Number uint64 // of the outbox; 0 when it is not an outbox
 	Record int    // in the outbox, from 0
