@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
@@ -117,31 +116,10 @@ func (c *Config) openState(ctx context.Context, task int, r *StateRequest) (*res
 }
 
 // IngressRequest asks for the part of an ingress that one task reads.
-type IngressRequest struct {
-	Job         string
-	Spec        *functions.Ingress
-	Schedule    *functions.Schedule // if set, the source is this schedule, and Spec routes its runs
-	Task, Tasks int
-	Positions   []router.Position // all checkpointed positions of the ingress; each task picks its own
-	Started     bool              // the ingress has run before: partitions without a position start at 0
-	Log         *slog.Logger
-}
+type IngressRequest router.IngressRequest
 
-// EgressRequest asks for a job's connection for writing to one Kafka cluster.
-type EgressRequest struct {
-	Job         string
-	Cluster     functions.Cluster
-	Topics      map[string]int    // every topic the job may write, with the partitions to create it with (0: it must exist)
-	Compression map[string]string // by topic
-	TxnTimeout  time.Duration     // 0 is the adapter's default
-	Tasks       int               // number of tasks that share the egress
-	Log         *slog.Logger
-
-	Prefix          string // the job's Kafka prefix
-	AnyTopic        bool   // the job may also write to topics that are not in Topics
-	AnyCompression  string // compression for those topics
-	DeadLettersOnly bool   // the job has no exactly-once egress to this cluster
-}
+// EgressRequest asks for a job's connection to one destination.
+type EgressRequest router.EgressRequest
 
 // egressRequest describes everything that a job writes to one of its clusters.
 func egressRequest(p *plan.Plan, cluster int) *EgressRequest {

@@ -1,0 +1,44 @@
+package router
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// IngressRequest asks for the part of an ingress that one task reads.
+type IngressRequest struct {
+	Job         string
+	Spec        *functions.Ingress
+	Schedule    *functions.Schedule // if set, the source is this schedule, and Spec routes its runs
+	Task, Tasks int
+	Positions   []Position // all checkpointed positions of the ingress; each task picks its own
+	Started     bool       // the ingress has run before: partitions without a position start at 0
+	Log         *slog.Logger
+}
+
+// EgressRequest asks for a job's connection to one destination.
+type EgressRequest struct {
+	Job     string
+	Cluster functions.Cluster // the destination; Cluster.Settings has the fields of a registered kind
+	Tasks   int               // number of tasks that share the egress
+	Log     *slog.Logger
+
+	// DeadLetter returns the dead letter for a record that the destination has refused. An egress
+	// may store it in the transaction of the other records, instead of returning Refused.
+	DeadLetter func(r *EgressRecord, cause error) EgressRecord
+	// DeadLetterTopic is the Topic of such a letter. An outbox has one in place of a Refused record
+	// that an operator has diverted.
+	DeadLetterTopic string
+
+	// The other fields apply to Kafka, where a job's egresses share the connection to a cluster.
+
+	Topics          map[string]int    // every topic the job may write, with the partitions to create it with (0: it must exist)
+	Compression     map[string]string // by topic
+	TxnTimeout      time.Duration     // 0 is the adapter's default
+	Prefix          string            // the job's Kafka prefix
+	AnyTopic        bool              // the job may also write to topics that are not in Topics
+	AnyCompression  string            // compression for those topics
+	DeadLettersOnly bool              // the job has no exactly-once egress to this cluster
+}
