@@ -3,17 +3,13 @@
 package adapters
 
 import (
-	"fmt"
+	"context"
 	"log/slog"
-	"net"
-	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/cronio"
+	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/format"
 	"github.com/weir-run/weir/router/kafkaio"
 	"github.com/weir-run/weir/runtime/taskmanager"
@@ -37,71 +33,40 @@ type Set struct {
 	registries format.RegistryCache
 }
 
-// cluster resolves the address "embedded" to the default cluster, whose TLS and SASL settings apply
-// unless the job has its own. It also reports whether the result is the embedded broker.
-func (a *Set) cluster(c functions.Cluster) (functions.Cluster, bool, error) {
-	if c.Address != functions.EmbeddedCluster {
-		return c, a.Embedded && reaches(c.Address, a.Broker.Address), nil
-	}
-	if a.Broker.Address == "" {
-		return c, false, &router.Problem{Type: "no-broker", Title: "no Kafka cluster is configured", Status: http.StatusConflict,
-			Detail: "the job uses the server's default Kafka cluster, but there is none: set spec.address in module.yaml, or start weir server with --kafka"}
-	}
-	c.Address = a.Broker.Address
-	if c.TLS == nil {
-		c.TLS = a.Broker.TLS
-	}
-	if c.SASL == nil {
-		c.SASL = a.Broker.SASL
-	}
-	return c, a.Embedded, nil
+func (a *Set) env() connector.Env {
+	return connector.Env{Log: a.Log, Secret: a.JobSecrets, AllowFile: a.allowFile, Kafka: connector.Kafka{
+		Default: a.Broker, Embedded: a.Embedded, Secret: a.Secrets,
+		Library: a.Config.KafkaRecords == config.LibraryRecords, OwnTopics: a.Config.OwnTopics(),
+	}}
 }
 
-// reaches says whether one of some addresses is that of the embedded broker, which listens on a loopback address.
-func reaches(addresses, embedded string) bool {
-	_, port, err := net.SplitHostPort(embedded)
-	if err != nil {
-		panic(fmt.Sprintf("weir: address of the embedded broker %q: %v", embedded, err))
-	}
-	for address := range strings.SplitSeq(addresses, ",") {
-		address = strings.TrimSpace(address)
-		if address == embedded || strings.EqualFold(address, net.JoinHostPort("localhost", port)) {
-			return true
-		}
-	}
-	return false
-}
-
-// kafkaOrSchedule opens a schedule or a Kafka ingress.
-func (a *Set) kafkaOrSchedule(r *taskmanager.IngressRequest) (router.Ingress, error) {
-	if r.Schedule != nil {
-		return cronio.OpenIngress(cronio.Config{Job: r.Job, Schedule: *r.Schedule, Positions: r.Positions, Log: r.Log})
-	}
-	spec := *r.Spec
-	var err error
-	if spec.Cluster, _, err = a.cluster(spec.Cluster); err != nil {
-		return nil, err
-	}
-	return kafkaio.OpenIngress(kafkaio.IngressConfig{
-		Ingress: spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Except: a.Config.OwnTopics(), Secrets: a.secrets(spec.Cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == config.LibraryRecords,
-	})
-}
-
-// Egress opens a Kafka egress.
+// Egress opens a job's connection to a destination.
 func (a *Set) Egress(r *taskmanager.EgressRequest) (router.Egress, error) {
-	cluster, embedded, err := a.cluster(r.Cluster)
+	return a.env().OpenEgress((*router.EgressRequest)(r))
+}
+
+// AwaitInput returns the function with which a JobManager watches the ingresses of sleeping jobs.
+func (a *Set) AwaitInput() connector.Waker { return a.env().NewWaker() }
+
+// Probe checks once whether a destination is available.
+func (a *Set) Probe(ctx context.Context, c functions.Cluster) error { return a.env().Probe(ctx, c) }
+
+// Reach waits for a destination. If ctx ends first, it returns the last connection error.
+func (a *Set) Reach(ctx context.Context, c functions.Cluster) error { return a.env().Reach(ctx, c) }
+
+// Watch reports the availability of a destination until ctx ends.
+func (a *Set) Watch(ctx context.Context, c functions.Cluster, report func(error)) {
+	a.env().Watch(ctx, c, report)
+}
+
+// ClusterID returns the ID of the Kafka cluster that a job names.
+func (a *Set) ClusterID(ctx context.Context, c functions.Cluster) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, connector.CheckTimeout)
+	defer cancel()
+	client, err := kafkaio.OpenJobClient(a.env(), c)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	options := kafkaio.EgressConfig{
-		Cluster: cluster, TxnTimeout: r.TxnTimeout, Embedded: embedded, Secrets: a.secrets(cluster), Log: r.Log,
-		Library: a.Config.KafkaRecords == config.LibraryRecords, Shared: r.Tasks > 1,
-		Prefix: r.Prefix, AnyTopic: r.AnyTopic, AnyCompression: r.AnyCompression, DeadLettersOnly: r.DeadLettersOnly, Except: a.Config.OwnTopics(),
-	}
-	for topic, create := range r.Topics {
-		options.Topics = append(options.Topics, kafkaio.EgressTopic{Name: topic, Create: create, Compression: r.Compression[topic]})
-	}
-	slices.SortFunc(options.Topics, func(x, y kafkaio.EgressTopic) int { return strings.Compare(x.Name, y.Name) })
-	return kafkaio.OpenEgress(options)
+	defer client.Close()
+	return client.ClusterID(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/runtime/taskmanager"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/memory"
@@ -35,7 +36,7 @@ func (a *Set) checkState(ctx context.Context, job *functions.Job) (string, error
 	if a.Redis == nil {
 		return "", errNoRedis
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	ctx, cancel := context.WithTimeout(ctx, connector.CheckTimeout)
 	defer cancel()
 	switch err := a.Redis.Check(ctx); {
 	case errors.Is(err, redis.ErrUnfit):

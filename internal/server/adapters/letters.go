@@ -50,7 +50,7 @@ func (a *Set) Letters(ctx context.Context, job *functions.Job, which jobmanager.
 }
 
 func (a *Set) lettersIn(ctx context.Context, job *functions.Job, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {
-	client, err := a.open(in.cluster)
+	client, err := kafkaio.OpenJobClient(a.env(), in.cluster)
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/fileio"
 	"github.com/weir-run/weir/router/format"
-	"github.com/weir-run/weir/router/redisio"
 	"github.com/weir-run/weir/router/webhook"
 	"github.com/weir-run/weir/runtime/taskmanager"
 )
@@ -19,23 +17,7 @@ func (a *Set) Ingress(r *taskmanager.IngressRequest) (router.Ingress, error) {
 	if err != nil {
 		return nil, err
 	}
-	return format.Wrap(r.Spec, registry, r.Log, func() (router.Ingress, error) {
-		switch {
-		case r.Spec.File != nil:
-			return fileio.OpenIngress(a.fileConfig(r))
-		case r.Spec.Redis != nil:
-			return redisio.OpenIngress(a.redisConfig(r))
-		}
-		return a.kafkaOrSchedule(r)
-	})
-}
-
-func (a *Set) fileConfig(r *taskmanager.IngressRequest) fileio.Config {
-	return fileio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Allow: a.allowFile}
-}
-
-func (a *Set) redisConfig(r *taskmanager.IngressRequest) redisio.Config {
-	return redisio.Config{Ingress: *r.Spec, Task: r.Task, Tasks: r.Tasks, Positions: r.Positions, Started: r.Started, Secrets: a.JobSecrets, Log: r.Log}
+	return format.Wrap(r.Spec, registry, r.Log, func() (router.Ingress, error) { return a.env().OpenIngress((*router.IngressRequest)(r)) })
 }
 
 // registry returns nil if spec is nil.

@@ -1,4 +1,4 @@
-package adapters
+package kafkaio
 
 import (
 	"context"
@@ -7,19 +7,10 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/kafkaio"
-)
-
-const (
-	// checkLimit is how long a deployment waits for a broker to say which topics it has; one that does not answer is no
-	// reason to refuse a job, which waits for it.
-	checkLimit = 3 * time.Second
-	// reachAgain is the pause between two looks for a broker that is away.
-	reachAgain = 200 * time.Millisecond
+	"github.com/weir-run/weir/router/connector"
 )
 
 // topicNeed is the consequence of a missing topic, from least to most severe.
@@ -39,16 +30,13 @@ func ingressNeed(in *functions.Ingress) topicNeed {
 	return topicRequired
 }
 
-// Check verifies a job's topics, credentials and state backend, and returns a summary for the user.
-func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
-	checked, err := a.checkConnectors(ctx, job)
-	if err != nil {
-		return nil, err
-	}
+// checkJob verifies a job's topics and credentials, and returns a summary for the user.
+func checkJob(ctx context.Context, env connector.Env, job *functions.Job) ([]string, error) {
+	var checked []string
 	var clusters []functions.Cluster
 	need := map[string]map[string]topicNeed{} // by address and topic
 	add := func(c functions.Cluster, topic string, create int, level topicNeed) error {
-		c, _, err := a.cluster(c)
+		c, _, err := resolveCluster(env, c)
 		if err != nil {
 			return err
 		}
@@ -75,6 +63,9 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 		}
 	}
 	for i := range job.Egresses {
+		if !job.Egresses[i].Cluster.Kafka() {
+			continue
+		}
 		level := topicRequired
 		if job.Egresses[i].AnyTopic {
 			level = topicOptional
@@ -85,20 +76,8 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 			}
 		}
 	}
-	if err := a.checkEndpoints(job); err != nil {
-		return nil, err
-	}
-	if err := a.checkServices(job); err != nil {
-		return nil, err
-	}
-	switch said, err := a.checkState(ctx, job); {
-	case err != nil:
-		return nil, err
-	case said != "":
-		checked = append(checked, said)
-	}
 	for _, c := range clusters {
-		said, err := a.checkCluster(ctx, c, need[c.Address])
+		said, err := checkCluster(ctx, env, c, need[c.Address])
 		if err != nil {
 			return nil, err
 		}
@@ -107,24 +86,24 @@ func (a *Set) Check(ctx context.Context, job *functions.Job) ([]string, error) {
 	return checked, nil
 }
 
-func (a *Set) checkCluster(ctx context.Context, c functions.Cluster, topics map[string]topicNeed) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+func checkCluster(ctx context.Context, env connector.Env, c functions.Cluster, topics map[string]topicNeed) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, connector.CheckTimeout)
 	defer cancel()
-	if err := a.checkSecrets(c); err != nil {
+	if err := checkSecrets(env, c); err != nil {
 		return "", err
 	}
-	client, err := kafkaio.OpenClient(c, a.secrets(c), a.Log)
+	client, err := OpenClient(c, clusterSecrets(env, c), env.Log)
 	if err != nil {
 		return "", &router.Problem{Type: "bad-cluster", Title: "the Kafka cluster cannot be used", Status: http.StatusUnprocessableEntity, Detail: err.Error()}
 	}
 	defer client.Close()
-	if err := a.connectionProblem(c.Address, client.Reach(ctx)); err != nil {
+	if err := connectionProblem(env, c.Address, client.Reach(ctx)); err != nil {
 		return "", err
 	}
 	result := "topics exist on " + c.Address
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		there, near, err := client.Exists(ctx, topic)
-		if err := a.connectionProblem(c.Address, err); err != nil {
+		if err := connectionProblem(env, c.Address, err); err != nil {
 			return "", err
 		}
 		switch {
@@ -141,77 +120,13 @@ func (a *Set) checkCluster(ctx context.Context, c functions.Cluster, topics map[
 	return result, nil
 }
 
-// ClusterID returns the ID of the Kafka cluster that a job names.
-func (a *Set) ClusterID(ctx context.Context, c functions.Cluster) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
-	defer cancel()
-	client, err := a.open(c)
-	if err != nil {
-		return "", err
-	}
-	defer client.Close()
-	return client.ClusterID(ctx)
-}
-
-// open makes a client of a cluster as a job names it.
-func (a *Set) open(c functions.Cluster) (*kafkaio.Client, error) {
-	c, _, err := a.cluster(c)
-	if err != nil {
-		return nil, err
-	}
-	return kafkaio.OpenClient(c, a.secrets(c), a.Log)
-}
-
-// Watch reports the availability of a cluster until ctx ends. It skips the embedded broker.
-func (a *Set) Watch(ctx context.Context, c functions.Cluster, tell func(error)) {
-	c, embedded, err := a.cluster(c)
-	if err == nil && !embedded {
-		_ = kafkaio.Watch(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)}, tell)
-	}
-}
-
-// Probe checks once whether a cluster is available.
-func (a *Set) Probe(ctx context.Context, c functions.Cluster) error {
-	c, _, err := a.cluster(c)
-	if err != nil {
-		return err
-	}
-	return kafkaio.Look(ctx, kafkaio.WatchConfig{Cluster: c, Secrets: a.secrets(c)})
-}
-
-// Reach waits for a cluster. If ctx ends first, it returns the last connection error.
-func (a *Set) Reach(ctx context.Context, c functions.Cluster) error {
-	client, err := a.open(c)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	again := time.NewTicker(reachAgain)
-	defer again.Stop()
-	var reason error
-	for {
-		err := client.Reach(ctx)
-		if err == nil {
-			return nil
-		}
-		if reason == nil || ctx.Err() == nil {
-			reason = err
-		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return reason
-		}
-	}
-}
-
 // connectionProblem returns a problem if the broker rejected the TLS or SASL settings, or else nil.
-func (a *Set) connectionProblem(address string, err error) error {
+func connectionProblem(env connector.Env, address string, err error) error {
 	place := "check tls and sasl of the ingress or egress in module.yaml"
-	if address == a.Broker.Address {
+	if address == env.Kafka.Default.Address {
 		place = "check the server's --kafka-* settings, and tls and sasl in module.yaml"
 	}
-	var connection *kafkaio.ConnectionError
+	var connection *ConnectionError
 	switch {
 	case errors.As(err, &connection) && !errors.Is(err, router.ErrAuth):
 		return &router.Problem{Type: "kafka-connection", Title: "the broker cannot be used with these settings", Status: http.StatusUnprocessableEntity,
@@ -230,4 +145,16 @@ func missingTopic(address, topic string, near []string) error {
 	}
 	return &router.Problem{Type: "unknown-topic", Title: "a topic does not exist", Status: http.StatusUnprocessableEntity,
 		Detail: detail + "; create the topic, or add create: 1 to its entry in module.yaml", Docs: "docs/errors.md#unknown-topic"}
+}
+
+// checkSecrets resolves a cluster's credentials, so that a deployment fails before it connects.
+func checkSecrets(env connector.Env, c functions.Cluster) error {
+	if c.SASL == nil {
+		return nil
+	}
+	if _, err := c.SASL.Resolve(clusterSecrets(env, c)); err != nil {
+		return &router.Problem{Type: "kafka-credentials", Title: "cannot resolve the Kafka credentials", Status: http.StatusUnprocessableEntity,
+			Detail: fmt.Sprintf("%s: %v", c.Address, err), Docs: "docs/errors.md#kafka-credentials"}
+	}
+	return nil
 }

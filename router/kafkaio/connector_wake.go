@@ -1,4 +1,4 @@
-package adapters
+package kafkaio
 
 import (
 	"context"
@@ -7,26 +7,24 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/router/kafkaio"
-	"github.com/weir-run/weir/runtime/taskmanager"
+	"github.com/weir-run/weir/router/connector"
 )
 
-// AwaitInput returns the function with which a JobManager watches the ingresses of sleeping jobs.
-func (a *Set) AwaitInput() func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error {
-	return (&inputWatchers{set: a, kafka: map[string]*sharedWatcher{}}).await
+func newWaker(env connector.Env) connector.Waker {
+	return (&inputWatchers{env: env, kafka: map[string]*sharedWatcher{}}).await
 }
 
 // inputWatchers shares one Kafka client among the sleeping jobs that have the same namespace and
 // connection settings.
 type inputWatchers struct {
-	set *Set
+	env connector.Env
 
 	mu    sync.Mutex // guards kafka and the users of its values
 	kafka map[string]*sharedWatcher
 }
 
 type sharedWatcher struct {
-	*kafkaio.OffsetWatcher
+	*OffsetWatcher
 	key     string
 	users   int
 	stop    context.CancelFunc
@@ -34,18 +32,6 @@ type sharedWatcher struct {
 }
 
 func (w *inputWatchers) await(ctx context.Context, job *functions.Job, in *functions.Ingress, positions []router.Position) error {
-	if !in.Kafka() {
-		raw := *in // without expressions, because a record that they reject is work too
-		raw.Topics = nil
-		for _, t := range in.Topics {
-			raw.Topics = append(raw.Topics, functions.IngressTopic{Topic: t.Topic, Targets: t.Targets})
-		}
-		source, err := w.set.Ingress(&taskmanager.IngressRequest{Job: job.Name, Spec: &raw, Tasks: 1, Positions: positions, Started: true, Log: w.set.Log})
-		if err != nil {
-			return err
-		}
-		return router.AwaitRecord(ctx, source)
-	}
 	shared, err := w.acquire(job.Namespace, in.Cluster)
 	if err != nil {
 		return err
@@ -68,11 +54,11 @@ func (w *inputWatchers) acquire(namespace string, spec functions.Cluster) (*shar
 		shared.users++
 		return shared, nil
 	}
-	cluster, _, err := w.set.cluster(spec)
+	cluster, _, err := resolveCluster(w.env, spec)
 	if err != nil {
 		return nil, err
 	}
-	watcher, err := kafkaio.NewOffsetWatcher(kafkaio.WatchConfig{Cluster: cluster, Secrets: w.set.secrets(cluster)}, w.set.Config.OwnTopics(), w.set.Log)
+	watcher, err := NewOffsetWatcher(WatchConfig{Cluster: cluster, Secrets: clusterSecrets(w.env, cluster)}, w.env.Kafka.OwnTopics, w.env.Log)
 	if err != nil {
 		return nil, err
 	}
