@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // maxSampleInterval is the time between load samples, unless a short coolDown or idleAfter needs
@@ -83,7 +84,7 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 	a.note("parallelism %d to %d: %s", from, d.Tasks, d.Reason)
 	var err error
 	for step := d.Tasks - from; step != 0; step /= 2 {
-		if _, err = a.handle.env.scale(ctx, a.handle.name, from+step, DeployOptions{automatic: true}); !isProblem(err, "no-slots") {
+		if _, err = a.handle.env.scale(ctx, a.handle.name, from+step, DeployOptions{automatic: true}); !status.Is(err, "no-slots") {
 			break
 		}
 	}

@@ -3,13 +3,13 @@ package jobmanager
 import (
 	"context"
 	"math/rand/v2"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -115,7 +115,7 @@ func (c *calls) lapse(now time.Time) bool {
 	}
 	c.mu.Unlock()
 	if due {
-		c.giveUp(func(w *waitingCall) bool { return now.Sub(w.since) >= lapseAfter }, turnedAway(http.StatusGatewayTimeout, "timed-out", "timed out waiting for a commit",
+		c.giveUp(func(w *waitingCall) bool { return now.Sub(w.since) >= lapseAfter }, status.Rejection(status.TimedOut, "timed-out", "timed out waiting for a commit",
 			"the request may still take effect: try again with the same Idempotency-Key"))
 	}
 	return due
@@ -142,16 +142,12 @@ func (c *calls) giveUp(which func(*waitingCall) bool, answer router.Answer) {
 }
 
 func recovering() router.Answer {
-	return turnedAway(http.StatusServiceUnavailable, "attempt-ended", "the job is recovering",
+	return status.Rejection(status.Unavailable, "attempt-ended", "the job is recovering",
 		"the job restarted before it responded, and the request may still have been committed: try again with the same Idempotency-Key")
 }
 
 func starting() router.Answer {
-	return turnedAway(http.StatusServiceUnavailable, "starting", "the JobManager is starting or stopping", "try again in a moment")
-}
-
-func turnedAway(status int, kind, title, detail string) router.Answer {
-	return router.Answer{Status: status, Problem: &router.Problem{Type: kind, Title: title, Status: status, Detail: detail}}
+	return status.Rejection(status.Unavailable, "starting", "the JobManager is starting or stopping", "try again in a moment")
 }
 
 // Call brings a call to the TaskManager whose task owns its address, and waits for the answer; it is a router.Dispatch.
@@ -164,7 +160,7 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 	if rests := h.rests.Load(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
-	return turnedAway(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
 		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
 }
 

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // heldCall is a call that waits for an autoscaled job to wake or to finish rescaling.
@@ -28,7 +28,7 @@ func (h *jobHandle) hold(call *router.Call, tell func(router.Answer)) (id uint64
 	}
 	id, ok := h.env.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), tell: tell})
 	if !ok {
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
+		tell(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}
 	h.wake("function " + c.Type + " was called")
 	return id
@@ -69,7 +69,7 @@ func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
 	c.Attempt = r.attempt
 	_, key := h.owned.Load().job.StoredAddress(call.Type, call.Key)
 	if !h.env.endpoint.TrySend(r.place(key), c) {
-		h.env.calls.answer(id, turnedAway(http.StatusServiceUnavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
+		h.env.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
 	if h.route.Load() != r { // the attempt may have ended before the call was registered
 		h.env.calls.answer(id, recovering())

@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -78,7 +78,7 @@ func (h *jobHandle) unpin(c *checkpoint.Manifest) {
 }
 
 func unknownCheckpoint(job string, number uint64) error {
-	return refusal(http.StatusNotFound, "unknown-checkpoint", "no such checkpoint",
+	return status.Error(status.NotFound, "unknown-checkpoint", "no such checkpoint",
 		fmt.Sprintf("job %s has no checkpoint %d; see weir checkpoints list %s", job, number, job))
 }
 
@@ -97,7 +97,7 @@ func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, 
 func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (CheckpointDetail, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return CheckpointDetail{}, unknownJob(name)
+		return CheckpointDetail{}, status.UnknownJob(name)
 	}
 	log, c, err := h.kept(ctx, number)
 	if err != nil {
@@ -163,7 +163,7 @@ func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoin
 func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint64) (CheckpointView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return CheckpointView{}, unknownJob(name)
+		return CheckpointView{}, status.UnknownJob(name)
 	}
 	log, c, release, err := h.pin(ctx, number)
 	if err != nil {
@@ -177,7 +177,7 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uint64) (CheckpointDiff, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return CheckpointDiff{}, unknownJob(name)
+		return CheckpointDiff{}, status.UnknownJob(name)
 	}
 	return h.diff(ctx, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -42,7 +43,7 @@ func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return JobView{}, unknownJob(name)
+		return JobView{}, status.UnknownJob(name)
 	}
 	h.history.AwaitLoaded(ctx)
 	view, err := h.job(ctx)
@@ -108,7 +109,7 @@ func checkpointView(c *checkpoint.Manifest) CheckpointView {
 func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return nil, unknownJob(name)
+		return nil, status.UnknownJob(name)
 	}
 	answers := h.stats(ctx)
 	return ask(ctx, h, func(j *master) ([]LaneView, error) {
@@ -156,7 +157,7 @@ func addressesOf(job *functions.Job) map[string]string {
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return nil, unknownJob(name)
+		return nil, status.UnknownJob(name)
 	}
 	// Behind its turn, what the master has done is told.
 	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
@@ -168,7 +169,7 @@ func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bo
 	h.history.Flush(ctx)
 	events, ok := h.history.After(after)
 	if !ok {
-		return nil, unknownJob(name)
+		return nil, status.UnknownJob(name)
 	}
 	return events, nil
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -39,7 +39,7 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 		if at == "" {
 			m, err := lastCommitted(ctx, j.store)
 			if err != nil {
-				return functions.Dictionary{}, refusal(http.StatusServiceUnavailable, "job-not-running", "the last checkpoint is not known",
+				return functions.Dictionary{}, status.Error(status.Unavailable, "job-not-running", "the last checkpoint is not known",
 					fmt.Sprintf("cannot read the checkpoints of job %s: %v; see weir jobs %[1]s", j.name, err))
 			}
 			*latest = *m
@@ -102,7 +102,7 @@ func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names
 	if err != nil || same {
 		return names, err
 	}
-	return names, refusal(http.StatusConflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
+	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
 		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.name))
 }
 

@@ -6,12 +6,12 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -62,7 +62,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	if current == nil {
 		return m.deployer.create(ctx, job, plan, view, done)
 	}
-	deleted := refusal(http.StatusConflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
+	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
 	h := m.env.jobs.get(job.Name)
 	if h == nil {
 		return DeployedView{}, deleted
@@ -70,7 +70,7 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 	h.post(func(ctx context.Context, j *master) error {
 		err := options.outdated(j.store.record)
 		if err == nil && (plan.next.Number <= j.store.record.Latest() || !plan.current(j.store.record)) {
-			err = refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
+			err = status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
 		}
 		if err != nil {
 			done <- changed{err: err}
@@ -168,7 +168,7 @@ func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
 		return cause
 	}
 	d.env.jobs.add(newMaster(d.env, r, true).handle)
-	return refusal(http.StatusConflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
+	return status.Error(status.Conflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 
 // newUID returns a new job UID, so that a job shares no lanes or files with a deleted one of its

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // directory is the set of jobs of a JobManager. It also decides which job owns a function type,
@@ -124,7 +125,7 @@ func with[T any](ctx context.Context, d *directory, name string, do func(*master
 	h := d.get(name)
 	if h == nil {
 		var zero T
-		return zero, unknownJob(name)
+		return zero, status.UnknownJob(name)
 	}
 	return ask(ctx, h, do)
 }
@@ -133,7 +134,7 @@ func with[T any](ctx context.Context, d *directory, name string, do func(*master
 func (d *directory) change(ctx context.Context, name string, do func(context.Context, *master) error) error {
 	h := d.get(name)
 	if h == nil {
-		return unknownJob(name)
+		return status.UnknownJob(name)
 	}
 	return h.change(ctx, do)
 }

@@ -3,11 +3,11 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"sync/atomic"
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // dispatcher delivers incoming control messages and calls to the right job.
@@ -117,7 +117,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	}
 	h := d.env.jobs.owner(call)
 	if h == nil {
-		tell(turnedAway(http.StatusNotFound, "function-not-running", "no running job has this function",
+		tell(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
@@ -131,7 +131,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	}
 	id, ok := d.env.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
 	if !ok {
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "the JobManager has too many calls to forward",
+		tell(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
 		return 0
 	}

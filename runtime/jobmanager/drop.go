@@ -3,12 +3,12 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -43,7 +43,7 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	}
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return dropped, unknownJob(name)
+		return dropped, status.UnknownJob(name)
 	}
 	c, err := h.cut(ctx, "")
 	if err != nil {
@@ -89,7 +89,7 @@ func settledVersion(j *master, advice string) error {
 		return rests
 	}
 	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
-		return refusal(http.StatusConflict, "deploy-in-progress", "another change to this job is in progress", advice)
+		return status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", advice)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func freeStateName(ctx context.Context, j *master, state functions.StateKey, by 
 	r := *j.store.record
 	latest := *r.Dictionary()
 	if r.Version(r.Current).Job.Declares(state) {
-		return latest.Dropped(state), refusal(http.StatusConflict, "state-in-use", "the state is in use", fmt.Sprintf(
+		return latest.Dropped(state), status.Error(status.Conflict, "state-in-use", "the state is in use", fmt.Sprintf(
 			"version %d declares state %q of %s; deploy one without it first", r.Current, state.State, state.Function)), nil
 	}
 	if slices.Contains(latest.States, state) {
@@ -118,7 +118,7 @@ func freeStateName(ctx context.Context, j *master, state functions.StateKey, by 
 		latest = *r.Dictionary()
 	}
 	if ids = latest.Dropped(state); len(ids) == 0 {
-		return nil, nil, refusal(http.StatusNotFound, "unknown-state", "no such state",
+		return nil, nil, status.Error(status.NotFound, "unknown-state", "no such state",
 			fmt.Sprintf("job %s has never declared state %q of %s", j.name, state.State, state.Function))
 	}
 	return ids, nil, nil

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // StateEdit is what somebody changes in the state of a key, in place of its function.
@@ -28,7 +28,7 @@ type StateEdit struct {
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return StateView{}, unknownJob(name)
+		return StateView{}, status.UnknownJob(name)
 	}
 	if h.isRemote(function) {
 		return editRemoteState(ctx, m, name, function, key, edit)
@@ -69,7 +69,7 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 			}
 		}
 		if edits == nil {
-			return nil, refusal(http.StatusNotFound, "unknown-state", "no such state", fmt.Sprintf("%s declares no state of its own", function))
+			return nil, status.Error(status.NotFound, "unknown-state", "no such state", fmt.Sprintf("%s declares no state of its own", function))
 		}
 		return edits, nil
 	}
@@ -78,7 +78,7 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 		return nil, unknownState(function, e.State, specs)
 	}
 	if specs[at].Shared() {
-		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "only functions can change shared state", fmt.Sprintf(
+		return nil, status.Error(status.Invalid, "state-value", "only functions can change shared state", fmt.Sprintf(
 			"state %q of %s is shared between keys, so change it from a function; nothing was changed", e.State, function))
 	}
 	if e.Delete {
@@ -95,7 +95,7 @@ func (e *StateEdit) values(function functions.TypeName, specs []functions.StateS
 	}
 	stored, err := statequery.Encode(specs[at].Type, e.Form, e.Value)
 	if err != nil {
-		return nil, refusal(http.StatusUnprocessableEntity, "state-value", "invalid value for this state",
+		return nil, status.Error(status.Invalid, "state-value", "invalid value for this state",
 			fmt.Sprintf("state %q of %s is %s: %v; nothing was changed", e.State, function, specs[at].Type, err))
 	}
 	return []wire.Value{{Name: e.State, Type: specs[at].Type, Present: true, Bytes: stored}}, nil
@@ -134,7 +134,7 @@ func (h *jobHandle) enter(ctx context.Context, e Event) error {
 		return err
 	}
 	if !h.history.Sync(ctx) {
-		return refusal(http.StatusServiceUnavailable, "edit-not-recorded", "cannot record the edit in the job's events",
+		return status.Error(status.Unavailable, "edit-not-recorded", "cannot record the edit in the job's events",
 			fmt.Sprintf("cannot write the events of job %s to the checkpoint storage; nothing was changed; try again when the storage is available", h.name))
 	}
 	h.log.Info("state edited through the API", "kind", e.Kind, "detail", e.Detail)
@@ -147,12 +147,12 @@ func editInDoubt(a *wire.Answer) error {
 	if a != nil {
 		why = a.Problem
 	}
-	return refusal(http.StatusGatewayTimeout, "edit-in-doubt", "the outcome of the edit is unknown",
+	return status.Error(status.TimedOut, "edit-in-doubt", "the outcome of the edit is unknown",
 		why+"; read the state before you try again")
 }
 
 // unsettable refuses to set a map or a list.
 func unsettable(function functions.TypeName, state functions.StateSpec) error {
-	return refusal(http.StatusUnprocessableEntity, "state-value", "a map or a list cannot be set", fmt.Sprintf(
+	return status.Error(status.Invalid, "state-value", "a map or a list cannot be set", fmt.Sprintf(
 		"state %q of %s is %s: delete it, or have the function set its entries; nothing was changed", state.Name, function, state.Type))
 }

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"cmp"
 	"context"
-	"net/http"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
 
@@ -64,7 +64,7 @@ func (e *environment) leading(ctx context.Context) error {
 	}
 	over, err := e.config.Superseded(ctx)
 	if err == nil && over {
-		err = refusal(http.StatusServiceUnavailable, "not-leader", "this JobManager is no longer the leader", "send the request to the current leader")
+		err = status.Error(status.Unavailable, "not-leader", "this JobManager is no longer the leader", "send the request to the current leader")
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 type (
@@ -40,7 +41,7 @@ type graphSamples struct{ before, now *autoscale.Sample }
 func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
 	h := g.jobs.get(name)
 	if h == nil {
-		return GraphView{}, unknownJob(name)
+		return GraphView{}, status.UnknownJob(name)
 	}
 	samples := h.measure(ctx)
 	return ask(ctx, h, func(j *master) (GraphView, error) {

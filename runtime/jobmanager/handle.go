@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -93,9 +94,9 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 	default:
 	}
 	if h.env.jobs.get(h.name) != h {
-		return answer, unknownJob(h.name)
+		return answer, status.UnknownJob(h.name)
 	}
-	return answer, stopping("try again after it restarts; weir jobs " + h.name + " will show whether a change took effect")
+	return answer, status.Stopping("try again after it restarts; weir jobs " + h.name + " will show whether a change took effect")
 }
 
 // change runs a user's command in the master, provided that this JobManager is the leader.
@@ -138,7 +139,7 @@ func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedVie
 
 // gone reports whether err only means that the job was deleted after it was looked up.
 func (h *jobHandle) gone(err error) bool {
-	return isProblem(err, "unknown-job") && h.env.jobs.get(h.name) != h
+	return status.Is(err, "unknown-job") && h.env.jobs.get(h.name) != h
 }
 
 // job returns the job's view, with statistics from its tasks.

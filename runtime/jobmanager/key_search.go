@@ -3,10 +3,10 @@ package jobmanager
 import (
 	"context"
 	"errors"
-	"net/http"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 type (
@@ -25,7 +25,7 @@ func (o observer) SearchKeys(ctx context.Context, job string, function functions
 	defer release()
 	matches, err := keys.Search(ctx, search)
 	if errors.Is(err, statequery.ErrCursor) {
-		err = refusal(http.StatusBadRequest, "bad-cursor", "invalid cursor", "pass the cursor of the previous response, or none to start again")
+		err = status.Error(status.Malformed, "bad-cursor", "invalid cursor", "pass the cursor of the previous response, or none to start again")
 	}
 	return matches, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync/atomic"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // DeletedLetters is the result of deleting dead letters.
@@ -61,7 +61,7 @@ func refsOf(letters []Letter) map[deadletter.Ref]bool {
 func checkLetterIDs(job string, letters []Letter, ids []string, verb string) error {
 	for _, id := range ids {
 		if !slices.ContainsFunc(letters, func(l Letter) bool { return l.ID == id }) {
-			return refusal(http.StatusNotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
+			return status.Error(status.NotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
 				"%.300q is not a dead letter of job %s; nothing was %s\nweir dlq list %s shows their ids", id, job, verb, job))
 		}
 	}
@@ -92,10 +92,10 @@ func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[d
 			switch {
 			case err == nil:
 				closed.Add(answer.Closed)
-			case !isProblem(err, "unknown-function"): // an earlier release takes the query for a state read
+			case !status.Is(err, "unknown-function"): // an earlier release takes the query for a state read
 				return err
 			case mark == deadletter.Deleted:
-				return refusal(http.StatusServiceUnavailable, "job-not-running", "cannot delete dead letters",
+				return status.Error(status.Unavailable, "job-not-running", "cannot delete dead letters",
 					"a TaskManager of the job runs an older release of Weir; upgrade it and try again")
 			}
 			return nil

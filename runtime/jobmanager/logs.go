@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -28,7 +29,7 @@ const (
 func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return unknownJob(name)
+		return status.UnknownJob(name)
 	}
 	for position := 0; ; {
 		for range logQueries {

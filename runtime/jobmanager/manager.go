@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -15,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -185,7 +185,7 @@ func (m *Manager) load(ctx context.Context) error {
 // Ready is nil when jobs can be deployed and called.
 func (m *Manager) Ready(context.Context) error {
 	if !m.env.jobs.loaded() {
-		return refusal(http.StatusServiceUnavailable, "starting", "weir is starting", "the jobs are being loaded; try again in a moment")
+		return status.Error(status.Unavailable, "starting", "weir is starting", "the jobs are being loaded; try again in a moment")
 	}
 	return nil
 }

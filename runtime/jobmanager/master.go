@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -238,7 +239,7 @@ func (j *master) checkWrite(ctx context.Context, err error) error {
 	switch err = j.store.resolveConflict(ctx, err); {
 	case errors.Is(err, errDeleted):
 		j.removeDeleted(ctx)
-		j.rollout.finish(DeployedView{}, unknownJob(j.name))
+		j.rollout.finish(DeployedView{}, status.UnknownJob(j.name))
 	case errors.Is(err, errDeletedElsewhere):
 		j.abandon()
 		j.notify(ctx, lifecycle.Deleted)
@@ -247,5 +248,5 @@ func (j *master) checkWrite(ctx context.Context, err error) error {
 	default:
 		return err
 	}
-	return unknownJob(j.name)
+	return status.UnknownJob(j.name)
 }

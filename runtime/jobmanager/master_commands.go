@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // advance takes the step that the rollout asks for.
@@ -106,7 +106,7 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) 
 	}
 	j.events.note(endings[to], why)
 	if j.rollout.change != nil {
-		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
+		j.rollout.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 	}
 	return j.fire(ctx, lifecycle.Stop)
 }
@@ -165,10 +165,10 @@ func (j *master) removeDeleted(ctx context.Context) {
 // savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.
 func (j *master) savable(ctx context.Context) (live bool, err error) {
 	if j.life.Done() {
-		return false, unknownJob(j.name)
+		return false, status.UnknownJob(j.name)
 	}
 	if s := j.saver.saving; s != nil {
-		return false, refusal(http.StatusConflict, "savepoint-in-progress", "another savepoint of this job is in progress",
+		return false, status.Error(status.Conflict, "savepoint-in-progress", "another savepoint of this job is in progress",
 			fmt.Sprintf("savepoint %s of job %s is not complete yet; see weir savepoints list", s.savepoint.Name, j.name))
 	}
 	if err := j.alive(ctx); err != nil {
@@ -178,7 +178,7 @@ func (j *master) savable(ctx context.Context) (live bool, err error) {
 	case j.life.Steady() && j.store.record.Desired == lifecycle.WantRunning && j.rollout.change == nil:
 		return true, nil
 	case j.life.Phase() != lifecycle.Idle:
-		return false, refusal(http.StatusServiceUnavailable, "job-not-running", "the job is changing state",
+		return false, status.Error(status.Unavailable, "job-not-running", "the job is changing state",
 			fmt.Sprintf("job %s is %s and is being changed or restarted; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name))
 	}
 	if err := j.reread(ctx); err != nil {

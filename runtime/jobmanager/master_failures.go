@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -65,7 +65,7 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 	j.log.Warn("attempt failed", "attempt", j.store.attempt.Attempt, "err", f.Error)
 	// A version being deployed has committed nothing, so a refused record is not its fault.
 	if c := j.rollout.change; c != nil && f.Refused == nil && (!c.swap || c.begun(j.store.record)) {
-		c.failure = refusal(http.StatusUnprocessableEntity, "version-does-not-run", "the version failed to start", f.Error)
+		c.failure = status.Error(status.Invalid, "version-does-not-run", "the version failed to start", f.Error)
 		j.notify(ctx, event)
 		return
 	}

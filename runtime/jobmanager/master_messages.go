@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/internal/failpoint"
@@ -11,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // receive handles a message about the current attempt from a TaskManager or the ResourceManager.
@@ -163,7 +163,7 @@ func (j *master) refused(ctx context.Context, reason string) error {
 	j.events.note(eventlog.Waiting, j.status.waitingFor)
 	j.log.Warn("no slots", "err", reason)
 	if j.rollout.change != nil {
-		j.rollout.change.failure = refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", reason)
+		j.rollout.change.failure = status.Error(status.Exhausted, "no-slots", "not enough slots", reason)
 	}
 	return j.fire(ctx, lifecycle.SlotsRefused)
 }

@@ -3,12 +3,12 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 const (
@@ -33,7 +33,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	migrated := MigratedState{Function: function.String()}
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return migrated, unknownJob(name)
+		return migrated, status.UnknownJob(name)
 	}
 	atOnce := migrating
 	moves, err := ask(ctx, h, func(j *master) ([]string, error) {
@@ -73,7 +73,7 @@ func migrationsOf(j *master, function functions.TypeName) ([]string, error) {
 		return nil, err
 	}
 	if len(spec.Moves) == 0 {
-		return nil, refusal(http.StatusConflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
+		return nil, status.Error(status.Conflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
 			"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.record.Current, j.name, function))
 	}
 	return spec.Moves, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -29,7 +30,7 @@ type MoveView struct {
 func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView) error {
 	h := d.env.jobs.get(name)
 	if h == nil {
-		return unknownJob(name)
+		return status.UnknownJob(name)
 	}
 	var before []string
 	question, err := ask(ctx, h, func(j *master) (*wire.Survey, error) {

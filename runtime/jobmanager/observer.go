@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // observeTimeout limits the wait for TaskManagers' measurements.
@@ -18,7 +19,7 @@ func (o observer) handle(name string) (*jobHandle, error) {
 	if h := o.shared.jobs.get(name); h != nil {
 		return h, nil
 	}
-	return nil, unknownJob(name)
+	return nil, status.UnknownJob(name)
 }
 
 // storedAddress is an address of a job, in the form that its tasks and checkpoints use.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync/atomic"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // owners finds the job that has a function: a call that looked through a thousand jobs spent a third of its time there (BenchmarkFleet).
@@ -55,9 +55,9 @@ func (d *directory) propose(job *functions.Job) (func(), error) {
 	defer d.mu.Unlock()
 	switch _, proposed := d.proposal[job.Name]; {
 	case d.stopping:
-		return nil, stopping("deploy again after it restarts")
+		return nil, status.Stopping("deploy again after it restarts")
 	case proposed:
-		return nil, refusal(http.StatusConflict, "deploy-in-progress", "another deployment of this job is in progress", "wait for it to finish")
+		return nil, status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job is in progress", "wait for it to finish")
 	}
 	if err := d.contested(job); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 // ambiguous. The caller holds mu.
 func (d *directory) contested(job *functions.Job) error {
 	taken := func(format string, args ...any) error {
-		return refusal(http.StatusConflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
+		return status.Error(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
 	}
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {

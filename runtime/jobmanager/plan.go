@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -57,7 +57,7 @@ func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix 
 		prefix = current.Version(current.Current).Job.KafkaPrefix
 	}
 	if job.KafkaPrefix != "" && job.KafkaPrefix != prefix {
-		return nil, refusal(http.StatusConflict, "job-incompatible", "incompatible job change", fmt.Sprintf(
+		return nil, status.Error(status.Conflict, "job-incompatible", "incompatible job change", fmt.Sprintf(
 			"kafkaPrefix is fixed when a job is created: job %s has %q, not %q; nothing was changed\n"+
 				"to change it, stop the job with a savepoint and deploy a new job from that savepoint", job.Name, prefix, job.KafkaPrefix))
 	}
@@ -73,7 +73,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	var dictionary functions.Dictionary
 	switch {
 	case current != nil && options.Savepoint != "":
-		return nil, refusal(http.StatusConflict, "job-exists", "the job already exists", fmt.Sprintf(
+		return nil, status.Error(status.Conflict, "job-exists", "the job already exists", fmt.Sprintf(
 			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
@@ -112,7 +112,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		}
 	}
 	if err := dictionary.Room(job); err != nil {
-		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
+		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
 	if err := d.env.jobs.vacant(ctx, job); err != nil {
@@ -141,7 +141,7 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 	if r.From != nil {
 		for i := range r.From.Versions {
 			if err := dictionary.Compatible(&r.From.Versions[i], job); err != nil {
-				return refusal(http.StatusConflict, "state-incompatible", "state type changed",
+				return status.Error(status.Conflict, "state-incompatible", "state type changed",
 					fmt.Sprintf("savepoint %s: %v; nothing was changed", r.From.Savepoint, err))
 			}
 		}

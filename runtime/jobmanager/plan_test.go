@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 func TestTheKafkaPrefixIsFixedWhenAJobIsCreated(t *testing.T) {
@@ -26,7 +27,7 @@ func TestTheKafkaPrefixIsFixedWhenAJobIsCreated(t *testing.T) {
 	} {
 		job := &functions.Job{Name: "job", KafkaPrefix: test.given, Modules: []functions.Module{{DeadLetter: "job-dead-letters"}}}
 		got, err := withKafkaPrefix(job, test.current, "server.")
-		if test.refused != isProblem(err, "job-incompatible") {
+		if test.refused != status.Is(err, "job-incompatible") {
 			t.Errorf("%s: error %v", name, err)
 		}
 		if err == nil && (got.KafkaPrefix != test.want || got.Modules[0].DeadLetter != test.want+"job-dead-letters") {

@@ -2,12 +2,12 @@ package jobmanager
 
 import (
 	"fmt"
-	"net/http"
 	"sync"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // quotas knows what each namespace may use, and what its jobs use. Slots, functions, modules and memory are looked at before a job
@@ -163,7 +163,7 @@ func refuseUse(job string, next *use, before, others, limit *functions.Quota) er
 		if of.limit == 0 || of.next <= of.before || of.others+of.next <= of.limit {
 			continue
 		}
-		return refusal(http.StatusTooManyRequests, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
+		return status.Error(status.Exhausted, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
 			"namespace %s may use %d %s: its other jobs use %d, and job %s would use %d; nothing was changed\n%s, or raise the quota: see weir quota %s",
 			next.namespace, of.limit, of.what, of.others, job, of.next, of.instead, shadow.LiveName(next.namespace)))
 	}

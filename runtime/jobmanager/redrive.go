@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 const (
@@ -160,18 +160,18 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.done[l.message()] = answer.Problem == nil && dropped != deadletter.Late || dropped == deadletter.Superseded
-	switch v := &r.view; {
+	switch v, kind := &r.view, status.Of(&answer); {
 	case dropped == deadletter.Superseded:
 		v.Superseded++
 	case dropped == deadletter.Late:
 		v.Redriven, v.Late = v.Redriven+1, v.Late+1
-	case answer.Problem != nil && answer.Status == http.StatusInternalServerError:
+	case answer.Problem != nil && kind == status.FunctionFailed:
 		v.Redriven, v.Failed = v.Redriven+1, v.Failed+1
 	case answer.Problem != nil:
 		if stopped := r.handle.rests.Load(); stopped != nil {
 			return stopped
 		}
-		if r.named || answer.Status != http.StatusNotFound && answer.Status != http.StatusBadRequest {
+		if r.named || kind != status.NotFound && kind != status.Malformed {
 			return answer.Problem
 		}
 		v.Unfit++ // a letter for a removed function must not block the others
@@ -223,11 +223,11 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 			}
 		case named && fit[l.ID]:
 		case named && l.piece:
-			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven",
+			return nil, 0, status.Error(status.Conflict, "letter-unfit", "a dead letter cannot be redriven",
 				l.ID+" is one piece of an oversized window, and would give a partial result; nothing was redriven\n"+
 					"compute the result from the pieces in weir dlq list -o json, then delete them")
 		case named:
-			return nil, 0, refusal(http.StatusConflict, "letter-unfit", "a dead letter cannot be redriven", fmt.Sprintf(
+			return nil, 0, status.Error(status.Conflict, "letter-unfit", "a dead letter cannot be redriven", fmt.Sprintf(
 				"%s has no function: its record is still invalid, or its value was not kept; nothing was redriven\n"+
 					"weir dlq list %s shows why; deploy settings that accept the record, or send a corrected one and delete the letter", l.ID, name))
 		default:

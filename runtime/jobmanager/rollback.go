@@ -3,13 +3,13 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Rollback returns to the version that ran before the current one was deployed. The job keeps its
@@ -23,7 +23,7 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return JobView{}, unknownJob(name)
+		return JobView{}, status.UnknownJob(name)
 	}
 	if err := m.env.leading(ctx); err != nil {
 		return JobView{}, err
@@ -52,7 +52,7 @@ func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (Job
 	h.post(func(ctx context.Context, j *master) error {
 		target, err := rollbackTarget(j.store.record, version)
 		if err == nil && j.store.record.Current != planned.Current {
-			err = refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
+			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
 		}
 		if err != nil {
 			done <- changed{err: err}
@@ -76,7 +76,7 @@ func previousVersion(ctx context.Context, r *registry.Record, history *eventlog.
 		v = previousInEvents(r, events)
 	}
 	if v == nil {
-		return 0, refusal(http.StatusConflict, "no-older-version", "there is nothing to roll back to",
+		return 0, status.Error(status.Conflict, "no-older-version", "there is nothing to roll back to",
 			fmt.Sprintf("job %s retains no version that ran before version %d; weir jobs %[1]s lists the versions for --to", r.Name, r.Current))
 	}
 	return v.Number, nil
@@ -116,7 +116,7 @@ func rollbackTarget(r *registry.Record, number int) (*registry.Version, error) {
 		if v != nil {
 			why = "failed to start when it was deployed"
 		}
-		return nil, refusal(http.StatusConflict, "no-older-version", "cannot roll back to that version",
+		return nil, status.Error(status.Conflict, "no-older-version", "cannot roll back to that version",
 			fmt.Sprintf("version %d of job %s %s; weir jobs %[2]s lists its versions", number, r.Name, why))
 	}
 	target, last := *v, &r.Versions[len(r.Versions)-1]
@@ -124,7 +124,7 @@ func rollbackTarget(r *registry.Record, number int) (*registry.Version, error) {
 		return nil, incompatible(err, r.Current, target.Number, r.Current)
 	}
 	if err := last.Dictionary.Room(&target.Job); err != nil {
-		return nil, refusal(http.StatusConflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
+		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	target.Dictionary = last.Dictionary.Extend(&target.Job) // with states that were dropped by name since
 	return &target, nil

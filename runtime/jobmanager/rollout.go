@@ -2,13 +2,13 @@ package jobmanager
 
 import (
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -84,7 +84,7 @@ type changed struct {
 // change restarts the job from a final checkpoint.
 func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) DeployedView, done chan<- changed) rolloutStep {
 	if r.change != nil {
-		done <- changed{err: refusal(http.StatusConflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
+		done <- changed{err: status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
 		return stepNone
 	}
 	if r.life.State() == Cancelling || r.life.Flushing() {
@@ -143,7 +143,7 @@ func (r *rollout) resourcesLost() {
 	}
 	c := r.change
 	if c != nil && (c.waiting[r.env.resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
-		r.finish(DeployedView{}, refusal(http.StatusServiceUnavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
+		r.finish(DeployedView{}, status.Error(status.Unavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
 	}
 }
 
@@ -207,11 +207,11 @@ func (r *rollout) equip() bool {
 func (r *rollout) loadError(p *wire.Prepared) error {
 	switch {
 	case p.Away != "":
-		return refusal(http.StatusServiceUnavailable, "broker-away", "a broker is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when the broker is reachable")
+		return status.Error(status.Unavailable, "broker-away", "a broker is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when the broker is reachable")
 	case p.Error == "":
 		return nil
 	}
-	return refusal(http.StatusUnprocessableEntity, "module-refused", "the version cannot be loaded", p.Error+"; "+r.unchanged())
+	return status.Error(status.Invalid, "module-refused", "the version cannot be loaded", p.Error+"; "+r.unchanged())
 }
 
 // slotError returns the API error for a failed reservation, or nil.
@@ -219,7 +219,7 @@ func (r *rollout) slotError(response *wire.Reserved) error {
 	if response.Reason == "" {
 		return nil
 	}
-	return refusal(http.StatusTooManyRequests, "no-slots", "not enough slots", response.Reason+"; "+r.unchanged())
+	return status.Error(status.Exhausted, "no-slots", "not enough slots", response.Reason+"; "+r.unchanged())
 }
 
 func (r *rollout) unchanged() string {
@@ -287,7 +287,7 @@ func (r *rollout) attemptEnded() rolloutStep {
 	case c.begun(r.store.record):
 		c.swap = false // it takes over with the next attempt
 	case c.swap || c.waiting[r.env.resources] || r.life.Draining():
-		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))
+		r.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))
 	default:
 		c.waiting = nil
 		return stepActivate
@@ -312,7 +312,7 @@ func (r *rollout) move(why string) rolloutStep {
 func (r *rollout) vacate(taskManager string) rolloutStep {
 	why := "taskmanager " + taskManager + " is shutting down"
 	if c := r.change; c != nil && c.waiting[r.env.resources] {
-		r.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
+		r.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
 	}
 	if r.leftSince.IsZero() {
 		r.leftSince = time.Now()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -35,7 +35,7 @@ func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) 
 	defer c.mu.Unlock()
 	readers := c.readers[name]
 	if readers == exclusively || exclusive && readers > 0 {
-		return nil, refusal(http.StatusConflict, "savepoint-in-progress", "the savepoint is busy",
+		return nil, status.Error(status.Conflict, "savepoint-in-progress", "the savepoint is busy",
 			fmt.Sprintf("savepoint %s is being created, deleted, verified or restored; try again later", name))
 	}
 	c.readers[name] = readers + 1
@@ -59,7 +59,7 @@ func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*che
 		s, err = checkpoint.ReadSavepoint(ctx, c.storage, name)
 	}
 	if errors.Is(err, checkpoint.ErrNotExist) {
-		return nil, refusal(http.StatusNotFound, "unknown-savepoint", "no such savepoint",
+		return nil, status.Error(status.NotFound, "unknown-savepoint", "no such savepoint",
 			fmt.Sprintf("savepoint %q does not exist; see weir savepoints list", name))
 	}
 	return s, unusable(name, err)
@@ -69,7 +69,7 @@ func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*che
 func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
 	s, err := c.readSavepoint(ctx, name)
 	if err == nil && s.State != checkpoint.SavepointComplete {
-		err = refusal(http.StatusConflict, "savepoint-incomplete", "the savepoint is not complete",
+		err = status.Error(status.Conflict, "savepoint-incomplete", "the savepoint is not complete",
 			strings.TrimSpace(fmt.Sprintf("savepoint %s is %s %s", name, s.State, s.Failed)))
 	}
 	return s, err
@@ -78,7 +78,7 @@ func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (
 // unusable turns an error about a savepoint's files into an API error.
 func unusable(name string, err error) error {
 	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) {
-		return refusal(http.StatusConflict, "savepoint-damaged", "the savepoint cannot be read",
+		return status.Error(status.Conflict, "savepoint-damaged", "the savepoint cannot be read",
 			fmt.Sprintf("%v\nrestore its files, or delete it with weir savepoints delete %s", err, name))
 	}
 	return err
@@ -124,18 +124,18 @@ func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, op
 		}
 	}
 	if err != nil {
-		return nil, refusal(http.StatusConflict, "state-incompatible", "the savepoint has incompatible state types",
+		return nil, status.Error(status.Conflict, "state-incompatible", "the savepoint has incompatible state types",
 			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
 	}
 	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !options.AllowNonRestoredState {
-		return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
+		return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 			"savepoint %s is from job %s, and job %s has no %s; nothing was changed\nadd it, or skip it with --allow-non-restored-state",
 			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
 	}
 	keys, err := c.unsentOf(ctx, s)
 	for _, key := range keys {
 		if !clustersOf(job)[key] {
-			return nil, refusal(http.StatusConflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
+			return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 				"savepoint %s holds unacknowledged at-least-once output for a Kafka cluster that job %s does not use; nothing was changed\n"+
 					"add %v to the job, or use a savepoint from weir stop --savepoint, which holds no output", s.Name, job.Name, addressesOf(s.Spec())[key]))
 		}

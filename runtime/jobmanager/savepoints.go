@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -52,7 +52,7 @@ func checkName(name string) error {
 	if _, err := strconv.ParseUint(qualified.Name(name), 10, 64); err != nil && wellFormed(name) {
 		return nil
 	}
-	return refusal(http.StatusUnprocessableEntity, "savepoint-name", "invalid savepoint name",
+	return status.Error(status.Invalid, "savepoint-name", "invalid savepoint name",
 		fmt.Sprintf("%q: use up to 250 letters, digits, '.', '_' and '-', starting with a letter or a digit; plain numbers are reserved for checkpoints", name))
 }
 
@@ -61,7 +61,7 @@ func checkName(name string) error {
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
 	h := m.env.jobs.get(job)
 	if h == nil {
-		return SavepointView{}, unknownJob(job)
+		return SavepointView{}, status.UnknownJob(job)
 	}
 	if name == "" {
 		name = defaultName(job)
@@ -116,7 +116,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	if _, err := checkpoint.ReadSavepoint(ctx, m.env.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
 		return JobView{}, unusable(name, err)
 	} else if err == nil {
-		return JobView{}, refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists",
+		return JobView{}, status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
 			fmt.Sprintf("savepoint %s exists, and job %s was not stopped; choose another name", name, job))
 	}
 	view, err := m.Stop(ctx, job)
@@ -124,7 +124,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 		return view, err
 	}
 	if view.State != Finished {
-		return view, refusal(http.StatusGatewayTimeout, "savepoint-not-made", "the job has not stopped, and no savepoint was made", fmt.Sprintf(
+		return view, status.Error(status.TimedOut, "savepoint-not-made", "the job has not stopped, and no savepoint was made", fmt.Sprintf(
 			"job %s is %s; see weir jobs %s, and run weir savepoints create %s after it has stopped",
 			job, view.State, job, job))
 	}
@@ -246,7 +246,7 @@ func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
 		return err
 	}
 	if len(users) > 0 {
-		return refusal(http.StatusConflict, "savepoint-in-use", "a job still reads the savepoint", fmt.Sprintf(
+		return status.Error(status.Conflict, "savepoint-in-use", "a job still reads the savepoint", fmt.Sprintf(
 			"job %s was started from savepoint %s and still uses its files; try again after the job has copied them and its older checkpoints have expired",
 			strings.Join(users, ", "), name))
 	}

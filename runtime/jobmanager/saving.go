@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -47,14 +47,14 @@ type saver struct {
 func (v *saver) checkStopped(ctx context.Context) error {
 	name, state := v.handle.name, v.life.State()
 	if v.store.manifest == nil || v.store.manifest.Number == 0 {
-		return refusal(http.StatusConflict, "no-checkpoint", "the job has no readable checkpoint",
+		return status.Error(status.Conflict, "no-checkpoint", "the job has no readable checkpoint",
 			fmt.Sprintf("job %s is %s; weir jobs %s shows why", name, state, name))
 	}
 	pending, err := v.store.pendingOutput(ctx)
 	if err != nil || len(pending) == 0 {
 		return err
 	}
-	return refusal(http.StatusConflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
+	return status.Error(status.Conflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
 		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; a savepoint cannot include it\n"+
 			"weir resume %s and weir stop %s publish it", name, state, strings.Join(pending, ", "), name, name))
 }
@@ -69,7 +69,7 @@ func (v *saver) begin(ctx context.Context, name string, live bool, answer func(s
 	}
 	err := savepoint.Begin(ctx, v.env.config.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
-		answer(savingDone{err: refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists",
+		answer(savingDone{err: status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
 			fmt.Sprintf("savepoint %s exists; choose another name, or delete it with weir savepoints delete %s", name, name))})
 		return false
 	}
@@ -145,7 +145,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 		s.answer(savingDone{savepoint: s.savepoint})
 		return
 	}
-	failed := savingDone{err: refusal(http.StatusServiceUnavailable, "savepoint-failed", "the savepoint was not completed",
+	failed := savingDone{err: status.Error(status.Unavailable, "savepoint-failed", "the savepoint was not completed",
 		fmt.Sprintf("savepoint %s of job %s: %v; the job is not affected\ndelete the savepoint and create another", s.savepoint.Name, v.handle.name, err))}
 	if ctx.Err() != nil {
 		s.answer(failed)
@@ -164,7 +164,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 				return nil
 			default:
 				unmarked = nil // leftovers are deleted with the other savepoint
-				failed.err = refusal(http.StatusConflict, "savepoint-exists", "the savepoint already exists", fmt.Sprintf(
+				failed.err = status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists", fmt.Sprintf(
 					"a complete savepoint of job %s named %s appeared in the meantime, possibly a copy; choose another name", there.Job, there.Name))
 			}
 		}
@@ -184,6 +184,6 @@ func (v *saver) finish(ctx context.Context, err error) {
 // close responds to the caller when the master exits.
 func (v *saver) close() {
 	if v.saving != nil {
-		v.saving.answer(savingDone{err: stopping("after it restarts, check the savepoint with weir savepoints list")})
+		v.saving.answer(savingDone{err: status.Stopping("after it restarts, check the savepoint with weir savepoints list")})
 	}
 }

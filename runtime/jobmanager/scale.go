@@ -3,11 +3,11 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
@@ -28,11 +28,11 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 		return DeployedView{}, err
 	}
 	if parallelism < 1 || parallelism > job.KeyGroups {
-		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "invalid parallelism", fmt.Sprintf(
+		return DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(
 			"job %s has %d key groups, so its parallelism must be from 1 to %d; nothing was changed", name, job.KeyGroups, job.KeyGroups))
 	}
 	if a := job.Autoscale; a != nil && a.Clamp(parallelism) != parallelism {
-		return DeployedView{}, refusal(http.StatusUnprocessableEntity, "parallelism", "invalid parallelism", fmt.Sprintf(
+		return DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(
 			"job %s autoscales from %d to %d tasks; change autoscale in module.yaml and deploy it; nothing was changed", name, a.Clamp(1), a.Max))
 	}
 	job.Parallelism = parallelism
@@ -51,5 +51,5 @@ func (o *DeployOptions) outdated(r *registry.Record) error {
 	if o.scales == 0 || r != nil && r.Current == o.scales && r.Desired == lifecycle.WantRunning {
 		return nil
 	}
-	return refusal(http.StatusConflict, "deploy-in-progress", "the job changed during the request", "check the job with weir jobs, then scale it again")
+	return status.Error(status.Conflict, "deploy-in-progress", "the job changed during the request", "check the job with weir jobs, then scale it again")
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -102,7 +102,7 @@ func kafkaPositions(ctx context.Context, env *environment, m *checkpoint.Manifes
 		own := slices.DeleteFunc(slices.Clone(all), func(p router.Position) bool { return p.Ingress != in.ID })
 		for _, t := range in.Topics {
 			if t.Topic != "" && !slices.ContainsFunc(own, func(p router.Position) bool { return p.Topic == t.Topic }) {
-				return nil, refusal(http.StatusConflict, "no-checkpoint", "the job has no offsets yet",
+				return nil, status.Error(status.Conflict, "no-checkpoint", "the job has no offsets yet",
 					fmt.Sprintf("job %s has not started to read topic %s; see weir jobs %s, and try again", job.Name, t.Topic, job.Name))
 			}
 		}
@@ -198,7 +198,7 @@ func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
 	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
 		h := f.env.jobs.get(name)
 		if h == nil {
-			return ShadowDiff{}, unknownJob(name)
+			return ShadowDiff{}, status.UnknownJob(name)
 		}
 		c, err := h.cut(ctx, "")
 		if err != nil {
@@ -239,11 +239,11 @@ func (f *shadowForks) removeOnce(ctx context.Context) error {
 		if err == nil {
 			err = f.manager.Delete(ctx, name)
 		}
-		if err != nil && !isProblem(err, "unknown-job") {
+		if err != nil && !status.Is(err, "unknown-job") {
 			return err
 		}
 	}
-	if err := f.manager.DeleteSavepoint(ctx, f.savepoint); !isProblem(err, "unknown-savepoint") {
+	if err := f.manager.DeleteSavepoint(ctx, f.savepoint); !status.Is(err, "unknown-savepoint") {
 		return err
 	}
 	return nil

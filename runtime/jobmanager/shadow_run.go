@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // shadowPause is the time between a shadow's rounds. Each round restores and reads all state.
@@ -53,7 +54,7 @@ func (r *shadowRun) live() *jobHandle {
 func (r *shadowRun) follow(ctx context.Context) {
 	for live := r.live(); live != nil && ctx.Err() == nil; live = r.live() {
 		switch err := r.round(ctx, live); {
-		case isProblem(err, "shadow-outdated"):
+		case status.Is(err, "shadow-outdated"):
 			r.report(ShadowOutdated, err.Error())
 		case err != nil:
 			r.report(ShadowFailed, err.Error())
@@ -173,7 +174,7 @@ func (r *shadowRun) discard(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if !r.removed {
-		return stopping("after it restarts, check the shadow with weir shadow status")
+		return status.Stopping("after it restarts, check the shadow with weir shadow status")
 	}
 	return nil
 }
@@ -190,7 +191,7 @@ func (r *shadowRun) view(ctx context.Context) (ShadowView, error) {
 		view.Modules = append(view.Modules, spec.Next.Modules[i].Digest)
 	}
 	err := r.checkBase(ctx)
-	if isProblem(err, "shadow-outdated") {
+	if status.Is(err, "shadow-outdated") {
 		view.State, view.Detail, err = ShadowOutdated, err.Error(), nil
 	}
 	return view, err

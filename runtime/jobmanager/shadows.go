@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -34,13 +34,13 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 	}
 	live := s.manager.env.jobs.get(next.Name)
 	if live == nil {
-		return ShadowView{}, unknownJob(next.Name)
+		return ShadowView{}, status.UnknownJob(next.Name)
 	}
 	base := live.owned.Load().job
 	if err := cmp.Or(checkShadow(base, next), s.manager.env.config.admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
-	if err := s.DiscardShadow(ctx, next.Name); err != nil && !isProblem(err, "no-shadow") {
+	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
 		return ShadowView{}, err
 	}
 	created := make(chan error, 1)
@@ -104,7 +104,7 @@ func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
 		return err
 	}
 	if s.manager.env.jobs.get(job) == nil {
-		return unknownJob(job)
+		return status.UnknownJob(job)
 	}
 	r := s.runOf(job)
 	if r == nil {
@@ -125,7 +125,7 @@ func (s *shadows) find(ctx context.Context, job string) (*shadowRun, error) {
 	case err != nil:
 		return nil, err
 	case s.manager.env.jobs.get(job) == nil:
-		return nil, unknownJob(job)
+		return nil, status.UnknownJob(job)
 	case r == nil || r.live() == nil:
 		return nil, noShadow(job)
 	default:
@@ -139,10 +139,10 @@ func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
 	defer s.mu.Unlock()
 	serving, job := s.ctx, r.forks.job
 	if serving.Err() != nil {
-		return stopping("try again after it restarts")
+		return status.Stopping("try again after it restarts")
 	}
 	if s.runs[job] != nil {
-		return refusal(http.StatusConflict, "deploy-in-progress", "another shadow of this job is being created", "see weir shadow status "+job)
+		return status.Error(status.Conflict, "deploy-in-progress", "another shadow of this job is being created", "see weir shadow status "+job)
 	}
 	ctx, cancel := context.WithCancel(serving)
 	s.runs[job], r.cancel = r, cancel
@@ -223,12 +223,12 @@ func (s *shadows) removeOrphans(ctx context.Context) error {
 }
 
 func noShadow(job string) error {
-	return refusal(http.StatusNotFound, "no-shadow", "the job has no shadow", fmt.Sprintf("start one for job %s with weir deploy --shadow", job))
+	return status.Error(status.NotFound, "no-shadow", "the job has no shadow", fmt.Sprintf("start one for job %s with weir deploy --shadow", job))
 }
 
 func checkShadow(live, next *functions.Job) error {
 	if err := shadow.Check(live, next); err != nil {
-		return refusal(http.StatusUnprocessableEntity, "shadow-unsupported", "this version cannot run as a shadow", err.Error()+"; nothing was changed")
+		return status.Error(status.Invalid, "shadow-unsupported", "this version cannot run as a shadow", err.Error()+"; nothing was changed")
 	}
 	return nil
 }
@@ -236,12 +236,12 @@ func checkShadow(live, next *functions.Job) error {
 // checkBase returns an error unless a job still has the version that was forked, at any parallelism.
 func checkBase(spec *registry.Shadow, live *registry.Record) error {
 	if live == nil || live.UID != spec.LiveUID {
-		return unknownJob(spec.Base.Name)
+		return status.UnknownJob(spec.Base.Name)
 	}
 	current := live.Version(live.Current).Job
 	if current.Parallelism = spec.Base.Parallelism; same(&current, &spec.Base) {
 		return nil
 	}
-	return refusal(http.StatusConflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(
+	return status.Error(status.Conflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(
 		"the shadow was forked from version %d, but job %s now has version %d; run weir deploy --shadow again", spec.BaseVersion, live.Name, live.Current))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strconv"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -34,7 +34,7 @@ type StateRead struct {
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return StateView{}, unknownJob(name)
+		return StateView{}, status.UnknownJob(name)
 	}
 	if h.isRemote(function) {
 		return readRemoteState(ctx, m, name, function, key, read)
@@ -76,7 +76,7 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	own := func(v StateValue) bool { return v.Present && (read.State != "" || !functions.Shared(v.Type)) } // every key has the others
 	if !slices.ContainsFunc(view.States, own) && view.Pending == nil {
 		function, key := functions.UserAddress(function, []byte(key))
-		return StateView{}, refusal(http.StatusNotFound, "unknown-key", "there is no state for this key",
+		return StateView{}, status.Error(status.NotFound, "unknown-key", "there is no state for this key",
 			fmt.Sprintf("%s has no %s for key %q, as of checkpoint %d", function, what, key, view.Checkpoint))
 	}
 	return view, nil
@@ -92,14 +92,14 @@ func unknownState(function functions.TypeName, state string, specs []functions.S
 	for _, s := range specs {
 		names = append(names, s.Name)
 	}
-	return refusal(http.StatusNotFound, "unknown-state", "no such state", fmt.Sprintf("%s has no state %q; it has %v", function, state, names))
+	return status.Error(status.NotFound, "unknown-state", "no such state", fmt.Sprintf("%s has no state %q; it has %v", function, state, names))
 }
 
 func checkKey(key string) error {
 	if len(key) >= 1 && len(key) <= statestore.MaxKeyBytes {
 		return nil
 	}
-	return refusal(http.StatusBadRequest, "bad-key", "invalid key length", fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(key), statestore.MaxKeyBytes))
+	return status.Error(status.Malformed, "bad-key", "invalid key length", fmt.Sprintf("the key has %d bytes; it must have 1 to %d", len(key), statestore.MaxKeyBytes))
 }
 
 // currentState asks the task that has a key.
@@ -285,7 +285,7 @@ func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, e
 			}
 		}
 	}
-	return functions.FunctionSpec{}, refusal(http.StatusNotFound, "unknown-function", "no such function",
+	return functions.FunctionSpec{}, status.Error(status.NotFound, "unknown-function", "no such function",
 		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, functionNames(job)))
 }
 
@@ -295,17 +295,17 @@ func (h *jobHandle) unread(ctx context.Context) error {
 		interval := j.store.version().Job.Checkpoints.Interval
 		switch {
 		case j.life.Phase() == lifecycle.Active && interval > 0:
-			return refusal(http.StatusGatewayTimeout, "no-commit", "timed out waiting for a commit",
+			return status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit",
 				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v (checkpoints.interval is %v); try again later, or deploy the job with a shorter interval",
 					j.name, readLimit, interval)), nil
 		case j.life.Phase() == lifecycle.Active:
-			return refusal(http.StatusGatewayTimeout, "no-commit", "timed out waiting for a commit",
+			return status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit",
 				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v; weir jobs %s shows why", j.name, readLimit, j.name)), nil
 		}
 		if rests := j.status.stoppedProblem(); rests != nil {
 			return rests, nil
 		}
-		return refusal(http.StatusServiceUnavailable, "job-not-running", "the job is not running",
+		return status.Error(status.Unavailable, "job-not-running", "the job is not running",
 			fmt.Sprintf("job %s is %s; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name)), nil
 	})
 	if err != nil {

@@ -3,11 +3,11 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // isRemote reports whether an endpoint of the job's current version runs a function.
@@ -31,7 +31,7 @@ func readRemoteState(ctx context.Context, m *Manager, job string, function funct
 		return view, err
 	}
 	if view.States = slices.DeleteFunc(view.States, func(v StateValue) bool { return v.Name != only }); len(view.States) == 0 {
-		return StateView{}, refusal(http.StatusNotFound, "unknown-key", "there is no state for this key",
+		return StateView{}, status.Error(status.NotFound, "unknown-key", "there is no state for this key",
 			fmt.Sprintf("%s has no state %q for key %q, as of checkpoint %d", function, only, key, view.Checkpoint))
 	}
 	return view, nil
@@ -40,7 +40,7 @@ func readRemoteState(ctx context.Context, m *Manager, job string, function funct
 // editRemoteState deletes the state of a remote function's key.
 func editRemoteState(ctx context.Context, m *Manager, job string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
 	if !edit.Delete || edit.State != "" {
-		return StateView{}, refusal(http.StatusUnprocessableEntity, "state-value", "cannot edit a single state of a remote function",
+		return StateView{}, status.Error(status.Invalid, "state-value", "cannot edit a single state of a remote function",
 			fmt.Sprintf("delete all states of the key, or send %s a message that changes the state; nothing was changed", function))
 	}
 	view, err := m.EditState(ctx, job, function.AnyName(), remoteKey(function, key), edit)

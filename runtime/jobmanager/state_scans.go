@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
@@ -31,7 +32,7 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 func readKeys(ctx context.Context, jobs *directory, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
 	h := jobs.get(name)
 	if h == nil {
-		return nil, nil, unknownJob(name)
+		return nil, nil, status.UnknownJob(name)
 	}
 	spec, err := h.spec(function)
 	if err != nil {
@@ -51,7 +52,7 @@ func readKeys(ctx context.Context, jobs *directory, name string, function functi
 func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return StateCounts{}, unknownJob(name)
+		return StateCounts{}, status.UnknownJob(name)
 	}
 	c, err := h.cut(ctx, at)
 	if err != nil {
@@ -66,7 +67,7 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
 	h := m.env.jobs.get(name)
 	if h == nil {
-		return unknownJob(name)
+		return status.UnknownJob(name)
 	}
 	_, err := h.diff(ctx, from, to, yield)
 	return err

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // jobStatus describes a job for the API and the metrics. It only reads the other components.
@@ -154,8 +154,7 @@ func (s *jobStatus) unpublishedTo() []string {
 // stoppedProblem returns the error for requests that need a running job, if a user has to start it
 // first. Otherwise it returns nil.
 func (s *jobStatus) stoppedProblem() *router.Problem {
-	const rests = "the job is stopped"
-	p := &router.Problem{Type: "job-at-rest", Title: rests, Status: http.StatusServiceUnavailable, Docs: "docs/errors.md#job-at-rest"}
+	p := status.Problem(status.Unavailable, "job-at-rest", "the job is stopped", "")
 	switch s.life.State() {
 	case Suspended:
 		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.name, s.handle.name)

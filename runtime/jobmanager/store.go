@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -312,7 +312,7 @@ func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
 	if err != nil || len(owed) == 0 {
 		return err
 	}
-	return refusal(http.StatusConflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
+	return status.Error(status.Conflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
 		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; nothing was deleted\n"+
 			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
 		s.handle.name, state, strings.Join(owed, ", "), s.handle.name, s.handle.name, s.handle.name))

@@ -2,11 +2,11 @@ package jobmanager
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // TaskManagerView is a TaskManager as the API shows it.
@@ -84,7 +84,7 @@ func (s *surveys) ask(ctx context.Context, question *wire.Survey) (*wire.Surveye
 	id, answer := s.open()
 	defer s.take(id)
 	question.ID = id
-	away := refusal(http.StatusServiceUnavailable, "unreachable", "the ResourceManager cannot be reached right now", "the JobManager is not connected to the ResourceManager, which tracks the TaskManagers: try again")
+	away := status.Error(status.Unavailable, "unreachable", "the ResourceManager cannot be reached right now", "the JobManager is not connected to the ResourceManager, which tracks the TaskManagers: try again")
 	if !s.endpoint.TrySend(s.resources, question) {
 		return nil, away
 	}
@@ -97,6 +97,6 @@ func (s *surveys) ask(ctx context.Context, question *wire.Survey) (*wire.Surveye
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-s.over:
-		return nil, stopping("try again after it restarts")
+		return nil, status.Stopping("try again after it restarts")
 	}
 }

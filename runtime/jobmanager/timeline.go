@@ -2,12 +2,12 @@ package jobmanager
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
 
@@ -41,7 +41,7 @@ func (o observer) Timeline(ctx context.Context, job string, function functions.T
 	}
 	w, err := o.shared.watches.Open(a.job.uid, a.function.String(), []byte(a.key))
 	if err != nil {
-		return Timeline{}, refusal(http.StatusTooManyRequests, "too-many-watches", "too many keys are being watched", err.Error())
+		return Timeline{}, status.Error(status.Exhausted, "too-many-watches", "too many keys are being watched", err.Error())
 	}
 	capturing, deadline := startCapture(ctx, a.job, w), time.Now().Add(timelineWait)
 	for wait = wait && cursor != ""; ; {

@@ -3,13 +3,13 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -47,13 +47,13 @@ func (o observer) EditTimer(ctx context.Context, job string, function functions.
 	}
 	timer, ok := statequery.ParseTimerID(edit.ID)
 	if !ok {
-		return refusal(http.StatusNotFound, "unknown-timer", "no such timer", fmt.Sprintf("%.64q is not a timer ID; list the key's timers", edit.ID))
+		return status.Error(status.NotFound, "unknown-timer", "no such timer", fmt.Sprintf("%.64q is not a timer ID; list the key's timers", edit.ID))
 	}
 	change := &wire.TimerEdit{Token: timer.Token, Number: timer.Number, Due: timer.Due}
 	event := Event{Kind: eventlog.StateDeleted, Detail: fmt.Sprintf("timer %q of %s %q, requested by %s", timer.Token, function, key, edit.By)}
 	if now := time.Now().UnixMilli(); !edit.Cancel {
 		if event.Kind, change.NewDue = eventlog.StateSet, max(edit.Due.UnixMilli(), now); change.NewDue-now > abi.MaxDelay {
-			return refusal(http.StatusUnprocessableEntity, "state-value", "invalid due time", "a timer must be due within 10 years; nothing was changed")
+			return status.Error(status.Invalid, "state-value", "invalid due time", "a timer must be due within 10 years; nothing was changed")
 		}
 	}
 	if err := a.job.enter(ctx, event); err != nil {

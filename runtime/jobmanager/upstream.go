@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // outcome is how a job has ended, as seen by the jobs that wait for it. It is zero until then.
@@ -144,7 +144,7 @@ func (d *directory) checkUpstream(job *functions.Job, current *registry.Record) 
 		default:
 			continue
 		}
-		return refusal(http.StatusUnprocessableEntity, "bad-upstream", "invalid job in after", fmt.Sprintf("job %s waits for job %s, which %s", job.Name, name, problem))
+		return status.Error(status.Invalid, "bad-upstream", "invalid job in after", fmt.Sprintf("job %s waits for job %s, which %s", job.Name, name, problem))
 	}
 	return nil
 }

@@ -3,12 +3,12 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // verb runs a command in a job's master and returns the resulting view.
@@ -77,7 +77,7 @@ func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
 	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.takeover != nil {
-			return refusal(http.StatusConflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", name, j.life.State()))
+			return status.Error(status.Conflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", name, j.life.State()))
 		}
 		return j.resume(ctx)
 	})
@@ -93,7 +93,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 			return canceling()
 		}
 		if j.store.record.Desired != lifecycle.WantRunning {
-			return refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
+			return status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
 		}
 		j.events.note(eventlog.Restart, "requested by a user")
 		return j.fire(ctx, lifecycle.Restart)
@@ -104,10 +104,10 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
 		if !j.life.Inactive() || j.life.State() == Running || j.life.State() == Sleeping || j.takeover != nil {
-			return refusal(http.StatusConflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
 		}
 		if j.saver.saving != nil {
-			return refusal(http.StatusConflict, "savepoint-in-progress", "a savepoint of the job is in progress",
+			return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
 				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job after it completes", j.saver.saving.savepoint.Name, j.name))
 		}
 		if err := j.alive(ctx); j.life.Done() {
@@ -130,13 +130,13 @@ func (m *Manager) Delete(ctx context.Context, name string) error {
 func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, error) {
 	_, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
 		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != Suspended {
-			return refusal(http.StatusConflict, "nothing-refused", "the lane has no rejected record",
+			return status.Error(status.Conflict, "nothing-refused", "the lane has no rejected record",
 				fmt.Sprintf("job %s is %s and lane %s has no rejected record; see weir outbox list", name, j.life.State(), lane))
 		}
 		before := j.store.diverting
 		j.store.diverting = append(j.store.diverting, *j.store.refusedRecord) // an outbox may have several: all go at once
 		err := j.resume(ctx)
-		if isProblem(err, "quota-exceeded") {
+		if status.Is(err, "quota-exceeded") {
 			j.store.diverting = before
 		}
 		return err
@@ -166,7 +166,7 @@ func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, e
 			return err
 		}
 		j.events.note(endings[lifecycle.WantCanceled], "requested by a user; unpublished output is discarded")
-		j.rollout.finish(DeployedView{}, refusal(http.StatusConflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
+		j.rollout.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 		return j.fire(ctx, lifecycle.Discard)
 	})
 	if err != nil {

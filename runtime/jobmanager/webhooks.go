@@ -3,10 +3,10 @@ package jobmanager
 import (
 	"bytes"
 	"fmt"
-	"net/http"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // webhook finds a webhook in the current version of a job.
@@ -30,12 +30,12 @@ func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functi
 func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func(router.Answer)) {
 	job, spec := d.env.jobs.webhook(request.Namespace, name, id)
 	if request.Anonymous && (spec == nil || spec.Unsigned) {
-		tell(turnedAway(http.StatusUnauthorized, "unauthenticated", "not authenticated",
+		tell(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
 			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
 		return
 	}
 	if spec == nil || d.env.config.Webhook == nil {
-		tell(turnedAway(http.StatusNotFound, "not-found", "no such webhook",
+		tell(status.Rejection(status.NotFound, "not-found", "no such webhook",
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
 		return
 	}
@@ -46,9 +46,9 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func
 		case problem != nil:
 			tell(router.Answer{Status: problem.Status, Problem: problem})
 		case call == nil:
-			tell(router.Answer{Status: http.StatusAccepted})
+			tell(status.Success(status.Accepted))
 		case call.ReadOnly: // the response to a handshake
-			answer := router.Answer{Status: http.StatusOK}
+			answer := status.Success(status.OK)
 			for name, value := range functions.HTTPHeaders(call.Header) {
 				answer.Header = append(answer.Header, [2]string{string(name), string(value)})
 			}
@@ -58,6 +58,6 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func
 		}
 	})
 	if !queued {
-		tell(turnedAway(http.StatusServiceUnavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
+		tell(status.Rejection(status.Unavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
 	}
 }

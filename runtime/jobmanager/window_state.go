@@ -3,10 +3,10 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // windowState returns the index of a function's window state, or -1.
@@ -56,7 +56,7 @@ func checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.Function
 			return err
 		}
 	}
-	return refusal(http.StatusUnprocessableEntity, "state-value", "windows cannot be edited", fmt.Sprintf(
+	return status.Error(status.Invalid, "state-value", "windows cannot be edited", fmt.Sprintf(
 		"state %q of %s holds the key's open windows, which only messages and time can change; name another state, or send a correcting message; nothing was changed",
 		spec.States[at].Name, spec.Type))
 }
