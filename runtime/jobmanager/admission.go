@@ -19,15 +19,19 @@ func (m *Manager) NamespaceOf(ctx context.Context, name string) (string, error) 
 	return view.Namespace, err
 }
 
-// admit calls Config.Admit. current is nil for a new job.
-func (c *Config) admit(next *functions.Job, current *registry.Record) error {
+// policy decides which brokers, hosts, files and secrets a job may use. It can change at any time,
+// so it is checked before each new use of a job's resources. A nil policy allows everything.
+type policy func(next, current *functions.Job) error
+
+// admit returns an error if the policy refuses next. current is nil unless next replaces it.
+func (p policy) admit(next *functions.Job, current *registry.Record) error {
 	switch {
-	case c.Admit == nil:
+	case p == nil:
 		return nil
 	case current == nil:
-		return c.Admit(next, nil)
+		return p(next, nil)
 	}
-	return c.Admit(next, &current.Version(current.Current).Job)
+	return p(next, &current.Version(current.Current).Job)
 }
 
 // admitted returns a job with its parallelism and Kafka prefix, if Config.Admit allows it. Scaling
@@ -41,7 +45,7 @@ func (c *Config) admitted(job *functions.Job, current *registry.Record, scaling 
 		job = new(*job)
 		job.StoreDeadLetters = true
 	}
-	return job, c.admit(job, current)
+	return job, policy(c.Admit).admit(job, current)
 }
 
 // storesLetters reports whether a job that needs Kafka only for its default dead-letter topic runs
@@ -55,26 +59,26 @@ func (c *Config) storesLetters(job *functions.Job, current *registry.Record) boo
 			return running.StoreDeadLetters
 		}
 	}
-	return c.NoBroker || c.admit(job, current) != nil
+	return c.NoBroker || policy(c.Admit).admit(job, current) != nil
 }
 
 // admittedClusterID calls Config.ClusterID if the namespace may use the cluster. The cluster of an
 // earlier version or a savepoint may no longer be allowed, and connecting sends its credentials.
 func (c *Config) admittedClusterID(ctx context.Context, namespace string, cluster functions.Cluster) (string, error) {
-	if err := c.admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
+	if err := policy(c.Admit).admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
 		return "", err
 	}
 	return c.ClusterID(ctx, cluster)
 }
 
-// admitStart calls Config.Admit if the next attempt starts a job that has been sleeping, or waiting
+// admitStart checks the policy if the next attempt starts a job that has been sleeping, or waiting
 // for upstream jobs. The recovery of a running job is exempt: a policy does not stop such a job, and
 // it may have committed output to publish.
-func (c *Config) admitStart(r *registry.Record, last *checkpoint.Manifest) error {
+func (p policy) admitStart(r *registry.Record, last *checkpoint.Manifest) error {
 	job := &r.Version(r.Current).Job
 	waking := r.Sleep != nil && r.Sleep.Attempt == last.Attempt
 	if waking || last.Attempt == 0 && len(job.After) > 0 {
-		return c.admit(job, r)
+		return p.admit(job, r)
 	}
 	return nil
 }

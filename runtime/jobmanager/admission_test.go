@@ -40,11 +40,11 @@ func TestEarlierVersionsReachOnlyAdmittedClusters(t *testing.T) {
 }
 
 func TestPolicyAppliesToDelayedStartsButNotToRecovery(t *testing.T) {
-	config := &Config{Admit: func(_, _ *functions.Job) error { return errors.New("denied") }}
+	deny := policy(func(_, _ *functions.Job) error { return errors.New("denied") })
 	r := &registry.Record{Versions: make([]registry.Version, 1), Sleep: &registry.Sleep{Attempt: 2}}
 	r.Versions[0].Job.After = []string{"upstream"}
 	for attempt, denied := range []bool{true, false, true, false} {
-		if err := config.admitStart(r, &checkpoint.Manifest{Attempt: uint64(attempt)}); (err != nil) != denied {
+		if err := deny.admitStart(r, &checkpoint.Manifest{Attempt: uint64(attempt)}); (err != nil) != denied {
 			t.Errorf("after attempt %d: %v", attempt, err)
 		}
 	}

@@ -166,9 +166,8 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 
 // attemptEnded tells who waits for an answer of the attempt that none will come.
 func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
-	h.route.Store(nil)
 	h.graph.Store(nil)
-	h.questions.end()
+	h.link.endAttempt()
 	h.env.calls.end(attempt)
 }
 

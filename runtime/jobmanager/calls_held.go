@@ -36,7 +36,7 @@ func (h *jobHandle) hold(call *router.Call, tell func(router.Answer)) (id uint64
 
 // releaseCalls sends the job's held calls to its tasks, or rejects them if it is not running.
 func (h *jobHandle) releaseCalls() {
-	r, calls := h.route.Load(), h.env.calls
+	r, calls := h.link.current(), h.env.calls
 	held := calls.release(h, r)
 	for _, id := range slices.Sorted(maps.Keys(held)) {
 		if w := held[id]; r == nil || time.Since(w.since) >= lapseAfter {
@@ -71,7 +71,7 @@ func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
 	if !h.env.endpoint.TrySend(r.place(key), c) {
 		h.env.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
-	if h.route.Load() != r { // the attempt may have ended before the call was registered
+	if h.link.current() != r { // the attempt may have ended before the call was registered
 		h.env.calls.answer(id, recovering())
 	}
 }

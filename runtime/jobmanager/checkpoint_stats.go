@@ -6,7 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // recentCheckpoints is the number of timings that a job keeps, at 80 bytes each.
@@ -45,32 +49,66 @@ func (o observer) CheckpointStats(_ context.Context, name string) (CheckpointSta
 	if err != nil {
 		return CheckpointStats{}, err
 	}
-	h.timings.mu.Lock()
-	defer h.timings.mu.Unlock()
-	stats := h.timings.stats
-	stats.Recent = append([]CheckpointTiming{}, stats.Recent...)
-	return stats, nil
+	return h.metrics.checkpoints(), nil
 }
 
-// checkpointTimings collects CheckpointStats.
-type checkpointTimings struct {
-	mu    sync.Mutex // guards stats; the values behind its pointers never change
-	stats CheckpointStats
+// jobMetrics holds the measurements of one job. Its master writes them, and readers never wait for
+// the master. It is safe for concurrent use.
+type jobMetrics struct {
+	name        string
+	instruments *instruments
+
+	mu             sync.Mutex // guards the fields below
+	standing       standing
+	stats          CheckpointStats // the values behind its pointers never change
+	size, fullSize int64           // bytes that the last epoch wrote, and that its manifest references
+}
+
+// forJob returns empty measurements for a job.
+func (i *instruments) forJob(name string) *jobMetrics { return &jobMetrics{name: name, instruments: i} }
+
+// update replaces the values of the job's gauges.
+func (c *jobMetrics) update(s standing) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.standing = s
+}
+
+// checkpoints returns a copy of the checkpoint statistics.
+func (c *jobMetrics) checkpoints() CheckpointStats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	stats := c.stats
+	stats.Recent = append([]CheckpointTiming{}, stats.Recent...)
+	return stats
+}
+
+func (c *jobMetrics) recordPhase(ctx context.Context, phase string, millis float64) {
+	if c.instruments != nil {
+		c.instruments.duration.Record(ctx, millis/1000, metric.WithAttributes(telemetry.Job.String(c.name), telemetry.Phase.String(phase)))
+	}
 }
 
 func inMillis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // committed records an epoch whose manifest write began at started.
-func (c *checkpointTimings) committed(number uint64, e *coordinator.Epoch, started, now time.Time) {
-	t := CheckpointTiming{Number: number, Time: now, ManifestMillis: inMillis(now.Sub(started)), TotalMillis: inMillis(now.Sub(e.Started))}
+func (c *jobMetrics) committed(ctx context.Context, m *checkpoint.Manifest, e *coordinator.Epoch, started, now time.Time) {
+	t := CheckpointTiming{Number: m.Number, Time: now, ManifestMillis: inMillis(now.Sub(started)), TotalMillis: inMillis(now.Sub(e.Started))}
 	for _, ack := range e.Acks {
 		t.SealMillis, t.WriteMillis = max(t.SealMillis, inMillis(ack.Seal)), max(t.WriteMillis, inMillis(ack.Write))
 		if t.Bytes += ack.File.Length; ack.Delta.Name != ack.File.Name {
 			t.Bytes += ack.Delta.Length
 		}
 	}
+	c.recordPhase(ctx, "seal", t.SealMillis)
+	c.recordPhase(ctx, "write", t.WriteMillis)
+	c.recordPhase(ctx, "manifest", t.ManifestMillis)
+	c.recordPhase(ctx, "total", t.TotalMillis)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.instruments != nil {
+		c.size, c.fullSize = t.Bytes, checkpointView(m).Bytes
+	}
 	s := &c.stats
 	if s.Completed++; len(s.Recent) == recentCheckpoints {
 		s.Recent = slices.Delete(s.Recent, 0, 1)
@@ -82,7 +120,8 @@ func (c *checkpointTimings) committed(number uint64, e *coordinator.Epoch, start
 	}
 }
 
-func (c *checkpointTimings) published(number uint64, took time.Duration) {
+func (c *jobMetrics) published(ctx context.Context, number uint64, took time.Duration) {
+	c.recordPhase(ctx, "publish", inMillis(took))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stats
@@ -94,7 +133,7 @@ func (c *checkpointTimings) published(number uint64, took time.Duration) {
 	}
 }
 
-func (c *checkpointTimings) failed(reason string) {
+func (c *jobMetrics) failed(reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.Failed++

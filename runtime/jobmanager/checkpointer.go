@@ -2,6 +2,8 @@ package jobmanager
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -26,7 +28,6 @@ type checkpointer struct {
 
 	committed time.Time // of the last epoch
 	epochTook []time.Duration
-	tally     tally
 	trace     epochTrace
 }
 
@@ -53,11 +54,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.trace.manifest(ctx, c.env.config.Tracing, started)
 	c.trace.end(m.Number, "")
 	c.measure(e)
-	c.handle.timings.committed(m.Number, e, started, c.committed)
-	if c.env.instruments != nil {
-		c.tally.commit(e.Acks, m)
-		c.env.instruments.phases(ctx, c.handle.name, e.Acks, c.committed.Sub(started), c.committed.Sub(e.Started))
-	}
+	c.handle.metrics.committed(ctx, m, e, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
 	unresolved := ""
 	for _, ack := range e.Acks {
@@ -77,20 +74,28 @@ func (c *checkpointer) measure(e *coordinator.Epoch) {
 
 // maintain starts the compactions and the sweep that are due after a commit.
 func (c *checkpointer) maintain(ctx context.Context, warming bool) {
-	c.compactor.compact(warming)
-	if c.sweeper.due() {
-		c.sweeper.sweep(ctx, c.compactor.oldest(), c.coordinator.LastTrigger())
+	at := c.store.head()
+	c.compactor.compact(at, warming, func(f *wire.Fold) { c.env.endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
+	if !c.sweeper.due() {
+		return
 	}
+	inUse := at.namesInUse(c.store.pinned, c.compactor.oldest(at), c.coordinator.LastTrigger())
+	sweep := c.sweeper.plan(c.store.manifests, at, &c.store.version().Job, inUse)
+	c.env.background.Go(func() error {
+		if err := sweep(ctx); err != nil && ctx.Err() == nil {
+			c.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
+		}
+		return nil
+	})
 }
 
 func (c *checkpointer) complete(trigger uint64) {
-	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(), EventTime: c.store.manifest.EventTime,
+	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(c.store.head()), EventTime: c.store.manifest.EventTime,
 		LettersFull: c.store.lettersFull() != ""})
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {
-	c.tally.failed++
-	c.handle.timings.failed(a.Reason)
+	c.handle.metrics.failed(a.Reason)
 	c.trace.end(0, a.Reason)
 	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
 	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
@@ -102,8 +107,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 		return
 	}
 	if since, ok := c.coordinator.CommittedAt(p.Lane, p.Number); ok {
-		c.env.instruments.phase(ctx, c.handle.name, "publish", time.Since(since))
-		c.handle.timings.published(p.Number, time.Since(since))
+		c.handle.metrics.published(ctx, p.Number, time.Since(since))
 	}
 }
 

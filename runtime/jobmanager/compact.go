@@ -2,7 +2,7 @@ package jobmanager
 
 import (
 	"fmt"
-	"maps"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -53,13 +53,16 @@ func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newD
 	return []checkpoint.FileRef{*c.file}, newDeltas
 }
 
+// logHead is the latest manifest of a job, with the term and attempt that write the next one.
+type logHead struct {
+	manifest *checkpoint.Manifest
+	term     uint64
+	attempt  wire.Attempt
+}
+
 // compactor schedules the compaction of checkpoint files, which a TaskManager performs. A fold is a
 // full compaction into a new base, and a join merges deltas.
 type compactor struct {
-	handle *jobHandle
-	store  *jobStore
-	tasks  *taskSet
-
 	fold, join           *compaction // in progress, or finished and not yet in a manifest
 	foldAfter, joinAfter time.Time   // earliest retries after a failure
 	foldPause            time.Duration
@@ -71,23 +74,23 @@ func (p *compactor) reset() { p.fold, p.join = nil, nil }
 // compact starts a fold if the deltas are too large, and a join if there are too many. One of each
 // may run at a time, on different deltas. A fold takes all deltas, so it waits for a join or a
 // warm-up.
-func (p *compactor) compact(warming bool) {
+func (p *compactor) compact(at logHead, warming bool, send func(*wire.Fold)) {
 	now := time.Now()
-	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(p.store.manifest) || p.borrows()) {
-		p.fold = p.request(p.store.manifest.Deltas, false)
+	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(at.manifest) || at.borrows()) {
+		p.fold = at.request(send, at.manifest.Deltas, false)
 	}
 	folding := 0 // leading deltas that the fold covers
 	if p.fold != nil {
 		folding = len(p.fold.deltas)
 	}
-	if joined := checkpoint.MergeNeeded(p.store.manifest, folding); joined != nil && p.join == nil && !now.Before(p.joinAfter) {
-		p.join = p.request(joined, true)
+	if joined := checkpoint.MergeNeeded(at.manifest, folding); joined != nil && p.join == nil && !now.Before(p.joinAfter) {
+		p.join = at.request(send, joined, true)
 	}
 }
 
 // folded returns the last epoch whose changes are in a base or are being folded into one.
-func (p *compactor) folded() uint64 {
-	last := checkpoint.Latest(p.store.manifest.Bases)
+func (p *compactor) folded(at logHead) uint64 {
+	last := checkpoint.Latest(at.manifest.Bases)
 	if p.fold != nil {
 		last = max(last, checkpoint.Latest(p.fold.deltas))
 	}
@@ -95,8 +98,8 @@ func (p *compactor) folded() uint64 {
 }
 
 // oldest returns the manifest number at which the oldest unfinished compaction may have started.
-func (p *compactor) oldest() uint64 {
-	oldest := p.store.manifest.Number
+func (p *compactor) oldest(at logHead) uint64 {
+	oldest := at.manifest.Number
 	for _, c := range []*compaction{p.fold, p.join} {
 		if c != nil {
 			oldest = min(oldest, c.started)
@@ -106,31 +109,29 @@ func (p *compactor) oldest() uint64 {
 }
 
 // borrows reports whether the job still uses files of its origin savepoint. A fold copies them.
-func (p *compactor) borrows() bool {
-	own := registry.FilesPrefix(p.store.record.UID)
-	return slices.ContainsFunc(p.store.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
+func (at logHead) borrows() bool {
+	own := registry.FilesPrefix(at.attempt.Job)
+	return slices.ContainsFunc(at.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
 }
 
-func (p *compactor) request(deltas []checkpoint.FileRef, merge bool) *compaction {
+func (at logHead) request(send func(*wire.Fold), deltas []checkpoint.FileRef, merge bool) *compaction {
 	kind := "fold"
 	if merge {
 		kind = "join"
 	}
 	c := &compaction{
-		deltas: slices.Clone(deltas), merge: merge, started: p.store.manifest.Number,
-		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(p.store.record.UID), p.store.term, p.store.attempt.Attempt, p.store.manifest.Number, kind),
+		deltas: slices.Clone(deltas), merge: merge, started: at.manifest.Number,
+		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt, at.manifest.Number, kind),
 	}
-	for _, w := range slices.Sorted(maps.Keys(p.tasks.workers))[:1] {
-		p.handle.env.endpoint.Send(w, &wire.Fold{
-			Attempt: p.store.attempt, Name: c.name,
-			Bases: p.store.manifest.Bases, Deltas: c.deltas, Groups: p.store.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: p.store.manifest.InlineOf(c.deltas),
-		})
-	}
+	send(&wire.Fold{
+		Attempt: at.attempt, Name: c.name,
+		Bases: at.manifest.Bases, Deltas: c.deltas, Groups: at.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: at.manifest.InlineOf(c.deltas),
+	})
 	return c
 }
 
 // compacted keeps a result for the next manifest, or schedules a retry.
-func (p *compactor) compacted(f *wire.Folded) {
+func (p *compactor) compacted(f *wire.Folded, log *slog.Logger) {
 	c := &p.fold
 	if f.Merge {
 		c = &p.join
@@ -144,7 +145,7 @@ func (p *compactor) compacted(f *wire.Folded) {
 		}
 		return
 	}
-	p.handle.log.Warn("checkpoint compaction failed; retrying", "err", f.Error)
+	log.Warn("checkpoint compaction failed; retrying", "err", f.Error)
 	if f.Merge {
 		p.join, p.joinAfter = nil, time.Now().Add(joinRetry)
 		return

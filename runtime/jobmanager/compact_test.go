@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -59,12 +58,12 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 		} else {
 			p.fold = c
 		}
-		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}})
-		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"})
+		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}}, discard)
+		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"}, discard)
 		if p.fold != nil && p.fold.file != nil || p.join != nil && p.join.file != nil || p.fold == nil && p.join == nil {
 			t.Fatalf("merge %v: %+v, %+v", merge, p.fold, p.join)
 		}
-		p.compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}})
+		p.compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}}, discard)
 		if done := p.takeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
 			t.Errorf("merge %v: %+v", merge, done)
 		}
@@ -73,13 +72,13 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := overdueCompactor(wire.NewNetwork())
+		p := &compactor{}
 		var folds, joins []int
 		for second := range 100 { // an epoch is committed in each, and whoever is asked for a fold or a join answers
-			p.compact(false)
+			p.compact(overdue, false, func(*wire.Fold) {})
 			if p.fold != nil {
 				folds = append(folds, second)
-				p.compacted(&wire.Folded{Name: p.fold.name, Error: "no room"})
+				p.compacted(&wire.Folded{Name: p.fold.name, Error: "no room"}, discard)
 			}
 			if p.join != nil {
 				joins = append(joins, second)
@@ -87,7 +86,7 @@ func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 				if len(joins) == 1 {
 					answer.Error = "no room"
 				}
-				p.compacted(answer)
+				p.compacted(answer, discard)
 				p.takeCompacted()
 			}
 			time.Sleep(time.Second)
@@ -100,22 +99,15 @@ func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 
 func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := wire.NewNetwork()
-		folds := network.Join("taskmanager")
-		p := overdueCompactor(network)
-		p.compact(false)
-		got, err := folds.Receive()
-		if err != nil || len(got) != 1 || got[0].Message.(*wire.Fold).Now != time.Now().UnixMilli() {
-			t.Errorf("%+v %v", got, err)
+		var got []*wire.Fold
+		new(compactor).compact(overdue, false, func(f *wire.Fold) { got = append(got, f) })
+		if len(got) != 1 || got[0].Now != time.Now().UnixMilli() {
+			t.Errorf("%+v", got)
 		}
 	})
 }
 
-// overdueCompactor returns a compactor whose manifest has too many deltas.
-func overdueCompactor(network *wire.Network) *compactor {
-	return &compactor{
-		handle: &jobHandle{env: &environment{endpoint: network.Join("jobmanager")}, log: slog.New(slog.DiscardHandler)},
-		store:  &jobStore{record: &registry.Record{}, manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}},
-		tasks:  &taskSet{workers: map[string][]int{"taskmanager": nil}},
-	}
-}
+// overdue has too many deltas.
+var overdue = logHead{manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}}
+
+var discard = slog.New(slog.DiscardHandler)

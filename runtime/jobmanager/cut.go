@@ -76,15 +76,11 @@ func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, erro
 
 // savedCut is a savepoint of the job, or of the one that it was started from.
 func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
-	release, err := h.env.savepoints.reserve(name, false)
+	s, release, err := h.env.savepoints.open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	var names functions.Dictionary
-	s, err := h.env.savepoints.completeSavepoint(ctx, name)
-	if err == nil {
-		names, err = h.related(ctx, s)
-	}
+	names, err := h.related(ctx, s)
 	if err != nil {
 		release()
 		return nil, err

@@ -17,7 +17,7 @@ import (
 
 // Deploy creates a job or a new version of one. It returns when the version is running.
 func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
-	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
 		return DeployedView{}, err
 	}
 	current, err := m.env.jobs.current(ctx, job.Name)
@@ -136,7 +136,7 @@ func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, v
 		}
 	}
 	above, err := d.env.registry.Vacate(ctx, job.Name)
-	if errors.Is(err, checkpoint.ErrExists) && d.env.leads {
+	if errors.Is(err, checkpoint.ErrExists) && d.env.leader.elected {
 		return DeployedView{}, d.pickUp(ctx, job.Name, err)
 	}
 	if err != nil {

@@ -154,3 +154,11 @@ func (d *directory) current(ctx context.Context, name string) (*registry.Record,
 	}
 	return r, err
 }
+
+// metrics returns the measurements of all jobs.
+func (d *directory) metrics() (all []*jobMetrics) {
+	for _, h := range d.all() {
+		all = append(all, h.metrics)
+	}
+	return all
+}

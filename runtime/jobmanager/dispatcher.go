@@ -12,8 +12,7 @@ import (
 
 // dispatcher delivers incoming control messages and calls to the right job.
 type dispatcher struct {
-	env   *environment
-	stale atomic.Uint64 // messages dropped because they belong to another attempt
+	env *environment
 
 	webhooks *webhookQueues
 }
@@ -54,20 +53,20 @@ func (d *dispatcher) route(r wire.Received) {
 	attempt := attemptOf(r.Message)
 	h := d.env.jobs.withUID(attempt.Job)
 	if h == nil {
-		d.env.dismiss(r.From, r.Message)
+		dismiss(d.env.endpoint, r.From, r.Message)
 		return
 	}
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
 		h.logs.add(a)
 		d.env.watches.Add(h.uid, a.Captured)
-		h.questions.answer(a)
+		h.link.deliver(a)
 		return
 	}
 	h.post(func(ctx context.Context, j *master) error {
 		if attempt != j.store.attempt {
-			j.env.dismiss(r.From, r.Message)
-			d.stale.Add(1)
+			dismiss(j.env.endpoint, r.From, r.Message)
+			j.env.instruments.countStale()
 			j.log.Debug("stale message dropped", "from", r.From, "attempt", attempt.Attempt)
 			return nil
 		}
@@ -124,7 +123,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	if h.holds.Load() {
 		return h.hold(call, tell)
 	}
-	r := h.route.Load()
+	r := h.link.current()
 	if r == nil {
 		tell(h.turnAway(call.Type))
 		return 0

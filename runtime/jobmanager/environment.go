@@ -19,8 +19,9 @@ import (
 type environment struct {
 	config      Config
 	endpoint    *wire.Endpoint
-	resources   string             // endpoint of the ResourceManager
-	leads       bool               // this JobManager was elected, so tasks may still run for a predecessor
+	resources   string // endpoint of the ResourceManager
+	leader      leader
+	policy      policy
 	background  errgroup.Group     // joined by Run
 	instruments *instruments       // nil without a Meter
 	probes      singleflight.Group // Kafka probes, by cluster key
@@ -42,40 +43,38 @@ type environment struct {
 func newEnvironment(endpoint *wire.Endpoint, config Config) *environment {
 	_, leadership := wire.ParseLeader(endpoint.Name())
 	e := &environment{
-		config: config, endpoint: endpoint, leads: leadership > 0,
+		config: config, endpoint: endpoint, leader: leader{leadership > 0, config.Superseded}, policy: config.Admit,
 		resources: cmp.Or(config.Resources, wire.LeaderName(resourceManager, leadership)),
 		registry:  registry.New(config.Storage),
-		quotas:    &quotas{send: endpoint.Send, jobs: map[string]*holding{}},
+		quotas:    newQuotas(config.Storage, endpoint.Send),
 		calls:     newCalls(),
 		readers:   statequery.NewPool(config.Storage),
 	}
 	e.jobs = newDirectory(e.registry)
 	e.surveys = &surveys{endpoint: endpoint, resources: e.resources, over: make(chan struct{})}
-	e.savepoints = &savepointCatalog{storage: config.Storage, log: config.Log, background: &e.background, readers: map[string]int{}}
-	e.reaper = &reaper{config: &e.config, registry: e.registry, background: &e.background}
+	e.savepoints = newCatalog(config.Storage, config.Log, &e.background)
+	e.reaper = &reaper{forget: config.Forget, log: config.Log, registry: e.registry, background: &e.background}
 	return e
 }
 
-// leading returns an error if this JobManager has been replaced. The new leader would miss its
+// leader keeps a JobManager that was replaced from reporting changes as successful. A command checks
+// it before and after its write, because the successor may have read the storage in between.
+type leader struct {
+	elected    bool                                // there may be predecessors, whose tasks and writes may still be in progress
+	superseded func(context.Context) (bool, error) // optional
+}
+
+// check returns an error if this JobManager has been replaced. The new leader would miss its
 // changes.
-func (e *environment) leading(ctx context.Context) error {
-	if !e.leads || e.config.Superseded == nil {
+func (l leader) check(ctx context.Context) error {
+	if !l.elected || l.superseded == nil {
 		return nil
 	}
-	over, err := e.config.Superseded(ctx)
+	over, err := l.superseded(ctx)
 	if err == nil && over {
 		err = status.Error(status.Unavailable, "not-leader", "this JobManager is no longer the leader", "send the request to the current leader")
 	}
 	return err
-}
-
-// dismiss halts the tasks of a deleted job or an old attempt that report themselves. For failed
-// tasks this stops the TaskManager from reporting the failure to every new leader.
-func (e *environment) dismiss(from string, message wire.Message) {
-	switch message.(type) {
-	case *wire.Running, *wire.Failed:
-		e.endpoint.Send(from, &wire.Halt{Attempt: attemptOf(message)})
-	}
 }
 
 // askResources sends a request to the ResourceManager and reports whether that is connected.

@@ -63,7 +63,7 @@ func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
 
 // measure returns recent samples, or nil if the tasks are not running or do not respond.
 func (h *jobHandle) measure(ctx context.Context) *graphSamples {
-	r, last, next := h.route.Load(), h.graph.Load(), &graphSamples{}
+	r, last, next := h.link.current(), h.graph.Load(), &graphSamples{}
 	switch {
 	case r == nil:
 		return nil

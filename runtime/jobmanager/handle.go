@@ -31,26 +31,24 @@ type jobHandle struct {
 	inbox  *wire.Inbox[func(context.Context) error]
 	over   chan struct{} // closed when the master has exited
 
-	owned     atomic.Pointer[ownership]
-	route     atomic.Pointer[route]          // nil unless tasks are running
-	rests     atomic.Pointer[router.Problem] // the response to calls while the job is stopped
-	latest    atomic.Pointer[checkpoint.Manifest]
-	offered   atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
-	writing   atomic.Pointer[manifestWrite] // nil unless a manifest is being written
-	holds     atomic.Bool                   // requests must wake the job and wait for it
-	outcome   atomic.Pointer[outcome]
-	graph     atomic.Pointer[graphSamples]
-	questions questions
-	logs      jobLog
-	ledger    ledger
-	sampler   jobSampler
-	timings   checkpointTimings
+	owned   atomic.Pointer[ownership]
+	rests   atomic.Pointer[router.Problem] // the response to calls while the job is stopped
+	latest  atomic.Pointer[checkpoint.Manifest]
+	offered atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
+	writing atomic.Pointer[manifestWrite] // nil unless a manifest is being written
+	holds   atomic.Bool                   // requests must wake the job and wait for it
+	outcome atomic.Pointer[outcome]
+	graph   atomic.Pointer[graphSamples]
+	link    *taskLink
+	logs    jobLog
+	sampler jobSampler
+	metrics *jobMetrics
 }
 
 func newHandle(env *environment, r *registry.Record) *jobHandle {
 	log := env.config.Log.With("job", r.Name)
 	return &jobHandle{
-		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), questions: newQuestions(),
+		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: newLink(env.endpoint), metrics: env.instruments.forJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
 		history: eventlog.New(env.config.Storage, r.UID, r.Discarded, log),
 		lookups: checkpoint.NewLookups(env.config.Storage),
@@ -101,7 +99,7 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 
 // change runs a user's command in the master, provided that this JobManager is the leader.
 func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master) error) error {
-	if err := h.env.leading(ctx); err != nil {
+	if err := h.env.leader.check(ctx); err != nil {
 		return err
 	}
 	done := make(chan error, 1)
@@ -117,7 +115,7 @@ func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master
 	if failed != nil {
 		return failed
 	}
-	return h.env.leading(ctx) // a new leader may have read the job before this change
+	return h.env.leader.check(ctx) // a new leader may have read the job before this change
 }
 
 // await waits for the result of a deployment, which continues if ctx ends.
@@ -132,7 +130,7 @@ func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedVie
 		if c.view.Waiting == "" {
 			c.view.Waiting = c.starts.await(ctx)
 		}
-		c.err = h.env.leading(ctx)
+		c.err = h.env.leader.check(ctx)
 	}
 	return c.view, c.err
 }
@@ -186,9 +184,7 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 		}
 		answers = make(chan *wire.Answer, len(j.tasks.workers))
 		for w := range j.tasks.workers {
-			q := build(j.store.attempt, w) // in the master's goroutine
-			q.Attempt, q.ID = j.store.attempt, j.handle.questions.put(answers)
-			j.env.endpoint.Send(w, &q)
+			h.link.send(w, j.store.attempt, build(j.store.attempt, w), answers)
 		}
 		return len(j.tasks.workers), nil
 	})

@@ -119,7 +119,7 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	if shadow.IsFork(r.job.Name) {
 		return nil, nil
 	}
-	if err := config.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
+	if err := r.handle.env.policy.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
 		return nil, err
 	}
 	letters, copies, err := r.readTopics(ctx, which)

@@ -104,7 +104,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.dispatcher.env, m.deployer.env = m.env, m.env
 	m.dispatcher.webhooks = &webhookQueues{}
 	if config.Meter != nil {
-		m.env.instruments = newInstruments(m.env.jobs, &m.dispatcher.stale, config.Meter)
+		m.env.instruments = newInstruments(config.Meter, m.env.jobs.metrics)
 	}
 	return m
 }
@@ -162,11 +162,9 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 func (m *Manager) load(ctx context.Context) error {
-	table, _, err := readQuotas(ctx, m.env.config.Storage)
-	if err != nil {
+	if err := m.env.quotas.load(ctx); err != nil {
 		return err
 	}
-	m.env.quotas.adopt(table)
 	records, err := m.env.registry.Load(ctx)
 	if err != nil {
 		return err
@@ -174,10 +172,10 @@ func (m *Manager) load(ctx context.Context) error {
 	defer m.shadows.restore(ctx, m.shadows.among(records)) // after the jobs are added
 	for _, r := range records {
 		if r.Deleted {
-			m.env.reaper.add(removal{record: r})
+			m.env.reaper.schedule(r)
 			continue
 		}
-		m.env.jobs.add(newMaster(m.env, r, m.env.leads).handle)
+		m.env.jobs.add(newMaster(m.env, r, m.env.leader.elected).handle)
 	}
 	return nil
 }

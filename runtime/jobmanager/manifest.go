@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -40,7 +41,7 @@ func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*com
 		owed[m.Lanes[i].ID] = m.Lanes[i].Outboxes
 	}
 	inline := []map[string][]byte{m.Inline}
-	for _, worker := range sortedWorkers(e) {
+	for _, worker := range slices.Sorted(maps.Keys(e.Acks)) {
 		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
 		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
@@ -93,15 +94,6 @@ func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) 
 		}
 	}
 	return lanes
-}
-
-func sortedWorkers(e *coordinator.Epoch) []string {
-	workers := make([]string, 0, len(e.Acks))
-	for w := range e.Acks {
-		workers = append(workers, w)
-	}
-	slices.Sort(workers)
-	return workers
 }
 
 // owes reports whether a manifest lists outboxes that are not known to be published.

@@ -57,7 +57,6 @@ func newMaster(env *environment, r *registry.Record, inherited bool) *master {
 	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
 	epochs := &checkpointer{
 		env: env, handle: h, store: store, tasks: tasks,
-		compactor: compactor{handle: h, store: store, tasks: tasks}, sweeper: sweeper{handle: h, store: store},
 	}
 	outages := &outageTracker{handle: h, store: store, events: events, current: map[clusterPath]*outage{}}
 	h.master = &master{
@@ -106,7 +105,7 @@ func (j *master) run(ctx context.Context) error {
 		}
 		j.saver.advance(ctx)
 		if j.env.instruments != nil {
-			j.handle.ledger.publish(j.status.standing())
+			j.handle.metrics.update(j.status.standing())
 		}
 	}
 	return nil
@@ -187,7 +186,7 @@ func (j *master) reread(ctx context.Context) error {
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	if j.store.recordInDoubt { // a new leader may have acted on that record, so do not override it
-		if err := j.env.leading(ctx); err != nil {
+		if err := j.env.leader.check(ctx); err != nil {
 			return err
 		}
 	}

@@ -152,14 +152,7 @@ func (j *master) removeDeleted(ctx context.Context) {
 	for place := range j.tasks.everUsed {
 		j.env.endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
 	}
-	err := j.env.registry.Remove(ctx, j.store.record)
-	if err != nil {
-		j.log.Warn("cannot remove the files of a deleted job; retrying later", "err", err)
-	}
-	j.env.reaper.add(removal{record: j.store.record, files: err == nil}) // the next sweep removes the rest
-	if j.env.config.Forget != nil {                                      // in the background, because the backend may be down
-		j.env.reaper.sweep(ctx)
-	}
+	j.env.reaper.remove(ctx, j.store.record)
 }
 
 // savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.

@@ -53,10 +53,10 @@ func unreadable(err error) bool {
 func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Event) {
 	if j.takeover.collecting() {
 		j.abandon()
-		j.env.dismiss(f.TaskManager, f)
+		dismiss(j.env.endpoint, f.TaskManager, f)
 	} else if !j.life.HasTasks() {
 		if j.life.Phase() != lifecycle.Halting { // otherwise it has been sent Halt already
-			j.env.dismiss(f.TaskManager, f)
+			dismiss(j.env.endpoint, f.TaskManager, f)
 		}
 		return
 	}

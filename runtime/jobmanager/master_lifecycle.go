@@ -115,7 +115,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	case lifecycle.DismissTasks:
 		j.abandon()
 	case lifecycle.CloseAttempt:
-		j.handle.route.Store(nil)
+		j.handle.link.setRoute(nil)
 		if j.takeover.collecting() {
 			j.abandon()
 		}
@@ -147,7 +147,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 // recordAttempt writes the next attempt's number to the log before any of its tasks run.
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
-	if err := j.env.config.admitStart(j.store.record, j.store.manifest); err != nil {
+	if err := j.env.policy.admitStart(j.store.record, j.store.manifest); err != nil {
 		j.log.Warn("the namespace's policy does not allow the job to start", "err", err)
 		j.status.lastError, j.status.fatal = err.Error(), err.Error()
 		return j.fire(ctx, lifecycle.FatalError)
@@ -173,7 +173,7 @@ func (j *master) requestSlots() {
 func (j *master) openAttempt() {
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.handle.latest.Store(j.store.manifest)
-	j.handle.route.Store(&route{attempt: j.store.attempt, places: j.tasks.placeOf, groups: j.store.version().Job.KeyGroups, log: j.store.manifests})
+	j.handle.link.setRoute(&route{attempt: j.store.attempt, places: j.tasks.placeOf, groups: j.store.version().Job.KeyGroups, log: j.store.manifests})
 	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
 }
 

@@ -31,7 +31,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.notify(ctx, lifecycle.OutputPublished)
 		return err
 	case *wire.Folded:
-		j.epochs.compactor.compacted(m)
+		j.epochs.compactor.compacted(m, j.log)
 	case *wire.Running:
 		return j.reported(ctx, from, m)
 	case *wire.Adopted:

@@ -37,7 +37,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil // a duplicate report
 	}
 	if t == nil || t.ours {
-		j.env.dismiss(from, r)
+		dismiss(j.env.endpoint, from, r)
 		return nil
 	}
 	t.reports[from] = r
@@ -149,7 +149,7 @@ func (j *master) abandon() {
 		return
 	}
 	for from, r := range j.takeover.reports {
-		j.env.dismiss(from, r)
+		dismiss(j.env.endpoint, from, r)
 	}
 	j.takeover = nil
 }

@@ -1,8 +1,6 @@
 package jobmanager
 
 import (
-	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,7 +8,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/internal/telemetry"
-	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -49,12 +46,13 @@ func Metrics() []telemetry.Metric {
 
 // instruments tell the numbers of all jobs whenever metrics are collected.
 type instruments struct {
+	stale    atomic.Uint64
 	duration metric.Float64Histogram
 	counts   map[string]metric.Int64Observable
 	gauges   map[string]metric.Float64Observable
 }
 
-func newInstruments(jobs *directory, stale *atomic.Uint64, meter metric.Meter) *instruments {
+func newInstruments(meter metric.Meter, jobs func() []*jobMetrics) *instruments {
 	declared := Metrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &instruments{
@@ -70,17 +68,19 @@ func newInstruments(jobs *directory, stale *atomic.Uint64, meter metric.Meter) *
 		}
 	}
 	set.Observe(func(o metric.Observer) {
-		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(stale.Load()))
-		for _, h := range jobs.all() {
-			i.observe(o, h)
+		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(i.stale.Load()))
+		for _, job := range jobs() {
+			i.observe(o, job)
 		}
 	})
 	return i
 }
 
-func (i *instruments) observe(o metric.Observer, h *jobHandle) {
-	now, l := time.Now(), h.ledger.read()
-	job := telemetry.Job.String(h.name)
+func (i *instruments) observe(o metric.Observer, c *jobMetrics) {
+	c.mu.Lock()
+	now, l, stats, size, fullSize := time.Now(), c.standing, c.stats, c.size, c.fullSize
+	c.mu.Unlock()
+	job := telemetry.Job.String(c.name)
 	since := func(t time.Time) float64 {
 		if t.IsZero() {
 			return 0
@@ -95,55 +95,22 @@ func (i *instruments) observe(o metric.Observer, h *jobHandle) {
 	gauge("weir.job.uptime", since(l.running))
 	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.open))
 	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.number))
-	gauge("weir.checkpoint.lastCheckpointSize", float64(l.size))
-	gauge("weir.checkpoint.lastCheckpointFullSize", float64(l.fullSize))
+	gauge("weir.checkpoint.lastCheckpointSize", float64(size))
+	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
 	gauge("weir.checkpoint.lastCheckpointDuration", l.took.Seconds())
 	gauge("weir.checkpoint.age", since(l.committed))
 	i.observeEventTime(o, job, l.eventTime)
 	i.observeTotals(o, job, l.totals)
 	for name, v := range map[string]int{
-		"weir.job.numRestarts": l.restarts, "weir.checkpoint.numberOfCompletedCheckpoints": l.completed,
-		"weir.checkpoint.numberOfFailedCheckpoints": l.failed,
+		"weir.job.numRestarts": l.restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
+		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed,
 	} {
 		o.ObserveInt64(i.counts[name], int64(v), metric.WithAttributes(job))
 	}
 }
 
-// phases records how long an epoch took. A nil receiver is telemetry that is off.
-func (i *instruments) phases(ctx context.Context, job string, acks map[string]*wire.Acknowledge, manifest, total time.Duration) {
-	if i == nil {
-		return
-	}
-	var seal, write time.Duration
-	for _, ack := range acks {
-		seal, write = max(seal, ack.Seal), max(write, ack.Write)
-	}
-	for name, took := range map[string]time.Duration{"seal": seal, "write": write, "manifest": manifest, "total": total} {
-		i.phase(ctx, job, name, took)
-	}
-}
-
-func (i *instruments) phase(ctx context.Context, job string, name string, took time.Duration) {
-	if i != nil {
-		i.duration.Record(ctx, took.Seconds(), metric.WithAttributes(telemetry.Job.String(job), telemetry.Phase.String(name)))
-	}
-}
-
-// ledger is what a master shows of its job to who collects metrics.
-type ledger struct {
-	mu    sync.Mutex // guards shown; a leaf
-	shown standing
-}
-
-// tally is what is counted of a job's epochs, in this process.
-type tally struct {
-	completed, failed int
-	size, fullSize    int64 // bytes: of the last epoch, and of all that its manifest names
-}
-
 // standing is how a job stands.
 type standing struct {
-	tally
 	state              JobState
 	attempt, number    uint64
 	running, committed time.Time
@@ -153,32 +120,9 @@ type standing struct {
 	totals             *checkpoint.Totals
 }
 
-// commit counts an epoch that is in the manifest.
-func (l *tally) commit(acks map[string]*wire.Acknowledge, m *checkpoint.Manifest) {
-	l.completed++
-	l.size, l.fullSize = 0, 0
-	for _, ack := range acks {
-		l.size += ack.File.Length
-		if ack.Delta.Name != ack.File.Name {
-			l.size += ack.Delta.Length
-		}
+// countStale counts a dropped message of another attempt.
+func (i *instruments) countStale() {
+	if i != nil {
+		i.stale.Add(1)
 	}
-	for _, f := range m.Files() {
-		l.fullSize += f.Length
-	}
-	for _, b := range m.Inline {
-		l.fullSize += int64(len(b))
-	}
-}
-
-func (l *ledger) read() standing {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.shown
-}
-
-func (l *ledger) publish(s standing) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.shown = s
 }

@@ -28,7 +28,7 @@ func (m moduleRefs) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 			addDigests(digests, &r.Versions[i].Job)
 		}
 	}
-	return digests, m.env.leading(ctx)
+	return digests, m.env.leader.check(ctx)
 }
 
 // SavepointModules returns the digests of the versions from which savepoints were taken, and

@@ -20,17 +20,12 @@ type QuotaView struct {
 
 // SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.
 func (m *Manager) SetQuota(ctx context.Context, namespace string, quota functions.Quota) (QuotaView, error) {
-	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
 		return QuotaView{}, err
 	}
-	table, err := writeQuota(ctx, m.env.config.Storage, namespace, quota)
-	if err != nil {
+	if err := m.env.quotas.set(ctx, m.env.leader, namespace, quota); err != nil {
 		return QuotaView{}, err
 	}
-	if err := m.env.leading(ctx); err != nil { // whoever leads by now may have read the quotas before this one was there
-		return QuotaView{}, err
-	}
-	m.env.quotas.adopt(table)
 	return m.Quota(ctx, namespace)
 }
 

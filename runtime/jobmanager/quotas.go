@@ -1,6 +1,7 @@
 package jobmanager
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -8,16 +9,45 @@ import (
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // quotas knows what each namespace may use, and what its jobs use. Slots, functions, modules and memory are looked at before a job
 // changes. Of the rest every TaskManager is told its part, and holds its tasks to it.
 type quotas struct {
-	send func(to string, message wire.Message)
+	storage checkpoint.Storage
+	send    func(to string, message wire.Message)
 
 	mu    sync.Mutex // guards what follows; a leaf, as a send never blocks
 	table quotaTable
 	jobs  map[string]*holding // by job
+}
+
+// newQuotas returns a ledger without limits or jobs. send must not block.
+func newQuotas(storage checkpoint.Storage, send func(to string, message wire.Message)) *quotas {
+	return &quotas{storage: storage, send: send, jobs: map[string]*holding{}}
+}
+
+// load reads the stored limits.
+func (q *quotas) load(ctx context.Context) error {
+	table, _, err := readQuotas(ctx, q.storage)
+	if err == nil {
+		q.adopt(table)
+	}
+	return err
+}
+
+// set stores a namespace's limits, and applies them if this JobManager is still the leader.
+func (q *quotas) set(ctx context.Context, l leader, namespace string, limits functions.Quota) error {
+	table, err := writeQuota(ctx, q.storage, namespace, limits)
+	if err != nil {
+		return err
+	}
+	if err := l.check(ctx); err != nil {
+		return err
+	}
+	q.adopt(table)
+	return nil
 }
 
 // holding is what one job has of its namespace's quota.

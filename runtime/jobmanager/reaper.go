@@ -3,6 +3,7 @@ package jobmanager
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -17,7 +18,8 @@ const tombstoneSweep = time.Hour
 // reaper removes the files, external state and tombstones of deleted jobs, retrying until it
 // succeeds.
 type reaper struct {
-	config     *Config
+	forget     func(ctx context.Context, uid string) error // removes external state; optional
+	log        *slog.Logger
 	registry   *registry.Registry
 	background *errgroup.Group
 
@@ -50,8 +52,8 @@ func (p *reaper) sweep(ctx context.Context) {
 	p.background.Go(func() error {
 		for _, r := range removed {
 			var errState, errFiles error
-			if !r.state && p.config.Forget != nil {
-				errState = p.config.Forget(ctx, r.record.UID)
+			if !r.state && p.forget != nil {
+				errState = p.forget(ctx, r.record.UID)
 			}
 			r.state = errState == nil
 			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention
@@ -60,7 +62,7 @@ func (p *reaper) sweep(ctx context.Context) {
 				r.files = errFiles == nil
 			}
 			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {
-				p.config.Log.Warn("cannot clean up a deleted job; retrying later", "job", r.record.Name, "err", err)
+				p.log.Warn("cannot clean up a deleted job; retrying later", "job", r.record.Name, "err", err)
 			}
 			if !r.files || !old {
 				p.add(r)
@@ -68,4 +70,19 @@ func (p *reaper) sweep(ctx context.Context) {
 		}
 		return nil
 	})
+}
+
+// schedule leaves a deleted job to the next sweep.
+func (p *reaper) schedule(r *registry.Record) { p.add(removal{record: r}) }
+
+// remove deletes the files of a job whose tombstone is durable. Sweeps remove the rest.
+func (p *reaper) remove(ctx context.Context, r *registry.Record) {
+	err := p.registry.Remove(ctx, r)
+	if err != nil {
+		p.log.Warn("cannot remove the files of a deleted job; retrying later", "job", r.Name, "err", err)
+	}
+	p.add(removal{record: r, files: err == nil})
+	if p.forget != nil { // in the background, because the backend may be down
+		p.sweep(ctx)
+	}
 }

@@ -25,7 +25,7 @@ func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (Job
 	if h == nil {
 		return JobView{}, status.UnknownJob(name)
 	}
-	if err := m.env.leading(ctx); err != nil {
+	if err := m.env.leader.check(ctx); err != nil {
 		return JobView{}, err
 	}
 	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.store.record, nil })
@@ -42,7 +42,7 @@ func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (Job
 	}
 	older, err := rollbackTarget(&planned, version)
 	if err == nil {
-		err = m.env.config.admit(&older.Job, &planned)
+		err = m.env.policy.admit(&older.Job, &planned)
 	}
 	if err != nil {
 		return JobView{}, err

@@ -59,7 +59,7 @@ func sampleJobs(ctx context.Context, env *environment) {
 		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
 		var polls sync.WaitGroup
 		for _, h := range jobs {
-			switch r, s := h.route.Load(), &h.sampler; {
+			switch r, s := h.link.current(), &h.sampler; {
 			case r == nil && h.holds.Load():
 				s.add(h, at, nil, min(limit, sleepingEntries))
 			case r == nil:
@@ -129,7 +129,7 @@ func (last *reading) stillIdle(h *jobHandle, r *route) bool {
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
 func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
 	now := &reading{attempt: r.attempt, checkpoint: h.offered.Load(), tasks: map[int]wire.TaskLoad{}}
-	answers := r.poll(ctx, h, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
+	answers := h.link.poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil
 	}

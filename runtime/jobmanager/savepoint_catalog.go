@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 
@@ -24,6 +25,11 @@ type savepointCatalog struct {
 
 	mu      sync.Mutex
 	readers map[string]int // by name, for savepoints in use
+}
+
+// newCatalog returns the catalog of a storage. Its cleanups run in background.
+func newCatalog(storage checkpoint.Storage, log *slog.Logger, background *errgroup.Group) *savepointCatalog {
+	return &savepointCatalog{storage: storage, log: log, background: background, readers: map[string]int{}}
 }
 
 // exclusively is the reader count of a savepoint that is being created or deleted.
@@ -111,9 +117,9 @@ func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
 	return err
 }
 
-// startFrom checks that a job can start from the savepoint in options, and returns the savepoint.
-func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, options *DeployOptions) (*checkpoint.Savepoint, error) {
-	s, err := c.completeSavepoint(ctx, options.Savepoint)
+// startFrom checks that a job can start from a savepoint, and returns it.
+func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error) {
+	s, err := c.completeSavepoint(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +133,7 @@ func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, op
 		return nil, status.Error(status.Conflict, "state-incompatible", "the savepoint has incompatible state types",
 			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
 	}
-	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !options.AllowNonRestoredState {
+	if lost := unrestored(s.Spec(), job); len(lost) > 0 && !allowUnrestored {
 		return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 			"savepoint %s is from job %s, and job %s has no %s; nothing was changed\nadd it, or skip it with --allow-non-restored-state",
 			s.Name, s.Job, job.Name, strings.Join(lost, ", no ")))
@@ -185,4 +191,51 @@ func unrestored(old, next *functions.Job) (lost []string) {
 		}
 	}
 	return lost
+}
+
+// open returns a complete savepoint, which cannot be deleted until release is called.
+func (c *savepointCatalog) open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error) {
+	if release, err = c.reserve(name, false); err != nil {
+		return nil, nil, err
+	}
+	if s, err = c.completeSavepoint(ctx, name); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return s, release, nil
+}
+
+// savepointUsers finds the jobs that still read a savepoint's files.
+type savepointUsers interface {
+	usersOf(context.Context, *checkpoint.Savepoint) ([]string, error)
+}
+
+// delete removes a savepoint in any state, unless a job still reads it.
+func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepointUsers, l leader) error {
+	release, err := c.reserve(name, true)
+	if err != nil {
+		return err
+	}
+	defer release()
+	s, err := c.readSavepoint(ctx, name)
+	if err != nil {
+		all, unlisted := checkpoint.ListSavepoints(ctx, c.storage) // includes damaged ones
+		if unlisted != nil || !slices.ContainsFunc(all, func(s *checkpoint.Savepoint) bool { return s.Name == name }) {
+			return err
+		}
+		s = &checkpoint.Savepoint{Name: name}
+	}
+	users, err := jobs.usersOf(ctx, s)
+	if err != nil {
+		return err
+	}
+	if len(users) > 0 {
+		return status.Error(status.Conflict, "savepoint-in-use", "a job still reads the savepoint", fmt.Sprintf(
+			"job %s was started from savepoint %s and still uses its files; try again after the job has copied them and its older checkpoints have expired",
+			strings.Join(users, ", "), name))
+	}
+	if err := l.check(ctx); err != nil { // a new leader may have started a job from it
+		return err
+	}
+	return s.Delete(ctx, c.storage)
 }

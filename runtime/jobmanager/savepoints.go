@@ -66,7 +66,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if name == "" {
 		name = defaultName(job)
 	}
-	if err := errors.Join(checkName(name), m.Ready(ctx), m.env.leading(ctx)); err != nil {
+	if err := errors.Join(checkName(name), m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
 		return SavepointView{}, err
 	}
 	release, err := m.env.savepoints.reserve(name, true)
@@ -209,51 +209,20 @@ func (m *Manager) VerifySavepoint(ctx context.Context, name string) (SavepointVi
 	if err := m.Ready(ctx); err != nil {
 		return SavepointView{}, err
 	}
-	release, err := m.env.savepoints.reserve(name, false)
+	s, release, err := m.env.savepoints.open(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	defer release()
-	s, err := m.env.savepoints.completeSavepoint(ctx, name)
-	if err != nil {
-		return SavepointView{}, err
-	}
 	return viewOf(s), unusable(name, s.Verify(ctx, m.env.config.Storage))
 }
 
 // DeleteSavepoint removes a savepoint that no job reads any more, complete or not.
 func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
-	if err := errors.Join(m.Ready(ctx), m.env.leading(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
 		return err
 	}
-	release, err := m.env.savepoints.reserve(name, true)
-	if err != nil {
-		return err
-	}
-	defer release()
-	s, err := m.env.savepoints.readSavepoint(ctx, name)
-	damaged := false
-	if err != nil {
-		views, unlisted := m.Savepoints(ctx) // one that cannot be read can be deleted all the same
-		damaged = unlisted == nil && slices.ContainsFunc(views, func(v SavepointView) bool { return v.Name == name })
-		if !damaged {
-			return err
-		}
-		s = &checkpoint.Savepoint{Name: name}
-	}
-	users, err := m.env.jobs.usersOf(ctx, s)
-	if err != nil {
-		return err
-	}
-	if len(users) > 0 {
-		return status.Error(status.Conflict, "savepoint-in-use", "a job still reads the savepoint", fmt.Sprintf(
-			"job %s was started from savepoint %s and still uses its files; try again after the job has copied them and its older checkpoints have expired",
-			strings.Join(users, ", "), name))
-	}
-	if err := m.env.leading(ctx); err != nil { // who leads by now may have started a job from it
-		return err
-	}
-	return s.Delete(ctx, m.env.config.Storage)
+	return m.env.savepoints.delete(ctx, name, m.env.jobs, m.env.leader)
 }
 
 // SavepointIDs returns the sorted cluster-wide names of all savepoints, without reading their files.

@@ -125,7 +125,7 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 		return err
 	}
 	failpoint.Hit("savepoint-written")
-	if err := v.env.leading(ctx); err != nil {
+	if err := v.env.leader.check(ctx); err != nil {
 		return err
 	}
 	return s.savepoint.Complete(ctx, v.env.config.Storage)

@@ -20,7 +20,7 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 			return job, rests
 		}
 		if j.life.State() == Sleeping { // the new version wakes it
-			return job, m.env.config.admit(&job, j.store.record)
+			return job, m.env.policy.admit(&job, j.store.record)
 		}
 		return job, nil
 	})

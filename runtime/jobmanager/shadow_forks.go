@@ -41,7 +41,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	if _, err := f.manager.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
 		return nil, err
 	}
-	saved, err := f.env.savepoints.startFrom(ctx, next, &DeployOptions{Savepoint: f.savepoint, AllowNonRestoredState: true})
+	saved, err := f.env.savepoints.startFrom(ctx, next, f.savepoint, true)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (f *shadowForks) add(ctx context.Context, fork *functions.Job, names *funct
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // as in deployer.create
 	defer cancel()
 	above, err := f.env.registry.Vacate(ctx, fork.Name)
-	if errors.Is(err, checkpoint.ErrExists) && f.env.leads {
+	if errors.Is(err, checkpoint.ErrExists) && f.env.leader.elected {
 		return f.manager.deployer.pickUp(ctx, fork.Name, err)
 	}
 	if err != nil {

@@ -142,8 +142,8 @@ func (r *shadowRun) checkBase(ctx context.Context) error {
 
 // admit checks both forks against the namespace policy, which may have changed since the last round.
 func (r *shadowRun) admit() error {
-	config, spec := &r.forks.env.config, r.spec.Load()
-	return cmp.Or(config.admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), config.admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
+	policy, spec := r.forks.env.policy, r.spec.Load()
+	return cmp.Or(policy.admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), policy.admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
 }
 
 func (r *shadowRun) report(state, detail string) {

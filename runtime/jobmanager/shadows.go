@@ -37,7 +37,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 		return ShadowView{}, status.UnknownJob(next.Name)
 	}
 	base := live.owned.Load().job
-	if err := cmp.Or(checkShadow(base, next), s.manager.env.config.admit(base, nil)); err != nil {
+	if err := cmp.Or(checkShadow(base, next), s.manager.env.policy.admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
 	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
@@ -100,7 +100,7 @@ func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, 
 
 // DiscardShadow deletes a job's shadow. The deletion continues if ctx ends.
 func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
-	if err := errors.Join(s.manager.Ready(ctx), s.manager.env.leading(ctx)); err != nil {
+	if err := errors.Join(s.manager.Ready(ctx), s.manager.env.leader.check(ctx)); err != nil {
 		return err
 	}
 	if s.manager.env.jobs.get(job) == nil {

@@ -3,10 +3,8 @@ package jobmanager
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -133,7 +131,7 @@ func (h *jobHandle) knownState(ctx context.Context, q wire.Query) (view StateVie
 	defer cancel()
 	for limited.Err() == nil {
 		latest := h.latest.Load()
-		if latest == nil || len(latest.Snapshots) == 0 || h.route.Load() == nil || h.holds.Load() {
+		if latest == nil || len(latest.Snapshots) == 0 || h.link.current() == nil || h.holds.Load() {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
@@ -197,7 +195,7 @@ func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx con
 // askOnce is askOwner for one attempt. There is no answer when none runs, and when ctx ends before; an error says that none is to begin. It goes past
 // the master, as calls do, which may be waiting for its storage.
 func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, of *route, err error) {
-	r := h.route.Load()
+	r := h.link.current()
 	if h.holds.Load() {
 		h.wake("its state was requested")
 		r = nil
@@ -209,67 +207,7 @@ func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, 
 		}
 		return nil, nil, err
 	}
-	answers := make(chan *wire.Answer, 1)
-	asked := *q
-	asked.Attempt, asked.ID = r.attempt, h.questions.put(answers)
-	h.env.endpoint.Send(r.place(q.Key), &asked)
-	if h.route.Load() != r { // its end may have come before put
-		h.questions.answer(&wire.Answer{ID: asked.ID, Problem: attemptOver})
-	}
-	select {
-	case a = <-answers:
-	case <-ctx.Done():
-		h.questions.forget(asked.ID)
-	}
-	return a, r, nil
-}
-
-// questions are those that tasks have not answered.
-type questions struct {
-	mu      sync.Mutex // guards what follows; a leaf
-	last    uint64
-	waiting map[uint64]chan<- *wire.Answer // each has room for all its answers
-}
-
-// newQuestions numbers them from anywhere: an answer to another leader's question must find nobody.
-func newQuestions() questions {
-	return questions{last: rand.Uint64(), waiting: map[uint64]chan<- *wire.Answer{}}
-}
-
-const attemptOver = "the attempt has ended"
-
-func (q *questions) put(answers chan<- *wire.Answer) (id uint64) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.last++
-	q.waiting[q.last] = answers
-	return q.last
-}
-
-func (q *questions) forget(id uint64) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	delete(q.waiting, id)
-}
-
-// answer tells who waits, once.
-func (q *questions) answer(a *wire.Answer) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if waits := q.waiting[a.ID]; waits != nil {
-		delete(q.waiting, a.ID)
-		waits <- a
-	}
-}
-
-// end tells everybody that no answer comes.
-func (q *questions) end() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for id, waits := range q.waiting {
-		waits <- &wire.Answer{ID: id, Problem: attemptOver}
-	}
-	clear(q.waiting)
+	return h.link.ask(ctx, r, *q), r, nil
 }
 
 // spec is what the current version says of a function. Any goroutine may ask.

@@ -174,7 +174,7 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 // standing returns the values of the job's metrics.
 func (s *jobStatus) standing() standing {
 	e := s.epochs
-	now := standing{tally: e.tally, state: s.life.State(), attempt: s.store.attempt.Attempt, committed: e.committed, restarts: s.restarts}
+	now := standing{state: s.life.State(), attempt: s.store.attempt.Attempt, committed: e.committed, restarts: s.restarts}
 	if s.life.Phase() == lifecycle.Active {
 		now.running = s.tasks.since
 	}

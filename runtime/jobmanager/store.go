@@ -84,6 +84,10 @@ func (s *jobStore) created() { s.claimed, s.claimedWith = true, s.record.Sequenc
 // version returns the current version.
 func (s *jobStore) version() *registry.Version { return s.record.Version(s.record.Current) }
 
+func (s *jobStore) head() logHead {
+	return logHead{manifest: s.manifest, term: s.term, attempt: s.attempt}
+}
+
 // countQuota updates the job's use of its namespace's quota. A resume or a deployment ends a sleep
 // as soon as it is recorded.
 func (s *jobStore) countQuota() {
@@ -124,10 +128,10 @@ func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
 // resolveConflict examines a write error. If another JobManager wrote first and this one is still
 // the leader, it adopts the other's record and returns errOvertaken.
 func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
-	if !s.env.leads || !errors.Is(err, checkpoint.ErrExists) {
+	if !s.env.leader.elected || !errors.Is(err, checkpoint.ErrExists) {
 		return err
 	}
-	if superseded := s.env.config.Superseded; superseded != nil {
+	if superseded := s.env.leader.superseded; superseded != nil {
 		replaced, checkErr := superseded(ctx)
 		if checkErr != nil {
 			return checkErr

@@ -3,11 +3,13 @@ package jobmanager
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // sweepEvery is the number of epochs between sweeps, each of which lists the job's directory.
@@ -15,55 +17,41 @@ const sweepEvery = 64
 
 // sweeper deletes expired manifests and unreferenced files.
 type sweeper struct {
-	handle *jobHandle
-	store  *jobStore
-
-	sweeping   bool
+	sweeping   atomic.Bool
 	sinceSweep int // epochs
 }
 
 // due counts a committed epoch and reports whether it is time to sweep.
 func (s *sweeper) due() bool {
 	s.sinceSweep++
-	return s.sinceSweep >= planted.Limit(sweepEvery, 6)
+	return s.sinceSweep >= planted.Limit(sweepEvery, 6) && !s.sweeping.Load()
 }
 
-// sweep starts a sweep in the background. It keeps the files of compactions from manifest
-// oldestCompaction on, and of triggers from undecided on.
-func (s *sweeper) sweep(ctx context.Context, oldestCompaction, undecided uint64) {
-	if s.sweeping {
-		return
-	}
-	s.sweeping, s.sinceSweep = true, 0
-	inUse := s.namesInUse(oldestCompaction, undecided)
-	newest, retain := s.store.manifest.Number, uint64(max(s.store.version().Job.Checkpoints.Retain, 1))
-	oldest := newest + 1 - min(retain, newest) // fixed here, like inUse: a savepoint that begins meanwhile reads later manifests
-	age := s.store.version().Job.Checkpoints.RetainFor
-	manifests, left := s.store.manifests, s.abandoned()
-	s.handle.env.background.Go(func() error {
-		err := manifests.Reclaim(ctx, left)
+// plan returns a sweep, which the caller must run and may run in the background. What it keeps is
+// fixed now: a savepoint that begins meanwhile reads later manifests.
+func (s *sweeper) plan(log *checkpoint.Log, at logHead, job *functions.Job, inUse func(name string) bool) func(context.Context) error {
+	s.sweeping.Store(true)
+	s.sinceSweep = 0
+	newest, retain, age := at.manifest.Number, uint64(max(job.Checkpoints.Retain, 1)), job.Checkpoints.RetainFor
+	oldest := newest + 1 - min(retain, newest)
+	return func(ctx context.Context) error {
+		defer s.sweeping.Store(false)
+		err := log.Reclaim(ctx, at.abandoned())
 		if err == nil && age > 0 {
-			oldest, err = manifests.Since(ctx, time.Now().Add(-age), newest+1-min(functions.MaxRetain, newest), oldest)
+			oldest, err = log.Since(ctx, time.Now().Add(-age), newest+1-min(functions.MaxRetain, newest), oldest)
 		}
-		if err == nil {
-			err = manifests.Sweep(ctx, oldest, inUse)
+		if err != nil {
+			return err
 		}
-		s.handle.inbox.Put(func(context.Context) error {
-			s.sweeping = false
-			if err != nil && ctx.Err() == nil {
-				s.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
-			}
-			return nil
-		})
-		return nil
-	})
+		return log.Sweep(ctx, oldest, inUse)
+	}
 }
 
 // abandoned matches the files that failed epochs, compactions and attempts may have left;
 // namesInUse then protects those still needed. Files of a later term or attempt belong to a new
 // leader.
-func (s *sweeper) abandoned() func(name string) bool {
-	own, term, attempt := registry.FilesPrefix(s.store.record.UID), s.store.term, s.store.attempt.Attempt
+func (at logHead) abandoned() func(name string) bool {
+	own, term, attempt := registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt
 	return func(name string) bool {
 		for _, directory := range []string{"data/", "base/"} {
 			if of, by, ok := makerOf(name, own+directory); ok {
@@ -76,12 +64,12 @@ func (s *sweeper) abandoned() func(name string) bool {
 
 // namesInUse matches the files that are pinned or that a future manifest may list. This includes
 // the segments that an adopted attempt spilled under an earlier term.
-func (s *sweeper) namesInUse(oldestCompaction, undecided uint64) func(name string) bool {
-	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(s.store.record.UID), s.store.term, s.store.attempt.Attempt)
-	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(s.store.record.UID), s.store.term, s.store.attempt.Attempt)
-	spill, term, attempt := registry.FilesPrefix(s.store.record.UID)+"spill/", s.store.term, s.store.attempt.Attempt
+func (at logHead) namesInUse(pinned map[*checkpoint.Manifest]bool, oldestCompaction, undecided uint64) func(name string) bool {
+	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt)
+	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt)
+	spill, term, attempt := registry.FilesPrefix(at.attempt.Job)+"spill/", at.term, at.attempt.Attempt
 	wanted := map[string]bool{}
-	for m := range s.store.pinned {
+	for m := range pinned {
 		for _, ref := range m.Files() {
 			wanted[ref.Name] = true
 		}

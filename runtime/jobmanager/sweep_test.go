@@ -2,13 +2,12 @@ package jobmanager
 
 import (
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -16,21 +15,17 @@ import (
 func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 	const own = "jobs/ab12/"
 	storage := &checkpoint.MemoryStorage{}
-	store := &jobStore{
-		record: &registry.Record{UID: "ab12", Current: 1, Versions: []registry.Version{{Version: wire.Version{Number: 1}}}},
-		term:   7, attempt: wire.Attempt{Job: "ab12", Attempt: 4}, manifests: checkpoint.OpenLog(storage, own),
+	log := checkpoint.OpenLog(storage, own)
+	at := logHead{
+		term: 7, attempt: wire.Attempt{Job: "ab12", Attempt: 4},
 		manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
-		pinned:   map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true},
 	}
-	env := &environment{config: Config{Storage: storage, Log: slog.New(slog.DiscardHandler)}}
-	c := &checkpointer{
-		compactor: compactor{store: store, fold: &compaction{started: 28}},
-		sweeper:   sweeper{handle: newHandle(env, store.record), store: store},
-	}
-	if _, err := store.manifests.Latest(t.Context()); err != nil {
+	pinned := map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true}
+	c := &compactor{fold: &compaction{started: 28}}
+	if _, err := log.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.manifests.Append(t.Context(), store.manifest); err != nil {
+	if err := log.Append(t.Context(), at.manifest); err != nil {
 		t.Fatal(err)
 	}
 	stay := strings.Fields(`
@@ -50,8 +45,8 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.sweeper.sweep(t.Context(), c.compactor.oldest(), 12) // trigger 12 is in progress
-	if err := env.background.Wait(); err != nil {
+	inUse := at.namesInUse(pinned, c.oldest(at), 12) // trigger 12 is in progress
+	if err := new(sweeper).plan(log, at, &functions.Job{}, inUse)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	left, err := storage.List(t.Context(), own)

@@ -63,14 +63,14 @@ func (o observer) Timeline(ctx context.Context, job string, function functions.T
 // startCapture passes a watch to the running tasks, and reports whether the next invocation will be
 // captured. Tasks that start later get it from taskSet.start.
 func startCapture(ctx context.Context, h *jobHandle, w *timeline.Watch) bool {
-	r := h.route.Load()
+	r := h.link.current()
 	if r == nil {
 		return h.holds.Load()
 	}
 	if w.Confirmed(r.attempt) {
 		return true
 	}
-	answers := r.poll(ctx, h, wire.Query{Watch: &w.Request})
+	answers := h.link.poll(ctx, r, wire.Query{Watch: &w.Request})
 	if answers == nil || slices.ContainsFunc(answers, func(a *wire.Answer) bool { return !a.Watching }) {
 		return false
 	}
