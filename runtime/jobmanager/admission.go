@@ -9,14 +9,12 @@ import (
 )
 
 // NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
-func (m *Manager) NamespaceOf(ctx context.Context, name string) (string, error) {
-	if h := m.env.jobs.get(name); h != nil {
-		if job := h.owned.Load().job; job != nil {
-			return job.Namespace, nil
-		}
+func (m *Manager) NamespaceOf(_ context.Context, name string) (string, error) {
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return "", err
 	}
-	view, err := m.Job(ctx, name)
-	return view.Namespace, err
+	return h.specification().Namespace, nil
 }
 
 // policy decides which brokers, hosts, files and secrets a job may use. It can change at any time,

@@ -31,7 +31,7 @@ type autoscaler struct {
 // run returns when ctx ends.
 func (a *autoscaler) run(ctx context.Context) {
 	for {
-		if spec := a.handle.owned.Load().job.Autoscale; spec != nil && spec.WithDefaults() != a.spec {
+		if spec := a.handle.specification().Autoscale; spec != nil && spec.WithDefaults() != a.spec {
 			a.spec, a.policy = spec.WithDefaults(), autoscale.NewPolicy(spec)
 		}
 		select {
@@ -44,7 +44,7 @@ func (a *autoscaler) run(ctx context.Context) {
 }
 
 func (a *autoscaler) observe(ctx context.Context) {
-	job := a.handle.owned.Load().job
+	job := a.handle.specification()
 	if job.Autoscale == nil || job.Autoscale.WithDefaults() != a.spec {
 		return
 	}

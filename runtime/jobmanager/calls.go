@@ -157,7 +157,7 @@ func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, e
 
 // turnAway is the answer to a call of a job that does not run.
 func (h *jobHandle) turnAway(function string) router.Answer {
-	if rests := h.rests.Load(); rests != nil {
+	if rests := h.stoppedProblem(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
 	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",

@@ -67,7 +67,7 @@ func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
 func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
 	c := wire.NewCall(call, id, h.env.endpoint.Name())
 	c.Attempt = r.attempt
-	_, key := h.owned.Load().job.StoredAddress(call.Type, call.Key)
+	_, key := h.specification().StoredAddress(call.Type, call.Key)
 	if !h.env.endpoint.TrySend(r.place(key), c) {
 		h.env.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
@@ -81,7 +81,7 @@ func waking(m *Manager, next router.Dispatch) router.Dispatch {
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
 		answer, err := next(ctx, call)
 		if err == nil && foundNoTask(answer.Problem) {
-			if h := m.env.jobs.owner(call); h != nil && h.owned.Load().job.Autoscale != nil {
+			if h := m.env.jobs.owner(call); h != nil && h.specification().Autoscale != nil {
 				return m.Call(ctx, call)
 			}
 		}

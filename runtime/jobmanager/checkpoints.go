@@ -49,32 +49,15 @@ type OutboxView struct {
 
 // kept reads a manifest of a job that is kept.
 func (h *jobHandle) kept(ctx context.Context, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
-	log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) { return j.store.manifests, nil })
+	info, err := h.inspect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := log.Get(ctx, number)
+	c, err := info.Log.Get(ctx, number)
 	if errors.Is(err, checkpoint.ErrNotExist) {
 		err = unknownCheckpoint(h.name, number)
 	}
-	return log, c, err
-}
-
-// pin is kept for who reads all of it: no sweep that begins later removes its files before release.
-func (h *jobHandle) pin(ctx context.Context, number uint64) (log *checkpoint.Log, c *checkpoint.Manifest, release func(), err error) {
-	if log, c, err = h.kept(ctx, number); err != nil {
-		return nil, nil, nil, err
-	}
-	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { j.store.pinned[c] = true; return struct{}{}, nil }); err != nil {
-		h.unpin(c)
-		return nil, nil, nil, err
-	}
-	return log, c, func() { h.unpin(c) }, nil
-}
-
-// unpin releases a manifest, also one that is still to be pinned for somebody who has gone.
-func (h *jobHandle) unpin(c *checkpoint.Manifest) {
-	h.post(func(_ context.Context, j *master) error { delete(j.store.pinned, c); return nil })
+	return info.Log, c, err
 }
 
 func unknownCheckpoint(job string, number uint64) error {
@@ -95,9 +78,9 @@ func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, 
 
 // Checkpoint describes one manifest that is kept.
 func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (CheckpointDetail, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return CheckpointDetail{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return CheckpointDetail{}, err
 	}
 	log, c, err := h.kept(ctx, number)
 	if err != nil {
@@ -161,11 +144,15 @@ func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoin
 
 // VerifyCheckpoint reads every section of every file that a manifest names, and compares it with its checksum.
 func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint64) (CheckpointView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return CheckpointView{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return CheckpointView{}, err
 	}
-	log, c, release, err := h.pin(ctx, number)
+	log, c, err := h.kept(ctx, number)
+	if err != nil {
+		return CheckpointView{}, err
+	}
+	_, release, err := h.pin(ctx, c)
 	if err != nil {
 		return CheckpointView{}, err
 	}
@@ -175,9 +162,9 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 
 // DiffCheckpoints compares the state of two checkpoints that are kept.
 func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uint64) (CheckpointDiff, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return CheckpointDiff{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return CheckpointDiff{}, err
 	}
 	return h.diff(ctx, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
 }

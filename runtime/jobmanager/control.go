@@ -41,47 +41,45 @@ func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 
 // Job describes one job; its figures are asked of its tasks.
 func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return JobView{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return JobView{}, err
 	}
 	h.history.AwaitLoaded(ctx)
 	view, err := h.job(ctx)
 	if err != nil || view.State != Running {
 		return view, err
 	}
-	r, err := m.env.jobs.current(ctx, name)
-	if err != nil || r == nil {
-		return view, err
-	}
-	view.Schedules = upcoming(r.Version(r.Current).Job.Schedules, time.Now())
+	view.Schedules = upcoming(h.specification().Schedules, time.Now())
 	return view, nil
 }
 
 // Versions lists the versions that are kept, the oldest first.
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
-	return with(ctx, m.env.jobs, name, func(j *master) ([]VersionView, error) {
-		views := []VersionView{}
-		for _, v := range j.store.record.Versions {
-			views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == j.store.record.Current, Spec: v.Job})
-		}
-		return views, nil
-	})
+	_, info, err := m.env.jobs.inspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	views := []VersionView{}
+	for _, v := range info.Record.Versions {
+		views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == info.Record.Current, Spec: v.Job})
+	}
+	return views, nil
 }
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	manifests, err := with(ctx, m.env.jobs, name, func(j *master) (*checkpoint.Log, error) { return j.store.manifests, nil })
+	_, info, err := m.env.jobs.inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	kept, err := manifests.List(ctx)
+	kept, err := info.Log.List(ctx)
 	if err != nil {
 		return nil, err
 	}
 	views := []CheckpointView{}
 	for _, number := range kept {
-		c, err := manifests.Get(ctx, number)
+		c, err := info.Log.Get(ctx, number)
 		if err != nil {
 			continue // swept since it was listed
 		}
@@ -107,40 +105,42 @@ func checkpointView(c *checkpoint.Manifest) CheckpointView {
 
 // Lanes shows the publishers of a job's exactly-once output.
 func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return nil, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return nil, err
 	}
 	answers := h.stats(ctx)
-	return ask(ctx, h, func(j *master) ([]LaneView, error) {
-		addresses := addressesOf(&j.store.version().Job)
-		live := map[string]wire.Lane{}
-		for _, a := range answers {
-			for _, lane := range a.Stats.Lanes {
-				live[lane.ID] = lane
-			}
+	info, err := h.inspect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addresses := addressesOf(&info.Version.Job)
+	live := map[string]wire.Lane{}
+	for _, a := range answers {
+		for _, lane := range a.Stats.Lanes {
+			live[lane.ID] = lane
 		}
-		views := []LaneView{}
-		if j.store.manifest == nil { // the log is damaged, or in doubt until a new term reads it
-			return views, nil
-		}
-		for _, lane := range j.store.manifest.Lanes {
-			view := LaneView{ID: lane.ID, Task: lane.Task, Cluster: addresses[lane.Cluster], Published: lane.Published}
-			if l, running := live[lane.ID]; running {
-				view.Pending, view.Bytes, view.Error = l.Pending, l.Bytes, l.Error
-				if l.Pending == 0 {
-					view.Published = j.store.manifest.Number
-				}
-			} else if len(lane.Outboxes) > 0 {
-				view.Pending = lane.Outboxes[0].Number
-			}
-			if r := j.store.refusedRecord; r != nil && r.Lane == lane.ID {
-				view.Error = fmt.Sprintf("record %d for topic %s was rejected: %s", r.Record, r.Topic, r.Cause)
-			}
-			views = append(views, view)
-		}
+	}
+	views := []LaneView{}
+	if info.Manifest == nil { // the log is damaged, or in doubt until a new term reads it
 		return views, nil
-	})
+	}
+	for _, lane := range info.Manifest.Lanes {
+		view := LaneView{ID: lane.ID, Task: lane.Task, Cluster: addresses[lane.Cluster], Published: lane.Published}
+		if l, running := live[lane.ID]; running {
+			view.Pending, view.Bytes, view.Error = l.Pending, l.Bytes, l.Error
+			if l.Pending == 0 {
+				view.Published = info.Manifest.Number
+			}
+		} else if len(lane.Outboxes) > 0 {
+			view.Pending = lane.Outboxes[0].Number
+		}
+		if r := info.Refused; r != nil && r.Lane == lane.ID {
+			view.Error = fmt.Sprintf("record %d for topic %s was rejected: %s", r.Record, r.Topic, r.Cause)
+		}
+		views = append(views, view)
+	}
+	return views, nil
 }
 
 // addressesOf are the addresses of a job's clusters, by the key that lanes name them with.
@@ -155,16 +155,12 @@ func addressesOf(job *functions.Job) map[string]string {
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
 // it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return nil, status.UnknownJob(name)
-	}
-	// Behind its turn, what the master has done is told.
-	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
+	h, _, err := m.env.jobs.inspect(ctx, name) // waits for the events of earlier requests
+	if err != nil {
 		return nil, err
 	}
 	if wait {
-		h.history.Await(ctx, h.over, after)
+		h.history.Await(ctx, h.done(), after)
 	}
 	h.history.Flush(ctx)
 	events, ok := h.history.After(after)

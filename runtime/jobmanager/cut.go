@@ -26,35 +26,19 @@ func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
 	if at != "" && err != nil {
 		return h.savedCut(ctx, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Windows: windowsOf(h.owned.Load().job)}}
-	if at != "" {
-		var log *checkpoint.Log
-		c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
-		if log, c.Manifest, c.release, err = h.pin(ctx, number); err != nil {
-			return nil, err
-		}
-	}
-	latest := new(checkpoint.Manifest) // each reader releases its own
-	c.Dictionary, err = ask(ctx, h, func(j *master) (functions.Dictionary, error) {
-		if at == "" {
-			m, err := lastCommitted(ctx, j.store)
-			if err != nil {
-				return functions.Dictionary{}, status.Error(status.Unavailable, "job-not-running", "the last checkpoint is not known",
-					fmt.Sprintf("cannot read the checkpoints of job %s: %v; see weir jobs %[1]s", j.name, err))
-			}
-			*latest = *m
-			j.store.pinned[latest] = true
-		}
-		return *j.store.record.Dictionary(), nil
-	})
+	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Windows: windowsOf(h.specification())}}
 	if at == "" {
-		c.Lookups, c.Manifest, c.release = h.lookups, latest, func() { h.unpin(latest) }
+		c.Lookups = h.lookups
+		c.Manifest, c.Dictionary, c.release, err = h.pinLatest(ctx)
+		return c, err
 	}
-	if err != nil {
-		c.release()
+	var log *checkpoint.Log
+	if log, c.Manifest, err = h.kept(ctx, number); err != nil {
 		return nil, err
 	}
-	return c, nil
+	c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
+	c.Dictionary, c.release, err = h.pin(ctx, c.Manifest)
+	return c, err
 }
 
 // lastCommitted returns the newest manifest. After a failed write, as on a full disk, only the
@@ -85,18 +69,19 @@ func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.owned.Load().job)}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.specification())}, release: release}, nil
 }
 
 // related is what the states of a savepoint are called now. One with other numbers for them, or other key groups, than the job has is refused: states are compared by
 // both.
 func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
-	same, err := ask(ctx, h, func(j *master) (same bool, _ error) {
-		names, same = j.store.record.Dictionary().Rename(&s.Dictionary)
-		return same && s.KeyGroups == j.store.version().Job.KeyGroups, nil
-	})
-	if err != nil || same {
+	info, err := h.inspect(ctx)
+	if err != nil {
 		return names, err
+	}
+	names, same := info.Record.Dictionary().Rename(&s.Dictionary)
+	if same && s.KeyGroups == info.Version.Job.KeyGroups {
+		return names, nil
 	}
 	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
 		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.name))

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -38,47 +40,39 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 		return DeployedView{}, err
 	}
 	plan, err := m.deployer.plan(ctx, job, current, &options)
-	if err != nil || options.DryRun || plan.view.Unchanged {
-		if plan == nil {
+	if err != nil {
+		return DeployedView{}, err
+	}
+	if plan.view.DryRun = options.DryRun; options.DryRun {
+		return plan.view, nil
+	}
+	if plan.view.Unchanged {
+		h, err := m.env.jobs.find(job.Name)
+		if err != nil {
 			return DeployedView{}, err
 		}
-		plan.view.DryRun = options.DryRun
-		if err == nil && !options.DryRun {
-			return m.revive(ctx, plan.view)
-		}
-		return plan.view, err
+		return h.revive(ctx, plan.view)
 	}
 	release, err := m.deployer.proposeUse(job, current != nil)
 	if err != nil {
 		return DeployedView{}, err
 	}
 	defer release()
-	view := func(checkpoint uint64, restarted bool) DeployedView {
-		v := plan.view
-		v.Checkpoint, v.Restarted = checkpoint, restarted
-		return v
-	}
-	done := make(chan changed, 1)
 	if current == nil {
-		return m.deployer.create(ctx, job, plan, view, done)
+		return m.deployer.create(ctx, plan)
 	}
 	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
 	h := m.env.jobs.get(job.Name)
 	if h == nil {
 		return DeployedView{}, deleted
 	}
-	h.post(func(ctx context.Context, j *master) error {
-		err := options.outdated(j.store.record)
-		if err == nil && (plan.next.Number <= j.store.record.Latest() || !plan.current(j.store.record)) {
+	deployed, err := h.deploy(ctx, plan.view, func(r *registry.Record) (*registry.Version, error) {
+		err := options.outdated(r)
+		if err == nil && (plan.next.Number <= r.Latest() || !plan.current(r)) {
 			err = status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
 		}
-		if err != nil {
-			done <- changed{err: err}
-			return nil
-		}
-		return j.advance(ctx, j.rollout.deploy(plan.next, view, done))
+		return plan.next, err
 	})
-	deployed, err := h.await(ctx, done)
 	if h.gone(err) {
 		err = deleted
 	}
@@ -87,8 +81,8 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 
 // revive restarts a failed job that is deployed again unchanged, because the upload may have
 // repaired its modules.
-func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
-	_, err := m.verb(ctx, view.Job, func(ctx context.Context, j *master) error {
+func (h *jobHandle) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
+	err := h.change(ctx, func(ctx context.Context, j *master) error {
 		if err := j.alive(ctx); err != nil {
 			return err
 		}
@@ -104,7 +98,10 @@ func (m *Manager) revive(ctx context.Context, view DeployedView) (DeployedView, 
 		}
 		return j.resume(ctx)
 	})
-	return view, err
+	if err != nil { // the master may still be writing to view
+		return DeployedView{}, err
+	}
+	return view, nil
 }
 
 // deployer does the part of a deployment that runs in the caller's goroutine: checking the job and
@@ -129,33 +126,52 @@ func (d *deployer) proposeUse(job *functions.Job, exists bool) (func(), error) {
 // createLimit bounds the write of a job's first record, including the storage's retries.
 const createLimit = time.Minute
 
-func (d *deployer) create(ctx context.Context, job *functions.Job, plan *plan, view func(uint64, bool) DeployedView, done chan changed) (DeployedView, error) {
+func (d *deployer) create(ctx context.Context, plan *plan) (DeployedView, error) {
 	if plan.savepoint != nil {
 		if err := plan.savepoint.Sync(ctx, d.env.config.Storage); err != nil {
 			return DeployedView{}, err
 		}
 	}
-	above, err := d.env.registry.Vacate(ctx, job.Name)
-	if errors.Is(err, checkpoint.ErrExists) && d.env.leader.elected {
-		return DeployedView{}, d.pickUp(ctx, job.Name, err)
-	}
+	h, err := d.register(ctx, plan.next, plan.from)
 	if err != nil {
 		return DeployedView{}, err
 	}
-	r := registry.NewRecord(newUID(), above, plan.next, plan.from)
+	return h.deployFirst(ctx, plan.view, d.env.jobs.add)
+}
+
+// createFork creates one of a shadow's jobs. It stays stopped until its first round.
+func (d *deployer) createFork(ctx context.Context, fork *functions.Job, names *functions.Dictionary, from registry.Origin) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit)
+	defer cancel()
+	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
+	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
+	if err == nil {
+		d.env.jobs.add(h)
+	}
+	return err
+}
+
+// register writes a job's first record. The caller must add the job to the directory.
+func (d *deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*jobHandle, error) {
+	above, err := d.env.registry.Vacate(ctx, first.Job.Name)
+	if errors.Is(err, checkpoint.ErrExists) && d.env.leader.elected {
+		return nil, d.pickUp(ctx, first.Job.Name, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r := registry.NewRecord(newUID(), above, first, from)
+	if first.Shadow != nil { // round 0 is complete, and no task starts
+		r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true
+	}
 	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // finish even if the caller leaves, or the record would have no master
 	defer cancel()
 	if err := d.env.registry.Save(saving, r); err != nil {
-		d.env.config.Log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", job.Name, "err", err)
+		d.env.config.Log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", first.Job.Name, "err", err)
 		d.env.jobs.keepUnmade(r)
-		return DeployedView{}, err
+		return nil, err
 	}
-	j := newMaster(d.env, r, false)
-	j.store.created()
-	j.events.created()
-	j.rollout.change = &change{version: plan.next.Number, view: func(checkpoint uint64, _ bool) DeployedView { return view(checkpoint, false) }, done: done}
-	d.env.jobs.add(j.handle)
-	return j.handle.await(ctx, done)
+	return d.env.create(r), nil
 }
 
 // pickUp takes over a job that the previous leader created after this one loaded the registry.
@@ -167,7 +183,7 @@ func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
 	if r == nil || r.Deleted {
 		return cause
 	}
-	d.env.jobs.add(newMaster(d.env, r, true).handle)
+	d.env.jobs.add(d.env.load(r))
 	return status.Error(status.Conflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 

@@ -22,20 +22,21 @@ type directory struct {
 	byName   map[string]*jobHandle
 	byUID    map[string]*jobHandle
 	proposal map[string][]ownedFunction         // functions of the deployments in progress, by job
+	reserved map[*jobHandle][]ownedFunction     // functions of both versions during a rollout
 	unmade   map[ownedFunction]*registry.Record // first records whose write failed but may have taken effect
-	start    func(*master)                      // nil once Run is ending
+	start    func(*jobHandle)                   // nil once Run is ending
 	stopping bool
 }
 
 func newDirectory(records *registry.Registry) *directory {
 	return &directory{
 		registry: records, ready: make(chan struct{}), byName: map[string]*jobHandle{}, byUID: map[string]*jobHandle{},
-		proposal: map[string][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
+		proposal: map[string][]ownedFunction{}, reserved: map[*jobHandle][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
 	}
 }
 
 // runWith sets the function that starts the master of an added job.
-func (d *directory) runWith(start func(*master)) {
+func (d *directory) runWith(start func(*jobHandle)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.start = start
@@ -72,10 +73,10 @@ func (d *directory) add(h *jobHandle) {
 	maps.DeleteFunc(d.unmade, func(_ ownedFunction, r *registry.Record) bool { return r.Name == h.name })
 	d.owners.changes.Add(1)
 	if d.start == nil {
-		close(h.over)
+		h.abandon()
 		return
 	}
-	d.start(h.master)
+	d.start(h)
 }
 
 // forget removes a deleted job.
@@ -83,6 +84,7 @@ func (d *directory) forget(h *jobHandle) {
 	d.mu.Lock()
 	delete(d.byName, h.name)
 	delete(d.byUID, h.uid)
+	delete(d.reserved, h)
 	d.mu.Unlock()
 	d.owners.changes.Add(1)
 }
@@ -113,46 +115,34 @@ func (d *directory) all() []*jobHandle {
 	return all
 }
 
-// each queues do for the master of every job.
-func (d *directory) each(do func(*master)) {
-	for _, h := range d.all() {
-		h.post(func(_ context.Context, j *master) error { do(j); return nil })
-	}
-}
-
-// with is ask for the job with a name.
-func with[T any](ctx context.Context, d *directory, name string, do func(*master) (T, error)) (T, error) {
-	h := d.get(name)
-	if h == nil {
-		var zero T
-		return zero, status.UnknownJob(name)
-	}
-	return ask(ctx, h, do)
-}
-
-// change is jobHandle.change for the job with a name.
-func (d *directory) change(ctx context.Context, name string, do func(context.Context, *master) error) error {
-	h := d.get(name)
-	if h == nil {
-		return status.UnknownJob(name)
-	}
-	return h.change(ctx, do)
-}
-
 // current returns a copy of a job's record, or nil if there is no such job.
 func (d *directory) current(ctx context.Context, name string) (*registry.Record, error) {
-	h := d.get(name)
-	if h == nil {
+	_, info, err := d.inspect(ctx, name)
+	if status.Is(err, "unknown-job") {
 		return nil, nil
 	}
-	r, err := ask(ctx, h, func(j *master) (*registry.Record, error) {
-		r := *j.store.record
-		return &r, nil
-	})
-	if h.gone(err) {
-		return nil, nil
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	return info.Record, nil
+}
+
+// find returns the job with a name, or an error for the client.
+func (d *directory) find(name string) (*jobHandle, error) {
+	if h := d.get(name); h != nil {
+		return h, nil
+	}
+	return nil, status.UnknownJob(name)
+}
+
+// inspect returns the job with a name, and its state.
+func (d *directory) inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error) {
+	h, err := d.find(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	info, err := h.inspect(ctx)
+	return h, info, err
 }
 
 // metrics returns the measurements of all jobs.

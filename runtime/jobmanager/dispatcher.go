@@ -1,7 +1,6 @@
 package jobmanager
 
 import (
-	"context"
 	"fmt"
 	"sync/atomic"
 
@@ -26,13 +25,17 @@ func (d *dispatcher) route(r wire.Received) {
 	case *wire.Gone:
 		if r.From == d.env.resources {
 			d.env.surveys.lost()
-			d.env.jobs.each((*master).resourcesLost)
+			for _, h := range d.env.jobs.all() {
+				h.resourcesLost()
+			}
 		}
 		d.lost(r.From)
 		return
 	case *wire.Here:
 		if d.env.config.Resources != "" && r.From == d.env.resources {
-			d.env.jobs.each((*master).resourcesConnected)
+			for _, h := range d.env.jobs.all() {
+				h.resourcesConnected()
+			}
 		}
 		return
 	case *wire.Leave:
@@ -63,20 +66,12 @@ func (d *dispatcher) route(r wire.Received) {
 		h.link.deliver(a)
 		return
 	}
-	h.post(func(ctx context.Context, j *master) error {
-		if attempt != j.store.attempt {
-			dismiss(j.env.endpoint, r.From, r.Message)
-			j.env.instruments.countStale()
-			j.log.Debug("stale message dropped", "from", r.From, "attempt", attempt.Attempt)
-			return nil
-		}
-		return j.receive(ctx, r.From, r.Message)
-	})
+	h.deliver(r.From, r.Message)
 }
 
 func (d *dispatcher) lost(taskManager string) {
 	for _, h := range d.env.jobs.all() {
-		h.post(func(ctx context.Context, j *master) error { return j.lost(ctx, taskManager) })
+		h.taskManagerLost(taskManager)
 	}
 }
 
@@ -91,14 +86,7 @@ func (d *dispatcher) leaves(taskManager string) {
 		}
 	}
 	for _, h := range all {
-		h.post(func(ctx context.Context, j *master) error {
-			if j.tasks.uses(taskManager) { // Free is not sent
-				return j.advance(ctx, j.rollout.vacate(taskManager))
-			}
-			j.rollout.warmWithout(taskManager)
-			free()
-			return nil
-		})
+		h.vacate(taskManager, free)
 	}
 	free()
 }
@@ -120,7 +108,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
-	if h.holds.Load() {
+	if h.holding() {
 		return h.hold(call, tell)
 	}
 	r := h.link.current()

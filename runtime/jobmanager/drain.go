@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
 
 // drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
@@ -24,16 +23,18 @@ func (m *Manager) Drain(ctx context.Context) error {
 	m.env.jobs.refuseNewWork()
 	left := m.env.jobs.all()
 	for _, h := range left {
-		h.post(func(ctx context.Context, j *master) error { return j.fire(ctx, lifecycle.Drain) })
+		h.drain()
 	}
 	notice := time.NewTimer(drainNotice)
 	defer notice.Stop()
 	for len(left) > 0 {
 		select {
-		case <-left[0].over: // at rest, or deleted meanwhile
+		case <-left[0].done(): // stopped, or deleted meanwhile
 			left = left[1:]
 		case <-notice.C:
-			m.env.jobs.tellHoldups()
+			for _, h := range left {
+				h.logHoldup(drainLimit)
+			}
 		case <-ctx.Done():
 			m.env.config.Log.Warn("timed out waiting for final checkpoints; those jobs will resume from their last checkpoint without data loss", "limit", drainLimit)
 			return nil
@@ -41,16 +42,6 @@ func (m *Manager) Drain(ctx context.Context) error {
 	}
 	m.env.jobs.flushHistories(ctx)
 	return nil
-}
-
-// tellHoldups logs what each job waits for that has not come to rest.
-func (d *directory) tellHoldups() {
-	for _, h := range d.all() {
-		h.post(func(_ context.Context, j *master) error { // a master that has ended does not take it
-			j.log.Warn("job has not stopped yet", "for", j.status.waitReason(), "limit", drainLimit)
-			return nil
-		})
-	}
 }
 
 // flushHistories waits briefly for the events of all jobs to be stored.

@@ -30,21 +30,15 @@ type DroppedState struct {
 // may be asked for again when it did not come to its end.
 func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
 	dropped := DroppedState{Function: function.String(), State: state}
-	var ids []uint16
-	var inUse error
-	var anybody functions.TypeName // the question goes to a function as all do, but concerns none
-	err := m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) (err error) {
-		anybody = j.store.version().Job.Modules[0].Description.Functions[0].Type
-		ids, inUse, err = freeStateName(ctx, j, functions.StateKey{Function: function, State: state}, by)
-		return err
-	})
+	h, err := m.env.jobs.find(name)
 	if err != nil {
 		return dropped, err
 	}
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return dropped, status.UnknownJob(name)
+	freed, err := h.freeState(ctx, functions.StateKey{Function: function, State: state}, by)
+	if err != nil {
+		return dropped, err
 	}
+	anybody := h.specification().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
 	c, err := h.cut(ctx, "")
 	if err != nil {
 		return dropped, err
@@ -52,7 +46,7 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	defer c.release()
 	err = h.askOwners(ctx, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
 		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
-			for values := range slices.Chunk(left(block, ids, &err), erasedTogether) {
+			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {
 				dropped.Values += len(values)
 				address := values[0].Key
 				if values[0].State&functions.MapEntries != 0 {
@@ -64,7 +58,7 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 		})
 	})
 	if err == nil && dropped.Values == 0 {
-		err = inUse
+		err = freed.InUse
 	}
 	return dropped, err
 }

@@ -26,9 +26,9 @@ type StateEdit struct {
 // mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
 // that they cannot take is refused.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return StateView{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return StateView{}, err
 	}
 	if h.isRemote(function) {
 		return editRemoteState(ctx, m, name, function, key, edit)
@@ -120,7 +120,7 @@ func (h *jobHandle) enter(ctx context.Context, e Event) error {
 		if rests := j.status.stoppedProblem(); rests != nil {
 			return rests
 		}
-		if err := j.claim(ctx); err != nil { // the storage gets events of who has the job
+		if err := j.claim(ctx); err != nil { // only the job's owner stores events
 			return err
 		}
 		j.events.note(e.Kind, e.Detail)
@@ -129,8 +129,7 @@ func (h *jobHandle) enter(ctx context.Context, e Event) error {
 	if err != nil {
 		return err
 	}
-	// Behind its turn, what the master has noted is told.
-	if _, err := ask(ctx, h, func(j *master) (struct{}, error) { return struct{}{}, nil }); err != nil {
+	if _, err := h.inspect(ctx); err != nil { // the event is appended at the end of that turn
 		return err
 	}
 	if !h.history.Sync(ctx) {

@@ -82,3 +82,16 @@ func (e *environment) askResources(request wire.Message) bool {
 	e.endpoint.Send(e.resources, request)
 	return e.endpoint.Reaches(e.resources)
 }
+
+// load returns the handle of a stored job. Its master is not running yet.
+func (e *environment) load(r *registry.Record) *jobHandle {
+	return newMaster(e, r, e.leader.elected).handle
+}
+
+// create is Load for a job whose first record this JobManager has just written.
+func (e *environment) create(r *registry.Record) *jobHandle {
+	j := newMaster(e, r, false)
+	j.store.created()
+	j.events.created()
+	return j.handle
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 type (
@@ -39,26 +38,28 @@ type graphSamples struct{ before, now *autoscale.Sample }
 // Graph returns a job's nodes and edges with their current load. For a job that has stopped or is
 // sleeping, it returns the counts of the last attempt.
 func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
-	h := g.jobs.get(name)
-	if h == nil {
-		return GraphView{}, status.UnknownJob(name)
+	h, err := g.jobs.find(name)
+	if err != nil {
+		return GraphView{}, err
 	}
 	samples := h.measure(ctx)
-	return ask(ctx, h, func(j *master) (GraphView, error) {
-		var now, before []wire.TaskLoad
-		switch m := j.store.manifest; {
-		case m == nil || m.Version != j.store.record.Current: // the counts refer to other nodes
-		case samples != nil && samples.now.Attempt == j.store.attempt:
-			now, before = samples.now.Load.Tasks, samples.before.Load.Tasks
-		case m.Final:
-			now = j.tasks.finalLoad
-		}
-		view := graph.Build(&j.store.version().Version, now, before)
-		if now != nil {
-			view.Attempt = j.store.attempt.Attempt
-		}
-		return view, nil
-	})
+	info, err := h.inspect(ctx)
+	if err != nil {
+		return GraphView{}, err
+	}
+	var now, before []wire.TaskLoad
+	switch m := info.Manifest; {
+	case m == nil || m.Version != info.Record.Current: // the counts refer to other nodes
+	case samples != nil && samples.now.Attempt == info.Attempt:
+		now, before = samples.now.Load.Tasks, samples.before.Load.Tasks
+	case m.Final:
+		now = info.FinalLoad
+	}
+	view := graph.Build(&info.Version.Version, now, before)
+	if now != nil {
+		view.Attempt = info.Attempt.Attempt
+	}
+	return view, nil
 }
 
 // measure returns recent samples, or nil if the tasks are not running or do not respond.

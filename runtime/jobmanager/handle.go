@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -26,12 +27,11 @@ type jobHandle struct {
 	history   *eventlog.Log
 	lookups   *checkpoint.Lookups
 
-	master *master    // only for functions that run in its goroutine
-	finish finishHold // likewise
+	master *master // only for functions that run in its goroutine
 	inbox  *wire.Inbox[func(context.Context) error]
 	over   chan struct{} // closed when the master has exited
 
-	owned   atomic.Pointer[ownership]
+	current atomic.Pointer[functions.Job]
 	rests   atomic.Pointer[router.Problem] // the response to calls while the job is stopped
 	latest  atomic.Pointer[checkpoint.Manifest]
 	offered atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
@@ -54,6 +54,33 @@ func newHandle(env *environment, r *registry.Record) *jobHandle {
 		lookups: checkpoint.NewLookups(env.config.Storage),
 	}
 }
+
+// specification returns the job's current version, which must not be changed.
+func (h *jobHandle) specification() *functions.Job { return h.current.Load() }
+
+// done returns a channel that is closed when the master has exited.
+func (h *jobHandle) done() <-chan struct{} { return h.over }
+
+// deleted reports whether the job has left the directory.
+func (h *jobHandle) deleted() bool { return h.env.jobs.get(h.name) != h }
+
+// holding reports whether requests must wake the job and wait until it runs.
+func (h *jobHandle) holding() bool { return h.holds.Load() }
+
+// stoppedProblem returns the error for requests to a stopped job, or nil if it is meant to run.
+func (h *jobHandle) stoppedProblem() *router.Problem { return h.rests.Load() }
+
+// latestManifest returns the last manifest that this process committed or ran from, or nil.
+func (h *jobHandle) latestManifest() *checkpoint.Manifest { return h.latest.Load() }
+
+// offeredEpoch returns the last epoch whose manifest may be visible, committed or not.
+func (h *jobHandle) offeredEpoch() uint64 { return h.offered.Load() }
+
+// run runs the master until ctx ends, or the job is drained or deleted.
+func (h *jobHandle) run(ctx context.Context) error { return h.master.run(ctx) }
+
+// abandon fails all requests to a master that will never run.
+func (h *jobHandle) abandon() { close(h.over) }
 
 // post queues do for the master's goroutine. An error from do ends the master's term.
 func (h *jobHandle) post(do func(context.Context, *master) error) {
@@ -91,7 +118,7 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 		return answer, nil
 	default:
 	}
-	if h.env.jobs.get(h.name) != h {
+	if h.deleted() {
 		return answer, status.UnknownJob(h.name)
 	}
 	return answer, status.Stopping("try again after it restarts; weir jobs " + h.name + " will show whether a change took effect")
@@ -137,7 +164,7 @@ func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedVie
 
 // gone reports whether err only means that the job was deleted after it was looked up.
 func (h *jobHandle) gone(err error) bool {
-	return status.Is(err, "unknown-job") && h.env.jobs.get(h.name) != h
+	return status.Is(err, "unknown-job") && h.deleted()
 }
 
 // job returns the job's view, with statistics from its tasks.

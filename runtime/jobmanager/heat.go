@@ -52,7 +52,11 @@ func (o observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
 		}
 		tasks = pollHeat(ctx, h)
 	}
-	return ask(ctx, h, func(j *master) (KeyHeat, error) { return mergeHeat(&j.store.version().Version, tasks), nil })
+	info, err := h.inspect(ctx)
+	if err != nil {
+		return KeyHeat{}, err
+	}
+	return mergeHeat(&info.Version.Version, tasks), nil
 }
 
 // pollHeat returns the estimates of all tasks, or nil.

@@ -34,7 +34,7 @@ func (o observer) DeleteDeadLetters(ctx context.Context, job string, ids []strin
 	if err != nil {
 		return DeletedLetters{}, err
 	}
-	release, err := r.reopen(ctx)
+	release, err := r.handle.reopen(ctx)
 	defer release()
 	if err != nil {
 		return DeletedLetters{}, err

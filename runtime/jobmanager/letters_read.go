@@ -64,11 +64,13 @@ type jobLetters struct {
 }
 
 func openLetters(ctx context.Context, env *environment, name string) (*jobLetters, error) {
-	r, err := with(ctx, env.jobs, name, func(j *master) (*jobLetters, error) {
-		return &jobLetters{handle: j.handle, job: j.store.version().Job, created: j.store.record.CreatedAt.Truncate(time.Millisecond), inherited: j.store.record.Inherited()}, nil
-	})
-	if err != nil || shadow.IsFork(name) { // a fork writes none
-		return r, err
+	h, info, err := env.jobs.inspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r := &jobLetters{handle: h, job: info.Version.Job, created: info.Record.CreatedAt.Truncate(time.Millisecond), inherited: info.Record.Inherited()}
+	if shadow.IsFork(name) { // a fork writes none
+		return r, nil
 	}
 	c, err := r.handle.cut(ctx, "")
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 )
 
@@ -17,15 +18,14 @@ type finishHold struct {
 
 // reopen keeps a bounded job running until release is called. If the job has finished at the end of
 // its input, reopen starts it first; a user could not, because it would finish again at once.
-func (r *jobLetters) reopen(ctx context.Context) (release func(), err error) {
-	if !r.job.Bounded() || IsShadowJob(r.job.Name) {
+func (h *jobHandle) reopen(ctx context.Context) (release func(), err error) {
+	if !h.specification().Bounded() || shadow.IsFork(h.name) {
 		return func() {}, nil
 	}
-	h := r.handle
-	h.post(func(context.Context, *master) error { h.finish.holders++; return nil })
+	h.post(func(_ context.Context, j *master) error { j.finish.holders++; return nil })
 	release = func() {
 		h.post(func(ctx context.Context, j *master) error {
-			if h.finish.holders--; h.finish.idle && h.finish.attempt == j.store.attempt {
+			if j.finish.holders--; j.finish.idle && j.finish.attempt == j.store.attempt {
 				return j.finishIdle(ctx)
 			}
 			return nil

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
 )
 
@@ -27,9 +26,9 @@ const (
 // Logs yields the recent log lines and failures of a job's functions, including those of earlier
 // attempts.
 func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return err
 	}
 	for position := 0; ; {
 		for range logQueries {
@@ -52,7 +51,7 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-h.over:
+		case <-h.done():
 			return nil
 		case <-time.After(logPoll):
 		}

@@ -120,7 +120,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}()
 	defer close(m.env.surveys.over)
 	defer m.shadows.open(inner)()
-	m.env.jobs.runWith(func(j *master) { group.Go(func() error { return j.run(inner) }) })
+	m.env.jobs.runWith(func(h *jobHandle) { group.Go(func() error { return h.run(inner) }) })
 	if err := m.load(ctx); err != nil {
 		if ctx.Err() != nil { // canceled during startup
 			return nil
@@ -175,7 +175,7 @@ func (m *Manager) load(ctx context.Context) error {
 			m.env.reaper.schedule(r)
 			continue
 		}
-		m.env.jobs.add(newMaster(m.env, r, m.env.leader.elected).handle)
+		m.env.jobs.add(m.env.load(r))
 	}
 	return nil
 }

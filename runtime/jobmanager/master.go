@@ -45,6 +45,7 @@ type master struct {
 	status   *jobStatus
 	sleeper  *sleeper
 	upstream *upstreamGate
+	finish   finishHold
 	takeover *takeover // nil unless one is in progress
 }
 

@@ -114,7 +114,7 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) 
 // finishIdle stops a job whose bounded ingresses are exhausted. It works like a user's stop, so
 // that it survives a crash and the final checkpoint includes any calls that arrived meanwhile.
 func (j *master) finishIdle(ctx context.Context) error {
-	if j.handle.finish.holders > 0 {
+	if j.finish.holders > 0 {
 		return nil
 	}
 	if !j.life.Steady() || j.store.record.Desired != lifecycle.WantRunning {

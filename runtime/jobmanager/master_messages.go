@@ -131,7 +131,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}
-	j.handle.finish.attempt, j.handle.finish.idle = j.store.attempt, e.Idle()
+	j.finish.attempt, j.finish.idle = j.store.attempt, e.Idle()
 	if e.Idle() {
 		j.inbox.Put(j.finishIdle) // after this commit's output is released
 	}
@@ -211,14 +211,4 @@ func (j *master) resourcesLost() {
 		j.waits(&wire.Waiting{Attempt: j.store.attempt, For: "slots: " + resourcesUnreachable})
 	}
 	j.rollout.resourcesLost()
-}
-
-// resourcesConnected repeats the job's slots, or its request, to a remote ResourceManager.
-func (j *master) resourcesConnected() {
-	switch {
-	case j.life.Phase() == lifecycle.Requesting:
-		j.requestSlots()
-	case j.tasks.slotsOf != wire.Attempt{}:
-		j.tasks.holdSlots()
-	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 const (
@@ -31,17 +30,15 @@ type MigratedState struct {
 // asked for again when it did not come to its end.
 func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
 	migrated := MigratedState{Function: function.String()}
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return migrated, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return migrated, err
 	}
 	atOnce := migrating
-	moves, err := ask(ctx, h, func(j *master) ([]string, error) {
-		if j.store.version().Job.Checkpoints.Interval > 0 {
-			atOnce = migratingSlowly
-		}
-		return migrationsOf(j, function)
-	})
+	if h.specification().Checkpoints.Interval > 0 {
+		atOnce = migratingSlowly
+	}
+	moves, err := h.migrations(ctx, function)
 	if err != nil {
 		return migrated, err
 	}
@@ -61,22 +58,6 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	migrated.Left, err = h.unmoved(ctx, function, moves, func([][]byte) {})
 	migrated.Keys = max(before-migrated.Left, 0)
 	return migrated, err
-}
-
-// moves are the states whose values a function of the running version moves to others.
-func migrationsOf(j *master, function functions.TypeName) ([]string, error) {
-	if err := settledVersion(j, "the previous version may still write values; migrate the state after the change completes"); err != nil {
-		return nil, err
-	}
-	spec, err := j.handle.spec(function)
-	if err != nil {
-		return nil, err
-	}
-	if len(spec.Moves) == 0 {
-		return nil, status.Error(status.Conflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
-			"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.record.Current, j.name, function))
-	}
-	return spec.Moves, nil
 }
 
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at

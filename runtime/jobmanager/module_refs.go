@@ -43,7 +43,7 @@ func (m moduleRefs) SavepointModules(ctx context.Context) (map[string]bool, erro
 	}
 	for _, h := range m.env.jobs.all() {
 		if shadow.IsFork(h.name) {
-			addDigests(digests, h.owned.Load().job)
+			addDigests(digests, h.specification())
 		}
 	}
 	return digests, err

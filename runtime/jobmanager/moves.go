@@ -7,7 +7,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -27,24 +26,16 @@ type MoveView struct {
 }
 
 // foresee completes the view of a dry run: what would become of the state of a job that runs, with so many tasks.
-func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView) error {
-	h := d.env.jobs.get(name)
-	if h == nil {
-		return status.UnknownJob(name)
-	}
-	var before []string
-	question, err := ask(ctx, h, func(j *master) (*wire.Survey, error) {
-		if j.life.Phase() == lifecycle.Active {
-			for _, place := range j.tasks.placeOf {
-				before = append(before, place.Endpoint)
-			}
-		}
-		return &wire.Survey{Job: j.store.record.UID, Tasks: view.Tasks, Placement: j.store.version().Job.Placement}, nil
-	})
-	if err != nil || before == nil { // it restarts: what it has in memory is gone
+func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView) error {
+	info, err := h.inspect(ctx)
+	if err != nil || info.Phase != lifecycle.Active { // without tasks, there is no state in memory to move
 		return err
 	}
-	found, err := d.env.surveys.ask(ctx, question)
+	var before []string
+	for _, place := range info.Places {
+		before = append(before, place.Endpoint)
+	}
+	found, err := d.env.surveys.ask(ctx, &wire.Survey{Job: h.uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
 	if err != nil {
 		return err
 	}
@@ -52,16 +43,16 @@ func (d *deployer) foresee(ctx context.Context, name string, view *DeployedView)
 		view.Waiting = "slots: " + found.Short
 		return nil
 	}
-	c, err := h.cut(ctx, "")
+	m, _, release, err := h.pinLatest(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.release()
-	state, err := checkpoint.OpenState(ctx, d.env.config.Storage, c.Manifest, time.Now().UnixMilli())
+	defer release()
+	state, err := checkpoint.OpenState(ctx, d.env.config.Storage, m, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}
-	view.Plan = planOf(before, found.Places, c.Manifest.KeyGroups, state.Bytes)
+	view.Plan = planOf(before, found.Places, m.KeyGroups, state.Bytes)
 	return state.Close()
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/weir-run/weir/runtime/internal/shadow"
 )
 
 // JobSummary is a job's current state with its latest sample.
@@ -68,7 +70,18 @@ func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
 // Overview summarizes all jobs by name, or only the named one. It sends nothing to the tasks, and a
 // job whose master is blocked delays it by at most observeTimeout.
 func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, error) {
-	jobs := slices.DeleteFunc(slices.Clone(o.shared.jobs.all()), func(h *jobHandle) bool { return h.name != only && (only != "" || IsShadowJob(h.name)) })
+	jobs := slices.DeleteFunc(o.shared.jobs.all(), func(h *jobHandle) bool { return h.name != only && (only != "" || shadow.IsFork(h.name)) })
+	return summarize(ctx, jobs, func(h *jobHandle) *sampled {
+		if r := h.sampler.latest(); r != nil {
+			return &r.sampled
+		}
+		return nil
+	})
+}
+
+// summarize asks the masters of jobs for their summaries concurrently. latest returns a job's last
+// measurement, or nil. Deleted jobs are left out, and a blocked master is not waited for.
+func summarize(ctx context.Context, jobs []*jobHandle, latest func(*jobHandle) *sampled) ([]JobSummary, error) {
 	answers := make([]chan JobSummary, len(jobs))
 	for i, h := range jobs {
 		answers[i] = make(chan JobSummary, 1)
@@ -77,7 +90,7 @@ func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, erro
 			continue
 		}
 		h.post(func(_ context.Context, j *master) error {
-			answers[i] <- j.status.overview()
+			answers[i] <- j.status.overview(latest(h))
 			return nil
 		})
 	}
@@ -102,7 +115,7 @@ func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, erro
 
 // blockedSummary describes a job without the help of its master, which blocks only on storage.
 func blockedSummary(h *jobHandle) JobSummary {
-	job, severity := h.owned.Load().job, "warning"
+	job, severity := h.specification(), "warning"
 	view := JobView{Name: h.name, Namespace: job.Namespace, Parallelism: job.Parallelism, State: cmp.Or(h.history.LastTransition().State, Created)}
 	w := h.writing.Load()
 	if stalled, overdue := w.stalled(); overdue {
@@ -122,12 +135,12 @@ func summaryOf(v *JobView) JobSummary {
 	}
 }
 
-func (s *jobStatus) overview() JobSummary {
+func (s *jobStatus) overview(r *sampled) JobSummary {
 	view := s.summary()
 	s.events.showHistory(&view)
-	summary, r := summaryOf(&view), s.handle.sampler.latest()
+	summary := summaryOf(&view)
 	if r == nil || r.attempt != s.store.attempt || view.State != Running {
-		r = &reading{}
+		r = &sampled{}
 	} else {
 		summary.Gauges, summary.SampledAt, summary.Failures = r.gauges, r.at, r.stats.Failures
 		summary.Keys, summary.StateBytes = r.stats.Keys, r.stats.StateBytes
@@ -137,7 +150,7 @@ func (s *jobStatus) overview() JobSummary {
 }
 
 // problem returns the job's most serious problem, or nil.
-func (s *jobStatus) problem(view *JobView, r *reading) *JobProblem {
+func (s *jobStatus) problem(view *JobView, r *sampled) *JobProblem {
 	p := s.progress(time.Now(), &r.stats)
 	switch code, reason := p.diagnose(); {
 	case view.State == Failed:

@@ -40,14 +40,6 @@ func functionsOf(job *functions.Job) (all []ownedFunction) {
 	return all
 }
 
-// ownership is which function types a job has.
-type ownership struct {
-	functions []ownedFunction
-	job       *functions.Job // the current version, which nobody changes
-	// kept are those of the version that a change brings, and of the one that may come back: no other job gets them, and no call finds them.
-	kept []ownedFunction
-}
-
 // propose keeps a job from being deployed twice at once, and other jobs from its functions: a new one has no master to do so yet. The
 // first return value gives it back.
 func (d *directory) propose(job *functions.Job) (func(), error) {
@@ -78,9 +70,19 @@ func (d *directory) addFunctions(h *jobHandle, next *functions.Job) error {
 	if err := d.contested(next); err != nil {
 		return err
 	}
-	h.keepFunctions(slices.Concat(functionsOf(next), h.owned.Load().functions))
+	d.reserved[h] = slices.Concat(functionsOf(next), functionsOf(h.specification()))
 	return nil
 }
+
+// releaseFunctions ends a job's reservation. It keeps the functions of its current version.
+func (d *directory) releaseFunctions(h *jobHandle) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.reserved, h)
+}
+
+// versionChanged must be called after a job's current version may have changed.
+func (d *directory) versionChanged() { d.owners.changes.Add(1) }
 
 // keepUnmade keeps the functions of a job whose first record may be there though its write failed: the next JobManager would run it.
 func (d *directory) keepUnmade(r *registry.Record) {
@@ -131,8 +133,7 @@ func (d *directory) contested(job *functions.Job) error {
 		mine[f] = true
 	}
 	for _, h := range d.byName {
-		owned := h.owned.Load()
-		for _, f := range slices.Concat(owned.functions, owned.kept) {
+		for _, f := range slices.Concat(functionsOf(h.specification()), d.reserved[h]) {
 			if mine[f] && h.name != job.Name {
 				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, h.name, f.namespace)
 			}
@@ -148,13 +149,6 @@ func (d *directory) contested(job *functions.Job) error {
 	return nil
 }
 
-// keepFunctions keeps those of some versions for the job, whichever becomes the current one, until it is called with nil.
-func (h *jobHandle) keepFunctions(kept []ownedFunction) {
-	owned := *h.owned.Load()
-	owned.kept = kept
-	h.owned.Store(&owned)
-}
-
 // owner is the job of a tenant that has a function, or nil.
 func (d *directory) owner(call *router.Call) *jobHandle {
 	changes := d.owners.changes.Load()
@@ -162,7 +156,7 @@ func (d *directory) owner(call *router.Call) *jobHandle {
 	if known == nil || known.changes != changes {
 		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*jobHandle{}}
 		for _, h := range slices.Backward(d.all()) { // of two with the same function, which two leaders may have made, the first has it
-			for _, f := range h.owned.Load().functions {
+			for _, f := range functionsOf(h.specification()) {
 				known.jobs[f] = h
 			}
 		}

@@ -56,7 +56,7 @@ func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (Redri
 	if r.view.Unfit = unfit; len(chosen) == 0 {
 		return r.view, nil
 	}
-	release, err := r.reopen(ctx)
+	release, err := r.handle.reopen(ctx)
 	defer release()
 	for len(chosen) > 0 && err == nil {
 		n := 1
@@ -168,7 +168,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 	case answer.Problem != nil && kind == status.FunctionFailed:
 		v.Redriven, v.Failed = v.Redriven+1, v.Failed+1
 	case answer.Problem != nil:
-		if stopped := r.handle.rests.Load(); stopped != nil {
+		if stopped := r.handle.stoppedProblem(); stopped != nil {
 			return stopped
 		}
 		if r.named || kind != status.NotFound && kind != status.Malformed {

@@ -21,47 +21,46 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 // RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
 // It changes nothing if the version is already current.
 func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return JobView{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return JobView{}, err
 	}
 	if err := m.env.leader.check(ctx); err != nil {
 		return JobView{}, err
 	}
-	planned, err := ask(ctx, h, func(j *master) (registry.Record, error) { return *j.store.record, nil })
+	info, err := h.inspect(ctx)
 	if err != nil {
 		return JobView{}, err
 	}
+	planned := info.Record
 	if version == planned.Current {
 		return m.Job(ctx, name)
 	}
 	if version == 0 {
-		if version, err = previousVersion(ctx, &planned, h.history); err != nil {
+		if version, err = previousVersion(ctx, planned, h.history); err != nil {
 			return JobView{}, err
 		}
 	}
-	older, err := rollbackTarget(&planned, version)
+	older, err := rollbackTarget(planned, version)
 	if err == nil {
-		err = m.env.policy.admit(&older.Job, &planned)
+		err = m.env.policy.admit(&older.Job, planned)
 	}
 	if err != nil {
 		return JobView{}, err
 	}
-	carry, _ := planOffsets(ctx, &m.env.config, &planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
-	done := make(chan changed, 1)
-	h.post(func(ctx context.Context, j *master) error {
-		target, err := rollbackTarget(j.store.record, version)
-		if err == nil && j.store.record.Current != planned.Current {
+	carry, _ := planOffsets(ctx, &m.env.config, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
+	_, err = h.deploy(ctx, DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
+		target, err := rollbackTarget(r, version)
+		if err == nil && r.Current != planned.Current {
 			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
 		}
 		if err != nil {
-			done <- changed{err: err}
-			return nil
+			return nil, err
 		}
 		target.Offsets = carry
-		return j.advance(ctx, j.rollout.deploy(target, func(uint64, bool) DeployedView { return DeployedView{} }, done))
+		return target, nil
 	})
-	if _, err := h.await(ctx, done); err != nil {
+	if err != nil {
 		return JobView{}, err
 	}
 	return m.Job(ctx, name)

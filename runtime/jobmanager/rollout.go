@@ -60,8 +60,15 @@ type change struct {
 	before   registry.Record // the record before activation
 	failed   string          // the job's error, if it was failed before activation
 	failure  error           // why the version is being reverted
-	view     func(checkpoint uint64, restarted bool) DeployedView
+	planned  DeployedView
 	done     chan<- changed
+}
+
+// view returns the response for a version that runs from a checkpoint.
+func (c *change) view(checkpoint uint64, restarted bool) DeployedView {
+	v := c.planned
+	v.Checkpoint, v.Restarted = checkpoint, restarted && c.previous != 0
+	return v
 }
 
 // begun reports whether the version has become the current one. c may be nil.
@@ -82,7 +89,7 @@ type changed struct {
 
 // deploy starts a deployment. If only modules differ, they are swapped at a barrier; any other
 // change restarts the job from a final checkpoint.
-func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) DeployedView, done chan<- changed) rolloutStep {
+func (r *rollout) deploy(next *registry.Version, planned DeployedView, done chan<- changed) rolloutStep {
 	if r.change != nil {
 		done <- changed{err: status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
 		return stepNone
@@ -101,7 +108,7 @@ func (r *rollout) deploy(next *registry.Version, view func(uint64, bool) Deploye
 		done <- changed{err: err}
 		return stepNone
 	}
-	r.change = &change{version: next.Number, next: next, previous: r.store.record.Current, asked: time.Now(), release: release, view: view, done: done}
+	r.change = &change{version: next.Number, next: next, previous: r.store.record.Current, asked: time.Now(), release: release, planned: planned, done: done}
 	if !r.life.Steady() {
 		return stepReplace
 	}
@@ -240,7 +247,7 @@ func (r *rollout) finish(view DeployedView, err error) {
 		return
 	}
 	r.change = nil
-	r.handle.keepFunctions(nil)
+	r.env.jobs.releaseFunctions(r.handle)
 	if c.release != nil {
 		c.release()
 	}

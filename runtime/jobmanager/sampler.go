@@ -60,7 +60,7 @@ func sampleJobs(ctx context.Context, env *environment) {
 		var polls sync.WaitGroup
 		for _, h := range jobs {
 			switch r, s := h.link.current(), &h.sampler; {
-			case r == nil && h.holds.Load():
+			case r == nil && h.holding():
 				s.add(h, at, nil, min(limit, sleepingEntries))
 			case r == nil:
 				s.add(h, at, nil, limit)
@@ -98,7 +98,7 @@ func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
 	if now != nil {
 		sample.Running, sample.Gauges = true, now.gauges
 	}
-	if m := h.latest.Load(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
+	if m := h.latestManifest(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
 		sample.Watermark = max(m.EventTime.Input, 0)
 	}
 	s.mu.Lock()
@@ -109,26 +109,32 @@ func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
 
 // reading is an immutable copy of the counters of an attempt.
 type reading struct {
-	attempt    wire.Attempt
-	at, polled time.Time // at is later if the job has been idle since it was polled
+	sampled
+	polled     time.Time // earlier than the sample's time if the job has been idle since
 	checkpoint uint64
-	stats      wire.Stats
-	held       []string
 	tasks      map[int]wire.TaskLoad // only the times
-	gauges     Gauges
+}
+
+// sampled is a measurement of the tasks of one attempt.
+type sampled struct {
+	attempt wire.Attempt
+	at      time.Time
+	stats   wire.Stats
+	held    []string // quota limits that throttle the tasks
+	gauges  Gauges
 }
 
 // stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
 // fixed checkpoint interval, work may precede its checkpoint by long. last may be nil.
 func (last *reading) stillIdle(h *jobHandle, r *route) bool {
-	return last != nil && last.attempt == r.attempt && last.gauges == Gauges{} && last.checkpoint == h.offered.Load() &&
+	return last != nil && last.attempt == r.attempt && last.gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
 		last.stats.UnsentFor == 0 && len(last.stats.Delays)+len(last.held) == 0 &&
-		time.Since(last.polled) < idlePoll && h.owned.Load().job.Checkpoints.Interval < series.Step
+		time.Since(last.polled) < idlePoll && h.specification().Checkpoints.Interval < series.Step
 }
 
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
 func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
-	now := &reading{attempt: r.attempt, checkpoint: h.offered.Load(), tasks: map[int]wire.TaskLoad{}}
+	now := &reading{sampled: sampled{attempt: r.attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
 	answers := h.link.poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil

@@ -8,11 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/internal/qualified"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -59,9 +57,9 @@ func checkName(name string) error {
 // CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
 // job's and the time. When the caller goes away it is completed all the same.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
-	h := m.env.jobs.get(job)
-	if h == nil {
-		return SavepointView{}, status.UnknownJob(job)
+	h, err := m.env.jobs.find(job)
+	if err != nil {
+		return SavepointView{}, err
 	}
 	if name == "" {
 		name = defaultName(job)
@@ -73,36 +71,11 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if err != nil {
 		return SavepointView{}, err
 	}
-	var begun atomic.Int32 // 1: by the master, which gives the name back; 2: it will not be
-	done := make(chan savingDone, 1)
-	h.post(func(ctx context.Context, j *master) error {
-		if !begun.CompareAndSwap(0, 1) {
-			return nil
-		}
-		answer := func(a savingDone) { release(); done <- a }
-		if live, err := j.savable(ctx); err != nil {
-			answer(savingDone{err: err})
-		} else if j.saver.begin(ctx, name, live, answer) {
-			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true}})
-		}
-		return nil
-	})
-	a, err := reply(ctx, h, done)
-	if err != nil && begun.CompareAndSwap(0, 2) {
-		release()
+	s, err := h.savepoint(ctx, name, release)
+	if err != nil {
 		return SavepointView{}, err
 	}
-	if err != nil { // one that has begun is answered, also behind the end of its master
-		select {
-		case a = <-done:
-		case <-ctx.Done():
-			return SavepointView{}, fmt.Errorf("savepoint %s is still in progress, see weir savepoints list: %w", name, ctx.Err())
-		}
-	}
-	if a.err != nil {
-		return SavepointView{}, a.err
-	}
-	return viewOf(a.savepoint), nil
+	return viewOf(s), nil
 }
 
 // StopWithSavepoint ends a job behind a final checkpoint, and makes a savepoint of that.
@@ -172,32 +145,22 @@ func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, er
 // usersOf are the jobs that read files of a savepoint, or are about to.
 func (d *directory) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
 	for _, h := range d.all() {
-		from, copied := false, false
-		log, err := ask(ctx, h, func(j *master) (*checkpoint.Log, error) {
-			if from = j.store.record.From != nil && j.store.record.From.Savepoint == s.Name; !from { // no manifest of its can name the files
-				return nil, nil
-			}
-			if j.saver.saving != nil && j.saver.saving.manifest != nil { // into another savepoint
-				copied = slices.ContainsFunc(j.saver.saving.manifest.Files(), func(ref checkpoint.FileRef) bool {
-					return strings.HasPrefix(ref.Name, s.Directory())
-				})
-			}
-			return j.store.manifests, nil
-		})
+		info, err := h.inspect(ctx)
 		if h.gone(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		if !from {
+		if from := info.Record.From; from == nil || from.Savepoint != s.Name {
 			continue
 		}
-		named, empty, err := log.Names(ctx, s.Directory())
+		named, empty, err := info.Log.Names(ctx, s.Directory())
 		if err != nil {
 			return nil, err
 		}
-		if named || copied || empty && from {
+		borrowed := func(ref checkpoint.FileRef) bool { return strings.HasPrefix(ref.Name, s.Directory()) }
+		if named || empty || info.Saving != nil && slices.ContainsFunc(info.Saving.Files(), borrowed) {
 			jobs = append(jobs, h.name)
 		}
 	}

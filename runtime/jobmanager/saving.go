@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/internal/failpoint"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -186,4 +188,36 @@ func (v *saver) close() {
 	if v.saving != nil {
 		v.saving.answer(savingDone{err: status.Stopping("after it restarts, check the savepoint with weir savepoints list")})
 	}
+}
+
+// savepoint writes a savepoint, and continues if ctx ends. It calls release when the name is no
+// longer in use.
+func (h *jobHandle) savepoint(ctx context.Context, name string, release func()) (*checkpoint.Savepoint, error) {
+	var taken atomic.Bool // whichever goroutine sets it must call release
+	done := make(chan savingDone, 1)
+	h.post(func(ctx context.Context, j *master) error {
+		if !taken.CompareAndSwap(false, true) {
+			return nil
+		}
+		answer := func(a savingDone) { release(); done <- a }
+		if live, err := j.savable(ctx); err != nil {
+			answer(savingDone{err: err})
+		} else if j.saver.begin(ctx, name, live, answer) {
+			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true}})
+		}
+		return nil
+	})
+	a, err := reply(ctx, h, done)
+	if err != nil && taken.CompareAndSwap(false, true) {
+		release()
+		return nil, err
+	}
+	if err != nil { // a savepoint that has started gets a response even if the master exits
+		select {
+		case a = <-done:
+		case <-ctx.Done():
+			return nil, fmt.Errorf("savepoint %s is still in progress, see weir savepoints list: %w", name, ctx.Err())
+		}
+	}
+	return a.savepoint, a.err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -13,19 +12,18 @@ import (
 // Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
 // wanted go on from there. A dry run says what becomes of the state. A job at rest stays so, and is refused.
 func (m *Manager) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
-	job, err := with(ctx, m.env.jobs, name, func(j *master) (functions.Job, error) {
-		job := j.store.version().Job
-		options.scales = j.store.record.Current
-		if rests := j.status.stoppedProblem(); rests != nil {
-			return job, rests
-		}
-		if j.life.State() == Sleeping { // the new version wakes it
-			return job, m.env.policy.admit(&job, j.store.record)
-		}
-		return job, nil
-	})
+	h, info, err := m.env.jobs.inspect(ctx, name)
 	if err != nil {
 		return DeployedView{}, err
+	}
+	if info.Stopped != nil {
+		return DeployedView{}, info.Stopped
+	}
+	job := info.Version.Job
+	if info.State == Sleeping { // the new version wakes it
+		if err := m.env.policy.admit(&job, info.Record); err != nil {
+			return DeployedView{}, err
+		}
 	}
 	if parallelism < 1 || parallelism > job.KeyGroups {
 		return DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(
@@ -35,10 +33,10 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 		return DeployedView{}, status.Error(status.Invalid, "parallelism", "invalid parallelism", fmt.Sprintf(
 			"job %s autoscales from %d to %d tasks; change autoscale in module.yaml and deploy it; nothing was changed", name, a.Clamp(1), a.Max))
 	}
-	job.Parallelism = parallelism
+	job.Parallelism, options.scales = parallelism, info.Record.Current
 	view, err := m.Deploy(ctx, &job, options)
 	if err == nil && options.DryRun && !view.Unchanged {
-		err = m.deployer.foresee(ctx, name, &view)
+		err = m.deployer.foresee(ctx, h, &view)
 	}
 	return view, err
 }

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
-	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
@@ -55,37 +53,14 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}
-	if err := f.add(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
+	if err := f.manager.deployer.createFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	from.Shadow = spec
-	if err := f.add(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
+	if err := f.manager.deployer.createFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	return spec, nil
-}
-
-func (f *shadowForks) add(ctx context.Context, fork *functions.Job, names *functions.Dictionary, from registry.Origin) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // as in deployer.create
-	defer cancel()
-	above, err := f.env.registry.Vacate(ctx, fork.Name)
-	if errors.Is(err, checkpoint.ErrExists) && f.env.leader.elected {
-		return f.manager.deployer.pickUp(ctx, fork.Name, err)
-	}
-	if err != nil {
-		return err
-	}
-	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
-	r := registry.NewRecord(newUID(), above, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
-	r.Desired, r.Discard, r.Exhausted = lifecycle.WantCanceled, true, true // round 0 is complete, and no task starts
-	if err := f.env.registry.Save(ctx, r); err != nil {
-		return err
-	}
-	j := newMaster(f.env, r, false)
-	j.store.created()
-	j.events.created()
-	f.env.jobs.add(j.handle)
-	return nil
 }
 
 // kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
@@ -111,11 +86,6 @@ func kafkaPositions(ctx context.Context, env *environment, m *checkpoint.Manifes
 	return positions, nil
 }
 
-// target returns the target of the last round that was started.
-func (f *shadowForks) target(ctx context.Context) (*shadow.Target, error) {
-	return with(ctx, f.env.jobs, f.job+shadow.Baseline, func(j *master) (*shadow.Target, error) { return j.store.version().Shadow, nil })
-}
-
 // advance runs the forks to a target, unless they have reached it. They take turns, to need fewer
 // slots.
 func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progress func(string)) error {
@@ -127,39 +97,42 @@ func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progre
 	return nil
 }
 
-// startRound starts a fork that is neither at the target nor on its way there.
-func startRound(ctx context.Context, j *master, target *shadow.Target) error {
-	if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
-		r.Versions = slices.Clone(r.Versions)
-		r.Version(r.Current).Shadow, r.Exhausted = target, false
-		if err := j.save(ctx, &r); err != nil {
-			return err
+// startRound starts a shadow's fork that is neither at the target nor on its way there.
+func (h *jobHandle) startRound(ctx context.Context, target *shadow.Target) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
+			r.Versions = slices.Clone(r.Versions)
+			r.Version(r.Current).Shadow, r.Exhausted = target, false
+			if err := j.save(ctx, &r); err != nil {
+				return err
+			}
 		}
-	}
-	if j.life.Phase() != lifecycle.Idle || roundComplete(j) {
-		return nil
-	}
-	return j.resume(ctx)
-}
-
-func roundComplete(j *master) bool {
-	return j.store.record.Exhausted && j.life.Phase() == lifecycle.Idle
+		if j.life.Phase() != lifecycle.Idle || j.store.record.Exhausted {
+			return nil
+		}
+		return j.resume(ctx)
+	})
 }
 
 // run runs one fork to a target. While the live job needs slots, the fork gives up its own.
 func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
+	fork, err := f.env.jobs.find(name)
+	if err != nil {
+		return err
+	}
 	for started, yielded := false, false; ; {
 		complete := false
-		starved, err := with(ctx, f.env.jobs, f.job, needsSlots)
+		_, live, err := f.env.jobs.inspect(ctx, f.job)
+		starved := err == nil && live.NeedsSlots
 		switch {
 		case err != nil || starved && yielded:
 		case starved:
 			progress("the live job is waiting for slots")
 			_, err = f.manager.CancelDiscarding(ctx, name)
 		case !started:
-			err = f.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error { return startRound(ctx, j, target) })
+			err = fork.startRound(ctx, target)
 		default:
-			complete, err = with(ctx, f.env.jobs, name, func(j *master) (bool, error) { return checkRound(j, progress) })
+			complete, err = checkRound(ctx, fork, progress)
 		}
 		if err != nil || complete {
 			return err
@@ -173,47 +146,44 @@ func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Targe
 	}
 }
 
-func needsSlots(j *master) (bool, error) {
-	return j.life.Phase() == lifecycle.Requesting || j.life.Phase() == lifecycle.Waiting && j.status.waitingFor != "", nil
-}
-
 // checkRound reports whether a fork has reached its target, or returns why it has stopped short.
-func checkRound(j *master, progress func(string)) (complete bool, _ error) {
-	switch reason := j.status.waitReason(); {
-	case roundComplete(j):
+func checkRound(ctx context.Context, fork *jobHandle, progress func(string)) (complete bool, _ error) {
+	info, err := fork.inspect(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case info.Phase == lifecycle.Idle && info.Record.Exhausted:
 		return true, nil
-	case j.life.Phase() == lifecycle.Idle:
-		return false, fmt.Errorf("%s is %s: %s", j.name, j.life.State(), cmp.Or(j.status.lastError, "see weir events "+j.name))
-	case reason != "":
-		progress(j.name + " is waiting for " + reason)
+	case info.Phase == lifecycle.Idle:
+		return false, fmt.Errorf("%s is %s: %s", fork.name, info.State, cmp.Or(info.LastError, "see weir events "+fork.name))
+	case info.WaitReason != "":
+		progress(fork.name + " is waiting for " + info.WaitReason)
 	default:
-		progress(j.name + " is catching up")
+		progress(fork.name + " is catching up")
 	}
 	return false, nil
 }
 
 // diff compares the forks' last checkpoints.
 func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
-	var snapshots []*statequery.Snapshot
+	var states []*statequery.Snapshot
 	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
-		h := f.env.jobs.get(name)
-		if h == nil {
-			return ShadowDiff{}, status.UnknownJob(name)
+		h, err := f.env.jobs.find(name)
+		if err != nil {
+			return ShadowDiff{}, err
 		}
 		c, err := h.cut(ctx, "")
 		if err != nil {
 			return ShadowDiff{}, err
 		}
 		defer c.release()
-		snapshots = append(snapshots, &c.Snapshot)
+		states = append(states, &c.Snapshot)
 	}
-	types, err := with(ctx, f.env.jobs, f.job+shadow.Candidate, func(j *master) (map[functions.StateKey]string, error) {
-		return j.store.record.StateTypes(), nil
-	})
+	_, candidate, err := f.env.jobs.inspect(ctx, f.job+shadow.Candidate)
 	if err != nil {
 		return ShadowDiff{}, err
 	}
-	return statequery.DiffForks(ctx, snapshots[0], snapshots[1], types)
+	return statequery.DiffForks(ctx, states[0], states[1], candidate.Record.StateTypes())
 }
 
 // remove retries removeOnce until ctx ends, and reports whether it succeeded.

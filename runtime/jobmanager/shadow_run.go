@@ -65,7 +65,7 @@ func (r *shadowRun) follow(ctx context.Context) {
 		case <-ctx.Done():
 		case <-r.wake:
 		case <-time.After(shadowPause):
-		case <-live.over:
+		case <-live.done():
 			if r.live() != nil { // the JobManager is shutting down, so keep the shadow
 				<-ctx.Done()
 			}
@@ -82,10 +82,11 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 	if err := cmp.Or(r.checkBase(ctx), r.admit()); err != nil {
 		return err
 	}
-	last, err := r.forks.target(ctx)
+	_, baseline, err := r.forks.env.jobs.inspect(ctx, r.forks.job+shadow.Baseline)
 	if err != nil {
 		return err
 	}
+	last := baseline.Version.Shadow
 	progress := func(detail string) { r.report(ShadowRunning, detail) }
 	if err := r.forks.advance(ctx, last, progress); err != nil { // finishes an interrupted round
 		return err
@@ -119,16 +120,16 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 
 // nextTarget reads the live job's last checkpoint. It does not involve the job's tasks.
 func nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*shadow.Target, error) {
-	c, err := live.cut(ctx, "")
+	m, _, release, err := live.pinLatest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer c.release()
-	next := &shadow.Target{Round: last.Round + 1, Checkpoint: c.Manifest.Number, Now: max(last.Now, time.Now().UnixMilli()), Watermark: functions.NoWatermark}
-	if c.Manifest.EventTime != nil {
-		next.Watermark = c.Manifest.EventTime.Input
+	defer release()
+	next := &shadow.Target{Round: last.Round + 1, Checkpoint: m.Number, Now: max(last.Now, time.Now().UnixMilli()), Watermark: functions.NoWatermark}
+	if m.EventTime != nil {
+		next.Watermark = m.EventTime.Input
 	}
-	next.Positions, err = kafkaPositions(ctx, live.env, c.Manifest, live.owned.Load().job)
+	next.Positions, err = kafkaPositions(ctx, live.env, m, live.specification())
 	return next, err
 }
 

@@ -32,11 +32,11 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 	if _, err := s.manager.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
 		return ShadowView{}, err
 	}
-	live := s.manager.env.jobs.get(next.Name)
-	if live == nil {
-		return ShadowView{}, status.UnknownJob(next.Name)
+	live, err := s.manager.env.jobs.find(next.Name)
+	if err != nil {
+		return ShadowView{}, err
 	}
-	base := live.owned.Load().job
+	base := live.specification()
 	if err := cmp.Or(checkShadow(base, next), s.manager.env.policy.admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}

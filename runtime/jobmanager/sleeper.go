@@ -186,7 +186,7 @@ func (s *sleeper) setSleeping(sleeping bool) {
 
 // endTurn makes the goroutines and the held calls follow the job's state.
 func (s *sleeper) endTurn(ctx context.Context) {
-	h, job, state := s.handle, s.handle.owned.Load().job, s.life.State()
+	h, job, state := s.handle, s.handle.specification(), s.life.State()
 	s.setSleeping(state == Sleeping)
 	if job.Autoscale == nil || s.life.Phase() == lifecycle.Idle {
 		s.autoscaler.stop()

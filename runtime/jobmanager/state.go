@@ -30,9 +30,9 @@ type StateRead struct {
 // State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
 // what is committed, for which it may wait.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return StateView{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return StateView{}, err
 	}
 	if h.isRemote(function) {
 		return readRemoteState(ctx, m, name, function, key, read)
@@ -102,14 +102,14 @@ func checkKey(key string) error {
 
 // currentState asks the task that has a key.
 func (h *jobHandle) currentState(ctx context.Context, q wire.Query) (StateView, error) {
-	if latest := h.latest.Load(); latest != nil && len(latest.Snapshots) > 0 {
-		q.Latest = max(latest.Snapshots[0].Number, h.offered.Load()) // a successor may have shown that one
+	if latest := h.latestManifest(); latest != nil && len(latest.Snapshots) > 0 {
+		q.Latest = max(latest.Snapshots[0].Number, h.offeredEpoch()) // a successor may have shown that one
 	}
 	a, err := h.askOwner(ctx, &q, readLimit)
 	if err != nil {
 		return StateView{}, err
 	}
-	return answered(&q, a, h.latest.Load()), nil
+	return answered(&q, a, h.latestManifest()), nil
 }
 
 // answered is what a task has answered, when this was the latest manifest.
@@ -130,12 +130,12 @@ func (h *jobHandle) knownState(ctx context.Context, q wire.Query) (view StateVie
 	limited, cancel := context.WithTimeout(ctx, glanceLimit)
 	defer cancel()
 	for limited.Err() == nil {
-		latest := h.latest.Load()
-		if latest == nil || len(latest.Snapshots) == 0 || h.link.current() == nil || h.holds.Load() {
+		latest := h.latestManifest()
+		if latest == nil || len(latest.Snapshots) == 0 || h.link.current() == nil || h.holding() {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
-		a, _, err := askOnce(limited, h, &q)
+		a, _, err := h.askOnce(limited, &q)
 		switch {
 		case err != nil || a == nil || a.Problem != "" || a.Refused != nil:
 			return view, false
@@ -153,7 +153,7 @@ func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Dura
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		a, asked, err := askOnce(limited, h, q)
+		a, asked, err := h.askOnce(limited, q)
 		switch {
 		case a != nil && a.Refused != nil:
 			return nil, a.Refused
@@ -194,9 +194,9 @@ func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx con
 
 // askOnce is askOwner for one attempt. There is no answer when none runs, and when ctx ends before; an error says that none is to begin. It goes past
 // the master, as calls do, which may be waiting for its storage.
-func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, of *route, err error) {
+func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of *route, err error) {
 	r := h.link.current()
-	if h.holds.Load() {
+	if h.holding() {
 		h.wake("its state was requested")
 		r = nil
 	}
@@ -212,7 +212,7 @@ func askOnce(ctx context.Context, h *jobHandle, q *wire.Query) (a *wire.Answer, 
 
 // spec is what the current version says of a function. Any goroutine may ask.
 func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, error) {
-	job := h.owned.Load().job
+	job := h.specification()
 	if job.EndpointFor(function) != nil {
 		function = function.AnyName()
 	}

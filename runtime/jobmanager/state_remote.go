@@ -12,7 +12,7 @@ import (
 
 // isRemote reports whether an endpoint of the job's current version runs a function.
 func (h *jobHandle) isRemote(function functions.TypeName) bool {
-	return h.owned.Load().job.EndpointFor(function) != nil
+	return h.specification().EndpointFor(function) != nil
 }
 
 func remoteKey(function functions.TypeName, key string) string {

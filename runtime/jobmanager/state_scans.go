@@ -5,7 +5,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
@@ -30,9 +29,9 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 }
 
 func readKeys(ctx context.Context, jobs *directory, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
-	h := jobs.get(name)
-	if h == nil {
-		return nil, nil, status.UnknownJob(name)
+	h, err := jobs.find(name)
+	if err != nil {
+		return nil, nil, err
 	}
 	spec, err := h.spec(function)
 	if err != nil {
@@ -50,9 +49,9 @@ func readKeys(ctx context.Context, jobs *directory, name string, function functi
 
 // CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
 func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return StateCounts{}, status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return StateCounts{}, err
 	}
 	c, err := h.cut(ctx, at)
 	if err != nil {
@@ -65,11 +64,11 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 // DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
 // names, until yield returns false. Only states that functions declare are compared.
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
-	h := m.env.jobs.get(name)
-	if h == nil {
-		return status.UnknownJob(name)
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return err
 	}
-	_, err := h.diff(ctx, from, to, yield)
+	_, err = h.diff(ctx, from, to, yield)
 	return err
 }
 
@@ -83,12 +82,9 @@ func (h *jobHandle) diff(ctx context.Context, from, to string, yield func(ValueD
 		defer c.release()
 		cuts[i] = c
 	}
-	var types map[functions.StateKey]string
-	if yield != nil {
-		var err error
-		if types, err = ask(ctx, h, func(j *master) (map[functions.StateKey]string, error) { return j.store.record.StateTypes(), nil }); err != nil {
-			return CheckpointDiff{}, err
-		}
+	info, err := h.inspect(ctx)
+	if err != nil {
+		return CheckpointDiff{}, err
 	}
-	return statequery.Diff(ctx, &cuts[0].Snapshot, &cuts[1].Snapshot, types, yield)
+	return statequery.Diff(ctx, &cuts[0].Snapshot, &cuts[1].Snapshot, info.Record.StateTypes(), yield)
 }

@@ -81,7 +81,7 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	p := s.progress(time.Now(), total)
 	view.Stalled, view.Delays = p.stall(), p.delays
 	s.events.showHistory(&view)
-	view.Problem = s.problem(&view, &reading{stats: *total, held: view.Held})
+	view.Problem = s.problem(&view, &sampled{stats: *total, held: view.Held})
 	return view
 }
 

@@ -97,14 +97,9 @@ func (s *jobStore) countQuota() {
 
 // publish makes the current version's functions and quota use visible to other goroutines.
 func (s *jobStore) publish() {
-	job := s.version().Job
 	s.countQuota()
-	var kept []ownedFunction
-	if owned := s.handle.owned.Load(); owned != nil {
-		kept = owned.kept
-	}
-	s.handle.owned.Store(&ownership{functions: functionsOf(&job), job: &job, kept: kept})
-	s.env.jobs.owners.changes.Add(1)
+	s.handle.current.Store(new(s.version().Job))
+	s.env.jobs.versionChanged()
 }
 
 // writeRecord makes r the job's record.

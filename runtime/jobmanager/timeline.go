@@ -65,7 +65,7 @@ func (o observer) Timeline(ctx context.Context, job string, function functions.T
 func startCapture(ctx context.Context, h *jobHandle, w *timeline.Watch) bool {
 	r := h.link.current()
 	if r == nil {
-		return h.holds.Load()
+		return h.holding()
 	}
 	if w.Confirmed(r.attempt) {
 		return true

@@ -109,7 +109,7 @@ func (d *directory) downstreamOf(name string) (jobs []*jobHandle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, h := range d.byName {
-		if slices.Contains(h.owned.Load().job.After, qualified.Name(name)) {
+		if slices.Contains(h.specification().After, qualified.Name(name)) {
 			jobs = append(jobs, h)
 		}
 	}
@@ -119,7 +119,7 @@ func (d *directory) downstreamOf(name string) (jobs []*jobHandle) {
 // inNamespace returns the job with a name, or nil if the namespace has none.
 func (d *directory) inNamespace(namespace, name string) *jobHandle {
 	for _, id := range []string{qualified.Join(name, namespace), name} {
-		if h := d.get(id); h != nil && h.owned.Load().job.Namespace == namespace {
+		if h := d.get(id); h != nil && h.specification().Namespace == namespace {
 			return h
 		}
 	}
@@ -137,7 +137,7 @@ func (d *directory) checkUpstream(job *functions.Job, current *registry.Record) 
 		switch h := d.inNamespace(job.Namespace, name); {
 		case h == nil:
 			problem = "does not exist in namespace " + job.Namespace + "; deploy it first"
-		case !h.owned.Load().job.Bounded():
+		case !h.specification().Bounded():
 			problem = "never finishes; it needs bounded ingresses only, and no schedule"
 		case d.waitsFor(h, qualified.Name(job.Name), map[*jobHandle]bool{}):
 			problem = "itself waits for " + job.Name + "; remove one of the dependencies"
@@ -155,7 +155,7 @@ func (d *directory) waitsFor(h *jobHandle, target string, seen map[*jobHandle]bo
 		return false
 	}
 	seen[h] = true
-	job := h.owned.Load().job
+	job := h.specification()
 	return slices.ContainsFunc(job.After, func(name string) bool {
 		return name == target || d.waitsFor(d.inNamespace(job.Namespace, name), target, seen)
 	})

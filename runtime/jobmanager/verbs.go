@@ -2,21 +2,30 @@ package jobmanager
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// verb runs a command in a job's master and returns the resulting view.
-func (m *Manager) verb(ctx context.Context, name string, do func(context.Context, *master) error) (JobView, error) {
-	if err := m.env.jobs.change(ctx, name, do); err != nil {
+// verb runs a command on a job and returns the resulting view.
+func (m *Manager) verb(ctx context.Context, name string, do func(*jobHandle) error) (JobView, error) {
+	h, err := m.env.jobs.find(name)
+	if err == nil {
+		err = do(h)
+	}
+	if err != nil {
 		return JobView{}, err
 	}
 	return m.Job(ctx, name)
+}
+
+// halt runs a command that stops a job, and waits until it has stopped.
+func (m *Manager) halt(ctx context.Context, name string, do func(*jobHandle) error) (JobView, error) {
+	if view, err := m.verb(ctx, name, do); err != nil {
+		return view, err
+	}
+	return m.rest(ctx, name)
 }
 
 // settlePoll is the interval at which a command checks whether its job has stopped.
@@ -45,102 +54,42 @@ func (m *Manager) rest(ctx context.Context, name string, states ...JobState) (Jo
 
 // Stop takes a final checkpoint, publishes all output and stops the job.
 func (m *Manager) Stop(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantFinished, false)
-	}); err != nil {
-		return view, err
-	}
-	return m.rest(ctx, name)
+	return m.halt(ctx, name, func(h *jobHandle) error { return h.end(ctx, lifecycle.WantFinished) })
 }
 
 // Cancel ends a job without a final checkpoint; what is committed is still published.
 func (m *Manager) Cancel(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantCanceled, false)
-	}); err != nil {
-		return view, err
-	}
-	return m.rest(ctx, name)
+	return m.halt(ctx, name, func(h *jobHandle) error { return h.end(ctx, lifecycle.WantCanceled) })
 }
 
 // Pause takes a final checkpoint, stops the tasks and releases their slots.
 func (m *Manager) Pause(ctx context.Context, name string) (JobView, error) {
-	if view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		return j.end(ctx, lifecycle.WantSuspended, false)
-	}); err != nil {
-		return view, err
-	}
-	return m.rest(ctx, name)
+	return m.halt(ctx, name, func(h *jobHandle) error { return h.end(ctx, lifecycle.WantSuspended) })
 }
 
 // Resume starts a job that is not running from its last checkpoint.
 func (m *Manager) Resume(ctx context.Context, name string) (JobView, error) {
-	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if !j.life.Inactive() || j.takeover != nil {
-			return status.Error(status.Conflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", name, j.life.State()))
-		}
-		return j.resume(ctx)
-	})
+	return m.verb(ctx, name, func(h *jobHandle) error { return h.resume(ctx) })
 }
 
 // Restart starts a new attempt. A running job takes a final checkpoint first.
 func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
-	return m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if j.life.Phase() == lifecycle.Idle {
-			return j.resume(ctx)
-		}
-		if j.life.Flushing() {
-			return canceling()
-		}
-		if j.store.record.Desired != lifecycle.WantRunning {
-			return status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
-		}
-		j.events.note(eventlog.Restart, "requested by a user")
-		return j.fire(ctx, lifecycle.Restart)
-	})
+	return m.verb(ctx, name, func(h *jobHandle) error { return h.restart(ctx) })
 }
 
 // Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	return m.env.jobs.change(ctx, name, func(ctx context.Context, j *master) error {
-		if !j.life.Inactive() || j.life.State() == Running || j.life.State() == Sleeping || j.takeover != nil {
-			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
-		}
-		if j.saver.saving != nil {
-			return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
-				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job after it completes", j.saver.saving.savepoint.Name, j.name))
-		}
-		if err := j.alive(ctx); j.life.Done() {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := j.reread(ctx); err != nil {
-			return err
-		}
-		if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
-			return err
-		}
-		return j.discard(ctx)
-	})
+	h, err := m.env.jobs.find(name)
+	if err != nil {
+		return err
+	}
+	return h.delete(ctx)
 }
 
 // Divert moves the record that suspended a job to the dead-letter topic, in the transaction of its
 // outbox, and resumes the job.
 func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, error) {
-	_, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != Suspended {
-			return status.Error(status.Conflict, "nothing-refused", "the lane has no rejected record",
-				fmt.Sprintf("job %s is %s and lane %s has no rejected record; see weir outbox list", name, j.life.State(), lane))
-		}
-		before := j.store.diverting
-		j.store.diverting = append(j.store.diverting, *j.store.refusedRecord) // an outbox may have several: all go at once
-		err := j.resume(ctx)
-		if status.Is(err, "quota-exceeded") {
-			j.store.diverting = before
-		}
-		return err
-	})
+	_, err := m.verb(ctx, name, func(h *jobHandle) error { return h.divert(ctx, lane) })
 	if err != nil {
 		return LaneView{}, err
 	}
@@ -159,18 +108,5 @@ func (m *Manager) Divert(ctx context.Context, name, lane string) (LaneView, erro
 // CancelDiscarding cancels a job and drops its unpublished output, for a broker that is permanently
 // gone. The job's events and record list what was dropped.
 func (m *Manager) CancelDiscarding(ctx context.Context, name string) (JobView, error) {
-	view, err := m.verb(ctx, name, func(ctx context.Context, j *master) error {
-		r := *j.store.record
-		r.Desired, r.Discard = lifecycle.WantCanceled, true
-		if err := j.save(ctx, &r); err != nil {
-			return err
-		}
-		j.events.note(endings[lifecycle.WantCanceled], "requested by a user; unpublished output is discarded")
-		j.rollout.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
-		return j.fire(ctx, lifecycle.Discard)
-	})
-	if err != nil {
-		return view, err
-	}
-	return m.rest(ctx, name)
+	return m.halt(ctx, name, func(h *jobHandle) error { return h.cancelDiscarding(ctx) })
 }

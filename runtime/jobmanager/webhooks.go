@@ -15,7 +15,7 @@ func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functi
 	if h == nil {
 		return nil, nil
 	}
-	job := h.owned.Load().job
+	job := h.specification()
 	for i := range job.Webhooks {
 		if job.Webhooks[i].ID == id {
 			return job, &job.Webhooks[i]
