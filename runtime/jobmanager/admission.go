@@ -8,15 +8,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
-func (m *Manager) NamespaceOf(_ context.Context, name string) (string, error) {
-	h, err := m.env.jobs.find(name)
-	if err != nil {
-		return "", err
-	}
-	return h.specification().Namespace, nil
-}
-
 // policy decides which brokers, hosts, files and secrets a job may use. It can change at any time,
 // so it is checked before each new use of a job's resources. A nil policy allows everything.
 type policy func(next, current *functions.Job) error
@@ -32,23 +23,23 @@ func (p policy) admit(next *functions.Job, current *registry.Record) error {
 	return p(next, &current.Version(current.Current).Job)
 }
 
-// admitted returns a job with its parallelism and Kafka prefix, if Config.Admit allows it. Scaling
+// admitted returns a job with its parallelism and Kafka prefix, if the policy allows it. Scaling
 // is exempt because it uses no new resource.
-func (c *Config) admitted(job *functions.Job, current *registry.Record, scaling bool) (*functions.Job, error) {
-	job, err := withKafkaPrefix(sized(job, current, scaling), current, c.KafkaPrefix)
+func (d *deployer) admitted(job *functions.Job, current *registry.Record, scaling bool) (*functions.Job, error) {
+	job, err := withKafkaPrefix(sized(job, current, scaling), current, d.kafkaPrefix)
 	if err != nil || scaling {
 		return job, err
 	}
-	if !job.StoreDeadLetters && c.storesLetters(job, current) {
+	if !job.StoreDeadLetters && d.storesLetters(job, current) {
 		job = new(*job)
 		job.StoreDeadLetters = true
 	}
-	return job, policy(c.Admit).admit(job, current)
+	return job, d.policy.admit(job, current)
 }
 
 // storesLetters reports whether a job that needs Kafka only for its default dead-letter topic runs
 // without it. A job stays with its choice, so that its letters remain listed.
-func (c *Config) storesLetters(job *functions.Job, current *registry.Record) bool {
+func (d *deployer) storesLetters(job *functions.Job, current *registry.Record) bool {
 	if !job.KafkaOptional() {
 		return false
 	}
@@ -57,16 +48,16 @@ func (c *Config) storesLetters(job *functions.Job, current *registry.Record) boo
 			return running.StoreDeadLetters
 		}
 	}
-	return c.NoBroker || policy(c.Admit).admit(job, current) != nil
+	return d.noBroker || d.policy.admit(job, current) != nil
 }
 
-// admittedClusterID calls Config.ClusterID if the namespace may use the cluster. The cluster of an
+// admittedClusterID reads a cluster's ID if the namespace may use the cluster. The cluster of an
 // earlier version or a savepoint may no longer be allowed, and connecting sends its credentials.
-func (c *Config) admittedClusterID(ctx context.Context, namespace string, cluster functions.Cluster) (string, error) {
-	if err := policy(c.Admit).admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
+func (d *deployer) admittedClusterID(ctx context.Context, namespace string, cluster functions.Cluster) (string, error) {
+	if err := d.policy.admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
 		return "", err
 	}
-	return c.ClusterID(ctx, cluster)
+	return d.clusterID(ctx, cluster)
 }
 
 // admitStart checks the policy if the next attempt starts a job that has been sleeping, or waiting

@@ -19,20 +19,20 @@ func TestEarlierVersionsReachOnlyAdmittedClusters(t *testing.T) {
 	}
 	for earlier, want := range map[string]bool{"allowed": true, "denied": false} {
 		contacted := map[string]bool{}
-		config := &Config{
-			Log: slog.New(slog.DiscardHandler),
-			Admit: func(next, _ *functions.Job) error {
+		d := &deployer{
+			log: slog.New(slog.DiscardHandler),
+			policy: func(next, _ *functions.Job) error {
 				if next.Namespace == "ads" && next.Ingresses[0].Cluster.Address == "denied" {
 					return errors.New("denied")
 				}
 				return nil
 			},
-			ClusterID: func(_ context.Context, c functions.Cluster) (string, error) {
+			clusterID: func(_ context.Context, c functions.Cluster) (string, error) {
 				contacted[c.Address] = true
 				return c.Address, nil
 			},
 		}
-		planOffsets(t.Context(), config, nil, &registry.Origin{Versions: []functions.Job{job(earlier)}}, new(job("new")), false)
+		d.planOffsets(t.Context(), nil, &registry.Origin{Versions: []functions.Job{job(earlier)}}, new(job("new")), false)
 		if contacted[earlier] != want {
 			t.Errorf("cluster %s: contacted = %t", earlier, !want)
 		}

@@ -84,7 +84,7 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 	a.note("parallelism %d to %d: %s", from, d.Tasks, d.Reason)
 	var err error
 	for step := d.Tasks - from; step != 0; step /= 2 {
-		if _, err = a.handle.env.scale(ctx, a.handle.name, from+step, DeployOptions{automatic: true}); !status.Is(err, "no-slots") {
+		if err = a.handle.env.scale(ctx, a.handle.name, from+step); !status.Is(err, "no-slots") {
 			break
 		}
 	}

@@ -122,8 +122,8 @@ func (c *calls) lapse(now time.Time) bool {
 }
 
 // end tells all that wait for an attempt that it has ended.
-func (c *calls) end(attempt wire.Attempt) {
-	c.giveUp(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
+func (d *dispatcher) attemptEnded(attempt wire.Attempt) {
+	d.calls.giveUp(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
 }
 
 // giveUp answers some of those that wait.
@@ -150,13 +150,13 @@ func starting() router.Answer {
 	return status.Rejection(status.Unavailable, "starting", "the JobManager is starting or stopping", "try again in a moment")
 }
 
-// Call brings a call to the TaskManager whose task owns its address, and waits for the answer; it is a router.Dispatch.
-func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
-	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return m.dispatcher.take(call, tell) }, m.env.calls.forget)
+// Call sends a call to the task that owns its address and waits for the response.
+func (d *dispatcher) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
+	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return d.take(call, tell) }, d.calls.forget)
 }
 
 // turnAway is the answer to a call of a job that does not run.
-func (h *jobHandle) turnAway(function string) router.Answer {
+func turnAway(h *jobHandle, function string) router.Answer {
 	if rests := h.stoppedProblem(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
@@ -164,30 +164,23 @@ func (h *jobHandle) turnAway(function string) router.Answer {
 		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
 }
 
-// attemptEnded tells who waits for an answer of the attempt that none will come.
-func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
-	h.graph.Store(nil)
-	h.link.endAttempt()
-	h.env.calls.end(attempt)
-}
-
 // Dispatch answers calls with next. What that turns away because no task runs the function is told as it is: a TaskManager does not know the
 // functions of a job that has not begun here, nor that somebody has to start one.
-func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch {
-	next = waking(m, next)
+func (d *dispatcher) wrap(next router.Dispatch) router.Dispatch {
+	next = d.waking(next)
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
 		if _, _, ok := call.Webhook(); ok {
-			return m.Call(ctx, call)
+			return d.Call(ctx, call)
 		}
 		answer, err := next(ctx, call)
 		if err != nil || !foundNoTask(answer.Problem) {
 			return answer, err
 		}
-		if !m.env.jobs.loaded() {
+		if !d.jobs.loaded() {
 			return starting(), nil
 		}
-		if h := m.env.jobs.owner(call); h != nil {
-			return h.turnAway(call.Type), nil
+		if h := d.jobs.owner(call); h != nil {
+			return turnAway(h, call.Type), nil
 		}
 		return answer, nil
 	}

@@ -20,13 +20,13 @@ type heldCall struct {
 }
 
 // hold keeps a call until the job runs, and wakes the job. It has the contract of dispatcher.take.
-func (h *jobHandle) hold(call *router.Call, tell func(router.Answer)) (id uint64) {
+func (d *dispatcher) hold(h *jobHandle, call *router.Call, tell func(router.Answer)) (id uint64) {
 	c := *call // a deep copy, because a caller that times out reuses its buffers
 	c.Key, c.Body, c.Ext, c.Header = bytes.Clone(c.Key), bytes.Clone(c.Body), bytes.Clone(c.Ext), bytes.Clone(c.Header)
 	for _, text := range []*string{&c.Namespace, &c.Type, &c.ContentType, &c.Idempotency, &c.Handler, &c.Query} {
 		*text = strings.Clone(*text)
 	}
-	id, ok := h.env.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), tell: tell})
+	id, ok := d.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), tell: tell})
 	if !ok {
 		tell(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}
@@ -35,14 +35,14 @@ func (h *jobHandle) hold(call *router.Call, tell func(router.Answer)) (id uint64
 }
 
 // releaseCalls sends the job's held calls to its tasks, or rejects them if it is not running.
-func (h *jobHandle) releaseCalls() {
-	r, calls := h.link.current(), h.env.calls
+func (d *dispatcher) releaseCalls(h *jobHandle) {
+	r, calls := h.link.current(), d.calls
 	held := calls.release(h, r)
 	for _, id := range slices.Sorted(maps.Keys(held)) {
 		if w := held[id]; r == nil || time.Since(w.since) >= lapseAfter {
-			calls.answer(id, h.turnAway(w.held.call.Type))
+			calls.answer(id, turnAway(h, w.held.call.Type))
 		} else {
-			h.forward(r, id, &w.held.call)
+			d.forward(h, r, id, &w.held.call)
 		}
 	}
 }
@@ -64,25 +64,25 @@ func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
 }
 
 // forward sends a registered call to its task.
-func (h *jobHandle) forward(r *route, id uint64, call *router.Call) {
-	c := wire.NewCall(call, id, h.env.endpoint.Name())
+func (d *dispatcher) forward(h *jobHandle, r *route, id uint64, call *router.Call) {
+	c := wire.NewCall(call, id, d.endpoint.Name())
 	c.Attempt = r.attempt
 	_, key := h.specification().StoredAddress(call.Type, call.Key)
-	if !h.env.endpoint.TrySend(r.place(key), c) {
-		h.env.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
+	if !d.endpoint.TrySend(r.place(key), c) {
+		d.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
 	if h.link.current() != r { // the attempt may have ended before the call was registered
-		h.env.calls.answer(id, recovering())
+		d.calls.answer(id, recovering())
 	}
 }
 
-// waking passes calls to next. If next has no task for an autoscaled job, m takes the call.
-func waking(m *Manager, next router.Dispatch) router.Dispatch {
+// waking passes calls to next. If next has no task for an autoscaled job, d takes the call.
+func (d *dispatcher) waking(next router.Dispatch) router.Dispatch {
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
 		answer, err := next(ctx, call)
 		if err == nil && foundNoTask(answer.Problem) {
-			if h := m.env.jobs.owner(call); h != nil && h.specification().Autoscale != nil {
-				return m.Call(ctx, call)
+			if h := d.jobs.owner(call); h != nil && h.specification().Autoscale != nil {
+				return d.Call(ctx, call)
 			}
 		}
 		return answer, err

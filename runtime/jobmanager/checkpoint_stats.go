@@ -44,8 +44,8 @@ type CheckpointFailure struct {
 }
 
 // CheckpointStats returns the phases of a job's recent checkpoints. It reads no storage.
-func (o observer) CheckpointStats(_ context.Context, name string) (CheckpointStats, error) {
-	h, err := o.handle(name)
+func (m Manager) CheckpointStats(_ context.Context, name string) (CheckpointStats, error) {
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return CheckpointStats{}, err
 	}

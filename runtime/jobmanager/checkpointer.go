@@ -36,7 +36,7 @@ func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
 	c.tasks.broadcast(&wire.Trigger{
 		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
 		Switch: t.Request.Version, Final: t.Request.Final, Inline: c.inline(),
-		Trace: c.trace.begin(ctx, c.env.config.Tracing, c.handle.name, attempt.Attempt),
+		Trace: c.trace.begin(ctx, c.env.Tracing, c.handle.name, attempt.Attempt),
 	})
 }
 
@@ -45,13 +45,13 @@ func (c *checkpointer) inline() int {
 	if c.store.manifest.Crowded() {
 		return 0
 	}
-	return max(c.env.config.Inline, 0) / max(len(c.tasks.workers), 1)
+	return max(c.env.Inline, 0) / max(len(c.tasks.workers), 1)
 }
 
 // commit records an epoch whose manifest write began at started and has succeeded.
 func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started time.Time) []coordinator.Action {
 	m := c.store.manifest
-	c.trace.manifest(ctx, c.env.config.Tracing, started)
+	c.trace.manifest(ctx, c.env.Tracing, started)
 	c.trace.end(m.Number, "")
 	c.measure(e)
 	c.handle.metrics.committed(ctx, m, e, started, c.committed)

@@ -48,7 +48,7 @@ type OutboxView struct {
 }
 
 // kept reads a manifest of a job that is kept.
-func (h *jobHandle) kept(ctx context.Context, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
+func kept(ctx context.Context, h *jobHandle, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
 	info, err := h.inspect(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -78,11 +78,11 @@ func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, 
 
 // Checkpoint describes one manifest that is kept.
 func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (CheckpointDetail, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return CheckpointDetail{}, err
 	}
-	log, c, err := h.kept(ctx, number)
+	log, c, err := kept(ctx, h, number)
 	if err != nil {
 		return CheckpointDetail{}, err
 	}
@@ -107,7 +107,7 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 			detail.Outboxes = append(detail.Outboxes, OutboxView{Lane: c.Lanes[i].ID, Epoch: o.Number})
 		}
 	}
-	positions, err := readPositions(ctx, m.env.config.Storage, c)
+	positions, err := readPositions(ctx, m.config.Storage, c)
 	for _, p := range positions {
 		detail.Positions = append(detail.Positions, PositionView{Ingress: p.Ingress, Topic: p.Topic, Partition: p.ID, Offset: p.Offset})
 	}
@@ -144,11 +144,11 @@ func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoin
 
 // VerifyCheckpoint reads every section of every file that a manifest names, and compares it with its checksum.
 func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint64) (CheckpointView, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return CheckpointView{}, err
 	}
-	log, c, err := h.kept(ctx, number)
+	log, c, err := kept(ctx, h, number)
 	if err != nil {
 		return CheckpointView{}, err
 	}
@@ -162,9 +162,9 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 
 // DiffCheckpoints compares the state of two checkpoints that are kept.
 func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uint64) (CheckpointDiff, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return CheckpointDiff{}, err
 	}
-	return h.diff(ctx, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
+	return m.diff(ctx, h, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
 }

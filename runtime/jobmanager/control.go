@@ -12,17 +12,13 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-const (
-	// readLimit bounds a state read: it waits for one commit point.
-	readLimit = 10 * time.Second
-	// dispatchLimit bounds one redriven message.
-	dispatchLimit = 30 * time.Second
-)
+// readLimit bounds a state read, which waits for one commit.
+const readLimit = 10 * time.Second
 
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
-	for _, h := range m.env.jobs.all() {
+	for _, h := range m.jobs.all() {
 		if shadow.IsFork(h.name) {
 			continue
 		}
@@ -41,7 +37,7 @@ func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 
 // Job describes one job; its figures are asked of its tasks.
 func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return JobView{}, err
 	}
@@ -56,7 +52,7 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 
 // Versions lists the versions that are kept, the oldest first.
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
-	_, info, err := m.env.jobs.inspect(ctx, name)
+	_, info, err := m.jobs.inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +65,7 @@ func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, err
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	_, info, err := m.env.jobs.inspect(ctx, name)
+	_, info, err := m.jobs.inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +101,7 @@ func checkpointView(c *checkpoint.Manifest) CheckpointView {
 
 // Lanes shows the publishers of a job's exactly-once output.
 func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +151,7 @@ func addressesOf(job *functions.Job) map[string]string {
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
 // it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
-	h, _, err := m.env.jobs.inspect(ctx, name) // waits for the events of earlier requests
+	h, _, err := m.jobs.inspect(ctx, name) // waits for the events of earlier requests
 	if err != nil {
 		return nil, err
 	}
@@ -186,8 +182,17 @@ func (m *Manager) JobIDs(ctx context.Context) (ids []string, _ error) {
 	if err := m.Ready(ctx); err != nil {
 		return nil, err
 	}
-	for _, h := range m.env.jobs.all() {
+	for _, h := range m.jobs.all() {
 		ids = append(ids, h.name)
 	}
 	return ids, nil
+}
+
+// NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
+func (m *Manager) NamespaceOf(_ context.Context, name string) (string, error) {
+	h, err := m.jobs.find(name)
+	if err != nil {
+		return "", err
+	}
+	return h.specification().Namespace, nil
 }

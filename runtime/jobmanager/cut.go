@@ -14,6 +14,24 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+// snapshotReader opens the committed state of jobs, in checkpoints or savepoints. It keeps the files
+// from being deleted while they are read, and all reads share one bounded pool. It never involves
+// the tasks, so it also works for stopped jobs.
+type snapshotReader struct {
+	pool       *statequery.Pool
+	savepoints savepointOpener
+}
+
+// savepointOpener locks a complete savepoint for reading.
+type savepointOpener interface {
+	open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error)
+}
+
+// newSnapshotReader returns a reader of a storage.
+func newSnapshotReader(storage checkpoint.Storage, savepoints savepointOpener) *snapshotReader {
+	return &snapshotReader{pool: statequery.NewPool(storage), savepoints: savepoints}
+}
+
 // cut is a snapshot whose files are kept until release is called.
 type cut struct {
 	statequery.Snapshot
@@ -21,19 +39,19 @@ type cut struct {
 }
 
 // cut finds what at names: the last checkpoint when it is empty, one by its number, or a savepoint by its name.
-func (h *jobHandle) cut(ctx context.Context, at string) (*cut, error) {
+func (r *snapshotReader) cut(ctx context.Context, h *jobHandle, at string) (*cut, error) {
 	number, err := strconv.ParseUint(at, 10, 64)
 	if at != "" && err != nil {
-		return h.savedCut(ctx, at)
+		return r.savedCut(ctx, h, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Windows: windowsOf(h.specification())}}
+	c := &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: windowsOf(h.specification())}}
 	if at == "" {
 		c.Lookups = h.lookups
 		c.Manifest, c.Dictionary, c.release, err = h.pinLatest(ctx)
 		return c, err
 	}
 	var log *checkpoint.Log
-	if log, c.Manifest, err = h.kept(ctx, number); err != nil {
+	if log, c.Manifest, err = kept(ctx, h, number); err != nil {
 		return nil, err
 	}
 	c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
@@ -47,7 +65,7 @@ func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, erro
 	if s.manifest != nil {
 		return s.manifest, nil
 	}
-	log := checkpoint.OpenLog(s.env.config.Storage, registry.FilesPrefix(s.record.UID))
+	log := checkpoint.OpenLog(s.env.Storage, registry.FilesPrefix(s.record.UID))
 	m, err := log.Latest(ctx)
 	if err != nil {
 		return nil, err
@@ -59,22 +77,22 @@ func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, erro
 }
 
 // savedCut is a savepoint of the job, or of the one that it was started from.
-func (h *jobHandle) savedCut(ctx context.Context, name string) (*cut, error) {
-	s, release, err := h.env.savepoints.open(ctx, name)
+func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string) (*cut, error) {
+	s, release, err := r.savepoints.open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	names, err := h.related(ctx, s)
+	names, err := related(ctx, h, s)
 	if err != nil {
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: h.env.readers, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.specification())}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.specification())}, release: release}, nil
 }
 
 // related is what the states of a savepoint are called now. One with other numbers for them, or other key groups, than the job has is refused: states are compared by
 // both.
-func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
+func related(ctx context.Context, h *jobHandle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
 	info, err := h.inspect(ctx)
 	if err != nil {
 		return names, err
@@ -88,13 +106,13 @@ func (h *jobHandle) related(ctx context.Context, s *checkpoint.Savepoint) (names
 }
 
 // committedState reads the state of a key out of the storage, unless its task knows the same.
-func (h *jobHandle) committedState(ctx context.Context, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
+func (m *Manager) committedState(ctx context.Context, h *jobHandle, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
 	if at == "" {
-		if view, known := h.knownState(ctx, wire.Query{Function: function, Key: []byte(key)}); known {
+		if view, known := knownState(ctx, h, wire.Query{Function: function, Key: []byte(key)}); known {
 			return view, nil
 		}
 	}
-	c, err := h.cut(ctx, at)
+	c, err := m.snapshots.cut(ctx, h, at)
 	if err != nil {
 		return StateView{}, err
 	}

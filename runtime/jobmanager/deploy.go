@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -17,29 +18,29 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// Deploy creates a job or a new version of one. It returns when the version is running.
-func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
-	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
+// Deploy creates a job or a new version of one.
+func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
+	if err := errors.Join(d.jobs.checkReady(), d.leader.check(ctx)); err != nil {
 		return DeployedView{}, err
 	}
-	current, err := m.env.jobs.current(ctx, job.Name)
+	current, err := d.jobs.current(ctx, job.Name)
 	if err != nil {
 		return DeployedView{}, err
 	}
 	if options.Savepoint != "" {
-		release, err := m.env.savepoints.reserve(options.Savepoint, false)
+		release, err := d.savepoints.reserve(options.Savepoint, false)
 		if err != nil {
 			return DeployedView{}, err
 		}
 		defer release()
 	}
-	if err := cmp.Or(options.outdated(current), m.env.jobs.checkUpstream(job, current)); err != nil {
+	if err := cmp.Or(options.outdated(current), d.jobs.checkUpstream(job, current)); err != nil {
 		return DeployedView{}, err
 	}
-	if job, err = m.env.config.admitted(job, current, options.scales != 0); err != nil {
+	if job, err = d.admitted(job, current, options.scales != 0); err != nil {
 		return DeployedView{}, err
 	}
-	plan, err := m.deployer.plan(ctx, job, current, &options)
+	plan, err := d.plan(ctx, job, current, &options)
 	if err != nil {
 		return DeployedView{}, err
 	}
@@ -47,23 +48,23 @@ func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options Deploy
 		return plan.view, nil
 	}
 	if plan.view.Unchanged {
-		h, err := m.env.jobs.find(job.Name)
+		h, err := d.jobs.find(job.Name)
 		if err != nil {
 			return DeployedView{}, err
 		}
 		return h.revive(ctx, plan.view)
 	}
-	release, err := m.deployer.proposeUse(job, current != nil)
+	release, err := d.proposeUse(job, current != nil)
 	if err != nil {
 		return DeployedView{}, err
 	}
 	defer release()
 	if current == nil {
-		return m.deployer.create(ctx, plan)
+		return d.create(ctx, plan)
 	}
 	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
-	h := m.env.jobs.get(job.Name)
-	if h == nil {
+	h, err := d.jobs.find(job.Name)
+	if err != nil {
 		return DeployedView{}, deleted
 	}
 	deployed, err := h.deploy(ctx, plan.view, func(r *registry.Record) (*registry.Version, error) {
@@ -106,16 +107,64 @@ func (h *jobHandle) revive(ctx context.Context, view DeployedView) (DeployedView
 
 // deployer does the part of a deployment that runs in the caller's goroutine: checking the job and
 // creating a new one. The job's rollout does the rest.
-type deployer struct{ env *environment }
+type deployer struct {
+	jobs       deployJobs
+	masters    masterFactory
+	quotas     deployQuotas
+	savepoints deploySavepoints
+	registry   *registry.Registry
+	storage    checkpoint.Storage
+	leader     leader
+	policy     policy
+	log        *slog.Logger
+	survey     func(context.Context, *wire.Survey) (*wire.Surveyed, error) // asks the ResourceManager
+
+	// These fields are described in jobmanager.Config.
+	check       func(context.Context, *functions.Job) ([]string, error)
+	clusterID   func(context.Context, functions.Cluster) (string, error)
+	kafkaPrefix string
+	noBroker    bool
+}
+
+// deployJobs finds jobs, and checks and reserves the names that a version needs.
+type deployJobs interface {
+	checkReady() error
+	find(name string) (*jobHandle, error)
+	inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error)
+	current(ctx context.Context, name string) (*registry.Record, error)
+	checkUpstream(*functions.Job, *registry.Record) error
+	vacant(context.Context, *functions.Job) error
+	propose(*functions.Job) (release func(), err error)
+	keepUnmade(*registry.Record)
+	add(*jobHandle)
+}
+
+// masterFactory builds the master of a new or stored job.
+type masterFactory interface {
+	create(*registry.Record) *jobHandle
+	load(*registry.Record) *jobHandle
+}
+
+// deployQuotas checks and reserves a job's share of its namespace's quota.
+type deployQuotas interface {
+	check(job string, next use) (summary string, err error)
+	admit(job string, next use) (release func(), err error)
+}
+
+// deploySavepoints locks and checks the savepoint that a new job starts from.
+type deploySavepoints interface {
+	reserve(name string, exclusive bool) (release func(), err error)
+	startFrom(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error)
+}
 
 // proposeUse reserves a job's name and functions, and the quota of a new job. It returns the
 // release.
 func (d *deployer) proposeUse(job *functions.Job, exists bool) (func(), error) {
-	done, err := d.env.jobs.propose(job)
+	done, err := d.jobs.propose(job)
 	if err != nil || exists {
 		return done, err
 	}
-	release, err := d.env.quotas.admit(job.Name, useOf(job, true))
+	release, err := d.quotas.admit(job.Name, useOf(job, true))
 	if err != nil {
 		done()
 		return nil, err
@@ -128,7 +177,7 @@ const createLimit = time.Minute
 
 func (d *deployer) create(ctx context.Context, plan *plan) (DeployedView, error) {
 	if plan.savepoint != nil {
-		if err := plan.savepoint.Sync(ctx, d.env.config.Storage); err != nil {
+		if err := plan.savepoint.Sync(ctx, d.storage); err != nil {
 			return DeployedView{}, err
 		}
 	}
@@ -136,7 +185,7 @@ func (d *deployer) create(ctx context.Context, plan *plan) (DeployedView, error)
 	if err != nil {
 		return DeployedView{}, err
 	}
-	return h.deployFirst(ctx, plan.view, d.env.jobs.add)
+	return h.deployFirst(ctx, plan.view, d.jobs.add)
 }
 
 // createFork creates one of a shadow's jobs. It stays stopped until its first round.
@@ -146,15 +195,15 @@ func (d *deployer) createFork(ctx context.Context, fork *functions.Job, names *f
 	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
 	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
 	if err == nil {
-		d.env.jobs.add(h)
+		d.jobs.add(h)
 	}
 	return err
 }
 
 // register writes a job's first record. The caller must add the job to the directory.
 func (d *deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*jobHandle, error) {
-	above, err := d.env.registry.Vacate(ctx, first.Job.Name)
-	if errors.Is(err, checkpoint.ErrExists) && d.env.leader.elected {
+	above, err := d.registry.Vacate(ctx, first.Job.Name)
+	if errors.Is(err, checkpoint.ErrExists) && d.leader.elected {
 		return nil, d.pickUp(ctx, first.Job.Name, err)
 	}
 	if err != nil {
@@ -166,24 +215,24 @@ func (d *deployer) register(ctx context.Context, first *registry.Version, from *
 	}
 	saving, cancel := context.WithTimeout(context.WithoutCancel(ctx), createLimit) // finish even if the caller leaves, or the record would have no master
 	defer cancel()
-	if err := d.env.registry.Save(saving, r); err != nil {
-		d.env.config.Log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", first.Job.Name, "err", err)
-		d.env.jobs.keepUnmade(r)
+	if err := d.registry.Save(saving, r); err != nil {
+		d.log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", first.Job.Name, "err", err)
+		d.jobs.keepUnmade(r)
 		return nil, err
 	}
-	return d.env.create(r), nil
+	return d.masters.create(r), nil
 }
 
 // pickUp takes over a job that the previous leader created after this one loaded the registry.
 func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
-	r, err := d.env.registry.Newest(ctx, name)
+	r, err := d.registry.Newest(ctx, name)
 	if err != nil {
 		return err
 	}
 	if r == nil || r.Deleted {
 		return cause
 	}
-	d.env.jobs.add(d.env.load(r))
+	d.jobs.add(d.masters.load(r))
 	return status.Error(status.Conflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 
@@ -193,4 +242,9 @@ func newUID() string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
+}
+
+// promote deploys a shadow's version, provided that the job still runs the one that was forked.
+func (d *deployer) promote(ctx context.Context, spec *registry.Shadow) (DeployedView, error) {
+	return d.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec})
 }

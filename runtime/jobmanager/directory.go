@@ -152,3 +152,22 @@ func (d *directory) metrics() (all []*jobMetrics) {
 	}
 	return all
 }
+
+// markLoaded records that all stored jobs have been added.
+func (d *directory) markLoaded() { close(d.ready) }
+
+// awaitLoaded blocks until all stored jobs have been added or ctx ends.
+func (d *directory) awaitLoaded(ctx context.Context) {
+	select {
+	case <-d.ready:
+	case <-ctx.Done():
+	}
+}
+
+// checkReady returns an error for the client until all stored jobs have been added.
+func (d *directory) checkReady() error {
+	if !d.loaded() {
+		return status.Error(status.Unavailable, "starting", "weir is starting", "the jobs are being loaded; try again in a moment")
+	}
+	return nil
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -11,10 +12,39 @@ import (
 
 // dispatcher delivers incoming control messages and calls to the right job.
 type dispatcher struct {
-	env *environment
-
-	webhooks *webhookQueues
+	dispatchConfig
+	calls    *calls
+	surveys  surveys
+	webhooks webhookQueues
 }
+
+// dispatchConfig holds the dependencies of a Dispatcher.
+type dispatchConfig struct {
+	endpoint        *wire.Endpoint
+	resources       string // endpoint of the ResourceManager
+	remoteResources bool   // that runs in another process
+	jobs            dispatchJobs
+	collect         func(*jobHandle, *wire.Answer) // sees each response before its query does
+	webhook         func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
+}
+
+// dispatchJobs finds the recipient of a message or call. A method returns nil if there is none.
+type dispatchJobs interface {
+	loaded() bool
+	accepting() bool
+	all() []*jobHandle
+	withUID(uid string) *jobHandle
+	inNamespace(namespace, name string) *jobHandle
+	owner(*router.Call) *jobHandle
+}
+
+// newDispatcher returns a Dispatcher. The caller passes it the endpoint's messages.
+func newDispatcher(config dispatchConfig) *dispatcher {
+	return &dispatcher{dispatchConfig: config, calls: newCalls(), surveys: surveys{over: make(chan struct{})}}
+}
+
+// close fails the pending surveys after the last message has been routed.
+func (d *dispatcher) close() { close(d.surveys.over) }
 
 // route handles one message. It never waits for a master.
 func (d *dispatcher) route(r wire.Received) {
@@ -23,17 +53,17 @@ func (d *dispatcher) route(r wire.Received) {
 		d.lost(c.TaskManager)
 		return
 	case *wire.Gone:
-		if r.From == d.env.resources {
-			d.env.surveys.lost()
-			for _, h := range d.env.jobs.all() {
+		if r.From == d.resources {
+			d.surveys.lost()
+			for _, h := range d.jobs.all() {
 				h.resourcesLost()
 			}
 		}
 		d.lost(r.From)
 		return
 	case *wire.Here:
-		if d.env.config.Resources != "" && r.From == d.env.resources {
-			for _, h := range d.env.jobs.all() {
+		if d.remoteResources && r.From == d.resources {
+			for _, h := range d.jobs.all() {
 				h.resourcesConnected()
 			}
 		}
@@ -43,26 +73,25 @@ func (d *dispatcher) route(r wire.Received) {
 		return
 	case *wire.Call:
 		d.take(c.Call(), func(a router.Answer) {
-			d.env.endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // the caller has a deadline
+			d.endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // the caller has a deadline
 		})
 		return
 	case *wire.Reply:
-		d.env.calls.answer(c.ID, c.Answer())
+		d.calls.answer(c.ID, c.Answer())
 		return
 	case *wire.Surveyed:
-		d.env.surveys.answer(c)
+		d.surveys.answer(c)
 		return
 	}
 	attempt := attemptOf(r.Message)
-	h := d.env.jobs.withUID(attempt.Job)
+	h := d.jobs.withUID(attempt.Job)
 	if h == nil {
-		dismiss(d.env.endpoint, r.From, r.Message)
+		dismiss(d.endpoint, r.From, r.Message)
 		return
 	}
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
-		h.logs.add(a)
-		d.env.watches.Add(h.uid, a.Captured)
+		d.collect(h, a)
 		h.link.deliver(a)
 		return
 	}
@@ -70,19 +99,19 @@ func (d *dispatcher) route(r wire.Received) {
 }
 
 func (d *dispatcher) lost(taskManager string) {
-	for _, h := range d.env.jobs.all() {
+	for _, h := range d.jobs.all() {
 		h.taskManagerLost(taskManager)
 	}
 }
 
 // leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
 func (d *dispatcher) leaves(taskManager string) {
-	all := d.env.jobs.all()
+	all := d.jobs.all()
 	var left atomic.Int64 // jobs that may use it, plus one for this function
 	left.Store(int64(len(all)) + 1)
 	free := func() {
 		if left.Add(-1) == 0 {
-			d.env.endpoint.Send(taskManager, &wire.Free{})
+			d.endpoint.Send(taskManager, &wire.Free{})
 		}
 	}
 	for _, h := range all {
@@ -94,7 +123,7 @@ func (d *dispatcher) leaves(taskManager string) {
 // take forwards a call to its task, bypassing the master. It calls tell exactly once, unless the
 // returned ID is forgotten first.
 func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint64) {
-	if !d.env.jobs.accepting() {
+	if !d.jobs.accepting() {
 		tell(starting())
 		return 0
 	}
@@ -102,27 +131,27 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 		d.takeWebhook(*call, job, webhook, tell)
 		return 0
 	}
-	h := d.env.jobs.owner(call)
+	h := d.jobs.owner(call)
 	if h == nil {
 		tell(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
 	if h.holding() {
-		return h.hold(call, tell)
+		return d.hold(h, call, tell)
 	}
 	r := h.link.current()
 	if r == nil {
-		tell(h.turnAway(call.Type))
+		tell(turnAway(h, call.Type))
 		return 0
 	}
-	id, ok := d.env.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
+	id, ok := d.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
 	if !ok {
 		tell(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
 		return 0
 	}
-	h.forward(r, id, call)
+	d.forward(h, r, id, call)
 	return id
 }
 

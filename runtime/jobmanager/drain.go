@@ -20,8 +20,8 @@ const drainNotice = 2 * time.Second
 func (m *Manager) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainLimit)
 	defer cancel()
-	m.env.jobs.refuseNewWork()
-	left := m.env.jobs.all()
+	m.jobs.refuseNewWork()
+	left := m.jobs.all()
 	for _, h := range left {
 		h.drain()
 	}
@@ -36,11 +36,11 @@ func (m *Manager) Drain(ctx context.Context) error {
 				h.logHoldup(drainLimit)
 			}
 		case <-ctx.Done():
-			m.env.config.Log.Warn("timed out waiting for final checkpoints; those jobs will resume from their last checkpoint without data loss", "limit", drainLimit)
+			m.config.Log.Warn("timed out waiting for final checkpoints; those jobs will resume from their last checkpoint without data loss", "limit", drainLimit)
 			return nil
 		}
 	}
-	m.env.jobs.flushHistories(ctx)
+	m.jobs.flushHistories(ctx)
 	return nil
 }
 

@@ -30,7 +30,7 @@ type DroppedState struct {
 // may be asked for again when it did not come to its end.
 func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
 	dropped := DroppedState{Function: function.String(), State: state}
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return dropped, err
 	}
@@ -39,12 +39,12 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 		return dropped, err
 	}
 	anybody := h.specification().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
-	c, err := h.cut(ctx, "")
+	c, err := m.snapshots.cut(ctx, h, "")
 	if err != nil {
 		return dropped, err
 	}
 	defer c.release()
-	err = h.askOwners(ctx, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
+	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
 		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
 			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {
 				dropped.Values += len(values)

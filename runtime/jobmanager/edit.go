@@ -26,7 +26,7 @@ type StateEdit struct {
 // mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
 // that they cannot take is refused.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -40,7 +40,7 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err := checkKey(key); err != nil {
 		return StateView{}, err
 	}
-	if err := checkWindowEdit(ctx, h, &spec, key, &edit); err != nil {
+	if err := m.checkWindowEdit(ctx, h, &spec, key, &edit); err != nil {
 		return StateView{}, err
 	}
 	edits, err := edit.values(function, spec.States)
@@ -50,11 +50,11 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err := h.enter(ctx, edit.event(function, key, edits)); err != nil {
 		return StateView{}, err
 	}
-	view, err := h.currentState(ctx, wire.Query{Function: function, Key: []byte(key), Edits: edits})
+	view, err := currentState(ctx, h, wire.Query{Function: function, Key: []byte(key), Edits: edits})
 	if err != nil {
 		return StateView{}, err
 	}
-	if err := addWindows(ctx, h, &spec, key, view.States); err != nil {
+	if err := m.addWindows(ctx, h, &spec, key, view.States); err != nil {
 		return StateView{}, fmt.Errorf("the edit is committed, but the key's windows cannot be read: %w", err)
 	}
 	return view, nil

@@ -1,60 +1,71 @@
 package jobmanager
 
 import (
-	"cmp"
 	"context"
+	"log/slog"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// environment holds the configuration and services that all jobs share. Its fields never change
-// after New, and each service does its own locking.
+// environment holds the settings and services that all masters share, and builds masters. Its fields
+// must not change after the first has been built. Each service does its own locking.
 type environment struct {
-	config      Config
-	endpoint    *wire.Endpoint
-	resources   string // endpoint of the ResourceManager
-	leader      leader
-	policy      policy
-	background  errgroup.Group     // joined by Run
-	instruments *instruments       // nil without a Meter
-	probes      singleflight.Group // Kafka probes, by cluster key
+	endpoint        *wire.Endpoint
+	resources       string          // endpoint of the ResourceManager
+	remoteResources bool            // that runs in another process
+	background      *errgroup.Group // for work that may outlive a master
+	leader          leader
+	policy          policy
+	registry        *registry.Registry
+	quotas          *quotas
+	reaper          *reaper
+	instruments     *instruments // nil if metrics are off
 
-	// scale is Manager.Scale, for the autoscalers.
-	scale func(ctx context.Context, job string, parallelism int, options DeployOptions) (DeployedView, error)
+	// These lead to the parts that are built on masters.
+	jobs    peers
+	calls   pendingCalls
+	scale   func(ctx context.Context, job string, parallelism int) error
+	watched func(uid string) []*wire.Watch
 
-	registry   *registry.Registry
-	jobs       *directory
-	quotas     *quotas
-	calls      *calls
-	surveys    *surveys
-	savepoints *savepointCatalog
-	readers    *statequery.Pool
-	reaper     *reaper
-	watches    timeline.Hub
+	// These fields are described in jobmanager.Config.
+	Storage       checkpoint.Storage
+	Log           *slog.Logger
+	Tracing       *telemetry.Tracing
+	Cores, Inline int
+	Behind        int64
+	Reconcile     time.Duration
+	Reach         func(context.Context, functions.Cluster) error
+	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
+
+	probes singleflight.Group // Kafka probes, by cluster key
 }
 
-func newEnvironment(endpoint *wire.Endpoint, config Config) *environment {
-	_, leadership := wire.ParseLeader(endpoint.Name())
-	e := &environment{
-		config: config, endpoint: endpoint, leader: leader{leadership > 0, config.Superseded}, policy: config.Admit,
-		resources: cmp.Or(config.Resources, wire.LeaderName(resourceManager, leadership)),
-		registry:  registry.New(config.Storage),
-		quotas:    newQuotas(config.Storage, endpoint.Send),
-		calls:     newCalls(),
-		readers:   statequery.NewPool(config.Storage),
-	}
-	e.jobs = newDirectory(e.registry)
-	e.surveys = &surveys{endpoint: endpoint, resources: e.resources, over: make(chan struct{})}
-	e.savepoints = newCatalog(config.Storage, config.Log, &e.background)
-	e.reaper = &reaper{forget: config.Forget, log: config.Log, registry: e.registry, background: &e.background}
-	return e
+// peers is a master's view of the set of jobs. Its methods must not wait for a master.
+type peers interface {
+	loaded() bool
+	get(name string) *jobHandle
+	inNamespace(namespace, name string) *jobHandle
+	downstreamOf(name string) []*jobHandle
+	addFunctions(h *jobHandle, next *functions.Job) error
+	releaseFunctions(*jobHandle)
+	versionChanged()
+	forget(*jobHandle)
+}
+
+// pendingCalls holds the function calls that wait for a job.
+type pendingCalls interface {
+	attemptEnded(wire.Attempt)
+	releaseCalls(*jobHandle)
 }
 
 // leader keeps a JobManager that was replaced from reporting changes as successful. A command checks

@@ -29,20 +29,16 @@ const (
 	firstGraphWindow = 250 * time.Millisecond
 )
 
-// graphs is the part of the Manager's API that serves job graphs.
-type graphs struct{ jobs *directory }
-
 // graphSamples are the two latest samples of one attempt.
 type graphSamples struct{ before, now *autoscale.Sample }
 
-// Graph returns a job's nodes and edges with their current load. For a job that has stopped or is
-// sleeping, it returns the counts of the last attempt.
-func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
-	h, err := g.jobs.find(name)
+// Graph returns a job's nodes and edges with their current load.
+func (o *observer) Graph(ctx context.Context, name string) (GraphView, error) {
+	h, err := o.jobs.find(name)
 	if err != nil {
 		return GraphView{}, err
 	}
-	samples := h.measure(ctx)
+	samples := o.measure(ctx, h)
 	info, err := h.inspect(ctx)
 	if err != nil {
 		return GraphView{}, err
@@ -63,8 +59,8 @@ func (g graphs) Graph(ctx context.Context, name string) (GraphView, error) {
 }
 
 // measure returns recent samples, or nil if the tasks are not running or do not respond.
-func (h *jobHandle) measure(ctx context.Context) *graphSamples {
-	r, last, next := h.link.current(), h.graph.Load(), &graphSamples{}
+func (o *observer) measure(ctx context.Context, h *jobHandle) *graphSamples {
+	r, last, next := h.link.current(), o.of(h).graph.Load(), &graphSamples{}
 	switch {
 	case r == nil:
 		return nil
@@ -83,6 +79,6 @@ func (h *jobHandle) measure(ctx context.Context) *graphSamples {
 	if next.now = h.sample(ctx, ""); !next.now.Follows(next.before) {
 		return nil
 	}
-	h.graph.Store(next)
+	o.of(h).graph.Store(next)
 	return next
 }

@@ -21,37 +21,35 @@ import (
 // publishes, so that calls and state reads need not wait for a master that is blocked on storage.
 // Everything else goes through post.
 type jobHandle struct {
-	env       *environment
 	name, uid string
-	log       *slog.Logger
 	history   *eventlog.Log
 	lookups   *checkpoint.Lookups
+	link      *taskLink
+	metrics   *jobMetrics
 
+	env    *environment
+	log    *slog.Logger
 	master *master // only for functions that run in its goroutine
 	inbox  *wire.Inbox[func(context.Context) error]
-	over   chan struct{} // closed when the master has exited
+	over   chan struct{}
 
+	// The master publishes these values.
 	current atomic.Pointer[functions.Job]
-	rests   atomic.Pointer[router.Problem] // the response to calls while the job is stopped
+	rests   atomic.Pointer[router.Problem]
 	latest  atomic.Pointer[checkpoint.Manifest]
-	offered atomic.Uint64                 // the last epoch whose manifest may be visible, committed or not
+	offered atomic.Uint64
 	writing atomic.Pointer[manifestWrite] // nil unless a manifest is being written
-	holds   atomic.Bool                   // requests must wake the job and wait for it
+	holds   atomic.Bool
 	outcome atomic.Pointer[outcome]
-	graph   atomic.Pointer[graphSamples]
-	link    *taskLink
-	logs    jobLog
-	sampler jobSampler
-	metrics *jobMetrics
 }
 
 func newHandle(env *environment, r *registry.Record) *jobHandle {
-	log := env.config.Log.With("job", r.Name)
+	log := env.Log.With("job", r.Name)
 	return &jobHandle{
 		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: newLink(env.endpoint), metrics: env.instruments.forJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
-		history: eventlog.New(env.config.Storage, r.UID, r.Discarded, log),
-		lookups: checkpoint.NewLookups(env.config.Storage),
+		history: eventlog.New(env.Storage, r.UID, r.Discarded, log),
+		lookups: checkpoint.NewLookups(env.Storage),
 	}
 }
 
@@ -230,4 +228,10 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 		}
 	}
 	return all
+}
+
+// attemptEnded tells who waits for an answer of the attempt that none will come.
+func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
+	h.link.endAttempt()
+	h.env.calls.attemptEnded(attempt)
 }

@@ -38,9 +38,9 @@ type HotKey struct {
 	Share float64 `json:"share" doc:"Share of the job's invocations, from 0 to 1."`
 }
 
-// Heat returns the load of a job's key groups and hottest keys. Tasks sample only while it is called.
-func (o observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
-	h, err := o.handle(name)
+// Heat returns the load of a job's key groups and hottest keys.
+func (o *observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
+	h, err := o.jobs.find(name)
 	if err != nil {
 		return KeyHeat{}, err
 	}

@@ -17,8 +17,8 @@ type (
 )
 
 // SearchKeys searches the last checkpoint for about a second. It does not involve the tasks.
-func (o observer) SearchKeys(ctx context.Context, job string, function functions.TypeName, search KeySearch) (KeyMatches, error) {
-	keys, release, err := readKeys(ctx, o.shared.jobs, job, function, KeyRange{})
+func (m Manager) SearchKeys(ctx context.Context, job string, function functions.TypeName, search KeySearch) (KeyMatches, error) {
+	keys, release, err := m.readKeys(ctx, job, function, KeyRange{})
 	if err != nil {
 		return KeyMatches{}, err
 	}

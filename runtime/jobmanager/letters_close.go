@@ -20,10 +20,9 @@ type DeletedLetters struct {
 	Deleted int64 `json:"deleted" doc:"Number of messages deleted. Deleting all counts only those that were not yet redriven."`
 }
 
-// DeleteDeadLetters deletes the dead letters with the given IDs, or all if there are none. A letter
-// in Kafka stays in its topic, but is no longer listed, counted or redriven.
-func (o observer) DeleteDeadLetters(ctx context.Context, job string, ids []string) (DeletedLetters, error) {
-	r, err := openLetters(ctx, o.shared, job)
+// DeleteDeadLetters deletes the dead letters with the given IDs, or all if there are none.
+func (s *letterService) DeleteDeadLetters(ctx context.Context, job string, ids []string) (DeletedLetters, error) {
+	r, err := s.open(ctx, job)
 	if err != nil {
 		return DeletedLetters{}, err
 	}

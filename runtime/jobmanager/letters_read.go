@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -33,11 +34,10 @@ type Selection struct {
 	Since time.Time
 }
 
-// DeadLetters lists a job's newest dead letters, the latest last. If the job is running, they have
-// the results of their redrives.
-func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
+// DeadLetters lists a job's newest dead letters, the latest last.
+func (s *letterService) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
 	views := []DeadLetterView{}
-	r, err := openLetters(ctx, m.env, name)
+	r, err := s.open(ctx, name)
 	if err != nil {
 		return views, err
 	}
@@ -52,6 +52,7 @@ func (m *Manager) DeadLetters(ctx context.Context, name string, limit int) ([]De
 
 // jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
 type jobLetters struct {
+	service   *letterService
 	handle    *jobHandle
 	job       functions.Job
 	created   time.Time
@@ -63,16 +64,16 @@ type jobLetters struct {
 	stored  []Letter // the latest last
 }
 
-func openLetters(ctx context.Context, env *environment, name string) (*jobLetters, error) {
-	h, info, err := env.jobs.inspect(ctx, name)
+func (s *letterService) open(ctx context.Context, name string) (*jobLetters, error) {
+	h, info, err := s.inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	r := &jobLetters{handle: h, job: info.Version.Job, created: info.Record.CreatedAt.Truncate(time.Millisecond), inherited: info.Record.Inherited()}
+	r := &jobLetters{service: s, handle: h, job: info.Version.Job, created: info.Record.CreatedAt.Truncate(time.Millisecond), inherited: info.Record.Inherited()}
 	if shadow.IsFork(name) { // a fork writes none
 		return r, nil
 	}
-	c, err := r.handle.cut(ctx, "")
+	c, err := s.snapshots.cut(ctx, r.handle, "")
 	if err != nil {
 		return nil, err
 	}
@@ -117,11 +118,10 @@ func (r *jobLetters) visible(l *Letter) bool {
 
 // read returns the selected letters from the topics and the checkpoint, the latest last.
 func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error) {
-	config := &r.handle.env.config
 	if shadow.IsFork(r.job.Name) {
 		return nil, nil
 	}
-	if err := r.handle.env.policy.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
+	if err := r.service.policy.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
 		return nil, err
 	}
 	letters, copies, err := r.readTopics(ctx, which)
@@ -135,8 +135,8 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	} else {
 		stored = newest(stored, which)
 	}
-	if config.DecodeLetters != nil {
-		stored = config.DecodeLetters(ctx, &r.job, stored, which.Bare)
+	if r.service.decode != nil {
+		stored = r.service.decode(ctx, &r.job, stored, which.Bare)
 	}
 	if len(stored) == 0 {
 		return letters, nil
@@ -172,7 +172,7 @@ func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, 
 		}
 		return r.visible(l) && (keep == nil || keep(l))
 	}
-	letters, err = r.handle.env.config.Letters(ctx, &r.job, which)
+	letters, err = r.service.readTopics(ctx, &r.job, which)
 	return letters, copies, err
 }
 
@@ -212,4 +212,21 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 			l.Redriven, l.RedriveCause = &Redriven{Times: result.Times, Through: result.Through, Dropped: result.Dropped}, result.Cause
 		}
 	}
+}
+
+// letterService lists, redrives and deletes dead letters.
+//
+// A letter is either a record in a Kafka topic or stored with the job's checkpoints. Topics cannot be
+// edited, so the job's state also marks which letters are redriven or deleted. Each request reads
+// the last checkpoint and merges it with the topics. Changes go through the tasks, and take effect
+// with a checkpoint like any other state.
+type letterService struct {
+	inspect   func(ctx context.Context, job string) (*jobHandle, *jobInfo, error)
+	snapshots *snapshotReader
+	policy    policy
+
+	// These are Letters, DecodeLetters and Dispatch of jobmanager.Config.
+	readTopics func(context.Context, *functions.Job, Selection) ([]Letter, error)
+	decode     func(ctx context.Context, job *functions.Job, letters []Letter, bare bool) []Letter
+	dispatch   router.Dispatch
 }

@@ -19,21 +19,21 @@ func TestAFileJobStoresLettersOnlyIfItCannotUseItsTopic(t *testing.T) {
 	running := func(stores bool) *registry.Record {
 		return registry.NewRecord("uid", 0, &registry.Version{Version: wire.Version{Number: 1, Job: *job(topic, stores)}}, nil)
 	}
-	denied := Config{Admit: func(_, _ *functions.Job) error { return errors.New("denied") }}
+	denied := deployer{policy: func(_, _ *functions.Job) error { return errors.New("denied") }}
 	for i, c := range []struct {
-		config  Config
+		d       deployer
 		topic   string
 		current *registry.Record
 		want    bool
 	}{
-		{Config{}, topic, nil, false},
-		{Config{NoBroker: true}, topic, nil, true},
+		{deployer{}, topic, nil, false},
+		{deployer{noBroker: true}, topic, nil, true},
 		{denied, topic, nil, true},
 		{denied, "named", nil, false},
 		{denied, topic, running(false), false},
-		{Config{}, topic, running(true), true},
+		{deployer{}, topic, running(true), true},
 	} {
-		if got := c.config.storesLetters(job(c.topic, false), c.current); got != c.want {
+		if got := c.d.storesLetters(job(c.topic, false), c.current); got != c.want {
 			t.Errorf("case %d: got %v", i, got)
 		}
 	}

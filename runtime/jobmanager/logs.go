@@ -25,20 +25,21 @@ const (
 
 // Logs yields the recent log lines and failures of a job's functions, including those of earlier
 // attempts.
-func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
-	h, err := m.env.jobs.find(name)
+func (o *observer) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
+	h, err := o.jobs.find(name)
 	if err != nil {
 		return err
 	}
+	log := &o.of(h).logs
 	for position := 0; ; {
 		for range logQueries {
-			answers := h.query(ctx, h.logs.query) // the dispatcher adds their lines
+			answers := h.query(ctx, log.query) // the dispatcher adds their lines
 			if !slices.ContainsFunc(answers, func(a *wire.Answer) bool { return len(a.Logs) > 0 }) {
 				break
 			}
 		}
 		var lines []LogLine
-		lines, position = h.logs.since(position)
+		lines, position = log.since(position)
 		slices.SortStableFunc(lines, func(a, b LogLine) int { return a.Time.Compare(b.Time) })
 		for _, line := range lines {
 			if !yield(line) {

@@ -14,7 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -76,36 +76,71 @@ type Config struct {
 }
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.
+// It holds only pointers to its parts, so a copy refers to the same JobManager.
 type Manager struct {
-	graphs
-	moduleRefs
-	observer
-	*shadows
-	env        *environment
-	dispatcher dispatcher
-	deployer   deployer
+	config     *Config
+	endpoint   *wire.Endpoint
+	background *errgroup.Group // joined by Run
+	leader     *leader
+	registry   *registry.Registry
+	reaper     *reaper
+	quotas     *quotas
+	savepoints *savepointCatalog
+	masters    *environment
+	jobs       *directory
+	snapshots  *snapshotReader
+	observer   *observer
+	dispatcher *dispatcher
+	deployer   *deployer
+	letters    *letterService
+	shadows    *shadows
 }
 
 // New returns a Manager for an endpoint. Nothing runs until Run is called.
 func New(endpoint *wire.Endpoint, config Config) *Manager {
-	m := &Manager{}
-	config.Reconcile = cmp.Or(config.Reconcile, defaultReconcile)
-	config.Inline = cmp.Or(config.Inline, checkpoint.InlineBytes)
-	if config.Dispatch == nil {
-		config.Dispatch = m.Call
-	} else {
-		config.Dispatch = waking(m, config.Dispatch)
+	_, leadership := wire.ParseLeader(endpoint.Name())
+	resources, remote := cmp.Or(config.Resources, wire.LeaderName(resourceManager, leadership)), config.Resources != ""
+	storage, log, lead := config.Storage, config.Log, leader{elected: leadership > 0, superseded: config.Superseded}
+
+	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
+	m.reaper = &reaper{forget: config.Forget, log: log, registry: m.registry, background: m.background}
+	m.quotas = newQuotas(storage, endpoint.Send)
+	m.savepoints = newCatalog(storage, log, m.background)
+	m.snapshots = newSnapshotReader(storage, m.savepoints)
+	m.jobs = newDirectory(m.registry)
+	m.observer = newObserver(m.jobs)
+	m.dispatcher = newDispatcher(dispatchConfig{
+		endpoint: endpoint, resources: resources, remoteResources: remote,
+		jobs: m.jobs, collect: m.observer.collect, webhook: config.Webhook,
+	})
+	m.masters = &environment{
+		endpoint: endpoint, resources: resources, remoteResources: remote, background: m.background,
+		leader: lead, policy: config.Admit, registry: m.registry, quotas: m.quotas, reaper: m.reaper,
+		jobs: m.jobs, calls: m.dispatcher, watched: m.observer.watched,
+		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
+		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
+		Reach: config.Reach, AwaitInput: config.AwaitInput,
 	}
-	m.env = newEnvironment(endpoint, config)
-	m.graphs, m.moduleRefs = graphs{m.env.jobs}, moduleRefs{m.env}
-	m.observer = observer{m.env}
-	m.shadows = &shadows{manager: m, runs: map[string]*shadowRun{}}
-	m.env.scale = m.Scale
-	m.dispatcher.env, m.deployer.env = m.env, m.env
-	m.dispatcher.webhooks = &webhookQueues{}
 	if config.Meter != nil {
-		m.env.instruments = newInstruments(config.Meter, m.env.jobs.metrics)
+		m.masters.instruments = newInstruments(config.Meter, m.jobs.metrics)
 	}
+	m.deployer = &deployer{
+		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,
+		storage: storage, leader: lead, policy: config.Admit, log: log, survey: m.dispatcher.survey,
+		check: config.Check, clusterID: config.ClusterID, kafkaPrefix: config.KafkaPrefix, noBroker: config.NoBroker,
+	}
+	m.masters.scale = m.deployer.autoscale
+	m.letters = &letterService{
+		inspect: m.jobs.inspect, snapshots: m.snapshots, policy: config.Admit,
+		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,
+	}
+	if config.Dispatch != nil {
+		m.letters.dispatch = m.dispatcher.waking(config.Dispatch)
+	}
+	m.shadows = newShadows(shadowConfig{
+		jobs: m.jobs, control: m, deployer: m.deployer, savepoints: m.savepoints, snapshots: m.snapshots,
+		storage: storage, leader: lead, policy: config.Admit, log: log,
+	})
 	return m
 }
 
@@ -114,30 +149,38 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 func (m *Manager) Run(ctx context.Context) error {
 	group, inner := errgroup.WithContext(ctx)
 	defer func() {
-		m.env.jobs.runWith(nil)
+		m.jobs.runWith(nil)
 		_ = group.Wait() // masters keep their errors to their jobs
-		_ = m.env.background.Wait()
+		_ = m.background.Wait()
 	}()
-	defer close(m.env.surveys.over)
+	defer m.dispatcher.close()
 	defer m.shadows.open(inner)()
-	m.env.jobs.runWith(func(h *jobHandle) { group.Go(func() error { return h.run(inner) }) })
+	m.jobs.runWith(func(h *jobHandle) {
+		group.Go(func() error {
+			err := h.run(inner)
+			if h.deleted() {
+				m.observer.forget(h)
+			}
+			return err
+		})
+	})
 	if err := m.load(ctx); err != nil {
 		if ctx.Err() != nil { // canceled during startup
 			return nil
 		}
 		return err
 	}
-	if err := m.env.savepoints.abandonSavepoints(ctx); err != nil && ctx.Err() == nil {
-		m.env.config.Log.Warn("cannot clean up unfinished savepoints", "err", err)
+	if err := m.savepoints.abandonSavepoints(ctx); err != nil && ctx.Err() == nil {
+		m.config.Log.Warn("cannot clean up unfinished savepoints", "err", err)
 	}
-	close(m.env.jobs.ready)
-	m.env.endpoint.Watch()
-	if m.env.config.Sample {
+	m.jobs.markLoaded()
+	m.endpoint.Watch()
+	if m.config.Sample {
 		sampling, stop := context.WithCancel(inner)
 		defer stop()
-		group.Go(func() error { sampleJobs(sampling, m.env); return nil })
+		group.Go(func() error { m.observer.sampleJobs(sampling); return nil })
 	}
-	m.env.reaper.sweep(ctx)
+	m.reaper.sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)
 	defer tombstones.Stop()
 	for {
@@ -145,12 +188,12 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tombstones.C:
-			m.env.reaper.sweep(ctx)
-		case <-m.env.endpoint.Ready():
-			if ctx.Err() != nil { // as in master.run
+			m.reaper.sweep(ctx)
+		case <-m.endpoint.Ready():
+			if ctx.Err() != nil { // select picks at random, and a stopped JobManager must do nothing
 				return nil
 			}
-			received, err := m.env.endpoint.Receive()
+			received, err := m.endpoint.Receive()
 			if err != nil {
 				return fmt.Errorf("jobmanager: %w", err)
 			}
@@ -162,28 +205,34 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 func (m *Manager) load(ctx context.Context) error {
-	if err := m.env.quotas.load(ctx); err != nil {
+	if err := m.quotas.load(ctx); err != nil {
 		return err
 	}
-	records, err := m.env.registry.Load(ctx)
+	records, err := m.registry.Load(ctx)
 	if err != nil {
 		return err
 	}
-	defer m.shadows.restore(ctx, m.shadows.among(records)) // after the jobs are added
-	for _, r := range records {
-		if r.Deleted {
-			m.env.reaper.schedule(r)
-			continue
+	m.shadows.restore(ctx, records, func() {
+		for _, r := range records {
+			if r.Deleted {
+				m.reaper.schedule(r)
+				continue
+			}
+			m.jobs.add(m.masters.load(r))
 		}
-		m.env.jobs.add(m.env.load(r))
-	}
+	})
 	return nil
 }
 
-// Ready is nil when jobs can be deployed and called.
-func (m *Manager) Ready(context.Context) error {
-	if !m.env.jobs.loaded() {
-		return status.Error(status.Unavailable, "starting", "weir is starting", "the jobs are being loaded; try again in a moment")
-	}
-	return nil
+// Ready returns nil if jobs can be deployed and called.
+func (m *Manager) Ready(context.Context) error { return m.jobs.checkReady() }
+
+// Call sends a call to the task that owns its address and waits for the response. It is a
+// router.Dispatch.
+func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
+	return m.dispatcher.Call(ctx, call)
 }
+
+// Dispatch returns a router.Dispatch that passes calls to next. It takes over webhooks and calls that
+// wake a job. If next has no task for a call, the response says why the job is not running.
+func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch { return m.dispatcher.wrap(next) }

@@ -86,7 +86,7 @@ func (j *master) run(ctx context.Context) error {
 	defer j.sleeper.close()
 	defer func() { j.handle.attemptEnded(j.store.attempt) }()
 	defer j.saver.close()
-	j.handle.history.Persist(ctx, &j.env.background)
+	j.handle.history.Persist(ctx, j.env.background)
 	j.endTurn(ctx, j.open(ctx))
 	for !j.life.Done() {
 		select {

@@ -111,7 +111,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
 		j.status.waitingFor = "its tasks to report"
 		j.events.note(string(Reconciling), "a new leader is waiting for running tasks to report")
-		j.alarm.delay(j.env.config.Reconcile)
+		j.alarm.delay(j.env.Reconcile)
 	case lifecycle.DismissTasks:
 		j.abandon()
 	case lifecycle.CloseAttempt:
@@ -174,7 +174,7 @@ func (j *master) openAttempt() {
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.handle.latest.Store(j.store.manifest)
 	j.handle.link.setRoute(&route{attempt: j.store.attempt, places: j.tasks.placeOf, groups: j.store.version().Job.KeyGroups, log: j.store.manifests})
-	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.config.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
+	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
 }
 
 // releaseAttempt cleans up after all tasks have halted.

@@ -100,7 +100,7 @@ func (j *master) overwrite(ctx context.Context) error {
 	var err error
 	for range adoptTries {
 		j.store.claimedBy = 0
-		j.store.manifests = checkpoint.OpenLog(j.env.config.Storage, registry.FilesPrefix(j.store.record.UID))
+		j.store.manifests = checkpoint.OpenLog(j.env.Storage, registry.FilesPrefix(j.store.record.UID))
 		latest, unread := j.store.manifests.Latest(ctx)
 		if unread != nil {
 			return unread

@@ -15,8 +15,8 @@ import (
 // 25 ms, among them: a quantile inside of a bucket is a guess.
 var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .025, .035, .05, .075, .1, .25, 1, 10}
 
-// Metrics are those of the JobManager role.
-func Metrics() []telemetry.Metric {
+// declaredMetrics are those of the JobManager role.
+func declaredMetrics() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
 		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished, suspended or sleeping.",
@@ -53,7 +53,7 @@ type instruments struct {
 }
 
 func newInstruments(meter metric.Meter, jobs func() []*jobMetrics) *instruments {
-	declared := Metrics()
+	declared := declaredMetrics()
 	set := telemetry.NewSet(meter, declared)
 	i := &instruments{
 		duration: set.Histogram("weir.checkpoint.duration"), counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{},

@@ -30,7 +30,7 @@ type MigratedState struct {
 // asked for again when it did not come to its end.
 func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
 	migrated := MigratedState{Function: function.String()}
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return migrated, err
 	}
@@ -46,8 +46,8 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 		return migrated, err
 	}
 	before := 0
-	err = h.askOwners(ctx, atOnce, func(ctx context.Context, ask func(*wire.Query)) (err error) {
-		before, err = h.unmoved(ctx, function, moves, func(keys [][]byte) {
+	err = askOwners(ctx, h, atOnce, func(ctx context.Context, ask func(*wire.Query)) (err error) {
+		before, err = m.unmoved(ctx, h, function, moves, func(keys [][]byte) {
 			ask(&wire.Query{Function: function, Key: keys[0], Migrate: keys})
 		})
 		return err
@@ -55,15 +55,15 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 	if err != nil {
 		return migrated, err
 	}
-	migrated.Left, err = h.unmoved(ctx, function, moves, func([][]byte) {})
+	migrated.Left, err = m.unmoved(ctx, h, function, moves, func([][]byte) {})
 	migrated.Keys = max(before-migrated.Left, 0)
 	return migrated, err
 }
 
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
 // a time.
-func (h *jobHandle) unmoved(ctx context.Context, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
-	c, err := h.cut(ctx, "")
+func (m *Manager) unmoved(ctx context.Context, h *jobHandle, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
+	c, err := m.snapshots.cut(ctx, h, "")
 	if err != nil {
 		return 0, err
 	}

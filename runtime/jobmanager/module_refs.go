@@ -8,14 +8,11 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// moduleRefs is the part of the Manager's API that tells the module collector what to keep.
-type moduleRefs struct{ env *environment }
-
 // ModulesInUse returns the digests in all retained versions and savepoints. It reads the storage,
 // so it includes writes in doubt. It fails if this JobManager has been replaced.
-func (m moduleRefs) ModulesInUse(ctx context.Context) (map[string]bool, error) {
+func (m Manager) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 	// Records come first: a job may be saved and then deleted between the two reads.
-	records, err := m.env.registry.Load(ctx)
+	records, err := m.registry.Load(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -28,20 +25,20 @@ func (m moduleRefs) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 			addDigests(digests, &r.Versions[i].Job)
 		}
 	}
-	return digests, m.env.leader.check(ctx)
+	return digests, m.leader.check(ctx)
 }
 
 // SavepointModules returns the digests of the versions from which savepoints were taken, and
 // of the shadows that were forked from them.
-func (m moduleRefs) SavepointModules(ctx context.Context) (map[string]bool, error) {
-	savepoints, err := checkpoint.ListSavepoints(ctx, m.env.config.Storage)
+func (m Manager) SavepointModules(ctx context.Context) (map[string]bool, error) {
+	savepoints, err := checkpoint.ListSavepoints(ctx, m.config.Storage)
 	digests := map[string]bool{}
 	for _, s := range savepoints {
 		if len(s.Versions) > 0 {
 			addDigests(digests, s.Spec())
 		}
 	}
-	for _, h := range m.env.jobs.all() {
+	for _, h := range m.jobs.all() {
 		if shadow.IsFork(h.name) {
 			addDigests(digests, h.specification())
 		}

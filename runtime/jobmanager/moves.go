@@ -35,7 +35,7 @@ func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView
 	for _, place := range info.Places {
 		before = append(before, place.Endpoint)
 	}
-	found, err := d.env.surveys.ask(ctx, &wire.Survey{Job: h.uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
+	found, err := d.survey(ctx, &wire.Survey{Job: h.uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView
 		return err
 	}
 	defer release()
-	state, err := checkpoint.OpenState(ctx, d.env.config.Storage, m, time.Now().UnixMilli())
+	state, err := checkpoint.OpenState(ctx, d.storage, m, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

@@ -1,24 +1,17 @@
 package jobmanager
 
 import (
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
 
 // observeTimeout limits the wait for TaskManagers' measurements.
 const observeTimeout = 2 * time.Second
-
-// observer is the part of the Manager's API that dashboards poll.
-type observer struct{ shared *environment }
-
-func (o observer) handle(name string) (*jobHandle, error) {
-	if h := o.shared.jobs.get(name); h != nil {
-		return h, nil
-	}
-	return nil, status.UnknownJob(name)
-}
 
 // storedAddress is an address of a job, in the form that its tasks and checkpoints use.
 type storedAddress struct {
@@ -27,8 +20,8 @@ type storedAddress struct {
 	key      string
 }
 
-func (o observer) address(job string, function functions.TypeName, key string) (storedAddress, error) {
-	h, err := o.handle(job)
+func (m *Manager) address(job string, function functions.TypeName, key string) (storedAddress, error) {
+	h, err := m.jobs.find(job)
 	if err != nil {
 		return storedAddress{}, err
 	}
@@ -41,3 +34,59 @@ func (o observer) address(job string, function functions.TypeName, key string) (
 	}
 	return storedAddress{h, spec.Type, key}, checkKey(key)
 }
+
+// observer keeps what dashboards show of each job: its metric history, log lines, load and the
+// timelines of watched keys. All of it is bounded and in memory only. The observer reads jobs but
+// never changes or wakes one, and no job depends on it for progress.
+type observer struct {
+	jobs    observedJobs
+	watches timeline.Hub
+
+	mu    sync.Mutex // guards byJob
+	byJob map[*jobHandle]*observations
+}
+
+// observedJobs finds the jobs to observe.
+type observedJobs interface {
+	find(name string) (*jobHandle, error)
+	all() []*jobHandle
+}
+
+type observations struct {
+	logs    jobLog
+	sampler jobSampler
+	graph   atomic.Pointer[graphSamples]
+}
+
+// newObserver returns an observer of jobs.
+func newObserver(jobs observedJobs) *observer {
+	return &observer{jobs: jobs, byJob: map[*jobHandle]*observations{}}
+}
+
+func (o *observer) of(h *jobHandle) *observations {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	found := o.byJob[h]
+	if found == nil {
+		if found = new(observations); !h.deleted() { // a late request must not undo Forget
+			o.byJob[h] = found
+		}
+	}
+	return found
+}
+
+// forget drops the observations of a deleted job.
+func (o *observer) forget(h *jobHandle) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.byJob, h)
+}
+
+// collect keeps the log lines and captured invocations in a TaskManager's response.
+func (o *observer) collect(h *jobHandle, a *wire.Answer) {
+	o.of(h).logs.add(a)
+	o.watches.Add(h.uid, a.Captured)
+}
+
+// watched returns the keys that the tasks of a new attempt must capture.
+func (o *observer) watched(uid string) []*wire.Watch { return o.watches.Requests(uid) }

@@ -18,8 +18,8 @@ type RereadView struct {
 
 // planOffsets decides which offsets next takes over from the current version of r. A new job has
 // no record, and from is its savepoint, if any.
-func planOffsets(ctx context.Context, config *Config, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {
-	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: sameCluster(ctx, config, next.Namespace)}
+func (d *deployer) planOffsets(ctx context.Context, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {
+	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: d.sameCluster(ctx, next.Namespace)}
 	if r != nil {
 		current := r.Version(r.Current)
 		change.Current, change.Carry, from = &current.Job, current.Offsets, r.From
@@ -49,16 +49,16 @@ func planOffsets(ctx context.Context, config *Config, r *registry.Record, from *
 // sameCluster compares clusters by their IDs. A cluster that does not respond counts as the same:
 // if that is wrong, the ingress detects the different topic ID and fails, while the opposite
 // mistake would silently process records twice.
-func sameCluster(ctx context.Context, config *Config, namespace string) func(a, b functions.Cluster) bool {
+func (d *deployer) sameCluster(ctx context.Context, namespace string) func(a, b functions.Cluster) bool {
 	ids := map[string]string{}
 	id := func(c functions.Cluster) string {
-		if config.ClusterID == nil {
+		if d.clusterID == nil {
 			return c.Address
 		}
 		if _, ok := ids[c.Address]; !ok {
-			found, err := config.admittedClusterID(ctx, namespace, c)
+			found, err := d.admittedClusterID(ctx, namespace, c)
 			if err != nil {
-				config.Log.Warn("cannot read the Kafka cluster ID; assuming that the cluster is unchanged", "address", c.Address, "err", err)
+				d.log.Warn("cannot read the Kafka cluster ID; assuming that the cluster is unchanged", "address", c.Address, "err", err)
 			}
 			ids[c.Address] = found
 		}

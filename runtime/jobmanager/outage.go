@@ -58,7 +58,7 @@ func (t *outageTracker) report(ctx context.Context, w clusterPath, why string, i
 	}
 	o.why = why
 	cluster, needed := wire.Clusters(&t.store.version().Job)[w.cluster]
-	if o.probing || !needed || t.handle.env.config.Reach == nil {
+	if o.probing || !needed || t.handle.env.Reach == nil {
 		return
 	}
 	o.probing = true
@@ -66,7 +66,7 @@ func (t *outageTracker) report(ctx context.Context, w clusterPath, why string, i
 		_, err, _ := t.handle.env.probes.Do(w.cluster, func() (any, error) {
 			limited, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
-			return nil, t.handle.env.config.Reach(limited, cluster)
+			return nil, t.handle.env.Reach(limited, cluster)
 		})
 		t.handle.inbox.Put(func(context.Context) error {
 			if o.probing = false; err != nil {

@@ -67,12 +67,11 @@ func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
 	return &JobProblem{Code: code, Severity: severity, Reason: reason, Advice: text}
 }
 
-// Overview summarizes all jobs by name, or only the named one. It sends nothing to the tasks, and a
-// job whose master is blocked delays it by at most observeTimeout.
-func (o observer) Overview(ctx context.Context, only string) ([]JobSummary, error) {
-	jobs := slices.DeleteFunc(o.shared.jobs.all(), func(h *jobHandle) bool { return h.name != only && (only != "" || shadow.IsFork(h.name)) })
+// Overview summarizes all jobs by name, or only the named one.
+func (o *observer) Overview(ctx context.Context, only string) ([]JobSummary, error) {
+	jobs := slices.DeleteFunc(o.jobs.all(), func(h *jobHandle) bool { return h.name != only && (only != "" || shadow.IsFork(h.name)) })
 	return summarize(ctx, jobs, func(h *jobHandle) *sampled {
-		if r := h.sampler.latest(); r != nil {
+		if r := o.of(h).sampler.latest(); r != nil {
 			return &r.sampled
 		}
 		return nil

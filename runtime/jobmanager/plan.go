@@ -77,7 +77,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
-		s, err := d.env.savepoints.startFrom(ctx, job, options.Savepoint, options.AllowNonRestoredState)
+		s, err := d.savepoints.startFrom(ctx, job, options.Savepoint, options.AllowNonRestoredState)
 		if err != nil {
 			return nil, err
 		}
@@ -115,22 +115,22 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
-	if err := d.env.jobs.vacant(ctx, job); err != nil {
+	if err := d.jobs.vacant(ctx, job); err != nil {
 		return nil, err
 	}
-	quota, err := d.env.quotas.check(job.Name, useOf(job, true))
+	quota, err := d.quotas.check(job.Name, useOf(job, true))
 	if err != nil {
 		return nil, err
 	}
 	if quota != "" {
 		p.view.Checked = append(p.view.Checked, quota)
 	}
-	checked, err := d.env.config.Check(ctx, job)
+	checked, err := d.check(ctx, job)
 	if err != nil {
 		return nil, err
 	}
 	p.view.Checked = append(p.view.Checked, checked...)
-	p.next.Offsets, p.view.Reread = planOffsets(ctx, &d.env.config, current, p.from, job, false)
+	p.next.Offsets, p.view.Reread = d.planOffsets(ctx, current, p.from, job, false)
 	p.view.Functions = functionNames(job)
 	return p, nil
 }

@@ -20,10 +20,10 @@ type QuotaView struct {
 
 // SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.
 func (m *Manager) SetQuota(ctx context.Context, namespace string, quota functions.Quota) (QuotaView, error) {
-	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.leader.check(ctx)); err != nil {
 		return QuotaView{}, err
 	}
-	if err := m.env.quotas.set(ctx, m.env.leader, namespace, quota); err != nil {
+	if err := m.quotas.set(ctx, *m.leader, namespace, quota); err != nil {
 		return QuotaView{}, err
 	}
 	return m.Quota(ctx, namespace)
@@ -34,10 +34,10 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 	if err := m.Ready(ctx); err != nil {
 		return QuotaView{}, err
 	}
-	view, jobs := m.env.quotas.view(namespace)
+	view, jobs := m.quotas.view(namespace)
 	asked := map[string]bool{} // TaskManagers: each tells of all its tasks of the namespace
 	for _, job := range jobs {
-		h := m.env.jobs.get(job)
+		h := m.jobs.get(job)
 		if h == nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 // Quotas describes the namespaces that have a quota or a job, by name.
 func (m *Manager) Quotas(ctx context.Context) ([]QuotaView, error) {
 	views := []QuotaView{}
-	for _, namespace := range m.env.quotas.namespaces() {
+	for _, namespace := range m.quotas.namespaces() {
 		view, err := m.Quota(ctx, namespace)
 		if err != nil {
 			return nil, err

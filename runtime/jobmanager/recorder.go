@@ -101,7 +101,7 @@ func (r *recorder) flush(ctx context.Context, waitingFor string) {
 	r.last = now
 	r.handle.history.Append(r.pending, now.claim)
 	r.pending = nil
-	r.handle.history.Persist(ctx, &r.handle.env.background)
+	r.handle.history.Persist(ctx, r.handle.env.background)
 }
 
 // updateTasks derives the task states from the phase, and queues the changes for the next event.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,6 +24,8 @@ const (
 	redriveBatch = 1000
 	// concurrentRedrives is the number of keys that are redriven at once, and so share commits.
 	concurrentRedrives = 64
+	// dispatchLimit bounds the redrive of one message.
+	dispatchLimit = 30 * time.Second
 )
 
 // RedriveView is the result of a redrive.
@@ -38,9 +41,9 @@ type RedriveView struct {
 }
 
 // Redrive sends the dead letters with the given IDs, or all if there are none, to their functions
-// again. A message whose redrive succeeded never runs twice.
-func (m *Manager) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
-	source, err := openLetters(ctx, m.env, name)
+// again.
+func (s *letterService) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
+	source, err := s.open(ctx, name)
 	if err != nil {
 		return RedriveView{}, err
 	}
@@ -148,7 +151,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 		defer cancel()
 		origin := l.redrive
 		origin.UID, origin.Ref = r.handle.uid, l.ref()
-		answer, err = r.handle.env.config.Dispatch(ctx, &router.Call{
+		answer, err = r.service.dispatch(ctx, &router.Call{
 			Namespace: r.job.Namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value,
 			Idempotency: l.redriveKey(), Ext: origin.Append(slices.Clip(l.Ext)), Redrive: true,
 		})

@@ -12,43 +12,32 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// Rollback returns to the version that ran before the current one was deployed. The job keeps its
-// state.
-func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
-	return m.RollbackTo(ctx, name, 0)
-}
-
-// RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
-// It changes nothing if the version is already current.
-func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
-	h, err := m.env.jobs.find(name)
-	if err != nil {
-		return JobView{}, err
-	}
-	if err := m.env.leader.check(ctx); err != nil {
-		return JobView{}, err
+// rollback deploys a retained version again, or the previous one if version is 0.
+func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) error {
+	if err := d.leader.check(ctx); err != nil {
+		return err
 	}
 	info, err := h.inspect(ctx)
 	if err != nil {
-		return JobView{}, err
+		return err
 	}
 	planned := info.Record
 	if version == planned.Current {
-		return m.Job(ctx, name)
+		return nil
 	}
 	if version == 0 {
 		if version, err = previousVersion(ctx, planned, h.history); err != nil {
-			return JobView{}, err
+			return err
 		}
 	}
 	older, err := rollbackTarget(planned, version)
 	if err == nil {
-		err = m.env.policy.admit(&older.Job, planned)
+		err = d.policy.admit(&older.Job, planned)
 	}
 	if err != nil {
-		return JobView{}, err
+		return err
 	}
-	carry, _ := planOffsets(ctx, &m.env.config, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
+	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
 	_, err = h.deploy(ctx, DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {
@@ -60,10 +49,7 @@ func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (Job
 		target.Offsets = carry
 		return target, nil
 	})
-	if err != nil {
-		return JobView{}, err
-	}
-	return m.Job(ctx, name)
+	return err
 }
 
 // previousVersion returns the default target of a rollback.

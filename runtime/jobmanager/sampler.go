@@ -34,19 +34,20 @@ type MetricHistory struct {
 	Points      []MetricPoint `json:"points" doc:"Oldest first. A step has no point if the tasks did not respond."`
 }
 
-// History returns a job's samples after a time. There are none unless Config.Sample is set.
-func (o observer) History(_ context.Context, name string, after time.Time) (MetricHistory, error) {
-	h, err := o.handle(name)
+// History returns a job's samples after a time.
+func (o *observer) History(_ context.Context, name string, after time.Time) (MetricHistory, error) {
+	h, err := o.jobs.find(name)
 	if err != nil {
 		return MetricHistory{}, err
 	}
-	h.sampler.mu.Lock()
-	defer h.sampler.mu.Unlock()
-	return MetricHistory{StepSeconds: series.Step.Seconds(), Points: h.sampler.series.Points(time.Now(), after)}, nil
+	s := &o.of(h).sampler
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return MetricHistory{StepSeconds: series.Step.Seconds(), Points: s.series.Points(time.Now(), after)}, nil
 }
 
 // sampleJobs samples all jobs at every multiple of the step, until ctx ends.
-func sampleJobs(ctx context.Context, env *environment) {
+func (o *observer) sampleJobs(ctx context.Context) {
 	for {
 		at := time.Now().Truncate(series.Step).Add(series.Step)
 		select {
@@ -54,12 +55,16 @@ func sampleJobs(ctx context.Context, env *environment) {
 			return
 		case <-time.After(time.Until(at)):
 		}
-		env.watches.Expire()
-		jobs := env.jobs.all()
+		o.watches.Expire()
+		jobs := o.jobs.all()
 		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
 		var polls sync.WaitGroup
 		for _, h := range jobs {
-			switch r, s := h.link.current(), &h.sampler; {
+			r, s := h.link.current(), &o.of(h).sampler
+			if r == nil {
+				o.of(h).graph.Store(nil)
+			}
+			switch {
 			case r == nil && h.holding():
 				s.add(h, at, nil, min(limit, sleepingEntries))
 			case r == nil:

@@ -57,17 +57,17 @@ func checkName(name string) error {
 // CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
 // job's and the time. When the caller goes away it is completed all the same.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
-	h, err := m.env.jobs.find(job)
+	h, err := m.jobs.find(job)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	if name == "" {
 		name = defaultName(job)
 	}
-	if err := errors.Join(checkName(name), m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
+	if err := errors.Join(checkName(name), m.Ready(ctx), m.leader.check(ctx)); err != nil {
 		return SavepointView{}, err
 	}
-	release, err := m.env.savepoints.reserve(name, true)
+	release, err := m.savepoints.reserve(name, true)
 	if err != nil {
 		return SavepointView{}, err
 	}
@@ -86,7 +86,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	if err := checkName(name); err != nil {
 		return JobView{}, err
 	}
-	if _, err := checkpoint.ReadSavepoint(ctx, m.env.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
+	if _, err := checkpoint.ReadSavepoint(ctx, m.config.Storage, name); err != nil && !errors.Is(err, checkpoint.ErrNotExist) {
 		return JobView{}, unusable(name, err)
 	} else if err == nil {
 		return JobView{}, status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
@@ -122,7 +122,7 @@ func viewOf(s *checkpoint.Savepoint) SavepointView {
 
 // Savepoints lists all savepoints by name, of jobs that are there and of others.
 func (m *Manager) Savepoints(ctx context.Context) ([]SavepointView, error) {
-	list, err := checkpoint.ListSavepoints(ctx, m.env.config.Storage)
+	list, err := checkpoint.ListSavepoints(ctx, m.config.Storage)
 	views := make([]SavepointView, 0, len(list))
 	for _, s := range list {
 		views = append(views, viewOf(s))
@@ -132,12 +132,12 @@ func (m *Manager) Savepoints(ctx context.Context) ([]SavepointView, error) {
 
 // Savepoint describes one savepoint.
 func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, error) {
-	s, err := m.env.savepoints.readSavepoint(ctx, name)
+	s, err := m.savepoints.readSavepoint(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	view := viewOf(s)
-	used, err := m.env.jobs.usersOf(ctx, s)
+	used, err := m.jobs.usersOf(ctx, s)
 	view.UsedBy = append(view.UsedBy, used...)
 	return view, err
 }
@@ -172,26 +172,26 @@ func (m *Manager) VerifySavepoint(ctx context.Context, name string) (SavepointVi
 	if err := m.Ready(ctx); err != nil {
 		return SavepointView{}, err
 	}
-	s, release, err := m.env.savepoints.open(ctx, name)
+	s, release, err := m.savepoints.open(ctx, name)
 	if err != nil {
 		return SavepointView{}, err
 	}
 	defer release()
-	return viewOf(s), unusable(name, s.Verify(ctx, m.env.config.Storage))
+	return viewOf(s), unusable(name, s.Verify(ctx, m.config.Storage))
 }
 
 // DeleteSavepoint removes a savepoint that no job reads any more, complete or not.
 func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
-	if err := errors.Join(m.Ready(ctx), m.env.leader.check(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.leader.check(ctx)); err != nil {
 		return err
 	}
-	return m.env.savepoints.delete(ctx, name, m.env.jobs, m.env.leader)
+	return m.savepoints.delete(ctx, name, m.jobs, *m.leader)
 }
 
 // SavepointIDs returns the sorted cluster-wide names of all savepoints, without reading their files.
 func (m *Manager) SavepointIDs(ctx context.Context) (ids []string, _ error) {
 	const prefix = "savepoints/"
-	files, err := m.env.config.Storage.List(ctx, prefix)
+	files, err := m.config.Storage.List(ctx, prefix)
 	for _, file := range files {
 		if id, _, ok := strings.Cut(strings.TrimPrefix(file, prefix), "/"); ok {
 			ids = append(ids, id)

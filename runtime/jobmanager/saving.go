@@ -69,7 +69,7 @@ func (v *saver) begin(ctx context.Context, name string, live bool, answer func(s
 		Name: name, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
 		Periods: append(r.Inherited(), checkpoint.Period{From: r.CreatedAt, To: time.Now()}),
 	}
-	err := savepoint.Begin(ctx, v.env.config.Storage)
+	err := savepoint.Begin(ctx, v.env.Storage)
 	if errors.Is(err, checkpoint.ErrExists) {
 		answer(savingDone{err: status.Error(status.Conflict, "savepoint-exists", "the savepoint already exists",
 			fmt.Sprintf("savepoint %s exists; choose another name, or delete it with weir savepoints delete %s", name, name))})
@@ -123,14 +123,14 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 	unsent := func(section *checkpoint.Section) bool {
 		return !s.manifest.Sent && strings.HasPrefix(section.Name, wire.SendSection)
 	}
-	if err := s.savepoint.Write(ctx, v.env.config.Storage, s.manifest, unsent); err != nil {
+	if err := s.savepoint.Write(ctx, v.env.Storage, s.manifest, unsent); err != nil {
 		return err
 	}
 	failpoint.Hit("savepoint-written")
 	if err := v.env.leader.check(ctx); err != nil {
 		return err
 	}
-	return s.savepoint.Complete(ctx, v.env.config.Storage)
+	return s.savepoint.Complete(ctx, v.env.Storage)
 }
 
 // finish responds to the caller. A failed savepoint is first marked as failed in the storage;
@@ -153,7 +153,7 @@ func (v *saver) finish(ctx context.Context, err error) {
 		s.answer(failed)
 		return
 	}
-	storage := v.env.config.Storage
+	storage := v.env.Storage
 	v.env.background.Go(func() error {
 		unmarked := s.savepoint.Fail(ctx, storage, err.Error())
 		if errors.Is(unmarked, checkpoint.ErrExists) {

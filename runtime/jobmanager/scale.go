@@ -9,10 +9,9 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// Scale gives a job that runs another parallelism, as a version of its own: its tasks end behind a final checkpoint, and as many as are
-// wanted go on from there. A dry run says what becomes of the state. A job at rest stays so, and is refused.
-func (m *Manager) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
-	h, info, err := m.env.jobs.inspect(ctx, name)
+// Scale deploys the current version of a running job with another parallelism.
+func (d *deployer) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
+	h, info, err := d.jobs.inspect(ctx, name)
 	if err != nil {
 		return DeployedView{}, err
 	}
@@ -21,7 +20,7 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 	}
 	job := info.Version.Job
 	if info.State == Sleeping { // the new version wakes it
-		if err := m.env.policy.admit(&job, info.Record); err != nil {
+		if err := d.policy.admit(&job, info.Record); err != nil {
 			return DeployedView{}, err
 		}
 	}
@@ -34,9 +33,9 @@ func (m *Manager) Scale(ctx context.Context, name string, parallelism int, optio
 			"job %s autoscales from %d to %d tasks; change autoscale in module.yaml and deploy it; nothing was changed", name, a.Clamp(1), a.Max))
 	}
 	job.Parallelism, options.scales = parallelism, info.Record.Current
-	view, err := m.Deploy(ctx, &job, options)
+	view, err := d.Deploy(ctx, &job, options)
 	if err == nil && options.DryRun && !view.Unchanged {
-		err = m.deployer.foresee(ctx, h, &view)
+		err = d.foresee(ctx, h, &view)
 	}
 	return view, err
 }
@@ -50,4 +49,10 @@ func (o *DeployOptions) outdated(r *registry.Record) error {
 		return nil
 	}
 	return status.Error(status.Conflict, "deploy-in-progress", "the job changed during the request", "check the job with weir jobs, then scale it again")
+}
+
+// autoscale is Scale on behalf of the autoscaler. A rollback skips the versions that it creates.
+func (d *deployer) autoscale(ctx context.Context, name string, parallelism int) error {
+	_, err := d.Scale(ctx, name, parallelism, DeployOptions{automatic: true})
+	return err
 }

@@ -22,12 +22,13 @@ const (
 	shadowSavepoint = "shadow-"
 	// forkPoll is the interval at which a running fork is checked.
 	forkPoll = 50 * time.Millisecond
+	// removeRetry is the pause after a failure to remove a shadow.
+	removeRetry = 5 * time.Second
 )
 
 // shadowForks creates, runs and removes the two jobs and the savepoint of a shadow.
 type shadowForks struct {
-	manager        *Manager
-	env            *environment
+	*shadowConfig
 	job, savepoint string
 }
 
@@ -36,16 +37,16 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	if err := f.removeOnce(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := f.manager.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
+	if _, err := f.control.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
 		return nil, err
 	}
-	saved, err := f.env.savepoints.startFrom(ctx, next, f.savepoint, true)
+	saved, err := f.savepoints.startFrom(ctx, next, f.savepoint, true)
 	if err != nil {
 		return nil, err
 	}
 	base := saved.Spec()
 	spec := &registry.Shadow{CreatedAt: time.Now(), LiveUID: saved.UID, BaseVersion: saved.Version, Base: *base, Next: *next}
-	if spec.Start, err = kafkaPositions(ctx, f.env, saved.Manifest(), base); err != nil {
+	if spec.Start, err = f.kafkaPositions(ctx, saved.Manifest(), base); err != nil {
 		return nil, err
 	}
 	names := shadow.WithDigests(&saved.Dictionary, next)
@@ -53,11 +54,11 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}
-	if err := f.manager.deployer.createFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
+	if err := f.deployer.createFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	from.Shadow = spec
-	if err := f.manager.deployer.createFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
+	if err := f.deployer.createFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	return spec, nil
@@ -65,8 +66,8 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 
 // kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
 // topic has none, because the forks would then choose their own.
-func kafkaPositions(ctx context.Context, env *environment, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
-	all, err := readPositions(ctx, env.config.Storage, m)
+func (f *shadowForks) kafkaPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
+	all, err := readPositions(ctx, f.storage, m)
 	if err != nil {
 		return nil, err
 	}
@@ -116,19 +117,19 @@ func (h *jobHandle) startRound(ctx context.Context, target *shadow.Target) error
 
 // run runs one fork to a target. While the live job needs slots, the fork gives up its own.
 func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
-	fork, err := f.env.jobs.find(name)
+	fork, err := f.jobs.find(name)
 	if err != nil {
 		return err
 	}
 	for started, yielded := false, false; ; {
 		complete := false
-		_, live, err := f.env.jobs.inspect(ctx, f.job)
+		_, live, err := f.jobs.inspect(ctx, f.job)
 		starved := err == nil && live.NeedsSlots
 		switch {
 		case err != nil || starved && yielded:
 		case starved:
 			progress("the live job is waiting for slots")
-			_, err = f.manager.CancelDiscarding(ctx, name)
+			_, err = f.control.CancelDiscarding(ctx, name)
 		case !started:
 			err = fork.startRound(ctx, target)
 		default:
@@ -168,18 +169,18 @@ func checkRound(ctx context.Context, fork *jobHandle, progress func(string)) (co
 func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
 	var states []*statequery.Snapshot
 	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
-		h, err := f.env.jobs.find(name)
+		h, err := f.jobs.find(name)
 		if err != nil {
 			return ShadowDiff{}, err
 		}
-		c, err := h.cut(ctx, "")
+		c, err := f.snapshots.cut(ctx, h, "")
 		if err != nil {
 			return ShadowDiff{}, err
 		}
 		defer c.release()
 		states = append(states, &c.Snapshot)
 	}
-	_, candidate, err := f.env.jobs.inspect(ctx, f.job+shadow.Candidate)
+	_, candidate, err := f.jobs.inspect(ctx, f.job+shadow.Candidate)
 	if err != nil {
 		return ShadowDiff{}, err
 	}
@@ -195,8 +196,8 @@ func (f *shadowForks) remove(ctx context.Context) bool {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(retryDelay):
-			f.env.config.Log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
+		case <-time.After(removeRetry):
+			f.log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
 		}
 	}
 	return false
@@ -205,15 +206,15 @@ func (f *shadowForks) remove(ctx context.Context) bool {
 // removeOnce deletes whichever of the forks and the savepoint exist.
 func (f *shadowForks) removeOnce(ctx context.Context) error {
 	for _, name := range []string{f.job + shadow.Candidate, f.job + shadow.Baseline} {
-		_, err := f.manager.CancelDiscarding(ctx, name)
+		_, err := f.control.CancelDiscarding(ctx, name)
 		if err == nil {
-			err = f.manager.Delete(ctx, name)
+			err = f.control.Delete(ctx, name)
 		}
 		if err != nil && !status.Is(err, "unknown-job") {
 			return err
 		}
 	}
-	if err := f.manager.DeleteSavepoint(ctx, f.savepoint); !status.Is(err, "unknown-savepoint") {
+	if err := f.control.DeleteSavepoint(ctx, f.savepoint); !status.Is(err, "unknown-savepoint") {
 		return err
 	}
 	return nil

@@ -35,9 +35,9 @@ type shadowRun struct {
 	comparison *ShadowComparison
 }
 
-func newShadowRun(m *Manager, job, savepoint string) *shadowRun {
+func (s *shadows) newRun(job, savepoint string) *shadowRun {
 	return &shadowRun{
-		forks: &shadowForks{manager: m, env: m.env, job: job, savepoint: savepoint},
+		forks: &shadowForks{shadowConfig: &s.shadowConfig, job: job, savepoint: savepoint},
 		wake:  make(chan struct{}, 1), done: make(chan struct{}), state: ShadowRunning,
 	}
 }
@@ -45,7 +45,7 @@ func newShadowRun(m *Manager, job, savepoint string) *shadowRun {
 // live returns the job that was forked, or nil if that is deleted or the shadow is incomplete.
 func (r *shadowRun) live() *jobHandle {
 	if spec := r.spec.Load(); spec != nil {
-		return r.forks.env.jobs.withUID(spec.LiveUID)
+		return r.forks.jobs.withUID(spec.LiveUID)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 	if err := cmp.Or(r.checkBase(ctx), r.admit()); err != nil {
 		return err
 	}
-	_, baseline, err := r.forks.env.jobs.inspect(ctx, r.forks.job+shadow.Baseline)
+	_, baseline, err := r.forks.jobs.inspect(ctx, r.forks.job+shadow.Baseline)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 	if err := r.forks.advance(ctx, last, progress); err != nil { // finishes an interrupted round
 		return err
 	}
-	next, err := nextTarget(ctx, live, last)
+	next, err := r.forks.nextTarget(ctx, live, last)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 }
 
 // nextTarget reads the live job's last checkpoint. It does not involve the job's tasks.
-func nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*shadow.Target, error) {
+func (f *shadowForks) nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*shadow.Target, error) {
 	m, _, release, err := live.pinLatest(ctx)
 	if err != nil {
 		return nil, err
@@ -129,21 +129,21 @@ func nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*sha
 	if m.EventTime != nil {
 		next.Watermark = m.EventTime.Input
 	}
-	next.Positions, err = kafkaPositions(ctx, live.env, m, live.specification())
+	next.Positions, err = f.kafkaPositions(ctx, m, live.specification())
 	return next, err
 }
 
 func (r *shadowRun) checkBase(ctx context.Context) error {
-	record, err := r.forks.env.jobs.current(ctx, r.forks.job)
+	_, live, err := r.forks.jobs.inspect(ctx, r.forks.job)
 	if err != nil {
 		return err
 	}
-	return checkBase(r.spec.Load(), record)
+	return checkBase(r.spec.Load(), live.Record)
 }
 
 // admit checks both forks against the namespace policy, which may have changed since the last round.
 func (r *shadowRun) admit() error {
-	policy, spec := r.forks.env.policy, r.spec.Load()
+	policy, spec := r.forks.policy, r.spec.Load()
 	return cmp.Or(policy.admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), policy.admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
 }
 

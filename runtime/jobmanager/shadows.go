@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 
@@ -18,7 +19,7 @@ import (
 // shadows is the part of the Manager's API that tries a version before it goes live. Package shadow
 // explains the design.
 type shadows struct {
-	manager *Manager
+	shadowConfig
 	running sync.WaitGroup
 
 	mu   sync.Mutex            // guards the fields below
@@ -26,25 +27,66 @@ type shadows struct {
 	runs map[string]*shadowRun // by live job; an entry lasts until its forks are removed
 }
 
-// StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when
-// the shadow is durable.
+// shadowConfig holds the dependencies of a Supervisor.
+type shadowConfig struct {
+	jobs       shadowJobs
+	control    shadowControl
+	deployer   shadowDeployer
+	savepoints *savepointCatalog
+	snapshots  *snapshotReader
+	storage    checkpoint.Storage
+	leader     leader
+	policy     policy
+	log        *slog.Logger
+}
+
+// shadowJobs finds live jobs and forks.
+type shadowJobs interface {
+	checkReady() error
+	awaitLoaded(context.Context)
+	find(name string) (*jobHandle, error)
+	withUID(uid string) *jobHandle
+	inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error)
+}
+
+// shadowControl is the part of the control API that a shadow uses as any client would.
+type shadowControl interface {
+	CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error)
+	DeleteSavepoint(ctx context.Context, name string) error
+	CancelDiscarding(ctx context.Context, job string) (JobView, error)
+	Delete(ctx context.Context, job string) error
+}
+
+// shadowDeployer checks, forks and promotes a version.
+type shadowDeployer interface {
+	Deploy(context.Context, *functions.Job, DeployOptions) (DeployedView, error)
+	createFork(context.Context, *functions.Job, *functions.Dictionary, registry.Origin) error
+	promote(context.Context, *registry.Shadow) (DeployedView, error)
+}
+
+// newShadows returns a Supervisor. Call Open and Restore before any other method.
+func newShadows(config shadowConfig) *shadows {
+	return &shadows{shadowConfig: config, runs: map[string]*shadowRun{}}
+}
+
+// StartShadow forks a job and runs next on its input, replacing any earlier shadow.
 func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
-	if _, err := s.manager.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
+	if _, err := s.deployer.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
 		return ShadowView{}, err
 	}
-	live, err := s.manager.env.jobs.find(next.Name)
+	live, err := s.jobs.find(next.Name)
 	if err != nil {
 		return ShadowView{}, err
 	}
 	base := live.specification()
-	if err := cmp.Or(checkShadow(base, next), s.manager.env.policy.admit(base, nil)); err != nil {
+	if err := cmp.Or(checkShadow(base, next), s.policy.admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
 	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
 		return ShadowView{}, err
 	}
 	created := make(chan error, 1)
-	r := newShadowRun(s.manager, next.Name, shadowSavepoint+live.uid)
+	r := s.newRun(next.Name, shadowSavepoint+live.uid)
 	if err := s.launch(r, func(ctx context.Context) {
 		spec, err := r.forks.create(ctx, next)
 		r.spec.Store(spec)
@@ -66,17 +108,16 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 
 // Shadow describes a job's shadow and its last comparison.
 func (s *shadows) Shadow(ctx context.Context, job string) (ShadowView, error) {
-	r, err := s.find(ctx, job)
+	r, err := s.find(job)
 	if err != nil {
 		return ShadowView{}, err
 	}
 	return r.view(ctx)
 }
 
-// CompareShadow starts a comparison at the job's current offsets. The shadow's state is
-// ShadowRunning until that has ended.
+// CompareShadow starts a comparison at the job's current offsets.
 func (s *shadows) CompareShadow(ctx context.Context, job string) (ShadowView, error) {
-	r, err := s.find(ctx, job)
+	r, err := s.find(job)
 	if err != nil {
 		return ShadowView{}, err
 	}
@@ -84,27 +125,27 @@ func (s *shadows) CompareShadow(ctx context.Context, job string) (ShadowView, er
 	return r.view(ctx)
 }
 
-// PromoteShadow deploys the shadow's version and discards the shadow. The job keeps its own state.
+// PromoteShadow deploys the shadow's version and discards the shadow.
 func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, error) {
-	r, err := s.find(ctx, job)
+	r, err := s.find(job)
 	if err != nil {
 		return DeployedView{}, err
 	}
 	spec := r.spec.Load()
-	view, err := s.manager.Deploy(ctx, &spec.Next, DeployOptions{promotes: spec})
+	view, err := s.deployer.promote(ctx, spec)
 	if err != nil {
 		return view, err
 	}
 	return view, r.discard(ctx)
 }
 
-// DiscardShadow deletes a job's shadow. The deletion continues if ctx ends.
+// DiscardShadow deletes a job's shadow.
 func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
-	if err := errors.Join(s.manager.Ready(ctx), s.manager.env.leader.check(ctx)); err != nil {
+	if err := errors.Join(s.jobs.checkReady(), s.leader.check(ctx)); err != nil {
 		return err
 	}
-	if s.manager.env.jobs.get(job) == nil {
-		return status.UnknownJob(job)
+	if _, err := s.jobs.find(job); err != nil {
+		return err
 	}
 	r := s.runOf(job)
 	if r == nil {
@@ -120,17 +161,17 @@ func (s *shadows) runOf(job string) *shadowRun {
 }
 
 // find returns a job's complete shadow. That of a deleted job with the same name does not count.
-func (s *shadows) find(ctx context.Context, job string) (*shadowRun, error) {
-	switch r, err := s.runOf(job), s.manager.Ready(ctx); {
-	case err != nil:
+func (s *shadows) find(job string) (*shadowRun, error) {
+	if err := s.jobs.checkReady(); err != nil {
 		return nil, err
-	case s.manager.env.jobs.get(job) == nil:
-		return nil, status.UnknownJob(job)
-	case r == nil || r.live() == nil:
-		return nil, noShadow(job)
-	default:
+	}
+	if _, err := s.jobs.find(job); err != nil {
+		return nil, err
+	}
+	if r := s.runOf(job); r != nil && r.live() != nil {
 		return r, nil
 	}
+	return nil, noShadow(job)
 }
 
 // launch runs work in the background, and then removes the shadow unless the JobManager is stopping.
@@ -149,10 +190,7 @@ func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
 	s.running.Go(func() {
 		defer close(r.done)
 		defer cancel()
-		select {
-		case <-s.manager.env.jobs.ready:
-		case <-ctx.Done():
-		}
+		s.jobs.awaitLoaded(ctx)
 		work(ctx)
 		r.removed = r.forks.remove(serving)
 		s.mu.Lock()
@@ -176,9 +214,9 @@ func (s *shadows) open(ctx context.Context) (stop func()) {
 	}
 }
 
-// among returns the shadows among the stored jobs. It must run before their masters, which change
-// the records.
-func (s *shadows) among(records []*registry.Record) map[string]*shadowRun {
+// restore resumes the complete shadows among the stored jobs, and removes the remains of others.
+// It reads the records and then calls addJobs, whose masters change them.
+func (s *shadows) restore(ctx context.Context, records []*registry.Record, addJobs func()) {
 	found := map[string]*shadowRun{}
 	for _, record := range records {
 		if record.Deleted || !shadow.IsFork(record.Name) {
@@ -186,28 +224,24 @@ func (s *shadows) among(records []*registry.Record) map[string]*shadowRun {
 		}
 		job := shadow.LiveName(record.Name)
 		if found[job] == nil || record.From.Shadow != nil {
-			found[job] = newShadowRun(s.manager, job, record.From.Savepoint)
+			found[job] = s.newRun(job, record.From.Savepoint)
 			found[job].spec.Store(record.From.Shadow)
 		}
 	}
-	return found
-}
-
-// restore resumes the complete shadows, and removes the remains of others.
-func (s *shadows) restore(ctx context.Context, found map[string]*shadowRun) {
+	addJobs()
 	for _, r := range found {
 		_ = s.launch(r, r.follow) // fails only during a shutdown
 	}
 	s.running.Go(func() {
 		if err := s.removeOrphans(ctx); err != nil && ctx.Err() == nil {
-			s.manager.env.config.Log.Warn("cannot look for the savepoints of unfinished shadows", "err", err)
+			s.log.Warn("cannot look for the savepoints of unfinished shadows", "err", err)
 		}
 	})
 }
 
 // removeOrphans removes the savepoints of shadows that have no fork.
 func (s *shadows) removeOrphans(ctx context.Context) error {
-	storage := s.manager.env.config.Storage
+	storage := s.storage
 	prefix := strings.TrimSuffix((&checkpoint.Savepoint{Name: shadowSavepoint}).Directory(), "/")
 	if files, err := storage.List(ctx, prefix); len(files) == 0 {
 		return err
@@ -215,7 +249,7 @@ func (s *shadows) removeOrphans(ctx context.Context) error {
 	savepoints, err := checkpoint.ListSavepoints(ctx, storage)
 	for _, savepoint := range savepoints {
 		if savepoint.Name == shadowSavepoint+savepoint.UID {
-			r := newShadowRun(s.manager, savepoint.Job, savepoint.Name)
+			r := s.newRun(savepoint.Job, savepoint.Name)
 			_ = s.launch(r, r.follow) // refused if the job has a shadow, which then owns the savepoint
 		}
 	}

@@ -92,7 +92,7 @@ func (s *sleeper) nothingDue() bool {
 // undisturbed reports whether the job may sleep, is healthy, and is not being changed.
 func (s *sleeper) undisturbed() bool {
 	job := &s.store.version().Job
-	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.config.AwaitInput != nil) &&
+	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.AwaitInput != nil) &&
 		s.life.Steady() && s.life.State() == Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
 		s.rollout.change == nil && s.rollout.warming == nil && s.saver.saving == nil
 }
@@ -204,7 +204,7 @@ func (s *sleeper) endTurn(ctx context.Context) {
 	holds := job.Autoscale != nil && !serving && expected
 	if h.holds.Store(holds); !holds && s.requested {
 		s.requested = false
-		h.releaseCalls()
+		h.env.calls.releaseCalls(h)
 	}
 }
 
@@ -214,7 +214,7 @@ func (s *sleeper) close() {
 	s.watcher.stop()
 	s.retrier.stop()
 	s.handle.holds.Store(false)
-	s.handle.releaseCalls()
+	s.handle.env.calls.releaseCalls(s.handle)
 }
 
 // wake asks the master to run the job. Any goroutine may call it.
@@ -225,7 +225,7 @@ func (h *jobHandle) wake(why string) {
 // watch wakes a sleeping job when it has input or a timer is due, unless ctx ends first.
 func (h *jobHandle) watch(ctx context.Context, job *functions.Job, sleep *registry.Sleep) {
 	for i := range job.Ingresses {
-		in, await := &job.Ingresses[i], h.env.config.AwaitInput
+		in, await := &job.Ingresses[i], h.env.AwaitInput
 		if in.Bounded != nil || await == nil { // a bounded ingress ended before the job slept
 			continue
 		}

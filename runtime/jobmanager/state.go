@@ -30,7 +30,7 @@ type StateRead struct {
 // State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
 // what is committed, for which it may wait.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -50,12 +50,12 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	}
 	var view StateView
 	if read.Committed || read.At != "" {
-		view, err = h.committedState(ctx, function, key, specs, read.At)
+		view, err = m.committedState(ctx, h, function, key, specs, read.At)
 	} else {
-		view, err = h.currentState(ctx, wire.Query{Function: function, Key: []byte(key)})
+		view, err = currentState(ctx, h, wire.Query{Function: function, Key: []byte(key)})
 	}
 	if err == nil {
-		err = addWindows(ctx, h, &spec, key, view.States)
+		err = m.addWindows(ctx, h, &spec, key, view.States)
 	}
 	if err != nil {
 		return StateView{}, err
@@ -67,7 +67,7 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 		view.States = slices.DeleteFunc(view.States, func(v StateValue) bool { return v.Name != read.State })
 	}
 	if read.Pending && read.State == "" {
-		if view.Pending, err = readPending(ctx, h, function, key, read.At); err != nil {
+		if view.Pending, err = m.readPending(ctx, h, function, key, read.At); err != nil {
 			return StateView{}, err
 		}
 	}
@@ -101,7 +101,7 @@ func checkKey(key string) error {
 }
 
 // currentState asks the task that has a key.
-func (h *jobHandle) currentState(ctx context.Context, q wire.Query) (StateView, error) {
+func currentState(ctx context.Context, h *jobHandle, q wire.Query) (StateView, error) {
 	if latest := h.latestManifest(); latest != nil && len(latest.Snapshots) > 0 {
 		q.Latest = max(latest.Snapshots[0].Number, h.offeredEpoch()) // a successor may have shown that one
 	}
@@ -126,7 +126,7 @@ const glanceLimit = 50 * time.Millisecond
 
 // knownState asks the task that has a key for its committed state; false when it does not know that any more, or does not answer soon. That
 // reads no files.
-func (h *jobHandle) knownState(ctx context.Context, q wire.Query) (view StateView, known bool) {
+func knownState(ctx context.Context, h *jobHandle, q wire.Query) (view StateView, known bool) {
 	limited, cancel := context.WithTimeout(ctx, glanceLimit)
 	defer cancel()
 	for limited.Err() == nil {
@@ -177,7 +177,7 @@ func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Dura
 const ownersLimit = 2 * time.Hour
 
 // askOwners has scan ask the owners of many keys, of which so many answer at once: each answer may take a whole checkpoint interval.
-func (h *jobHandle) askOwners(ctx context.Context, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
+func askOwners(ctx context.Context, h *jobHandle, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	err := scan(gctx, func(q *wire.Query) {

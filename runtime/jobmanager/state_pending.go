@@ -18,8 +18,8 @@ type (
 
 // readPending reads from a checkpoint, because a task has no index by address and would be blocked
 // while it scans the key group.
-func readPending(ctx context.Context, h *jobHandle, function functions.TypeName, key, at string) (*PendingView, error) {
-	c, err := h.cut(ctx, at)
+func (m *Manager) readPending(ctx context.Context, h *jobHandle, function functions.TypeName, key, at string) (*PendingView, error) {
+	c, err := m.snapshots.cut(ctx, h, at)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 
 // Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
 func (m *Manager) Keys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (KeyPage, error) {
-	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
+	keys, release, err := m.readKeys(ctx, name, function, r)
 	if err != nil {
 		return KeyPage{}, err
 	}
@@ -20,7 +20,7 @@ func (m *Manager) Keys(ctx context.Context, name string, function functions.Type
 // EachKey yields the keys of a function in one checkpoint until yield returns false. It ignores
 // r.Limit.
 func (m *Manager) EachKey(ctx context.Context, name string, function functions.TypeName, r KeyRange, yield func(KeyView) bool) error {
-	keys, release, err := readKeys(ctx, m.env.jobs, name, function, r)
+	keys, release, err := m.readKeys(ctx, name, function, r)
 	if err != nil {
 		return err
 	}
@@ -28,8 +28,8 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 	return keys.All(ctx, yield)
 }
 
-func readKeys(ctx context.Context, jobs *directory, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
-	h, err := jobs.find(name)
+func (m *Manager) readKeys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -37,7 +37,7 @@ func readKeys(ctx context.Context, jobs *directory, name string, function functi
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := h.cut(ctx, r.At)
+	c, err := m.snapshots.cut(ctx, h, r.At)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -49,11 +49,11 @@ func readKeys(ctx context.Context, jobs *directory, name string, function functi
 
 // CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
 func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return StateCounts{}, err
 	}
-	c, err := h.cut(ctx, at)
+	c, err := m.snapshots.cut(ctx, h, at)
 	if err != nil {
 		return StateCounts{}, err
 	}
@@ -64,18 +64,18 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 // DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
 // names, until yield returns false. Only states that functions declare are compared.
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
-	h, err := m.env.jobs.find(name)
+	h, err := m.jobs.find(name)
 	if err != nil {
 		return err
 	}
-	_, err = h.diff(ctx, from, to, yield)
+	_, err = m.diff(ctx, h, from, to, yield)
 	return err
 }
 
-func (h *jobHandle) diff(ctx context.Context, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
+func (m *Manager) diff(ctx context.Context, h *jobHandle, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
 	var cuts [2]*cut
 	for i, at := range []string{from, to} {
-		c, err := h.cut(ctx, at)
+		c, err := m.snapshots.cut(ctx, h, at)
 		if err != nil {
 			return CheckpointDiff{}, err
 		}

@@ -71,7 +71,7 @@ func ifOvertaken(err error) error {
 func newStore(h *jobHandle, r *registry.Record) *jobStore {
 	s := &jobStore{
 		env: h.env, handle: h, record: r, loadError: r.Repair(), refusedRecord: r.Refused, diverting: r.Diverting,
-		manifests: checkpoint.OpenLog(h.env.config.Storage, registry.FilesPrefix(r.UID)),
+		manifests: checkpoint.OpenLog(h.env.Storage, registry.FilesPrefix(r.UID)),
 		pinned:    map[*checkpoint.Manifest]bool{},
 	}
 	s.publish()
@@ -153,7 +153,7 @@ func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
 // load starts a term by reading the latest manifest, or by making up the initial one.
 func (s *jobStore) load(ctx context.Context) error {
 	s.manifest, s.claimedBy = nil, 0
-	s.manifests = checkpoint.OpenLog(s.env.config.Storage, registry.FilesPrefix(s.record.UID))
+	s.manifests = checkpoint.OpenLog(s.env.Storage, registry.FilesPrefix(s.record.UID))
 	latest, err := s.manifests.Latest(ctx)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (s *jobStore) load(ctx context.Context) error {
 
 // firstManifest returns the initial manifest of a job that starts from a savepoint.
 func (s *jobStore) firstManifest(ctx context.Context) (*checkpoint.Manifest, error) {
-	savepoint, err := checkpoint.ReadSavepoint(ctx, s.env.config.Storage, s.record.From.Savepoint)
+	savepoint, err := checkpoint.ReadSavepoint(ctx, s.env.Storage, s.record.From.Savepoint)
 	if err == nil && savepoint.State != checkpoint.SavepointComplete {
 		err = fmt.Errorf("savepoint %s is %s: %w", savepoint.Name, savepoint.State, checkpoint.ErrNotExist)
 	}
@@ -281,7 +281,7 @@ func (s *jobStore) unsent(ctx context.Context) (unsent []string, err error) {
 		return nil, nil
 	}
 	for _, ref := range s.manifest.Snapshots {
-		file, err := checkpoint.OpenSnapshot(ctx, s.manifest.Over(s.env.config.Storage), ref)
+		file, err := checkpoint.OpenSnapshot(ctx, s.manifest.Over(s.env.Storage), ref)
 		if err != nil {
 			return unsent, fmt.Errorf("check for unacknowledged output: %w", err)
 		}

@@ -14,9 +14,7 @@ type TaskManagerView = wire.TaskManager
 
 // surveys are questions which TaskManagers there are, whose answers have not come.
 type surveys struct {
-	endpoint  *wire.Endpoint
-	resources string
-	over      chan struct{} // closed when the JobManager stops receiving
+	over chan struct{} // closed when the JobManager stops receiving
 
 	mu      sync.Mutex // guards what follows; a leaf
 	last    uint64
@@ -28,14 +26,14 @@ func (m *Manager) TaskManagers(ctx context.Context) ([]TaskManagerView, error) {
 	if err := m.Ready(ctx); err != nil {
 		return nil, err
 	}
-	found, err := m.env.surveys.ask(ctx, &wire.Survey{})
+	found, err := m.dispatcher.survey(ctx, &wire.Survey{})
 	if err != nil {
 		return nil, err
 	}
 	all := found.TaskManagers
 	for i := range all {
 		for k, uid := range all[i].Jobs {
-			if h := m.env.jobs.withUID(uid); h != nil { // else it was deleted meanwhile
+			if h := m.jobs.withUID(uid); h != nil { // else it was deleted meanwhile
 				all[i].Jobs[k] = h.name
 			}
 		}
@@ -79,13 +77,13 @@ func (s *surveys) answer(a *wire.Surveyed) {
 	}
 }
 
-// ask sends a survey to the ResourceManager and waits for the response.
-func (s *surveys) ask(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
-	id, answer := s.open()
-	defer s.take(id)
+// survey sends a survey to the ResourceManager and waits for the response.
+func (d *dispatcher) survey(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
+	id, answer := d.surveys.open()
+	defer d.surveys.take(id)
 	question.ID = id
 	away := status.Error(status.Unavailable, "unreachable", "the ResourceManager cannot be reached right now", "the JobManager is not connected to the ResourceManager, which tracks the TaskManagers: try again")
-	if !s.endpoint.TrySend(s.resources, question) {
+	if !d.endpoint.TrySend(d.resources, question) {
 		return nil, away
 	}
 	select {
@@ -96,7 +94,7 @@ func (s *surveys) ask(ctx context.Context, question *wire.Survey) (*wire.Surveye
 		return found, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-s.over:
+	case <-d.surveys.over:
 		return nil, status.Stopping("try again after it restarts")
 	}
 }

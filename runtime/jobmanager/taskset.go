@@ -74,7 +74,7 @@ func (t *taskSet) place(places []wire.Place) {
 // between.
 func (t *taskSet) disconnected() (names []string) {
 	for name := range t.workers {
-		if t.env.config.Resources != "" && !t.env.endpoint.Reaches(name) {
+		if t.env.remoteResources && !t.env.endpoint.Reaches(name) {
 			names = append(names, name)
 		}
 	}
@@ -122,7 +122,7 @@ func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
 
 func (t *taskSet) start() {
 	t.widest = max(t.widest, len(t.placeOf))
-	for _, watch := range t.env.watches.Requests(t.store.attempt.Job) {
+	for _, watch := range t.env.watched(t.store.attempt.Job) {
 		t.broadcast(&wire.Query{Attempt: t.store.attempt, Watch: watch})
 	}
 	t.broadcast(&wire.Start{Attempt: t.store.attempt})

@@ -31,19 +31,13 @@ type (
 // timelineWait limits a long poll. It is well below the lease of a watch.
 const timelineWait = 10 * time.Second
 
-// Timeline starts or prolongs the capture of a key, and returns the invocations after cursor. If
-// wait is set and cursor is not empty, it waits for an invocation or for a change of Capturing. It
-// does not wake a sleeping job.
-func (o observer) Timeline(ctx context.Context, job string, function functions.TypeName, key, cursor string, wait bool) (Timeline, error) {
-	a, err := o.address(job, function, key)
-	if err != nil {
-		return Timeline{}, err
-	}
-	w, err := o.shared.watches.Open(a.job.uid, a.function.String(), []byte(a.key))
+// Timeline returns the invocations of an address, given in its stored form, after cursor.
+func (o *observer) Timeline(ctx context.Context, h *jobHandle, function functions.TypeName, key, cursor string, wait bool) (Timeline, error) {
+	w, err := o.watches.Open(h.uid, function.String(), []byte(key))
 	if err != nil {
 		return Timeline{}, status.Error(status.Exhausted, "too-many-watches", "too many keys are being watched", err.Error())
 	}
-	capturing, deadline := startCapture(ctx, a.job, w), time.Now().Add(timelineWait)
+	capturing, deadline := startCapture(ctx, h, w), time.Now().Add(timelineWait)
 	for wait = wait && cursor != ""; ; {
 		t, added := w.Read(cursor)
 		if t.Capturing = capturing; !wait || t.Cursor != cursor {
@@ -54,7 +48,7 @@ func (o observer) Timeline(ctx context.Context, job string, function functions.T
 			return t, nil
 		case <-added:
 		case <-time.After(time.Second):
-			capturing = startCapture(ctx, a.job, w)
+			capturing = startCapture(ctx, h, w)
 			wait = capturing == t.Capturing && time.Now().Before(deadline)
 		}
 	}

@@ -22,12 +22,12 @@ type TimerEdit struct {
 }
 
 // Timers lists the delayed messages and service calls of a key, as of the last checkpoint.
-func (o observer) Timers(ctx context.Context, job string, function functions.TypeName, key string) (PendingView, error) {
-	a, err := o.address(job, function, key)
+func (m Manager) Timers(ctx context.Context, job string, function functions.TypeName, key string) (PendingView, error) {
+	a, err := m.address(job, function, key)
 	if err != nil {
 		return PendingView{}, err
 	}
-	c, err := a.job.cut(ctx, "")
+	c, err := m.snapshots.cut(ctx, a.job, "")
 	if err != nil {
 		return PendingView{}, err
 	}
@@ -40,8 +40,8 @@ func (o observer) Timers(ctx context.Context, job string, function functions.Typ
 }
 
 // EditTimer changes a delayed message of a key, with the same guarantees as Manager.EditState.
-func (o observer) EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit TimerEdit) error {
-	a, err := o.address(job, function, key)
+func (m Manager) EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit TimerEdit) error {
+	a, err := m.address(job, function, key)
 	if err != nil {
 		return err
 	}

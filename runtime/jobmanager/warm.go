@@ -71,7 +71,7 @@ func (w *warming) finish() rolloutStep {
 // warm starts a warm-up whose placement is not known yet. It returns false if warm-ups are
 // disabled.
 func (r *rollout) warm(next *registry.Version, since time.Time) bool {
-	if r.env.config.Behind < 0 {
+	if r.env.Behind < 0 {
 		return false
 	}
 	r.nextQuery++
@@ -149,7 +149,7 @@ func (r *rollout) lagging() bool {
 		return len(w.readers) > 0
 	}
 	bytes, ok := r.store.manifest.Since(w.read.Number)
-	return ok && bytes > cmp.Or(r.env.config.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
+	return ok && bytes > cmp.Or(r.env.Behind, warmBytes) && w.rounds < warmRounds && w.version.Job.State.Kind() != functions.RedisState
 }
 
 func (r *rollout) round() {

@@ -9,9 +9,9 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// webhook finds a webhook in the current version of a job.
-func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
-	h := d.inNamespace(namespace, name)
+// findWebhook finds a webhook in the current version of a job.
+func (d *dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
+	h := d.jobs.inNamespace(namespace, name)
 	if h == nil {
 		return nil, nil
 	}
@@ -28,13 +28,13 @@ func (d *directory) webhook(namespace, name, id string) (*functions.Job, *functi
 // knows the jobs that are asleep, which a forged request must not wake. Verification reads secrets
 // and evaluates expressions, so it stays off the dispatcher's goroutine.
 func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func(router.Answer)) {
-	job, spec := d.env.jobs.webhook(request.Namespace, name, id)
+	job, spec := d.findWebhook(request.Namespace, name, id)
 	if request.Anonymous && (spec == nil || spec.Unsigned) {
 		tell(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
 			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
 		return
 	}
-	if spec == nil || d.env.config.Webhook == nil {
+	if spec == nil || d.webhook == nil {
 		tell(status.Rejection(status.NotFound, "not-found", "no such webhook",
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
 		return
@@ -42,7 +42,7 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func
 	// The caller reuses its buffers if it times out.
 	request.Body, request.Header, request.Ext = bytes.Clone(request.Body), bytes.Clone(request.Header), bytes.Clone(request.Ext)
 	queued := d.webhooks.submit(job.Namespace, func() {
-		switch call, problem := d.env.config.Webhook(job, spec, &request); {
+		switch call, problem := d.webhook(job, spec, &request); {
 		case problem != nil:
 			tell(router.Answer{Status: problem.Status, Problem: problem})
 		case call == nil:

@@ -29,13 +29,13 @@ func windowsOf(job *functions.Job) map[functions.TypeName]*functions.Windows {
 
 // addWindows fills in the window state among the values that a task has returned. It reads the last
 // checkpoint, because a task has no index of a key's panes.
-func addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, values []StateValue) error {
+func (m *Manager) addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, values []StateValue) error {
 	at := windowState(spec.States)
 	i := slices.IndexFunc(values, func(v StateValue) bool { return at >= 0 && v.Name == spec.States[at].Name })
 	if i < 0 || values[i].Windows != "" {
 		return nil
 	}
-	c, err := h.cut(ctx, "")
+	c, err := m.snapshots.cut(ctx, h, "")
 	if err != nil {
 		return err
 	}
@@ -46,13 +46,13 @@ func addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec,
 }
 
 // checkWindowEdit refuses an edit of a window state, and the deletion of a key with open windows.
-func checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
+func (m *Manager) checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
 	at := windowState(spec.States)
 	if at < 0 || edit.State != "" && edit.State != spec.States[at].Name {
 		return nil
 	}
 	if values := []StateValue{{Name: spec.States[at].Name}}; edit.State == "" {
-		if err := addWindows(ctx, h, spec, key, values); err != nil || !values[0].Present {
+		if err := m.addWindows(ctx, h, spec, key, values); err != nil || !values[0].Present {
 			return err
 		}
 	}

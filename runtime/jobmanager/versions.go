@@ -1,0 +1,57 @@
+package jobmanager
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+)
+
+// Deploy creates a job or a new version of one. It returns when the version is running.
+func (m *Manager) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
+	return m.deployer.Deploy(ctx, job, options)
+}
+
+// Scale deploys the current version of a running job with another parallelism. The job restarts
+// from a final checkpoint. A dry run reports how state would move.
+func (m *Manager) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
+	return m.deployer.Scale(ctx, name, parallelism, options)
+}
+
+// Rollback returns to the version that ran before the current one was deployed. The job keeps its
+// state.
+func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
+	return m.RollbackTo(ctx, name, 0)
+}
+
+// RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
+// It changes nothing if the version is already current.
+func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
+	return m.verb(ctx, name, func(h *jobHandle) error { return m.deployer.rollback(ctx, h, version) })
+}
+
+// StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when
+// the shadow is durable.
+func (m Manager) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
+	return m.shadows.StartShadow(ctx, next)
+}
+
+// Shadow describes a job's shadow and its last comparison.
+func (m Manager) Shadow(ctx context.Context, job string) (ShadowView, error) {
+	return m.shadows.Shadow(ctx, job)
+}
+
+// CompareShadow starts a comparison at the job's current offsets. The shadow's state is
+// ShadowRunning until that has ended.
+func (m Manager) CompareShadow(ctx context.Context, job string) (ShadowView, error) {
+	return m.shadows.CompareShadow(ctx, job)
+}
+
+// PromoteShadow deploys the shadow's version and discards the shadow. The job keeps its own state.
+func (m Manager) PromoteShadow(ctx context.Context, job string) (DeployedView, error) {
+	return m.shadows.PromoteShadow(ctx, job)
+}
+
+// DiscardShadow deletes a job's shadow. The deletion continues if ctx ends.
+func (m Manager) DiscardShadow(ctx context.Context, job string) error {
+	return m.shadows.DiscardShadow(ctx, job)
+}
