@@ -14,25 +14,23 @@ import (
 )
 
 const (
-	// waitingCalls bounds how many calls wait at the JobManager, as many as a data plane takes at a time.
+	// waitingCalls equals the limit of a TaskManager's data plane.
 	waitingCalls = 4096
-	// waitingCallBytes bounds what they hold: calls that go past the TaskManager of their task are few in a cluster that is
-	// set up well, and the JobManager has other work.
+	// waitingCallBytes is small, because most calls go directly to a TaskManager.
 	waitingCallBytes = 64 << 20
-	// lapseAfter is how long a call waits for sure. It may wait for longer while there is room.
+	// lapseAfter is the age at which a call may be failed to make room.
 	lapseAfter = 30 * time.Second
-	// lapsePause is between two looks for calls that have waited for longer: each looks at all.
+	// lapsePause is the minimum time between scans for expired calls.
 	lapsePause = time.Second
 )
 
-// calls are those that the JobManager has sent to a task and whose answer has not come. It takes calls of its own API, and
-// those of TaskManagers that have no task of the job.
+// calls holds the pending calls, from the API or from TaskManagers without a task of the job.
 type calls struct {
-	mu      sync.Mutex // guards what follows; a leaf
+	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	next    uint64
 	bytes   int
 	waiting map[uint64]*waitingCall
-	lapsed  time.Time // when somebody has last looked for those that wait for too long
+	lapsed  time.Time // time of the last scan
 }
 
 type waitingCall struct {
@@ -40,10 +38,10 @@ type waitingCall struct {
 	held    *heldCall // nil once the call has been sent
 	bytes   int
 	since   time.Time
-	tell    func(router.Answer)
+	respond func(router.Answer)
 }
 
-// route is where the tasks of a running attempt are.
+// route locates the tasks of a running attempt. It never changes.
 type route struct {
 	attempt wire.Attempt
 	places  []wire.Place // by task
@@ -51,16 +49,16 @@ type route struct {
 	log     *checkpoint.Log
 }
 
-// place is the TaskManager with the task of a key.
+// place returns the endpoint of the TaskManager that owns a key.
 func (r *route) place(key []byte) string {
 	return r.places[functions.Owner(functions.GroupOf(functions.Hash(key), r.groups), r.groups, len(r.places))].Endpoint
 }
 
-// newCalls numbers calls from anywhere: a late answer to an earlier JobManager must find nobody.
+// newCalls starts the IDs at random, so that a response to another leader matches nothing.
 func newCalls() *calls { return &calls{next: rand.Uint64(), waiting: map[uint64]*waitingCall{}} }
 
-// put registers who is told of an answer; false when too many wait. A TaskManager that has passed a call on does not say when its caller
-// has left: what waits for too long makes room.
+// put registers a call, or returns false if the table is full. A TaskManager does not report that
+// its client has left, so expired calls make room.
 func (c *calls) put(w *waitingCall) (id uint64, ok bool) {
 	w.since = time.Now()
 	if id, ok = c.enter(w); ok || !c.lapse(w.since) {
@@ -81,7 +79,7 @@ func (c *calls) enter(w *waitingCall) (id uint64, ok bool) {
 	return c.next, true
 }
 
-// remove returns who waits, or nil. It is called with the lock held.
+// remove removes and returns a call, or returns nil. The caller holds mu.
 func (c *calls) remove(id uint64) *waitingCall {
 	w := c.waiting[id]
 	if w != nil {
@@ -102,11 +100,11 @@ func (c *calls) answer(id uint64, answer router.Answer) {
 	w := c.remove(id)
 	c.mu.Unlock()
 	if w != nil {
-		w.tell(answer)
+		w.respond(answer)
 	}
 }
 
-// lapse gives up what waits for too long; false when somebody has done so a moment ago.
+// lapse fails the expired calls. It returns false if the last scan was too recent.
 func (c *calls) lapse(now time.Time) bool {
 	c.mu.Lock()
 	due := now.Sub(c.lapsed) >= lapsePause
@@ -121,12 +119,12 @@ func (c *calls) lapse(now time.Time) bool {
 	return due
 }
 
-// end tells all that wait for an attempt that it has ended.
+// attemptEnded fails the calls that were sent to an attempt.
 func (d *dispatcher) attemptEnded(attempt wire.Attempt) {
 	d.calls.giveUp(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
 }
 
-// giveUp answers some of those that wait.
+// giveUp removes the matching calls and responds to them.
 func (c *calls) giveUp(which func(*waitingCall) bool, answer router.Answer) {
 	c.mu.Lock()
 	var left []*waitingCall
@@ -137,7 +135,7 @@ func (c *calls) giveUp(which func(*waitingCall) bool, answer router.Answer) {
 	}
 	c.mu.Unlock()
 	for _, w := range left {
-		w.tell(answer)
+		w.respond(answer)
 	}
 }
 
@@ -152,10 +150,10 @@ func starting() router.Answer {
 
 // Call sends a call to the task that owns its address and waits for the response.
 func (d *dispatcher) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
-	return wire.Await(ctx, call, func(tell func(router.Answer)) uint64 { return d.take(call, tell) }, d.calls.forget)
+	return wire.Await(ctx, call, func(respond func(router.Answer)) uint64 { return d.take(call, respond) }, d.calls.forget)
 }
 
-// turnAway is the answer to a call of a job that does not run.
+// turnAway returns the response to a call of a job without tasks.
 func turnAway(h *jobHandle, function string) router.Answer {
 	if rests := h.stoppedProblem(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
@@ -164,8 +162,8 @@ func turnAway(h *jobHandle, function string) router.Answer {
 		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
 }
 
-// Dispatch answers calls with next. What that turns away because no task runs the function is told as it is: a TaskManager does not know the
-// functions of a job that has not begun here, nor that somebody has to start one.
+// wrap is Waking that also takes webhooks, and explains why next has no task for a call. A
+// TaskManager cannot, because it knows only the jobs that it runs.
 func (d *dispatcher) wrap(next router.Dispatch) router.Dispatch {
 	next = d.waking(next)
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {

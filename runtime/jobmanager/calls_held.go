@@ -19,16 +19,16 @@ type heldCall struct {
 	call router.Call
 }
 
-// hold keeps a call until the job runs, and wakes the job. It has the contract of dispatcher.take.
-func (d *dispatcher) hold(h *jobHandle, call *router.Call, tell func(router.Answer)) (id uint64) {
+// hold keeps a call until the job runs, and wakes the job. It has the contract of submit.
+func (d *dispatcher) hold(h *jobHandle, call *router.Call, respond func(router.Answer)) (id uint64) {
 	c := *call // a deep copy, because a caller that times out reuses its buffers
 	c.Key, c.Body, c.Ext, c.Header = bytes.Clone(c.Key), bytes.Clone(c.Body), bytes.Clone(c.Ext), bytes.Clone(c.Header)
 	for _, text := range []*string{&c.Namespace, &c.Type, &c.ContentType, &c.Idempotency, &c.Handler, &c.Query} {
 		*text = strings.Clone(*text)
 	}
-	id, ok := d.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), tell: tell})
+	id, ok := d.calls.put(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), respond: respond})
 	if !ok {
-		tell(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
+		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
 	}
 	h.wake("function " + c.Type + " was called")
 	return id

@@ -12,7 +12,7 @@ func TestCallsWhoseCallersMayHaveLeftMakeRoomForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, told := newCalls(), 0
 		put := func() bool {
-			_, ok := c.put(&waitingCall{tell: func(router.Answer) { told++ }})
+			_, ok := c.put(&waitingCall{respond: func(router.Answer) { told++ }})
 			return ok
 		}
 		for range waitingCalls {

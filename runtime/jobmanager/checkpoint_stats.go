@@ -120,6 +120,7 @@ func (c *jobMetrics) committed(ctx context.Context, m *checkpoint.Manifest, e *c
 	}
 }
 
+// published records the time from a checkpoint's commit to the end of a lane's transaction.
 func (c *jobMetrics) published(ctx context.Context, number uint64, took time.Duration) {
 	c.recordPhase(ctx, "publish", inMillis(took))
 	c.mu.Lock()
@@ -133,6 +134,7 @@ func (c *jobMetrics) published(ctx context.Context, number uint64, took time.Dur
 	}
 }
 
+// failed records an aborted checkpoint.
 func (c *jobMetrics) failed(reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -47,7 +47,7 @@ type OutboxView struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// kept reads a manifest of a job that is kept.
+// kept reads a retained manifest of a job.
 func kept(ctx context.Context, h *jobHandle, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
 	info, err := h.inspect(ctx)
 	if err != nil {
@@ -65,7 +65,7 @@ func unknownCheckpoint(job string, number uint64) error {
 		fmt.Sprintf("job %s has no checkpoint %d; see weir checkpoints list %s", job, number, job))
 }
 
-// swept tells a file that is missing because its manifest was swept meanwhile from one that is damaged.
+// swept replaces a read error if its cause is that the checkpoint has expired meanwhile.
 func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, err error) error {
 	if err == nil {
 		return nil

@@ -84,6 +84,7 @@ func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointVie
 	return views, nil
 }
 
+// checkpointView describes a manifest.
 func checkpointView(c *checkpoint.Manifest) CheckpointView {
 	view := CheckpointView{Number: c.Number, Attempt: c.Attempt, Term: c.Term, Version: c.Version, Time: c.Time, Epoch: c.Epoch}
 	for _, f := range c.Files() {
@@ -139,7 +140,7 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	return views, nil
 }
 
-// addressesOf are the addresses of a job's clusters, by the key that lanes name them with.
+// addressesOf returns the addresses of a job's clusters, by key.
 func addressesOf(job *functions.Job) map[string]string {
 	addresses := map[string]string{}
 	for key, cluster := range wire.Clusters(job) {

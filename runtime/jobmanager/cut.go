@@ -32,13 +32,13 @@ func newSnapshotReader(storage checkpoint.Storage, savepoints savepointOpener) *
 	return &snapshotReader{pool: statequery.NewPool(storage), savepoints: savepoints}
 }
 
-// cut is a snapshot whose files are kept until release is called.
+// cut is committed state whose files are kept until Release is called.
 type cut struct {
 	statequery.Snapshot
 	release func()
 }
 
-// cut finds what at names: the last checkpoint when it is empty, one by its number, or a savepoint by its name.
+// cut opens a checkpoint by number, a savepoint by name, or the last checkpoint if at is empty.
 func (r *snapshotReader) cut(ctx context.Context, h *jobHandle, at string) (*cut, error) {
 	number, err := strconv.ParseUint(at, 10, 64)
 	if at != "" && err != nil {
@@ -76,7 +76,7 @@ func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, erro
 	return m, log.Sync(ctx) // the failed write may be visible but not durable
 }
 
-// savedCut is a savepoint of the job, or of the one that it was started from.
+// savedCut opens a savepoint of the job, or the one that it was started from.
 func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string) (*cut, error) {
 	s, release, err := r.savepoints.open(ctx, name)
 	if err != nil {
@@ -90,8 +90,8 @@ func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string
 	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.specification())}, release: release}, nil
 }
 
-// related is what the states of a savepoint are called now. One with other numbers for them, or other key groups, than the job has is refused: states are compared by
-// both.
+// related returns the current names of a savepoint's states. It refuses a savepoint whose state IDs
+// or key groups differ from the job's.
 func related(ctx context.Context, h *jobHandle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
 	info, err := h.inspect(ctx)
 	if err != nil {

@@ -105,8 +105,13 @@ func (h *jobHandle) revive(ctx context.Context, view DeployedView) (DeployedView
 	return view, nil
 }
 
-// deployer does the part of a deployment that runs in the caller's goroutine: checking the job and
-// creating a new one. The job's rollout does the rest.
+// deployer creates jobs and their versions. Scaling, rolling back and promoting a shadow are all
+// deployments.
+//
+// A deployment has three steps. The plan runs every check against a copy of the job's record; it
+// may be slow, so it runs in the caller's goroutine, and a dry run ends here. Next the job's name,
+// functions and quota are reserved. Last, the master confirms that the plan still fits its record,
+// and rolls the version out. A new job has no master yet, so its first record is written here.
 type deployer struct {
 	jobs       deployJobs
 	masters    masterFactory

@@ -11,8 +11,12 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// directory is the set of jobs of a JobManager. It also decides which job owns a function type,
-// because that must be atomic with adding a job.
+// directory is the set of jobs of a JobManager, by name, by UID and by function.
+//
+// Within a namespace a function type belongs to one job, so that a call has one recipient. The
+// directory enforces that under the lock that adds jobs. A function is taken if it is in a job's
+// current version, in a deployment or rollout in progress, or in a new job whose first write is in
+// doubt. It is safe for concurrent use.
 type directory struct {
 	registry *registry.Registry
 	ready    chan struct{} // closed when all stored jobs are loaded
@@ -28,6 +32,7 @@ type directory struct {
 	stopping bool
 }
 
+// newDirectory returns an empty directory.
 func newDirectory(records *registry.Registry) *directory {
 	return &directory{
 		registry: records, ready: make(chan struct{}), byName: map[string]*jobHandle{}, byUID: map[string]*jobHandle{},
@@ -42,6 +47,7 @@ func (d *directory) runWith(start func(*jobHandle)) {
 	d.start = start
 }
 
+// loaded reports whether all stored jobs have been added.
 func (d *directory) loaded() bool {
 	select {
 	case <-d.ready:
@@ -58,6 +64,7 @@ func (d *directory) refuseNewWork() {
 	d.stopping = true
 }
 
+// accepting reports whether the JobManager takes calls.
 func (d *directory) accepting() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -10,7 +10,12 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// dispatcher delivers incoming control messages and calls to the right job.
+// dispatcher delivers everything that arrives at the JobManager, and never waits for a master.
+//
+// A control message goes to the inbox of its job. A function call goes straight to the task that
+// owns its key, and stays in a bounded table until the task responds or the attempt ends. If the
+// job is sleeping or rescaling, the call is held there until the master releases it. A webhook
+// becomes a call after it has been verified.
 type dispatcher struct {
 	dispatchConfig
 	calls    *calls
@@ -120,34 +125,34 @@ func (d *dispatcher) leaves(taskManager string) {
 	free()
 }
 
-// take forwards a call to its task, bypassing the master. It calls tell exactly once, unless the
+// take forwards a call to its task, bypassing the master. It calls respond exactly once, unless the
 // returned ID is forgotten first.
-func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint64) {
+func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id uint64) {
 	if !d.jobs.accepting() {
-		tell(starting())
+		respond(starting())
 		return 0
 	}
 	if job, webhook, ok := call.Webhook(); ok {
-		d.takeWebhook(*call, job, webhook, tell)
+		d.takeWebhook(*call, job, webhook, respond)
 		return 0
 	}
 	h := d.jobs.owner(call)
 	if h == nil {
-		tell(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
+		respond(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
 	if h.holding() {
-		return d.hold(h, call, tell)
+		return d.hold(h, call, respond)
 	}
 	r := h.link.current()
 	if r == nil {
-		tell(turnAway(h, call.Type))
+		respond(turnAway(h, call.Type))
 		return 0
 	}
-	id, ok := d.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), tell: tell})
+	id, ok := d.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), respond: respond})
 	if !ok {
-		tell(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
+		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
 		return 0
 	}
@@ -155,6 +160,7 @@ func (d *dispatcher) take(call *router.Call, tell func(router.Answer)) (id uint6
 	return id
 }
 
+// attemptOf returns the attempt that a control message is about, or the zero value.
 func attemptOf(message wire.Message) wire.Attempt {
 	switch a := message.(type) {
 	case *wire.Deployed:

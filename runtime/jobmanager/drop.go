@@ -77,7 +77,7 @@ func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
 	return values
 }
 
-// settledVersion refuses, with what to do, while another version than the current one may run, or none.
+// settledVersion returns an error if the job is stopped, or another version may still be running.
 func settledVersion(j *master, advice string) error {
 	if rests := j.status.stoppedProblem(); rests != nil {
 		return rests
@@ -88,8 +88,6 @@ func settledVersion(j *master, advice string) error {
 	return nil
 }
 
-// forget frees the name of a state that the running version does not declare, and tells the numbers that its values have. One that is declared may have been dropped before it
-// was: then inUse says so, and the numbers are of that time.
 func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
 	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
 		return nil, nil, err

@@ -114,7 +114,8 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, requested by %s", strings.Join(names, ", "), function, key, e.By)}
 }
 
-// enter puts an event into a job's history, and returns when the storage has it. The log has it too: a history is bounded.
+// enter durably adds an event to the job's history. It also logs it, because the history is
+// bounded.
 func (h *jobHandle) enter(ctx context.Context, e Event) error {
 	err := h.change(ctx, func(ctx context.Context, j *master) error {
 		if rests := j.status.stoppedProblem(); rests != nil {
@@ -140,7 +141,6 @@ func (h *jobHandle) enter(ctx context.Context, e Event) error {
 	return nil
 }
 
-// editInDoubt says that nobody knows whether an edit was made.
 func editInDoubt(a *wire.Answer) error {
 	why := fmt.Sprintf("no checkpoint was committed within %v", readLimit)
 	if a != nil {

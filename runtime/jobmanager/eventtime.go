@@ -26,6 +26,7 @@ type EventTimeView struct {
 	Outliers  uint64               `json:"outliers" doc:"Timestamps that the watermark ignored because they were too far ahead, in all attempts."`
 }
 
+// eventTimeView describes the watermarks of a checkpoint, or returns nil if it has none.
 func eventTimeView(e *checkpoint.EventTime) *EventTimeView {
 	if e == nil {
 		return nil

@@ -17,9 +17,16 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// jobHandle is the part of a job that any goroutine may use. It holds the values that the master
-// publishes, so that calls and state reads need not wait for a master that is blocked on storage.
-// Everything else goes through post.
+// jobHandle is the only way to reach a job's master, and is safe for concurrent use.
+//
+// The master is one goroutine that owns the job's record, manifest log and tasks. It works in
+// turns: it takes a request from its inbox, feeds the lifecycle and coordinator state machines, and
+// performs the I/O that they ask for. At most one checkpoint is in progress, and its manifest is
+// written only after every task has acknowledged it.
+//
+// Methods with a context may wait for a turn. The others never block: they queue a notice, or
+// return a value that the master has published. So calls and state reads continue while the master
+// is blocked on storage.
 type jobHandle struct {
 	name, uid string
 	history   *eventlog.Log
@@ -170,7 +177,7 @@ func (h *jobHandle) job(ctx context.Context) (JobView, error) {
 	return h.view(ctx, h.stats(ctx))
 }
 
-// listed is job for the list of jobs, which must not hang on a master that is blocked on storage.
+// listed is View for the list of jobs, which must not hang on a master that is blocked on storage.
 func (h *jobHandle) listed(ctx context.Context) (JobView, error) {
 	if view, blocked := h.writing.Load().stalled(); blocked {
 		return view, nil
@@ -193,6 +200,7 @@ func (h *jobHandle) view(ctx context.Context, answers []*wire.Answer) (JobView, 
 	})
 }
 
+// stats returns the statistics of the TaskManagers that respond in time.
 func (h *jobHandle) stats(ctx context.Context) []*wire.Answer {
 	return h.query(ctx, func(wire.Attempt, string) wire.Query { return wire.Query{Stats: true} })
 }
@@ -230,7 +238,7 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 	return all
 }
 
-// attemptEnded tells who waits for an answer of the attempt that none will come.
+// attemptEnded fails the queries and calls that wait for an attempt.
 func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
 	h.link.endAttempt()
 	h.env.calls.attemptEnded(attempt)

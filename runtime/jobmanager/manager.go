@@ -22,6 +22,10 @@ import (
 // JobManager's leadership number.
 const resourceManager = "resourcemanager"
 
+// defaultReconcile is how long a new leader waits for tasks to report. TaskManagers look for a
+// leader every second, and a takeover should finish within 5 s.
+const defaultReconcile = 3 * time.Second
+
 // Config configures a Manager. Storage, Cores, Check, Letters and Log are required.
 type Config struct {
 	// Admit, if set, may refuse a deployment, a rollback, or another use of a job's resources.

@@ -15,14 +15,14 @@ import (
 // manifestFormat is the version of the manifest's fields that this coordinator writes.
 const manifestFormat = 1
 
-// repeat is the entry after m with the same content: of a new term or attempt, or to record that everything is published.
+// repeat returns the manifest after m with the same content, as for a new term or attempt.
 func repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 	next := *m
 	next.Format, next.Number, next.Time, next.Epoch = manifestFormat, m.Number+1, now, false
 	return &next
 }
 
-// nextManifest is the manifest that commits an epoch. What a lane still owed when it acknowledged the epoch stays named.
+// nextManifest returns the manifest that commits an epoch. It keeps unpublished outboxes.
 func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
 	next := repeat(m, now)
 	next.Epoch, next.Sent = true, false
@@ -73,7 +73,7 @@ func laneOf(output *wire.LaneOutput, file checkpoint.FileRef, owed []checkpoint.
 	return lane
 }
 
-// settledManifest is the entry that records that every lane has published what it owed.
+// settledManifest returns the manifest that records that all output is published.
 func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 	next := repeat(m, now)
 	next.Lanes = slices.Clone(m.Lanes)
@@ -84,8 +84,8 @@ func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest
 	return next
 }
 
-// orphans are the lanes of a manifest whose tasks do not exist in an attempt of this parallelism, or whose cluster its
-// version no longer names: they are fenced and completed all the same.
+// orphans returns the lanes whose task or cluster a new attempt lacks. Recovery must still fence
+// them and publish their output.
 func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
 	var lanes []checkpoint.Lane
 	for _, lane := range m.Lanes {
@@ -106,6 +106,7 @@ func owes(m *checkpoint.Manifest) bool {
 	return false
 }
 
+// clustersOf returns the keys of a job's clusters.
 func clustersOf(job *functions.Job) map[string]bool {
 	keys := map[string]bool{}
 	for key := range wire.Clusters(job) {

@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// defaultReconcile is how long a new leader waits for tasks to report. TaskManagers look for a
-	// leader every second, and a takeover should finish within 5 s.
-	defaultReconcile = 3 * time.Second
 	// adoptTries bounds the conflicts with replaced leaders. Tasks no longer obey those, so each
 	// can write at most one more epoch.
 	adoptTries = 8

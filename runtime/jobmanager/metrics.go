@@ -11,11 +11,11 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// phaseBounds are fine where an epoch's phases usually are, 1 to 100 ms, and have the goals of a pause, 1 ms, and of an epoch,
-// 25 ms, among them: a quantile inside of a bucket is a guess.
+// phaseBounds are dense from 1 to 100 ms, and include the goals for a pause (1 ms) and an epoch (25
+// ms).
 var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .025, .035, .05, .075, .1, .25, 1, 10}
 
-// declaredMetrics are those of the JobManager role.
+// declaredMetrics returns the definitions of the JobManager's metrics.
 func declaredMetrics() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
@@ -44,7 +44,8 @@ func declaredMetrics() []telemetry.Metric {
 	}
 }
 
-// instruments tell the numbers of all jobs whenever metrics are collected.
+// instruments exports the measurements of all jobs when metrics are collected. A nil pointer is
+// valid, and exports nothing.
 type instruments struct {
 	stale    atomic.Uint64
 	duration metric.Float64Histogram
@@ -52,6 +53,7 @@ type instruments struct {
 	gauges   map[string]metric.Float64Observable
 }
 
+// newInstruments registers the metrics with a meter.
 func newInstruments(meter metric.Meter, jobs func() []*jobMetrics) *instruments {
 	declared := declaredMetrics()
 	set := telemetry.NewSet(meter, declared)
@@ -109,7 +111,7 @@ func (i *instruments) observe(o metric.Observer, c *jobMetrics) {
 	}
 }
 
-// standing is how a job stands.
+// standing holds the values that a master publishes after each turn.
 type standing struct {
 	state              JobState
 	attempt, number    uint64

@@ -25,7 +25,7 @@ type MoveView struct {
 	Bytes int64  `json:"bytes" doc:"Bytes of state in the range, as measured in the checkpoint."`
 }
 
-// foresee completes the view of a dry run: what would become of the state of a job that runs, with so many tasks.
+// foresee adds to a dry run how the state of a running job would move.
 func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView) error {
 	info, err := h.inspect(ctx)
 	if err != nil || info.Phase != lifecycle.Active { // without tasks, there is no state in memory to move
@@ -56,7 +56,7 @@ func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView
 	return state.Close()
 }
 
-// planOf compares the TaskManagers of a job's tasks, whose key groups have so many bytes.
+// planOf returns the key groups that move between two placements of a job's tasks.
 func planOf(before, after []string, groups int, bytes func(functions.KeyGroup) int64) *PlanView {
 	plan := &PlanView{Moves: []MoveView{}}
 	for g := range groups {

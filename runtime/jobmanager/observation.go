@@ -47,5 +47,5 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 	return m.observer.Logs(ctx, name, follow, yield)
 }
 
-// Metrics are those of the JobManager role.
+// Metrics returns the definitions of the JobManager's metrics.
 func Metrics() []telemetry.Metric { return declaredMetrics() }

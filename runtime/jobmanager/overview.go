@@ -57,6 +57,7 @@ var advice = map[string]string{
 	"failures":        "Messages are retried and may become dead letters. To see the errors, run: weir logs JOB",
 }
 
+// newJobProblem returns a problem with the advice for its code.
 func newJobProblem(job *JobView, severity, code, reason string) *JobProblem {
 	text := strings.NewReplacer("JOB", job.Name, "NAMESPACE", job.Namespace).Replace(advice[code])
 	if code == "slots" { // the ResourceManager knows which remedies apply
@@ -127,6 +128,7 @@ func blockedSummary(h *jobHandle) JobSummary {
 	return s
 }
 
+// summaryOf returns the part of a summary that needs no sample.
 func summaryOf(v *JobView) JobSummary {
 	return JobSummary{
 		Name: v.Name, Namespace: v.Namespace, State: v.State, Since: v.Since, Version: v.Version, Parallelism: v.Parallelism,

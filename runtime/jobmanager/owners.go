@@ -14,14 +14,14 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// owners finds the job that has a function: a call that looked through a thousand jobs spent a third of its time there (BenchmarkFleet).
-// What it knows is made anew by the first call behind a change.
+// owners lets a call find its job without a lock or a scan (BenchmarkFleet). The first call after a
+// change rebuilds the index.
 type owners struct {
-	changes atomic.Uint64 // of what masters there are, and of what they own; counted behind the change
+	changes atomic.Uint64 // incremented after each change of a job or its version
 	known   atomic.Pointer[ownersAt]
 }
 
-// ownersAt is who owned what when so many changes had been made. It is not written to.
+// ownersAt is the immutable index as of a number of changes.
 type ownersAt struct {
 	changes uint64
 	jobs    map[ownedFunction]*jobHandle
@@ -29,7 +29,7 @@ type ownersAt struct {
 
 type ownedFunction struct{ namespace, function string }
 
-// functionsOf are the function types of a version.
+// functionsOf returns the function types that a version needs to own.
 func functionsOf(job *functions.Job) (all []ownedFunction) {
 	if shadow.IsFork(job.Name) { // they belong to the live job
 		return nil
@@ -40,8 +40,7 @@ func functionsOf(job *functions.Job) (all []ownedFunction) {
 	return all
 }
 
-// propose keeps a job from being deployed twice at once, and other jobs from its functions: a new one has no master to do so yet. The
-// first return value gives it back.
+// propose reserves a job's name and functions until the returned function is called.
 func (d *directory) propose(job *functions.Job) (func(), error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,8 +61,7 @@ func (d *directory) propose(job *functions.Job) (func(), error) {
 	}, nil
 }
 
-// addFunctions keeps for the job those of a version that is to take over, and those that it has, unless another job came first. Looking
-// and keeping are one step: else two jobs both find a function free.
+// addFunctions reserves the functions of next for a rollout, and the current ones for its reversal.
 func (d *directory) addFunctions(h *jobHandle, next *functions.Job) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,7 +82,8 @@ func (d *directory) releaseFunctions(h *jobHandle) {
 // versionChanged must be called after a job's current version may have changed.
 func (d *directory) versionChanged() { d.owners.changes.Add(1) }
 
-// keepUnmade keeps the functions of a job whose first record may be there though its write failed: the next JobManager would run it.
+// keepUnmade reserves the functions of a job whose first write failed. If it took effect anyway,
+// the next JobManager will run the job.
 func (d *directory) keepUnmade(r *registry.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,8 +92,8 @@ func (d *directory) keepUnmade(r *registry.Record) {
 	}
 }
 
-// vacant is contested for a job that is only looked at, and keeps nothing. Functions that are kept for a job which was not made are free
-// from here on when the storage has no record of it.
+// vacant returns an error if another job has one of a job's functions. It reserves nothing, and
+// frees the functions of jobs in doubt that turn out not to exist.
 func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 	for _, f := range functionsOf(job) {
 		d.mu.Lock()
@@ -109,7 +108,7 @@ func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 		}
 		if newest == nil || newest.Deleted {
 			d.mu.Lock()
-			maps.DeleteFunc(d.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // not those of a try since
+			maps.DeleteFunc(d.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // keeps those of a later deployment
 			d.mu.Unlock()
 		}
 	}
@@ -118,8 +117,6 @@ func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 	return d.contested(job)
 }
 
-// contested refuses a job whose function type another job of the same tenant has, is about to, or may get back: its HTTP ingress would be
-// ambiguous. The caller holds mu.
 func (d *directory) contested(job *functions.Job) error {
 	taken := func(format string, args ...any) error {
 		return status.Error(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
@@ -149,13 +146,13 @@ func (d *directory) contested(job *functions.Job) error {
 	return nil
 }
 
-// owner is the job of a tenant that has a function, or nil.
+// owner returns the job that has the function of a call, or nil.
 func (d *directory) owner(call *router.Call) *jobHandle {
 	changes := d.owners.changes.Load()
 	known := d.owners.known.Load()
 	if known == nil || known.changes != changes {
 		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*jobHandle{}}
-		for _, h := range slices.Backward(d.all()) { // of two with the same function, which two leaders may have made, the first has it
+		for _, h := range slices.Backward(d.all()) { // if two leaders gave a function to two jobs, the first wins
 			for _, f := range functionsOf(h.specification()) {
 				known.jobs[f] = h
 			}

@@ -23,17 +23,16 @@ type plan struct {
 	from      *registry.Origin
 	savepoint *checkpoint.Savepoint // that from names
 	view      DeployedView
-	// names are what states were called when it was made: another rollback or drop may have given their numbers away since.
+	// names are the states by ID at planning time. A rollback or drop may change them.
 	names []functions.StateKey
 }
 
-// current says that states are called as they were when the plan was made.
+// current reports whether the state IDs are the same as when the plan was made.
 func (p *plan) current(r *registry.Record) bool {
 	return slices.Equal(p.names, r.Dictionary().States)
 }
 
-// sized is a job with its parallelism: one that does not say keeps what it has, also when that comes from a scale.
-// So does an existing job with autoscale, within its range.
+// sized fills in the parallelism. An existing job keeps its own if it autoscales or names none.
 func sized(job *functions.Job, current *registry.Record, scaling bool) *functions.Job {
 	if job.Parallelism > 0 && (job.Autoscale == nil || current == nil || scaling) {
 		return job
@@ -135,8 +134,8 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	return p, nil
 }
 
-// fits refuses a job as the next version whose states have other types than before. One that a version dropped is still there, as that version wrote it: each
-// that is kept has to fit, and the dictionary knows those that are not.
+// checkStateTypes refuses a version that changes a state's type. Values outlive their declarations,
+// so it checks all retained versions, and the dictionary for the others.
 func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functions.Dictionary) error {
 	if r.From != nil {
 		for i := range r.From.Versions {
@@ -157,6 +156,7 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 	return nil
 }
 
+// functionNames returns the names of a job's function types.
 func functionNames(job *functions.Job) []string {
 	var names []string
 	for i := range job.Modules {
@@ -167,14 +167,15 @@ func functionNames(job *functions.Job) []string {
 	return names
 }
 
+// same reports whether two jobs have the same stored form.
 func same(a, b *functions.Job) bool {
 	x, errX := json.Marshal(a)
 	y, errY := json.Marshal(b)
 	return errX == nil && errY == nil && string(x) == string(y)
 }
 
-// sameButModules says whether a running attempt can switch from one version to the other at a barrier. It has opened the
-// dead-letter topics of its own version only.
+// sameButModules reports whether a running attempt can switch from a to b at a barrier. An attempt
+// opens only the dead-letter topics of its own version.
 func sameButModules(a, b *functions.Job) bool {
 	strip := func(j functions.Job) string {
 		letters := map[string]bool{}

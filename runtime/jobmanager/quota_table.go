@@ -19,22 +19,22 @@ import (
 const (
 	// quotasPrefix holds the quotas of all namespaces, whole in every file: quotas/<sequence>.
 	quotasPrefix = "quotas/"
-	// keptQuotas stay behind the newest, for who looks into a damaged directory.
+	// keptQuotas is the number of older tables kept for manual recovery.
 	keptQuotas = 2
 	// maxQuotaBytes bounds what is read back: ten thousand namespaces.
 	maxQuotaBytes = 4 << 20
 
-	// quotaLooks is how often a table that is gone when it is opened is looked for again: a later one has taken its place.
+	// quotaLooks bounds the retries if a table is replaced while it is being read.
 	quotaLooks = 8
 
 	quotaFormat = 1
 	quotaWord   = "weir-quotas" // of checkpoint.SealText
 )
 
-// quotaTable is what namespaces may use.
+// quotaTable is the stored form of all limits.
 type quotaTable struct {
 	Sequence uint64                     `json:"sequence"`
-	Limits   map[string]functions.Quota `json:"limits"` // also of those whose quota was taken away: see quotas.share
+	Limits   map[string]functions.Quota `json:"limits"` // includes removed limits; see sendShares
 }
 
 func quotasName(sequence uint64) string { return fmt.Sprintf("%s%016d", quotasPrefix, sequence) }
@@ -59,7 +59,7 @@ func decodeQuotas(b []byte) (*quotaTable, error) {
 	return t, nil
 }
 
-// readQuotas reads the newest table, an empty one when nobody has set any, and lists all.
+// readQuotas returns the newest table, or an empty one, and the file names of all tables.
 func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, []string, error) {
 	var gone error
 	for range quotaLooks {
@@ -92,8 +92,8 @@ func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, [
 	return nil, nil, fmt.Errorf("read quotas: %w", gone)
 }
 
-// writeQuota sets the quota of one namespace behind whatever others have set: each change is a table of its own, by create-if-absent.
-// It is done when the newest table has it: the name was free for who was slow also when others have used it, gone on, and deleted it.
+// writeQuota creates the next table, and repeats until the newest one has the change. A successful
+// write does not prove that: other writers may have used and deleted the same name.
 func writeQuota(ctx context.Context, storage checkpoint.Storage, namespace string, quota functions.Quota) (*quotaTable, error) {
 	for {
 		table, names, err := readQuotas(ctx, storage)
@@ -120,7 +120,7 @@ func writeQuota(ctx context.Context, storage checkpoint.Storage, namespace strin
 			return nil, fmt.Errorf("write quotas %d (the quota of %s may or may not be set): %w", next.Sequence, namespace, err)
 		}
 		for _, name := range names[:max(0, len(names)-keptQuotas)] {
-			_ = storage.Delete(ctx, name) // one that stays is only ever skipped over
+			_ = storage.Delete(ctx, name) // a leftover table is ignored
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (m *Manager) Quotas(ctx context.Context) ([]QuotaView, error) {
 	return views, nil
 }
 
-// view is what is known without asking a TaskManager, and the namespace's jobs with tasks.
+// view returns a namespace's limits and reserved usage, and its jobs that have tasks.
 func (q *quotas) view(namespace string) (view QuotaView, jobs []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -83,6 +83,7 @@ func (q *quotas) view(namespace string) (view QuotaView, jobs []string) {
 	return QuotaView{Namespace: namespace, Limits: q.table.Limits[namespace], Used: q.used(namespace, "")}, jobs
 }
 
+// namespaces returns the sorted namespaces that have limits or jobs.
 func (q *quotas) namespaces() []string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,7 +98,7 @@ func (q *quotas) namespaces() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// union adds what is not there yet.
+// union appends the limit names in from that to lacks.
 func union(to, from []string) []string {
 	for _, s := range from {
 		if !slices.Contains(to, s) {

@@ -12,13 +12,17 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// quotas knows what each namespace may use, and what its jobs use. Slots, functions, modules and memory are looked at before a job
-// changes. Of the rest every TaskManager is told its part, and holds its tasks to it.
+// quotas accounts for what each namespace may use and what its jobs use.
+//
+// Slots, functions, modules and memory are known in advance, so a change reserves them before it
+// starts. State size and rates are only known while tasks run, so the ledger divides those limits
+// among the TaskManagers in proportion to their tasks, and each enforces its share. Limits are
+// stored; usage is rebuilt as jobs are loaded. It is safe for concurrent use.
 type quotas struct {
 	storage checkpoint.Storage
 	send    func(to string, message wire.Message)
 
-	mu    sync.Mutex // guards what follows; a leaf, as a send never blocks
+	mu    sync.Mutex // guards the fields below; no other lock is taken under it
 	table quotaTable
 	jobs  map[string]*holding // by job
 }
@@ -50,20 +54,20 @@ func (q *quotas) set(ctx context.Context, l leader, namespace string, limits fun
 	return nil
 }
 
-// holding is what one job has of its namespace's quota.
+// holding is one job's share of its namespace's quota.
 type holding struct {
 	uses  use
-	wants *use           // what a change under way would have it use; nil: there is none
+	wants *use           // usage after the change in progress, or nil
 	tasks map[string]int // by TaskManager; of the namespace in uses
 }
 
-// use is what a job uses. Only what is looked at before it changes is in it.
+// use holds the resources of a job that are known before it runs.
 type use struct {
 	namespace string
 	functions.Quota
 }
 
-// useOf is what a job uses: slots and memory only while it is meant to run.
+// useOf returns a job's usage. Slots and memory count only if it is meant to run.
 func useOf(job *functions.Job, runs bool) use {
 	if shadow.IsFork(job.Name) && !runs {
 		return use{namespace: shadow.Tenant(job)}
@@ -78,7 +82,7 @@ func useOf(job *functions.Job, runs bool) use {
 	return u
 }
 
-// in is what a job counts for in a namespace: while it changes, the more of before and after.
+// in returns the job's usage in a namespace. During a change, the larger value counts.
 func (h *holding) in(namespace string) (q functions.Quota) {
 	for _, u := range [...]*use{&h.uses, h.wants} {
 		if u != nil && u.namespace == namespace {
@@ -89,7 +93,7 @@ func (h *holding) in(namespace string) (q functions.Quota) {
 	return q
 }
 
-// holding finds what a job has, and makes it when there is nothing yet. The caller holds mu.
+// holding returns a job's account, creating it if needed. The caller holds mu.
 func (q *quotas) holding(job string) *holding {
 	if q.jobs[job] == nil {
 		q.jobs[job] = &holding{}
@@ -97,7 +101,7 @@ func (q *quotas) holding(job string) *holding {
 	return q.jobs[job]
 }
 
-// enter notes what a job uses. One that changes its namespace begins an attempt in it: its tasks are counted anew then.
+// enter sets a job's usage. After a change of namespace, the next attempt places its tasks again.
 func (q *quotas) enter(job string, u use) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -117,7 +121,7 @@ func (q *quotas) forget(job string) {
 	delete(q.jobs, job)
 }
 
-// used sums up what the jobs of a namespace use, but for one. The caller holds mu.
+// used returns the total usage of a namespace without one job. The caller holds mu.
 func (q *quotas) used(namespace, but string) (sum functions.Quota) {
 	for job, h := range q.jobs {
 		if job == but {
@@ -132,7 +136,8 @@ func (q *quotas) used(namespace, but string) (sum functions.Quota) {
 	return sum
 }
 
-// admit is check, and counts what is admitted until the first return value is called, or the job is admitted again.
+// admit is Check that also holds the resources, until the returned function is called or the job
+// makes another reservation.
 func (q *quotas) admit(job string, next use) (func(), error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -148,21 +153,20 @@ func (q *quotas) admit(job string, next use) (func(), error) {
 		if h == nil || h.wants != wants {
 			return
 		}
-		if h.wants = nil; h.uses.namespace == "" { // it was never made
+		if h.wants = nil; h.uses.namespace == "" { // the job was never created
 			delete(q.jobs, job)
 		}
 	}, nil
 }
 
-// check refuses a change after which a job would use more than its namespace has left, and more than before: one that takes nothing
-// more is let through also where the quota was lowered below use. It says how many slots are used then, where that has a limit.
+// check refuses a change that increases a job's usage beyond its namespace's limits. It returns a
+// summary of the slots in use, if those are limited.
 func (q *quotas) check(job string, next use) (string, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.look(job, next)
 }
 
-// look is check for who holds mu.
 func (q *quotas) look(job string, next use) (string, error) {
 	limit, others := q.table.Limits[shadow.LiveName(next.namespace)], q.used(next.namespace, job)
 	var before functions.Quota
@@ -178,7 +182,6 @@ func (q *quotas) look(job string, next use) (string, error) {
 	return fmt.Sprintf("quota %d of %d slots", others.Slots+next.Slots, limit.Slots), nil
 }
 
-// refuseUse is the refusal of a job that would use more than there is, nil of one that fits.
 func refuseUse(job string, next *use, before, others, limit *functions.Quota) error {
 	for _, of := range []struct {
 		what                        string
@@ -200,7 +203,7 @@ func refuseUse(job string, next *use, before, others, limit *functions.Quota) er
 	return nil
 }
 
-// place notes where the tasks of a job are, and tells the TaskManagers of the namespace their parts before any of them runs.
+// place records where a job's tasks are, and sends the new shares before the tasks run.
 func (q *quotas) place(job string, workers map[string][]int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -215,8 +218,8 @@ func (q *quotas) place(job string, workers map[string][]int) {
 	q.share(h.uses.namespace)
 }
 
-// share tells every TaskManager with tasks of a namespace its part of the quota. One that never had a quota needs no telling; one whose
-// quota was taken away stays in the table, since a TaskManager may remember it. The caller holds mu.
+// share sends each TaskManager its share of a namespace's limits. Removed limits stay in the table
+// as zeros, because a TaskManager may still have the old ones. The caller holds mu.
 func (q *quotas) share(namespace string) {
 	limit, known := q.table.Limits[shadow.LiveName(namespace)]
 	if !known {
@@ -237,7 +240,7 @@ func (q *quotas) share(namespace string) {
 	}
 }
 
-// partOf is what some of all tasks may use of what is held while they run: as much as any other of that number.
+// partOf returns the fraction tasks/all of the limits that TaskManagers enforce.
 func partOf(q *functions.Quota, tasks, all int64) functions.Quota {
 	part := func(whole int64) int64 { // rounded up, so that a limit never becomes none
 		return whole/all*tasks + (whole%all*tasks+all-1)/all
@@ -245,7 +248,7 @@ func partOf(q *functions.Quota, tasks, all int64) functions.Quota {
 	return functions.Quota{State: part(q.State), Fuel: part(q.Fuel), In: part(q.In), Out: part(q.Out)}
 }
 
-// adopt takes a table that is later than the one that is known, and tells what has changed.
+// adopt switches to a table if it is newer, and sends the shares that have changed.
 func (q *quotas) adopt(table *quotaTable) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

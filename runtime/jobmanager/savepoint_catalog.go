@@ -17,7 +17,12 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// savepointCatalog reads stored savepoints and keeps conflicting operations on one savepoint apart.
+// savepointCatalog manages stored savepoints, which outlive their jobs.
+//
+// It keeps conflicting operations apart with one lock per name: exclusive to create or delete a
+// savepoint, and shared to read or restore it. A job that has started from a savepoint holds no
+// lock but may still use its files, so Delete also asks for such jobs. The savepoint itself is
+// written by the job's master.
 type savepointCatalog struct {
 	storage    checkpoint.Storage
 	log        *slog.Logger

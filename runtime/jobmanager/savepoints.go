@@ -46,6 +46,7 @@ func defaultName(job string) string {
 	return qualified.Join(name+"-"+time.Now().UTC().Format("20060102T150405Z"), namespace)
 }
 
+// checkName returns an error unless a new savepoint may have this name.
 func checkName(name string) error {
 	if _, err := strconv.ParseUint(qualified.Name(name), 10, 64); err != nil && wellFormed(name) {
 		return nil
@@ -106,6 +107,7 @@ func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobV
 	return view, err
 }
 
+// viewOf describes a savepoint.
 func viewOf(s *checkpoint.Savepoint) SavepointView {
 	view := SavepointView{
 		Name: s.Name, State: string(s.State), Error: s.Failed, Job: s.Job, UID: s.UID, Version: s.Version, Time: s.Time, Checkpoint: s.Checkpoint,
@@ -142,7 +144,7 @@ func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, er
 	return view, err
 }
 
-// usersOf are the jobs that read files of a savepoint, or are about to.
+// usersOf returns the jobs that read files of a savepoint, or are about to.
 func (d *directory) usersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
 	for _, h := range d.all() {
 		info, err := h.inspect(ctx)

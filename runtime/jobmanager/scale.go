@@ -40,7 +40,7 @@ func (d *deployer) Scale(ctx context.Context, name string, parallelism int, opti
 	return view, err
 }
 
-// outdated refuses to scale a version that is not the current one any more, or a job that is to come to rest.
+// outdated refuses a scale or promotion if the job has changed since it was requested.
 func (o *DeployOptions) outdated(r *registry.Record) error {
 	if o.promotes != nil {
 		return checkBase(o.promotes, r)

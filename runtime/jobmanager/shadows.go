@@ -16,8 +16,12 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// shadows is the part of the Manager's API that tries a version before it goes live. Package shadow
-// explains the design.
+// shadows runs the shadows of all jobs. A shadow tries a version on live input without outside
+// effects.
+//
+// It consists of a savepoint and two hidden jobs that start from it, one with each version. A
+// goroutine per shadow runs both to the live job's offsets in rounds, compares them, and finally
+// removes them. Package shadow explains what their tasks do differently.
 type shadows struct {
 	shadowConfig
 	running sync.WaitGroup

@@ -11,8 +11,8 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 )
 
-// epochTrace is the trace of the epoch that is open: a root of its own, since it is of many messages. Its zero value traces
-// nothing. TaskManagers add their parts under the context that the trigger takes to them.
+// epochTrace is the trace of the checkpoint in progress. It is a root span, because an epoch covers
+// many messages. TaskManagers add their spans under it. The zero value is ready for use.
 type epochTrace struct{ root trace.Span }
 
 // begin opens the trace of an epoch, if it is one of those sampled, and returns its traceparent.
@@ -27,7 +27,7 @@ func (t *epochTrace) begin(ctx context.Context, tracing *telemetry.Tracing, job 
 	return string(opened.Traceparent())
 }
 
-// manifest adds the write of the manifest, that has ended.
+// manifest adds the span of a manifest write that has just ended.
 func (t *epochTrace) manifest(ctx context.Context, tracing *telemetry.Tracing, began time.Time) {
 	if t.root == nil {
 		return
@@ -36,7 +36,7 @@ func (t *epochTrace) manifest(ctx context.Context, tracing *telemetry.Tracing, b
 	tracing.Start(ctx, &parent, "manifest", trace.WithTimestamp(began)).End()
 }
 
-// end closes the trace: the epoch has its number, or a reason why it has none.
+// end closes the trace with the checkpoint's number, or the reason why it failed.
 func (t *epochTrace) end(number uint64, reason string) {
 	if t.root == nil {
 		return

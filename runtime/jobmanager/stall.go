@@ -20,7 +20,7 @@ type progress struct {
 	outage     string   // a Kafka cluster that a TaskManager cannot reach
 	delays     []string // reported by ingresses and egresses
 
-	services      string // see serviceTrouble
+	services      string // see ServiceTrouble
 	servicesStall bool
 
 	unpublishedFor time.Duration // age of the oldest unpublished outbox
@@ -30,7 +30,7 @@ type progress struct {
 	unacknowledged []string      // TaskManagers that have not acknowledged that checkpoint
 	failures       int           // consecutive failed checkpoints
 	lastFailure    string
-	lettersFull    string        // see jobStore.lettersFull
+	lettersFull    string        // why stored dead letters have paused the input
 	idleFor        time.Duration // time since the last commit, less the checkpoint interval
 }
 

@@ -147,8 +147,8 @@ func knownState(ctx context.Context, h *jobHandle, q wire.Query) (view StateView
 	return view, false
 }
 
-// askOwner puts a question to the task that has a key, and waits for its commit point, if the answer has one. A question that meets a restart
-// is put again, to the next attempt; but not one that changes something, as that may have been committed.
+// askOwner queries the task that owns a key, and waits for the commit if the response needs one.
+// After a restart it asks again, unless the query is an edit, which may have been committed.
 func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Duration) (*wire.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -158,7 +158,7 @@ func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Dura
 		case a != nil && a.Refused != nil:
 			return nil, a.Refused
 		case a != nil && a.Problem == "" && (len(q.Edits)+len(q.Erase)+len(q.Migrate) > 0 || asked.log.Leads(limited) == nil):
-			// Without a commit it takes this to prove that nobody else has the job: who was replaced may have tasks that were replaced too.
+			// Without a commit, only the log proves that this leader and its tasks are current.
 			return a, nil
 		case len(q.Edits) > 0 && (asked != nil || limited.Err() != nil):
 			return nil, editInDoubt(a)
@@ -192,8 +192,8 @@ func askOwners(ctx context.Context, h *jobHandle, atOnce int, scan func(ctx cont
 	return err
 }
 
-// askOnce is askOwner for one attempt. There is no answer when none runs, and when ctx ends before; an error says that none is to begin. It goes past
-// the master, as calls do, which may be waiting for its storage.
+// askOnce is AskOwner for one attempt. The response is nil if no attempt is running or ctx ends. It
+// returns an error if the job is stopped.
 func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of *route, err error) {
 	r := h.link.current()
 	if h.holding() {
@@ -210,7 +210,7 @@ func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer,
 	return h.link.ask(ctx, r, *q), r, nil
 }
 
-// spec is what the current version says of a function. Any goroutine may ask.
+// spec returns a function's declaration in the current version.
 func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, error) {
 	job := h.specification()
 	if job.EndpointFor(function) != nil {
@@ -227,7 +227,7 @@ func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, e
 		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, functionNames(job)))
 }
 
-// unread says why nobody answered a read of the job's state within readLimit.
+// unread explains why a state read got no response.
 func (h *jobHandle) unread(ctx context.Context) error {
 	problem, err := ask(ctx, h, func(j *master) (error, error) {
 		interval := j.store.version().Job.Checkpoints.Interval

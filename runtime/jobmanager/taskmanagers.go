@@ -12,11 +12,11 @@ import (
 // TaskManagerView is a TaskManager as the API shows it.
 type TaskManagerView = wire.TaskManager
 
-// surveys are questions which TaskManagers there are, whose answers have not come.
+// surveys holds the pending requests to the ResourceManager.
 type surveys struct {
 	over chan struct{} // closed when the JobManager stops receiving
 
-	mu      sync.Mutex // guards what follows; a leaf
+	mu      sync.Mutex // guards the fields below; no other lock is taken under it
 	last    uint64
 	waiting map[uint64]chan *wire.Surveyed // capacity 1
 }
@@ -53,7 +53,7 @@ func (s *surveys) open() (uint64, <-chan *wire.Surveyed) {
 	return s.last, s.waiting[s.last]
 }
 
-// take returns who waits, or nil.
+// take removes a request and returns its channel, or nil.
 func (s *surveys) take(id uint64) chan<- *wire.Surveyed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,7 +61,7 @@ func (s *surveys) take(id uint64) chan<- *wire.Surveyed {
 	return s.waiting[id]
 }
 
-// lost tells all who wait that no answer comes.
+// lost fails all pending requests.
 func (s *surveys) lost() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -55,7 +55,7 @@ func (o *observer) Timeline(ctx context.Context, h *jobHandle, function function
 }
 
 // startCapture passes a watch to the running tasks, and reports whether the next invocation will be
-// captured. Tasks that start later get it from taskSet.start.
+// captured. Tasks that start later get it through Watched.
 func startCapture(ctx context.Context, h *jobHandle, w *timeline.Watch) bool {
 	r := h.link.current()
 	if r == nil {

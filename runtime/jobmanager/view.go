@@ -178,7 +178,7 @@ type DeployOptions struct {
 	// AllowNonRestoredState starts it although it lacks functions or ingresses that the savepoint has (Flink's
 	// --allowNonRestoredState).
 	AllowNonRestoredState bool
-	// scales is the version whose document this is but for its parallelism; 0: it is a document of its own.
+	// scales is the version being rescaled, or 0.
 	scales int
 	// automatic is set if the autoscaler requests the change.
 	automatic bool
@@ -186,7 +186,7 @@ type DeployOptions struct {
 	promotes *registry.Shadow
 }
 
-// upcoming tells when schedules are due after a moment.
+// upcoming returns the next run of each schedule after now.
 func upcoming(schedules []functions.Schedule, now time.Time) []ScheduleView {
 	var views []ScheduleView
 	for i := range schedules {

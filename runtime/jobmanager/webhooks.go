@@ -27,15 +27,15 @@ func (d *dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *f
 // takeWebhook verifies a request and forwards its event. The JobManager does this because it also
 // knows the jobs that are asleep, which a forged request must not wake. Verification reads secrets
 // and evaluates expressions, so it stays off the dispatcher's goroutine.
-func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func(router.Answer)) {
+func (d *dispatcher) takeWebhook(request router.Call, name, id string, respond func(router.Answer)) {
 	job, spec := d.findWebhook(request.Namespace, name, id)
 	if request.Anonymous && (spec == nil || spec.Unsigned) {
-		tell(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
+		respond(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
 			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
 		return
 	}
 	if spec == nil || d.webhook == nil {
-		tell(status.Rejection(status.NotFound, "not-found", "no such webhook",
+		respond(status.Rejection(status.NotFound, "not-found", "no such webhook",
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
 		return
 	}
@@ -44,20 +44,20 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, tell func
 	queued := d.webhooks.submit(job.Namespace, func() {
 		switch call, problem := d.webhook(job, spec, &request); {
 		case problem != nil:
-			tell(router.Answer{Status: problem.Status, Problem: problem})
+			respond(router.Answer{Status: problem.Status, Problem: problem})
 		case call == nil:
-			tell(status.Success(status.Accepted))
+			respond(status.Success(status.Accepted))
 		case call.ReadOnly: // the response to a handshake
 			answer := status.Success(status.OK)
 			for name, value := range functions.HTTPHeaders(call.Header) {
 				answer.Header = append(answer.Header, [2]string{string(name), string(value)})
 			}
-			tell(answer)
+			respond(answer)
 		default:
-			d.take(call, tell)
+			d.take(call, respond)
 		}
 	})
 	if !queued {
-		tell(status.Rejection(status.Unavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
+		respond(status.Rejection(status.Unavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
 	}
 }
