@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -107,7 +108,7 @@ func (c *jobMetrics) committed(ctx context.Context, m *checkpoint.Manifest, e *c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.instruments != nil {
-		c.size, c.fullSize = t.Bytes, checkpointView(m).Bytes
+		c.size, c.fullSize = t.Bytes, api.NewCheckpointView(m).Bytes
 	}
 	s := &c.stats
 	if s.Completed++; len(s.Recent) == recentCheckpoints {

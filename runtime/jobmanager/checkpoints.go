@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -87,7 +88,7 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 		return CheckpointDetail{}, err
 	}
 	detail := CheckpointDetail{
-		CheckpointView: checkpointView(c), KeyGroups: c.KeyGroups, Parallelism: c.Parallelism,
+		CheckpointView: api.NewCheckpointView(c), KeyGroups: c.KeyGroups, Parallelism: c.Parallelism,
 		Positions: []PositionView{}, Contents: []FileView{}, Outboxes: []OutboxView{},
 	}
 	seen := map[string]bool{}
@@ -157,7 +158,7 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 		return CheckpointView{}, err
 	}
 	defer release()
-	return checkpointView(c), swept(ctx, log, name, number, log.Verify(ctx, c, true))
+	return api.NewCheckpointView(c), swept(ctx, log, name, number, log.Verify(ctx, c, true))
 }
 
 // DiffCheckpoints compares the state of two checkpoints that are kept.

@@ -8,8 +8,8 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // readLimit bounds a state read, which waits for one commit.
@@ -46,7 +46,7 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	if err != nil || view.State != Running {
 		return view, err
 	}
-	view.Schedules = upcoming(h.specification().Schedules, time.Now())
+	view.Schedules = api.NewScheduleViews(h.specification().Schedules, time.Now())
 	return view, nil
 }
 
@@ -79,25 +79,9 @@ func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointVie
 		if err != nil {
 			continue // swept since it was listed
 		}
-		views = append(views, checkpointView(c))
+		views = append(views, api.NewCheckpointView(c))
 	}
 	return views, nil
-}
-
-// checkpointView describes a manifest.
-func checkpointView(c *checkpoint.Manifest) CheckpointView {
-	view := CheckpointView{Number: c.Number, Attempt: c.Attempt, Term: c.Term, Version: c.Version, Time: c.Time, Epoch: c.Epoch}
-	for _, f := range c.Files() {
-		view.Files++
-		view.Bytes += f.Length
-	}
-	for _, b := range c.Inline {
-		view.Bytes += int64(len(b))
-	}
-	for _, lane := range c.Lanes {
-		view.Pending += len(lane.Outboxes)
-	}
-	return view
 }
 
 // Lanes shows the publishers of a job's exactly-once output.

@@ -1,9 +1,7 @@
 package jobmanager
 
 import (
-	"maps"
 	"slices"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -13,36 +11,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
-
-// EventTimeView is a job's progress in event time, as of its last checkpoint.
-type EventTimeView struct {
-	Watermark time.Time            `json:"watermark,omitzero" doc:"Watermark of the ingresses. Absent until every partition has delivered a record or become idle."`
-	Ended     bool                 `json:"ended,omitempty" doc:"True if the input has ended, so that all timers fire."`
-	Slowest   string               `json:"slowest,omitempty" doc:"Partition that the watermark is waiting for."`
-	Functions map[string]time.Time `json:"functions,omitempty" doc:"Watermark of each event-time function. It also waits for pending messages and upstream timers."`
-	Reason    string               `json:"reason,omitempty" doc:"Why the watermark of the ingresses does not advance, such as idle input or an open transaction."`
-	Waiting   map[string]string    `json:"waiting,omitempty" doc:"What each function that is behind that watermark is waiting for, such as calls to a service."`
-	Late      uint64               `json:"late" doc:"Messages that reached an event-time function at or behind its watermark, in all attempts."`
-	Outliers  uint64               `json:"outliers" doc:"Timestamps that the watermark ignored because they were too far ahead, in all attempts."`
-}
-
-// eventTimeView describes the watermarks of a checkpoint, or returns nil if it has none.
-func eventTimeView(e *checkpoint.EventTime) *EventTimeView {
-	if e == nil {
-		return nil
-	}
-	view := &EventTimeView{Ended: e.Input == functions.EndOfTime, Slowest: e.Slowest, Functions: map[string]time.Time{}, Late: e.Late, Outliers: e.Outliers}
-	view.Reason, view.Waiting = e.Reason, maps.Clone(e.Waiting)
-	if e.Input != functions.NoWatermark {
-		view.Watermark = time.UnixMilli(e.Input).UTC()
-	}
-	for function, watermark := range e.Watermarks {
-		if watermark != functions.NoWatermark {
-			view.Functions[function] = time.UnixMilli(watermark).UTC()
-		}
-	}
-	return view
-}
 
 func (i *instruments) observeEventTime(o metric.Observer, job attribute.KeyValue, e *checkpoint.EventTime) {
 	if e == nil {

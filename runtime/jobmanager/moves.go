@@ -10,21 +10,6 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// PlanView tells where the state of a job would go if its tasks began anew now.
-type PlanView struct {
-	Stays int64      `json:"stays" doc:"Bytes of state that stay on their TaskManager, as measured in the checkpoint."`
-	Moves []MoveView `json:"moves" doc:"Key groups that move to another TaskManager, which reads them from the checkpoint."`
-}
-
-// MoveView is a range of key groups that one TaskManager has and another one gets.
-type MoveView struct {
-	First int    `json:"first" doc:"First key group of the range."`
-	Last  int    `json:"last"`
-	From  string `json:"from" doc:"TaskManager that currently holds the key groups."`
-	To    string `json:"to"`
-	Bytes int64  `json:"bytes" doc:"Bytes of state in the range, as measured in the checkpoint."`
-}
-
 // foresee adds to a dry run how the state of a running job would move.
 func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView) error {
 	info, err := h.inspect(ctx)

@@ -9,13 +9,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
-// RereadView is a topic whose stored offsets a deployment does not use.
-type RereadView struct {
-	Ingress string `json:"ingress" doc:"ID of the ingress that reads the topic."`
-	Topic   string `json:"topic" doc:"Topic name or pattern."`
-	Start   string `json:"start" doc:"Start position from which the topic is read, such as earliest."`
-}
-
 // planOffsets decides which offsets next takes over from the current version of r. A new job has
 // no record, and from is its savepoint, if any.
 func (d *deployer) planOffsets(ctx context.Context, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []RereadView) {

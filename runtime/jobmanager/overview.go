@@ -9,35 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 )
-
-// JobSummary is a job's current state with its latest sample.
-type JobSummary struct {
-	Name        string    `json:"name"`
-	Namespace   string    `json:"namespace"`
-	State       JobState  `json:"state"`
-	Since       time.Time `json:"since,omitzero" doc:"When the job entered its current state."`
-	Version     int       `json:"version"`
-	Parallelism int       `json:"parallelism"`
-	Restarts    int       `json:"restarts"`
-	Checkpoint  uint64    `json:"checkpoint"`
-	CommittedAt time.Time `json:"committedAt,omitzero"`
-	Gauges
-	Failures    uint64      `json:"failures" doc:"Failed invocations in this attempt."`
-	DeadLetters uint64      `json:"deadLetters" doc:"Dead letters that are neither redriven nor deleted."`
-	Keys        int64       `json:"keys" doc:"Number of state values."`
-	StateBytes  int64       `json:"stateBytes"`
-	SampledAt   time.Time   `json:"sampledAt,omitzero" doc:"Time of the measurements. Absent if the job is not running or has just started."`
-	Problem     *JobProblem `json:"problem,omitempty"`
-}
-
-// JobProblem says why a job needs attention, and what to do.
-type JobProblem struct {
-	Code     string `json:"code" enum:"failed,record-rejected,dead-letters,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures"`
-	Severity string `json:"severity" enum:"error,warning" doc:"A job with an error makes no progress."`
-	Reason   string `json:"reason"`
-	Advice   string `json:"advice"`
-}
 
 // advice is keyed by JobProblem.Code. JOB and NAMESPACE are placeholders.
 var advice = map[string]string{
@@ -123,23 +96,15 @@ func blockedSummary(h *jobHandle) JobSummary {
 	} else if w != nil {
 		view = w.job
 	}
-	s := summaryOf(&view)
+	s := api.NewJobSummary(&view)
 	s.Problem = newJobProblem(&view, severity, "storage", cmp.Or(view.Stalled, "the checkpoint storage is responding slowly"))
 	return s
-}
-
-// summaryOf returns the part of a summary that needs no sample.
-func summaryOf(v *JobView) JobSummary {
-	return JobSummary{
-		Name: v.Name, Namespace: v.Namespace, State: v.State, Since: v.Since, Version: v.Version, Parallelism: v.Parallelism,
-		Restarts: v.Restarts, Checkpoint: v.Checkpoint, CommittedAt: v.CommittedAt, DeadLetters: v.DeadLetters, Keys: v.Keys, StateBytes: v.StateBytes,
-	}
 }
 
 func (s *jobStatus) overview(r *sampled) JobSummary {
 	view := s.summary()
 	s.events.showHistory(&view)
-	summary := summaryOf(&view)
+	summary := api.NewJobSummary(&view)
 	if r == nil || r.attempt != s.store.attempt || view.State != Running {
 		r = &sampled{}
 	} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -45,7 +46,7 @@ func (s *jobStatus) summary() JobView {
 		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount(),
 	}
 	if s.store.manifest != nil {
-		view.Checkpoint, view.EventTime = s.store.manifest.Number, eventTimeView(s.store.manifest.EventTime)
+		view.Checkpoint, view.EventTime = s.store.manifest.Number, api.NewEventTimeView(s.store.manifest.EventTime)
 		view.Totals = s.store.manifest.Totals
 	}
 	if s.store.record.From != nil {

@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"strconv"
 	"strings"
-	"time"
 )
 
 const (
@@ -13,24 +12,6 @@ const (
 	// maxRangesBytes bounds the numbers of the tasks of one change, likewise.
 	maxRangesBytes = 128
 )
-
-const (
-	TaskScheduled TaskState = "scheduled" // it waits for a slot
-	TaskDeploying TaskState = "deploying" // it restores
-	TaskRunning   TaskState = "running"
-	TaskFinished  TaskState = "finished" // behind a final checkpoint
-	TaskCanceled  TaskState = "canceled" // as somebody asked, or because another one has failed
-	TaskFailed    TaskState = "failed"   // it, or another one in its TaskManager
-)
-
-// TaskView is a task as the API shows it.
-type TaskView struct {
-	Task        int       `json:"task"`
-	State       TaskState `json:"state" enum:"scheduled,deploying,running,finished,canceled,failed"`
-	Since       time.Time `json:"since"`
-	Cause       string    `json:"cause,omitempty"`
-	TaskManager string    `json:"taskManager,omitempty" doc:"TaskManager that runs the task, or last ran it."`
-}
 
 // together makes one change of tasks that have come to the same state in the same TaskManager.
 func together(tasks []TaskView) (changes []TaskChange) {
