@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -95,7 +95,7 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	if err != nil {
 		return nil, err
 	}
-	addresses := addressesOf(&info.Version.Job)
+	addresses := jobspec.Addresses(&info.Version.Job)
 	live := map[string]wire.Lane{}
 	for _, a := range answers {
 		for _, lane := range a.Stats.Lanes {
@@ -122,15 +122,6 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 		views = append(views, view)
 	}
 	return views, nil
-}
-
-// addressesOf returns the addresses of a job's clusters, by key.
-func addressesOf(job *functions.Job) map[string]string {
-	addresses := map[string]string{}
-	for key, cluster := range wire.Clusters(job) {
-		addresses[key] = cluster.Address
-	}
-	return addresses
 }
 
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -44,7 +45,7 @@ func (r *snapshotReader) cut(ctx context.Context, h *jobHandle, at string) (*cut
 	if at != "" && err != nil {
 		return r.savedCut(ctx, h, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: windowsOf(h.specification())}}
+	c := &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: jobspec.Windows(h.specification())}}
 	if at == "" {
 		c.Lookups = h.lookups
 		c.Manifest, c.Dictionary, c.release, err = h.pinLatest(ctx)
@@ -87,7 +88,7 @@ func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: windowsOf(h.specification())}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: jobspec.Windows(h.specification())}, release: release}, nil
 }
 
 // related returns the current names of a savepoint's states. It refuses a savepoint whose state IDs

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -104,13 +103,4 @@ func owes(m *checkpoint.Manifest) bool {
 		}
 	}
 	return false
-}
-
-// clustersOf returns the keys of a job's clusters.
-func clustersOf(job *functions.Job) map[string]bool {
-	keys := map[string]bool{}
-	for key := range wire.Clusters(job) {
-		keys[key] = true
-	}
-	return keys
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -61,7 +62,7 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 	detail += fmt.Sprintf(", parallelism %d instead of %d", next.Job.Parallelism, before.Job.Parallelism)
 	job := next.Job
 	job.Parallelism = before.Job.Parallelism
-	if same(&job, &before.Job) {
+	if jobspec.Equal(&job, &before.Job) {
 		return eventlog.Scaled, detail
 	}
 	return eventlog.Deployed, detail

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -34,7 +35,7 @@ func functionsOf(job *functions.Job) (all []ownedFunction) {
 	if shadow.IsFork(job.Name) { // they belong to the live job
 		return nil
 	}
-	for _, name := range functionNames(job) {
+	for _, name := range jobspec.FunctionNames(job) {
 		all = append(all, ownedFunction{job.Namespace, name})
 	}
 	return all

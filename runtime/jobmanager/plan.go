@@ -3,7 +3,6 @@ package jobmanager
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -92,9 +92,9 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		if running.Job.Parallelism != job.Parallelism {
 			p.view.TasksBefore = running.Job.Parallelism
 		}
-		if same(job, &running.Job) && current.Desired == lifecycle.WantRunning {
+		if jobspec.Equal(job, &running.Job) && current.Desired == lifecycle.WantRunning {
 			p.view.Version, p.view.Unchanged = running.Number, true
-			p.view.Functions = functionNames(job)
+			p.view.Functions = jobspec.FunctionNames(job)
 			return p, nil
 		}
 		dictionary = *current.Dictionary()
@@ -130,7 +130,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	}
 	p.view.Checked = append(p.view.Checked, checked...)
 	p.next.Offsets, p.view.Reread = d.planOffsets(ctx, current, p.from, job, false)
-	p.view.Functions = functionNames(job)
+	p.view.Functions = jobspec.FunctionNames(job)
 	return p, nil
 }
 
@@ -154,43 +154,4 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 		return incompatible(err, 0, r.Latest()+1, r.Current)
 	}
 	return nil
-}
-
-// functionNames returns the names of a job's function types.
-func functionNames(job *functions.Job) []string {
-	var names []string
-	for i := range job.Modules {
-		for _, t := range job.Modules[i].Types() {
-			names = append(names, t.String())
-		}
-	}
-	return names
-}
-
-// same reports whether two jobs have the same stored form.
-func same(a, b *functions.Job) bool {
-	x, errX := json.Marshal(a)
-	y, errY := json.Marshal(b)
-	return errX == nil && errY == nil && string(x) == string(y)
-}
-
-// sameButModules reports whether a running attempt can switch from a to b at a barrier. An attempt
-// opens only the dead-letter topics of its own version.
-func sameButModules(a, b *functions.Job) bool {
-	strip := func(j functions.Job) string {
-		letters := map[string]bool{}
-		for i := range j.Modules {
-			letters[j.Modules[i].DeadLetter] = true
-		}
-		j.Modules = slices.DeleteFunc(slices.Clone(j.Modules), func(m functions.Module) bool { return !m.Remote() }) // connections last an attempt
-		body, err := json.Marshal(struct {
-			Job     functions.Job
-			Letters map[string]bool
-		}{j, letters})
-		if err != nil {
-			panic(fmt.Sprintf("jobmanager: encode job: %v", err))
-		}
-		return string(body)
-	}
-	return strip(*a) == strip(*b)
 }

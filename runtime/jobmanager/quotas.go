@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -72,7 +73,7 @@ func useOf(job *functions.Job, runs bool) use {
 	if shadow.IsFork(job.Name) && !runs {
 		return use{namespace: shadow.Tenant(job)}
 	}
-	u := use{namespace: shadow.Tenant(job), Quota: functions.Quota{Functions: int64(len(functionNames(job))), Modules: int64(len(job.Modules))}}
+	u := use{namespace: shadow.Tenant(job), Quota: functions.Quota{Functions: int64(len(jobspec.FunctionNames(job))), Modules: int64(len(job.Modules))}}
 	if runs {
 		u.Slots = int64(job.Parallelism)
 		for i := range job.Modules {

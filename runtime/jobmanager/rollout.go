@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -122,7 +123,7 @@ func (r *rollout) prepare() {
 	c := r.change
 	r.nextQuery++
 	c.question, c.waiting, c.equipped = r.nextQuery, map[string]bool{}, false
-	c.swap = sameButModules(&r.store.version().Job, &c.next.Job)
+	c.swap = jobspec.Swappable(&r.store.version().Job, &c.next.Job)
 	for w := range r.tasks.workers {
 		c.waiting[w] = true
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -145,10 +146,10 @@ func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, na
 	}
 	keys, err := c.unsentOf(ctx, s)
 	for _, key := range keys {
-		if !clustersOf(job)[key] {
+		if !jobspec.Clusters(job)[key] {
 			return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
 				"savepoint %s holds unacknowledged at-least-once output for a Kafka cluster that job %s does not use; nothing was changed\n"+
-					"add %v to the job, or use a savepoint from weir stop --savepoint, which holds no output", s.Name, job.Name, addressesOf(s.Spec())[key]))
+					"add %v to the job, or use a savepoint from weir stop --savepoint, which holds no output", s.Name, job.Name, jobspec.Addresses(s.Spec())[key]))
 		}
 	}
 	return s, err
@@ -171,7 +172,7 @@ func (c *savepointCatalog) unsentOf(ctx context.Context, s *checkpoint.Savepoint
 // unrestored lists the functions, ingresses and schedules of old that next lacks.
 func unrestored(old, next *functions.Job) (lost []string) {
 	has := map[string]bool{}
-	for _, name := range functionNames(next) {
+	for _, name := range jobspec.FunctionNames(next) {
 		has["function "+name] = true
 	}
 	for i := range next.Ingresses {
@@ -180,7 +181,7 @@ func unrestored(old, next *functions.Job) (lost []string) {
 	for i := range next.Schedules {
 		has["schedule "+next.Schedules[i].ID] = true
 	}
-	for _, name := range functionNames(old) {
+	for _, name := range jobspec.FunctionNames(old) {
 		if !has["function "+name] {
 			lost = append(lost, "function "+name)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -117,7 +118,7 @@ func viewOf(s *checkpoint.Savepoint) SavepointView {
 		view.Namespace = s.Spec().Namespace
 	}
 	if s.State == checkpoint.SavepointComplete {
-		view.Files, view.Functions = 2+len(s.Segments), functionNames(s.Spec())
+		view.Files, view.Functions = 2+len(s.Segments), jobspec.FunctionNames(s.Spec())
 	}
 	return view
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -277,7 +278,7 @@ func checkBase(spec *registry.Shadow, live *registry.Record) error {
 		return status.UnknownJob(spec.Base.Name)
 	}
 	current := live.Version(live.Current).Job
-	if current.Parallelism = spec.Base.Parallelism; same(&current, &spec.Base) {
+	if current.Parallelism = spec.Base.Parallelism; jobspec.Equal(&current, &spec.Base) {
 		return nil
 	}
 	return status.Error(status.Conflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -224,7 +225,7 @@ func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, e
 		}
 	}
 	return functions.FunctionSpec{}, status.Error(status.NotFound, "unknown-function", "no such function",
-		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, functionNames(job)))
+		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, jobspec.FunctionNames(job)))
 }
 
 // unread explains why a state read got no response.

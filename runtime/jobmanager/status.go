@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -137,7 +138,7 @@ func (s *jobStatus) waitReason() string {
 
 // unpublishedTo returns the addresses of the clusters that have unpublished output.
 func (s *jobStatus) unpublishedTo() []string {
-	addresses := addressesOf(&s.store.version().Job)
+	addresses := jobspec.Addresses(&s.store.version().Job)
 	var owed []string
 	for i := range s.store.manifest.Lanes {
 		lane := &s.store.manifest.Lanes[i]

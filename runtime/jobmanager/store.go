@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -260,7 +261,7 @@ func (s *jobStore) takeOrphans() []checkpoint.Lane {
 		return nil
 	}
 	job := &s.version().Job
-	return orphans(s.manifest, job.Parallelism, clustersOf(job))
+	return orphans(s.manifest, job.Parallelism, jobspec.Clusters(job))
 }
 
 // pendingOutput describes the committed output that is not known to be published.

@@ -6,31 +6,14 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
-
-// windowState returns the index of a function's window state, or -1.
-func windowState(specs []functions.StateSpec) int {
-	return slices.IndexFunc(specs, func(s functions.StateSpec) bool { return s.Windows != nil })
-}
-
-// windowsOf returns the windows of a job's window functions.
-func windowsOf(job *functions.Job) map[functions.TypeName]*functions.Windows {
-	windows := map[functions.TypeName]*functions.Windows{}
-	for i := range job.Modules {
-		for _, f := range job.Modules[i].Description.Functions {
-			if at := windowState(f.States); at >= 0 {
-				windows[f.Type] = f.States[at].Windows
-			}
-		}
-	}
-	return windows
-}
 
 // addWindows fills in the window state among the values that a task has returned. It reads the last
 // checkpoint, because a task has no index of a key's panes.
 func (m *Manager) addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, values []StateValue) error {
-	at := windowState(spec.States)
+	at := jobspec.WindowState(spec.States)
 	i := slices.IndexFunc(values, func(v StateValue) bool { return at >= 0 && v.Name == spec.States[at].Name })
 	if i < 0 || values[i].Windows != "" {
 		return nil
@@ -47,7 +30,7 @@ func (m *Manager) addWindows(ctx context.Context, h *jobHandle, spec *functions.
 
 // checkWindowEdit refuses an edit of a window state, and the deletion of a key with open windows.
 func (m *Manager) checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
-	at := windowState(spec.States)
+	at := jobspec.WindowState(spec.States)
 	if at < 0 || edit.State != "" && edit.State != spec.States[at].Name {
 		return nil
 	}
