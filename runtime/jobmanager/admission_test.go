@@ -8,7 +8,6 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 func TestEarlierVersionsReachOnlyAdmittedClusters(t *testing.T) {
@@ -35,17 +34,6 @@ func TestEarlierVersionsReachOnlyAdmittedClusters(t *testing.T) {
 		d.planOffsets(t.Context(), nil, &registry.Origin{Versions: []functions.Job{job(earlier)}}, new(job("new")), false)
 		if contacted[earlier] != want {
 			t.Errorf("cluster %s: contacted = %t", earlier, !want)
-		}
-	}
-}
-
-func TestPolicyAppliesToDelayedStartsButNotToRecovery(t *testing.T) {
-	deny := policy(func(_, _ *functions.Job) error { return errors.New("denied") })
-	r := &registry.Record{Versions: make([]registry.Version, 1), Sleep: &registry.Sleep{Attempt: 2}}
-	r.Versions[0].Job.After = []string{"upstream"}
-	for attempt, denied := range []bool{true, false, true, false} {
-		if err := deny.admitStart(r, &checkpoint.Manifest{Attempt: uint64(attempt)}); (err != nil) != denied {
-			t.Errorf("after attempt %d: %v", attempt, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -20,7 +21,7 @@ import (
 
 // Deploy creates a job or a new version of one.
 func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
-	if err := errors.Join(d.jobs.checkReady(), d.leader.check(ctx)); err != nil {
+	if err := errors.Join(d.jobs.checkReady(), d.leader.Check(ctx)); err != nil {
 		return DeployedView{}, err
 	}
 	current, err := d.jobs.current(ctx, job.Name)
@@ -119,8 +120,8 @@ type deployer struct {
 	savepoints deploySavepoints
 	registry   *registry.Registry
 	storage    checkpoint.Storage
-	leader     leader
-	policy     policy
+	leader     admission.Leader
+	policy     admission.Policy
 	log        *slog.Logger
 	survey     func(context.Context, *wire.Survey) (*wire.Surveyed, error) // asks the ResourceManager
 
@@ -208,7 +209,7 @@ func (d *deployer) createFork(ctx context.Context, fork *functions.Job, names *f
 // register writes a job's first record. The caller must add the job to the directory.
 func (d *deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*jobHandle, error) {
 	above, err := d.registry.Vacate(ctx, first.Job.Name)
-	if errors.Is(err, checkpoint.ErrExists) && d.leader.elected {
+	if errors.Is(err, checkpoint.ErrExists) && d.leader.Elected {
 		return nil, d.pickUp(ctx, first.Job.Name, err)
 	}
 	if err != nil {

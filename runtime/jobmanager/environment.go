@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -24,8 +24,8 @@ type environment struct {
 	resources       string          // endpoint of the ResourceManager
 	remoteResources bool            // that runs in another process
 	background      *errgroup.Group // for work that may outlive a master
-	leader          leader
-	policy          policy
+	leader          admission.Leader
+	policy          admission.Policy
 	registry        *registry.Registry
 	quotas          *quotas
 	reaper          *reaper
@@ -68,26 +68,6 @@ type pendingCalls interface {
 	releaseCalls(*jobHandle)
 }
 
-// leader keeps a JobManager that was replaced from reporting changes as successful. A command checks
-// it before and after its write, because the successor may have read the storage in between.
-type leader struct {
-	elected    bool                                // there may be predecessors, whose tasks and writes may still be in progress
-	superseded func(context.Context) (bool, error) // optional
-}
-
-// check returns an error if this JobManager has been replaced. The new leader would miss its
-// changes.
-func (l leader) check(ctx context.Context) error {
-	if !l.elected || l.superseded == nil {
-		return nil
-	}
-	over, err := l.superseded(ctx)
-	if err == nil && over {
-		err = status.Error(status.Unavailable, "not-leader", "this JobManager is no longer the leader", "send the request to the current leader")
-	}
-	return err
-}
-
 // askResources sends a request to the ResourceManager and reports whether that is connected.
 func (e *environment) askResources(request wire.Message) bool {
 	e.endpoint.Send(e.resources, request)
@@ -96,7 +76,7 @@ func (e *environment) askResources(request wire.Message) bool {
 
 // load returns the handle of a stored job. Its master is not running yet.
 func (e *environment) load(r *registry.Record) *jobHandle {
-	return newMaster(e, r, e.leader.elected).handle
+	return newMaster(e, r, e.leader.Elected).handle
 }
 
 // create is Load for a job whose first record this JobManager has just written.

@@ -131,7 +131,7 @@ func reply[T any](ctx context.Context, h *jobHandle, answered <-chan T) (answer 
 
 // change runs a user's command in the master, provided that this JobManager is the leader.
 func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master) error) error {
-	if err := h.env.leader.check(ctx); err != nil {
+	if err := h.env.leader.Check(ctx); err != nil {
 		return err
 	}
 	done := make(chan error, 1)
@@ -147,7 +147,7 @@ func (h *jobHandle) change(ctx context.Context, do func(context.Context, *master
 	if failed != nil {
 		return failed
 	}
-	return h.env.leader.check(ctx) // a new leader may have read the job before this change
+	return h.env.leader.Check(ctx) // a new leader may have read the job before this change
 }
 
 // await waits for the result of a deployment, which continues if ctx ends.
@@ -162,7 +162,7 @@ func (h *jobHandle) await(ctx context.Context, done <-chan changed) (DeployedVie
 		if c.view.Waiting == "" {
 			c.view.Waiting = c.starts.await(ctx)
 		}
-		c.err = h.env.leader.check(ctx)
+		c.err = h.env.leader.Check(ctx)
 	}
 	return c.view, c.err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -121,7 +122,7 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	if shadow.IsFork(r.job.Name) {
 		return nil, nil
 	}
-	if err := r.service.policy.admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
+	if err := r.service.policy.Admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
 		return nil, err
 	}
 	letters, copies, err := r.readTopics(ctx, which)
@@ -223,7 +224,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 type letterService struct {
 	inspect   func(ctx context.Context, job string) (*jobHandle, *jobInfo, error)
 	snapshots *snapshotReader
-	policy    policy
+	policy    admission.Policy
 
 	// These are Letters, DecodeLetters and Dispatch of jobmanager.Config.
 	readTopics func(context.Context, *functions.Job, Selection) ([]Letter, error)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -85,7 +86,7 @@ type Manager struct {
 	config     *Config
 	endpoint   *wire.Endpoint
 	background *errgroup.Group // joined by Run
-	leader     *leader
+	leader     *admission.Leader
 	registry   *registry.Registry
 	reaper     *reaper
 	quotas     *quotas
@@ -104,7 +105,7 @@ type Manager struct {
 func New(endpoint *wire.Endpoint, config Config) *Manager {
 	_, leadership := wire.ParseLeader(endpoint.Name())
 	resources, remote := cmp.Or(config.Resources, wire.LeaderName(resourceManager, leadership)), config.Resources != ""
-	storage, log, lead := config.Storage, config.Log, leader{elected: leadership > 0, superseded: config.Superseded}
+	storage, log, lead := config.Storage, config.Log, admission.Leader{Elected: leadership > 0, Superseded: config.Superseded}
 
 	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
 	m.reaper = &reaper{forget: config.Forget, log: log, registry: m.registry, background: m.background}

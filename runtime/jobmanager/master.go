@@ -187,7 +187,7 @@ func (j *master) reread(ctx context.Context) error {
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	if j.store.recordInDoubt { // a new leader may have acted on that record, so do not override it
-		if err := j.env.leader.check(ctx); err != nil {
+		if err := j.env.leader.Check(ctx); err != nil {
 			return err
 		}
 	}

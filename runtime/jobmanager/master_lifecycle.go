@@ -147,7 +147,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 // recordAttempt writes the next attempt's number to the log before any of its tasks run.
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
-	if err := j.env.policy.admitStart(j.store.record, j.store.manifest); err != nil {
+	if err := j.env.policy.AdmitStart(j.store.record, j.store.manifest); err != nil {
 		j.log.Warn("the namespace's policy does not allow the job to start", "err", err)
 		j.status.lastError, j.status.fatal = err.Error(), err.Error()
 		return j.fire(ctx, lifecycle.FatalError)

@@ -25,7 +25,7 @@ func (m Manager) ModulesInUse(ctx context.Context) (map[string]bool, error) {
 			addDigests(digests, &r.Versions[i].Job)
 		}
 	}
-	return digests, m.leader.check(ctx)
+	return digests, m.leader.Check(ctx)
 }
 
 // SavepointModules returns the digests of the versions from which savepoints were taken, and

@@ -20,7 +20,7 @@ type QuotaView struct {
 
 // SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.
 func (m *Manager) SetQuota(ctx context.Context, namespace string, quota functions.Quota) (QuotaView, error) {
-	if err := errors.Join(m.Ready(ctx), m.leader.check(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.leader.Check(ctx)); err != nil {
 		return QuotaView{}, err
 	}
 	if err := m.quotas.set(ctx, *m.leader, namespace, quota); err != nil {

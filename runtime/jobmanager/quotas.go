@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -43,12 +44,12 @@ func (q *quotas) load(ctx context.Context) error {
 }
 
 // set stores a namespace's limits, and applies them if this JobManager is still the leader.
-func (q *quotas) set(ctx context.Context, l leader, namespace string, limits functions.Quota) error {
+func (q *quotas) set(ctx context.Context, l admission.Leader, namespace string, limits functions.Quota) error {
 	table, err := writeQuota(ctx, q.storage, namespace, limits)
 	if err != nil {
 		return err
 	}
-	if err := l.check(ctx); err != nil {
+	if err := l.Check(ctx); err != nil {
 		return err
 	}
 	q.adopt(table)

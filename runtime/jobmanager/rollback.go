@@ -14,7 +14,7 @@ import (
 
 // rollback deploys a retained version again, or the previous one if version is 0.
 func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) error {
-	if err := d.leader.check(ctx); err != nil {
+	if err := d.leader.Check(ctx); err != nil {
 		return err
 	}
 	info, err := h.inspect(ctx)
@@ -32,7 +32,7 @@ func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) erro
 	}
 	older, err := rollbackTarget(planned, version)
 	if err == nil {
-		err = d.policy.admit(&older.Job, planned)
+		err = d.policy.Admit(&older.Job, planned)
 	}
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -217,7 +218,7 @@ type savepointUsers interface {
 }
 
 // delete removes a savepoint in any state, unless a job still reads it.
-func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepointUsers, l leader) error {
+func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepointUsers, l admission.Leader) error {
 	release, err := c.reserve(name, true)
 	if err != nil {
 		return err
@@ -240,7 +241,7 @@ func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepoi
 			"job %s was started from savepoint %s and still uses its files; try again after the job has copied them and its older checkpoints have expired",
 			strings.Join(users, ", "), name))
 	}
-	if err := l.check(ctx); err != nil { // a new leader may have started a job from it
+	if err := l.Check(ctx); err != nil { // a new leader may have started a job from it
 		return err
 	}
 	return s.Delete(ctx, c.storage)

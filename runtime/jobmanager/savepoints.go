@@ -66,7 +66,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if name == "" {
 		name = defaultName(job)
 	}
-	if err := errors.Join(checkName(name), m.Ready(ctx), m.leader.check(ctx)); err != nil {
+	if err := errors.Join(checkName(name), m.Ready(ctx), m.leader.Check(ctx)); err != nil {
 		return SavepointView{}, err
 	}
 	release, err := m.savepoints.reserve(name, true)
@@ -185,7 +185,7 @@ func (m *Manager) VerifySavepoint(ctx context.Context, name string) (SavepointVi
 
 // DeleteSavepoint removes a savepoint that no job reads any more, complete or not.
 func (m *Manager) DeleteSavepoint(ctx context.Context, name string) error {
-	if err := errors.Join(m.Ready(ctx), m.leader.check(ctx)); err != nil {
+	if err := errors.Join(m.Ready(ctx), m.leader.Check(ctx)); err != nil {
 		return err
 	}
 	return m.savepoints.delete(ctx, name, m.jobs, *m.leader)

@@ -127,7 +127,7 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 		return err
 	}
 	failpoint.Hit("savepoint-written")
-	if err := v.env.leader.check(ctx); err != nil {
+	if err := v.env.leader.Check(ctx); err != nil {
 		return err
 	}
 	return s.savepoint.Complete(ctx, v.env.Storage)

@@ -20,7 +20,7 @@ func (d *deployer) Scale(ctx context.Context, name string, parallelism int, opti
 	}
 	job := info.Version.Job
 	if info.State == Sleeping { // the new version wakes it
-		if err := d.policy.admit(&job, info.Record); err != nil {
+		if err := d.policy.Admit(&job, info.Record); err != nil {
 			return DeployedView{}, err
 		}
 	}

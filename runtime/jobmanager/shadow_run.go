@@ -144,7 +144,7 @@ func (r *shadowRun) checkBase(ctx context.Context) error {
 // admit checks both forks against the namespace policy, which may have changed since the last round.
 func (r *shadowRun) admit() error {
 	policy, spec := r.forks.policy, r.spec.Load()
-	return cmp.Or(policy.admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), policy.admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
+	return cmp.Or(policy.Admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), policy.Admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
 }
 
 func (r *shadowRun) report(state, detail string) {

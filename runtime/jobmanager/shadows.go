@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -40,8 +41,8 @@ type shadowConfig struct {
 	savepoints *savepointCatalog
 	snapshots  *snapshotReader
 	storage    checkpoint.Storage
-	leader     leader
-	policy     policy
+	leader     admission.Leader
+	policy     admission.Policy
 	log        *slog.Logger
 }
 
@@ -84,7 +85,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 		return ShadowView{}, err
 	}
 	base := live.specification()
-	if err := cmp.Or(checkShadow(base, next), s.policy.admit(base, nil)); err != nil {
+	if err := cmp.Or(checkShadow(base, next), s.policy.Admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
 	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
@@ -146,7 +147,7 @@ func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, 
 
 // DiscardShadow deletes a job's shadow.
 func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
-	if err := errors.Join(s.jobs.checkReady(), s.leader.check(ctx)); err != nil {
+	if err := errors.Join(s.jobs.checkReady(), s.leader.Check(ctx)); err != nil {
 		return err
 	}
 	if _, err := s.jobs.find(job); err != nil {

@@ -124,10 +124,10 @@ func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
 // resolveConflict examines a write error. If another JobManager wrote first and this one is still
 // the leader, it adopts the other's record and returns errOvertaken.
 func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
-	if !s.env.leader.elected || !errors.Is(err, checkpoint.ErrExists) {
+	if !s.env.leader.Elected || !errors.Is(err, checkpoint.ErrExists) {
 		return err
 	}
-	if superseded := s.env.leader.superseded; superseded != nil {
+	if superseded := s.env.leader.Superseded; superseded != nil {
 		replaced, checkErr := superseded(ctx)
 		if checkErr != nil {
 			return checkErr
