@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -70,7 +71,7 @@ func (a *autoscaler) observe(ctx context.Context) {
 func (a *autoscaler) limit(job functions.Job) autoscale.Limit {
 	allowed := sort.Search(a.spec.Max, func(i int) bool {
 		job.Parallelism = i + 1
-		_, err := a.handle.env.quotas.check(job.Name, useOf(&job, true))
+		_, err := a.handle.env.quotas.Check(job.Name, quotas.UsageOf(&job, true))
 		return err != nil
 	})
 	if allowed < a.spec.Max {

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -153,8 +154,8 @@ type masterFactory interface {
 
 // deployQuotas checks and reserves a job's share of its namespace's quota.
 type deployQuotas interface {
-	check(job string, next use) (summary string, err error)
-	admit(job string, next use) (release func(), err error)
+	Check(job string, next quotas.Usage) (summary string, err error)
+	Reserve(job string, next quotas.Usage) (release func(), err error)
 }
 
 // deploySavepoints locks and checks the savepoint that a new job starts from.
@@ -170,7 +171,7 @@ func (d *deployer) proposeUse(job *functions.Job, exists bool) (func(), error) {
 	if err != nil || exists {
 		return done, err
 	}
-	release, err := d.quotas.admit(job.Name, useOf(job, true))
+	release, err := d.quotas.Reserve(job.Name, quotas.UsageOf(job, true))
 	if err != nil {
 		done()
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -27,7 +28,7 @@ type environment struct {
 	leader          admission.Leader
 	policy          admission.Policy
 	registry        *registry.Registry
-	quotas          *quotas
+	quotas          *quotas.Ledger
 	reaper          *reaper
 	instruments     *instruments // nil if metrics are off
 

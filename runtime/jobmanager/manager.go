@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -89,7 +90,7 @@ type Manager struct {
 	leader     *admission.Leader
 	registry   *registry.Registry
 	reaper     *reaper
-	quotas     *quotas
+	quotas     *quotas.Ledger
 	savepoints *savepointCatalog
 	masters    *environment
 	jobs       *directory
@@ -109,7 +110,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 
 	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
 	m.reaper = &reaper{forget: config.Forget, log: log, registry: m.registry, background: m.background}
-	m.quotas = newQuotas(storage, endpoint.Send)
+	m.quotas = quotas.New(storage, endpoint.Send)
 	m.savepoints = newCatalog(storage, log, m.background)
 	m.snapshots = newSnapshotReader(storage, m.savepoints)
 	m.jobs = newDirectory(m.registry)
@@ -210,7 +211,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 func (m *Manager) load(ctx context.Context) error {
-	if err := m.quotas.load(ctx); err != nil {
+	if err := m.quotas.Load(ctx); err != nil {
 		return err
 	}
 	records, err := m.registry.Load(ctx)

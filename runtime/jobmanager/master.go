@@ -244,7 +244,7 @@ func (j *master) checkWrite(ctx context.Context, err error) error {
 		j.abandon()
 		j.notify(ctx, lifecycle.Deleted)
 		j.env.jobs.forget(j.handle)
-		j.env.quotas.forget(j.name)
+		j.env.quotas.Forget(j.name)
 	default:
 		return err
 	}

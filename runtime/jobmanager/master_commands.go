@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -70,7 +71,7 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 
 // resume starts a stopped or failed job.
 func (j *master) resume(ctx context.Context) error {
-	release, err := j.env.quotas.admit(j.name, useOf(&j.store.version().Job, true))
+	release, err := j.env.quotas.Reserve(j.name, quotas.UsageOf(&j.store.version().Job, true))
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,7 @@ func (j *master) removeDeleted(ctx context.Context) {
 	j.notify(ctx, lifecycle.Deleted)
 	j.handle.history.Close(ctx)
 	j.env.jobs.forget(j.handle)
-	j.env.quotas.forget(j.name)
+	j.env.quotas.Forget(j.name)
 	for place := range j.tasks.everUsed {
 		j.env.endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
 	}

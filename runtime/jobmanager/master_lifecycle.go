@@ -181,7 +181,7 @@ func (j *master) openAttempt() {
 func (j *master) releaseAttempt(ctx context.Context) error {
 	j.outages.reset()
 	j.handle.attemptEnded(j.store.attempt)
-	j.env.quotas.place(j.name, nil)
+	j.env.quotas.Place(j.name, nil)
 	if j.store.outdated { // regardless of what follows the halt
 		j.store.manifest, j.store.outdated = nil, false
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -117,7 +118,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	if err := d.jobs.vacant(ctx, job); err != nil {
 		return nil, err
 	}
-	quota, err := d.quotas.check(job.Name, useOf(job, true))
+	quota, err := d.quotas.Check(job.Name, quotas.UsageOf(job, true))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -99,7 +100,7 @@ func (r *rollout) deploy(next *registry.Version, planned DeployedView, done chan
 		done <- changed{err: canceling()}
 		return stepNone
 	}
-	release, err := r.env.quotas.admit(r.handle.name, useOf(&next.Job, true)) // held even if the caller leaves
+	release, err := r.env.quotas.Reserve(r.handle.name, quotas.UsageOf(&next.Job, true)) // held even if the caller leaves
 	if err != nil {
 		done <- changed{err: err}
 		return stepNone

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
 )
 
@@ -151,7 +152,7 @@ func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *
 			return nil
 		}
 		now.stats.Add(a.Stats)
-		if now.held = union(now.held, a.Stats.Tenant.Held); a.Stats.Load == nil { // an older TaskManager
+		if now.held = quotas.MergeHeld(now.held, a.Stats.Tenant.Held); a.Stats.Load == nil { // an older TaskManager
 			continue
 		}
 		for _, t := range a.Stats.Load.Tasks {

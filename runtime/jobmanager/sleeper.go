@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 )
 
@@ -142,7 +143,7 @@ func (s *sleeper) wake(ctx context.Context, why string) error {
 	if s.life.State() != Sleeping {
 		return nil
 	}
-	release, err := s.handle.env.quotas.admit(s.handle.name, useOf(&s.store.version().Job, true))
+	release, err := s.handle.env.quotas.Reserve(s.handle.name, quotas.UsageOf(&s.store.version().Job, true))
 	if err != nil {
 		s.awaitQuota(ctx, why)
 		return nil

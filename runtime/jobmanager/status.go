@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -67,7 +68,7 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	for _, a := range answers {
 		if a.Stats != nil {
 			total.Add(a.Stats)
-			view.Held = union(view.Held, a.Stats.Tenant.Held)
+			view.Held = quotas.MergeHeld(view.Held, a.Stats.Tenant.Held)
 		}
 	}
 	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLettersWritten = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -93,7 +94,7 @@ func (s *jobStore) head() logHead {
 // as soon as it is recorded.
 func (s *jobStore) countQuota() {
 	runs := s.record.Desired == lifecycle.WantRunning && (!s.sleeping || s.record.Sleep == nil)
-	s.env.quotas.enter(s.handle.name, useOf(&s.version().Job, runs))
+	s.env.quotas.Record(s.handle.name, quotas.UsageOf(&s.version().Job, runs))
 }
 
 // publish makes the current version's functions and quota use visible to other goroutines.

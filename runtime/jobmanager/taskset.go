@@ -66,7 +66,7 @@ func (t *taskSet) place(places []wire.Place) {
 		t.workers[place.Endpoint] = append(t.workers[place.Endpoint], task)
 		t.everUsed[place.Endpoint] = true
 	}
-	t.env.quotas.place(t.store.record.Name, t.workers)
+	t.env.quotas.Place(t.store.record.Name, t.workers)
 }
 
 // disconnected returns the workers that a remote ResourceManager chose but this process cannot

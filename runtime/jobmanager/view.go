@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
@@ -152,4 +153,9 @@ const (
 	TaskFinished  = api.TaskFinished
 	TaskCanceled  = api.TaskCanceled
 	TaskFailed    = api.TaskFailed
+)
+
+// Types of package quotas.
+type (
+	QuotaView = quotas.QuotaView
 )

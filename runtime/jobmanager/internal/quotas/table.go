@@ -1,4 +1,4 @@
-package jobmanager
+package quotas
 
 import (
 	"context"
@@ -24,8 +24,8 @@ const (
 	// maxQuotaBytes bounds what is read back: ten thousand namespaces.
 	maxQuotaBytes = 4 << 20
 
-	// quotaLooks bounds the retries if a table is replaced while it is being read.
-	quotaLooks = 8
+	// readTries bounds the retries if a table is replaced while it is being read.
+	readTries = 8
 
 	quotaFormat = 1
 	quotaWord   = "weir-quotas" // of checkpoint.SealText
@@ -62,7 +62,7 @@ func decodeQuotas(b []byte) (*quotaTable, error) {
 // readQuotas returns the newest table, or an empty one, and the file names of all tables.
 func readQuotas(ctx context.Context, storage checkpoint.Storage) (*quotaTable, []string, error) {
 	var gone error
-	for range quotaLooks {
+	for range readTries {
 		names, err := storage.List(ctx, quotasPrefix)
 		if err != nil {
 			return nil, nil, fmt.Errorf("list quotas: %w", err)

@@ -1,4 +1,4 @@
-package jobmanager
+package quotas
 
 import (
 	"errors"
@@ -57,31 +57,31 @@ func FuzzQuotas(f *testing.F) {
 
 func TestTaskManagersShareAQuotaByTheTasksThatTheyHave(t *testing.T) {
 	told := map[string]functions.Quota{}
-	q := quotas{jobs: map[string]*holding{}, send: func(to string, m wire.Message) {
+	q := Ledger{jobs: map[string]*account{}, send: func(to string, m wire.Message) {
 		share := m.(*wire.Share)
 		told[to+" of "+share.Namespace] = share.Quota
 	}}
 	for _, job := range []string{"a", "b"} {
-		q.enter(job, use{namespace: "ads"})
+		q.Record(job, Usage{namespace: "ads"})
 	}
-	q.enter("c", use{namespace: "other"})
-	q.place("a", map[string][]int{"t1": {0, 1}})
-	q.place("c", map[string][]int{"t1": {0}})
+	q.Record("c", Usage{namespace: "other"})
+	q.Place("a", map[string][]int{"t1": {0, 1}})
+	q.Place("c", map[string][]int{"t1": {0}})
 	limits := functions.Quota{Slots: 9, Fuel: functions.MaxRate, In: 1, State: 100}
 	for i, step := range []struct {
 		do   func()
 		want map[string]functions.Quota
 	}{
-		{func() { q.adopt(&quotaTable{Sequence: 1, Limits: map[string]functions.Quota{"ads": limits}}) },
+		{func() { q.apply(&quotaTable{Sequence: 1, Limits: map[string]functions.Quota{"ads": limits}}) },
 			map[string]functions.Quota{"t1 of ads": {Fuel: functions.MaxRate, In: 1, State: 100}}},
-		{func() { q.place("b", map[string][]int{"t1": {0}, "t2": {1}}) },
+		{func() { q.Place("b", map[string][]int{"t1": {0}, "t2": {1}}) },
 			map[string]functions.Quota{"t1 of ads": {Fuel: functions.MaxRate / 4 * 3, In: 1, State: 75}, "t2 of ads": {Fuel: functions.MaxRate / 4, In: 1, State: 25}}},
-		{func() { q.place("a", nil) },
+		{func() { q.Place("a", nil) },
 			map[string]functions.Quota{"t1 of ads": {Fuel: functions.MaxRate / 2, In: 1, State: 50}, "t2 of ads": {Fuel: functions.MaxRate / 2, In: 1, State: 50}}},
-		{func() { q.adopt(&quotaTable{Sequence: 1}) }, map[string]functions.Quota{}}, // it is known
-		{func() { q.adopt(&quotaTable{Sequence: 2, Limits: map[string]functions.Quota{"ads": {}}}) },
+		{func() { q.apply(&quotaTable{Sequence: 1}) }, map[string]functions.Quota{}}, // it is known
+		{func() { q.apply(&quotaTable{Sequence: 2, Limits: map[string]functions.Quota{"ads": {}}}) },
 			map[string]functions.Quota{"t1 of ads": {}, "t2 of ads": {}}},
-		{func() { q.place("c", nil) }, map[string]functions.Quota{}},
+		{func() { q.Place("c", nil) }, map[string]functions.Quota{}},
 	} {
 		clear(told)
 		if step.do(); !reflect.DeepEqual(told, step.want) {

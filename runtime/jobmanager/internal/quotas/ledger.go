@@ -1,0 +1,317 @@
+// Package quotas enforces the resource limits of namespaces. See [Ledger].
+package quotas
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Ledger accounts for what each namespace may use and what its jobs use.
+//
+// Slots, functions, modules and memory are known in advance, so a change reserves them before it
+// starts. State size and rates are only known while tasks run, so the ledger divides those limits
+// among the TaskManagers in proportion to their tasks, and each enforces its share. Limits are
+// stored; usage is rebuilt as jobs are loaded. It is safe for concurrent use.
+type Ledger struct {
+	storage checkpoint.Storage
+	send    func(to string, message wire.Message)
+
+	mu    sync.Mutex // guards the fields below; no other lock is taken under it
+	table quotaTable
+	jobs  map[string]*account // by job
+}
+
+// New returns a ledger without limits or jobs. send must not block.
+func New(storage checkpoint.Storage, send func(to string, message wire.Message)) *Ledger {
+	return &Ledger{storage: storage, send: send, jobs: map[string]*account{}}
+}
+
+// Load reads the stored limits.
+func (q *Ledger) Load(ctx context.Context) error {
+	table, _, err := readQuotas(ctx, q.storage)
+	if err == nil {
+		q.apply(table)
+	}
+	return err
+}
+
+// Set stores a namespace's limits, and applies them if this JobManager is still the leader.
+func (q *Ledger) Set(ctx context.Context, l admission.Leader, namespace string, limits functions.Quota) error {
+	table, err := writeQuota(ctx, q.storage, namespace, limits)
+	if err != nil {
+		return err
+	}
+	if err := l.Check(ctx); err != nil {
+		return err
+	}
+	q.apply(table)
+	return nil
+}
+
+// account is one job's share of its namespace's quota.
+type account struct {
+	uses     Usage
+	reserved *Usage         // usage after the change in progress, or nil
+	tasks    map[string]int // by TaskManager; of the namespace in uses
+}
+
+// Usage holds the resources of a job that are known before it runs.
+type Usage struct {
+	namespace string
+	functions.Quota
+}
+
+// UsageOf returns a job's usage. Slots and memory count only if it is meant to run.
+func UsageOf(job *functions.Job, runs bool) Usage {
+	if shadow.IsFork(job.Name) && !runs {
+		return Usage{namespace: shadow.Tenant(job)}
+	}
+	u := Usage{namespace: shadow.Tenant(job), Quota: functions.Quota{Functions: int64(len(jobspec.FunctionNames(job))), Modules: int64(len(job.Modules))}}
+	if runs {
+		u.Slots = int64(job.Parallelism)
+		for i := range job.Modules {
+			u.Memory += u.Slots * job.Modules[i].Memory
+		}
+	}
+	return u
+}
+
+// in returns the job's usage in a namespace. During a change, the larger value counts.
+func (h *account) in(namespace string) (q functions.Quota) {
+	for _, u := range [...]*Usage{&h.uses, h.reserved} {
+		if u != nil && u.namespace == namespace {
+			q.Slots, q.Functions = max(q.Slots, u.Slots), max(q.Functions, u.Functions)
+			q.Modules, q.Memory = max(q.Modules, u.Modules), max(q.Memory, u.Memory)
+		}
+	}
+	return q
+}
+
+// accountOf returns a job's account, creating it if needed. The caller holds mu.
+func (q *Ledger) accountOf(job string) *account {
+	if q.jobs[job] == nil {
+		q.jobs[job] = &account{}
+	}
+	return q.jobs[job]
+}
+
+// Record sets a job's usage. After a change of namespace, the next attempt places its tasks again.
+func (q *Ledger) Record(job string, u Usage) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	h := q.accountOf(job)
+	before := h.uses.namespace
+	h.uses = u
+	if before != u.namespace && len(h.tasks) > 0 {
+		h.tasks = nil
+		q.sendShares(before)
+	}
+}
+
+// Forget drops a job that is deleted.
+func (q *Ledger) Forget(job string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	delete(q.jobs, job)
+}
+
+// used returns the total usage of a namespace without one job. The caller holds mu.
+func (q *Ledger) used(namespace, but string) (sum functions.Quota) {
+	for job, h := range q.jobs {
+		if job == but {
+			continue
+		}
+		u := h.in(namespace)
+		sum.Slots += u.Slots
+		sum.Functions += u.Functions
+		sum.Modules += u.Modules
+		sum.Memory += u.Memory
+	}
+	return sum
+}
+
+// Reserve is Check that also holds the resources, until the returned function is called or the job
+// makes another reservation.
+func (q *Ledger) Reserve(job string, next Usage) (func(), error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if _, err := q.checkLocked(job, next); err != nil {
+		return nil, err
+	}
+	wants := &next
+	q.accountOf(job).reserved = wants
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		h := q.jobs[job]
+		if h == nil || h.reserved != wants {
+			return
+		}
+		if h.reserved = nil; h.uses.namespace == "" { // the job was never created
+			delete(q.jobs, job)
+		}
+	}, nil
+}
+
+// Check refuses a change that increases a job's usage beyond its namespace's limits. It returns a
+// summary of the slots in use, if those are limited.
+func (q *Ledger) Check(job string, next Usage) (string, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.checkLocked(job, next)
+}
+
+func (q *Ledger) checkLocked(job string, next Usage) (string, error) {
+	limit, others := q.table.Limits[shadow.LiveName(next.namespace)], q.used(next.namespace, job)
+	var before functions.Quota
+	if h := q.jobs[job]; h != nil && h.uses.namespace == next.namespace {
+		before = h.uses.Quota
+	}
+	if err := checkLimits(job, &next, &before, &others, &limit); err != nil {
+		return "", err
+	}
+	if limit.Slots == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("quota %d of %d slots", others.Slots+next.Slots, limit.Slots), nil
+}
+
+func checkLimits(job string, next *Usage, before, others, limit *functions.Quota) error {
+	for _, of := range []struct {
+		what                        string
+		next, before, others, limit int64
+		instead                     string
+	}{
+		{"slots", next.Slots, before.Slots, others.Slots, limit.Slots, "lower the parallelism, or stop another job"},
+		{"functions", next.Functions, before.Functions, others.Functions, limit.Functions, "delete another job"},
+		{"modules", next.Modules, before.Modules, others.Modules, limit.Modules, "delete another job"},
+		{"bytes of memory", next.Memory, before.Memory, others.Memory, limit.Memory, "lower the parallelism or limits.memory of the modules, or stop another job"},
+	} {
+		if of.limit == 0 || of.next <= of.before || of.others+of.next <= of.limit {
+			continue
+		}
+		return status.Error(status.Exhausted, "quota-exceeded", "namespace quota exceeded", fmt.Sprintf(
+			"namespace %s may use %d %s: its other jobs use %d, and job %s would use %d; nothing was changed\n%s, or raise the quota: see weir quota %s",
+			next.namespace, of.limit, of.what, of.others, job, of.next, of.instead, shadow.LiveName(next.namespace)))
+	}
+	return nil
+}
+
+// Place records where a job's tasks are, and sends the new shares before the tasks run.
+func (q *Ledger) Place(job string, workers map[string][]int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	h := q.jobs[job]
+	if h == nil { // it is deleted
+		return
+	}
+	h.tasks = map[string]int{}
+	for taskManager, tasks := range workers {
+		h.tasks[taskManager] = len(tasks)
+	}
+	q.sendShares(h.uses.namespace)
+}
+
+// sendShares sends each TaskManager its share of a namespace's limits. Removed limits stay in the table
+// as zeros, because a TaskManager may still have the old ones. The caller holds mu.
+func (q *Ledger) sendShares(namespace string) {
+	limit, known := q.table.Limits[shadow.LiveName(namespace)]
+	if !known {
+		return
+	}
+	tasks, all := map[string]int{}, 0
+	for _, h := range q.jobs {
+		if h.uses.namespace != namespace {
+			continue
+		}
+		for taskManager, n := range h.tasks {
+			tasks[taskManager] += n
+			all += n
+		}
+	}
+	for taskManager, here := range tasks {
+		q.send(taskManager, &wire.Share{Namespace: namespace, Quota: shareOf(&limit, int64(here), int64(all))})
+	}
+}
+
+// shareOf returns the fraction tasks/all of the limits that TaskManagers enforce.
+func shareOf(q *functions.Quota, tasks, all int64) functions.Quota {
+	part := func(whole int64) int64 { // rounded up, so that a limit never becomes none
+		return whole/all*tasks + (whole%all*tasks+all-1)/all
+	}
+	return functions.Quota{State: part(q.State), Fuel: part(q.Fuel), In: part(q.In), Out: part(q.Out)}
+}
+
+// apply switches to a table if it is newer, and sends the shares that have changed.
+func (q *Ledger) apply(table *quotaTable) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if table.Sequence <= q.table.Sequence {
+		return
+	}
+	before := q.table.Limits
+	q.table = *table
+	for namespace, limit := range table.Limits {
+		if was, known := before[namespace]; !known || was != limit {
+			q.sendShares(namespace)
+			q.sendShares(namespace + shadow.Candidate)
+		}
+	}
+}
+
+// QuotaView is what a namespace may use, and what it uses.
+type QuotaView struct {
+	Namespace string          `json:"namespace"`
+	Limits    functions.Quota `json:"limits" doc:"Limits for all jobs of the namespace together. An absent field is unlimited."`
+	Used      functions.Quota `json:"used" doc:"Current usage. Rates are measured over the last second."`
+	Held      []string        `json:"held,omitempty" doc:"Limits that throttled the namespace's tasks in the last few seconds."`
+}
+
+// View returns a namespace's limits and reserved usage, and its jobs that have tasks.
+func (q *Ledger) View(namespace string) (view QuotaView, jobs []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for job, c := range q.jobs {
+		if c.uses.namespace == namespace && len(c.tasks) > 0 {
+			jobs = append(jobs, job)
+		}
+	}
+	slices.Sort(jobs)
+	return QuotaView{Namespace: namespace, Limits: q.table.Limits[namespace], Used: q.used(namespace, "")}, jobs
+}
+
+// Namespaces returns the sorted namespaces that have limits or jobs.
+func (q *Ledger) Namespaces() []string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all := map[string]bool{}
+	for namespace, limit := range q.table.Limits {
+		all[namespace] = limit != functions.Quota{}
+	}
+	for _, c := range q.jobs {
+		all[shadow.LiveName(c.uses.namespace)] = true
+	}
+	maps.DeleteFunc(all, func(namespace string, shown bool) bool { return !shown || namespace == "" })
+	return slices.Sorted(maps.Keys(all))
+}
+
+// MergeHeld appends the limit names in from that to lacks.
+func MergeHeld(to, from []string) []string {
+	for _, s := range from {
+		if !slices.Contains(to, s) {
+			to = append(to, s)
+		}
+	}
+	return to
+}
