@@ -25,7 +25,7 @@ type snapshotReader struct {
 
 // savepointOpener locks a complete savepoint for reading.
 type savepointOpener interface {
-	open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error)
+	Open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error)
 }
 
 // newSnapshotReader returns a reader of a storage.
@@ -79,7 +79,7 @@ func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, erro
 
 // savedCut opens a savepoint of the job, or the one that it was started from.
 func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string) (*cut, error) {
-	s, release, err := r.savepoints.open(ctx, name)
+	s, release, err := r.savepoints.Open(ctx, name)
 	if err != nil {
 		return nil, err
 	}

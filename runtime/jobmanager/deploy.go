@@ -30,7 +30,7 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return DeployedView{}, err
 	}
 	if options.Savepoint != "" {
-		release, err := d.savepoints.reserve(options.Savepoint, false)
+		release, err := d.savepoints.Lock(options.Savepoint, false)
 		if err != nil {
 			return DeployedView{}, err
 		}
@@ -160,8 +160,8 @@ type deployQuotas interface {
 
 // deploySavepoints locks and checks the savepoint that a new job starts from.
 type deploySavepoints interface {
-	reserve(name string, exclusive bool) (release func(), err error)
-	startFrom(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error)
+	Lock(name string, exclusive bool) (release func(), err error)
+	CheckRestore(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error)
 }
 
 // proposeUse reserves a job's name and functions, and the quota of a new job. It returns the

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -91,7 +92,7 @@ type Manager struct {
 	registry   *registry.Registry
 	reaper     *reaper
 	quotas     *quotas.Ledger
-	savepoints *savepointCatalog
+	savepoints *savepoints.Catalog
 	masters    *environment
 	jobs       *directory
 	snapshots  *snapshotReader
@@ -111,7 +112,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
 	m.reaper = &reaper{forget: config.Forget, log: log, registry: m.registry, background: m.background}
 	m.quotas = quotas.New(storage, endpoint.Send)
-	m.savepoints = newCatalog(storage, log, m.background)
+	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = newSnapshotReader(storage, m.savepoints)
 	m.jobs = newDirectory(m.registry)
 	m.observer = newObserver(m.jobs)
@@ -176,7 +177,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := m.savepoints.abandonSavepoints(ctx); err != nil && ctx.Err() == nil {
+	if err := m.savepoints.FailUnfinished(ctx); err != nil && ctx.Err() == nil {
 		m.config.Log.Warn("cannot clean up unfinished savepoints", "err", err)
 	}
 	m.jobs.markLoaded()

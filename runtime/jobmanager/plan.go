@@ -77,7 +77,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
-		s, err := d.savepoints.startFrom(ctx, job, options.Savepoint, options.AllowNonRestoredState)
+		s, err := d.savepoints.CheckRestore(ctx, job, options.Savepoint, options.AllowNonRestoredState)
 		if err != nil {
 			return nil, err
 		}

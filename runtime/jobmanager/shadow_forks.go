@@ -40,7 +40,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	if _, err := f.control.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
 		return nil, err
 	}
-	saved, err := f.savepoints.startFrom(ctx, next, f.savepoint, true)
+	saved, err := f.savepoints.CheckRestore(ctx, next, f.savepoint, true)
 	if err != nil {
 		return nil, err
 	}

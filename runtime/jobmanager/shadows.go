@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -38,7 +39,7 @@ type shadowConfig struct {
 	jobs       shadowJobs
 	control    shadowControl
 	deployer   shadowDeployer
-	savepoints *savepointCatalog
+	savepoints *savepoints.Catalog
 	snapshots  *snapshotReader
 	storage    checkpoint.Storage
 	leader     admission.Leader

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -158,4 +159,9 @@ const (
 // Types of package quotas.
 type (
 	QuotaView = quotas.QuotaView
+)
+
+// Types of package savepoints.
+type (
+	SavepointView = savepoints.SavepointView
 )

@@ -1,17 +1,22 @@
-package jobmanager
+// Package savepoints names, locks, checks and deletes savepoints. See [Catalog].
+package savepoints
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -19,13 +24,13 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// savepointCatalog manages stored savepoints, which outlive their jobs.
+// Catalog manages stored savepoints, which outlive their jobs.
 //
 // It keeps conflicting operations apart with one lock per name: exclusive to create or delete a
 // savepoint, and shared to read or restore it. A job that has started from a savepoint holds no
 // lock but may still use its files, so Delete also asks for such jobs. The savepoint itself is
 // written by the job's master.
-type savepointCatalog struct {
+type Catalog struct {
 	storage    checkpoint.Storage
 	log        *slog.Logger
 	background *errgroup.Group
@@ -34,16 +39,16 @@ type savepointCatalog struct {
 	readers map[string]int // by name, for savepoints in use
 }
 
-// newCatalog returns the catalog of a storage. Its cleanups run in background.
-func newCatalog(storage checkpoint.Storage, log *slog.Logger, background *errgroup.Group) *savepointCatalog {
-	return &savepointCatalog{storage: storage, log: log, background: background, readers: map[string]int{}}
+// New returns the catalog of a storage. Its cleanups run in background.
+func New(storage checkpoint.Storage, log *slog.Logger, background *errgroup.Group) *Catalog {
+	return &Catalog{storage: storage, log: log, background: background, readers: map[string]int{}}
 }
 
 // exclusively is the reader count of a savepoint that is being created or deleted.
 const exclusively = -1
 
-// reserve takes a shared or exclusive lock on a savepoint without waiting, and returns its release.
-func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) {
+// Lock takes a shared or exclusive lock on a savepoint without waiting, and returns its release.
+func (c *Catalog) Lock(name string, exclusive bool) (func(), error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	readers := c.readers[name]
@@ -64,8 +69,8 @@ func (c *savepointCatalog) reserve(name string, exclusive bool) (func(), error) 
 	}, nil
 }
 
-// readSavepoint reads the metadata of a savepoint in any state.
-func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
+// Read reads the metadata of a savepoint in any state.
+func (c *Catalog) Read(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
 	err := error(checkpoint.ErrNotExist)
 	var s *checkpoint.Savepoint
 	if wellFormed(name) {
@@ -75,12 +80,12 @@ func (c *savepointCatalog) readSavepoint(ctx context.Context, name string) (*che
 		return nil, status.Error(status.NotFound, "unknown-savepoint", "no such savepoint",
 			fmt.Sprintf("savepoint %q does not exist; see weir savepoints list", name))
 	}
-	return s, unusable(name, err)
+	return s, ExplainDamage(name, err)
 }
 
-// completeSavepoint reads the metadata of a savepoint and requires it to be complete.
-func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
-	s, err := c.readSavepoint(ctx, name)
+// readComplete reads the metadata of a savepoint and requires it to be complete.
+func (c *Catalog) readComplete(ctx context.Context, name string) (*checkpoint.Savepoint, error) {
+	s, err := c.Read(ctx, name)
 	if err == nil && s.State != checkpoint.SavepointComplete {
 		err = status.Error(status.Conflict, "savepoint-incomplete", "the savepoint is not complete",
 			strings.TrimSpace(fmt.Sprintf("savepoint %s is %s %s", name, s.State, s.Failed)))
@@ -88,8 +93,8 @@ func (c *savepointCatalog) completeSavepoint(ctx context.Context, name string) (
 	return s, err
 }
 
-// unusable turns an error about a savepoint's files into an API error.
-func unusable(name string, err error) error {
+// ExplainDamage turns an error about a savepoint's files into an API error.
+func ExplainDamage(name string, err error) error {
 	if errors.Is(err, checkpoint.ErrDamaged) || errors.Is(err, checkpoint.ErrNewer) {
 		return status.Error(status.Conflict, "savepoint-damaged", "the savepoint cannot be read",
 			fmt.Sprintf("%v\nrestore its files, or delete it with weir savepoints delete %s", err, name))
@@ -97,13 +102,13 @@ func unusable(name string, err error) error {
 	return err
 }
 
-// abandonSavepoints marks the savepoints that an earlier leader left unfinished as failed. It works
+// FailUnfinished marks the savepoints that an earlier leader left unfinished as failed. It works
 // in the background so that takeovers are not delayed, and keeps them locked meanwhile.
-func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
+func (c *Catalog) FailUnfinished(ctx context.Context) error {
 	names, err := checkpoint.BegunSavepoints(ctx, c.storage)
 	held := map[string]func(){}
 	for _, name := range names {
-		release, taken := c.reserve(name, true)
+		release, taken := c.Lock(name, true)
 		if err = errors.Join(err, taken); taken == nil {
 			held[name] = release
 		}
@@ -124,9 +129,9 @@ func (c *savepointCatalog) abandonSavepoints(ctx context.Context) error {
 	return err
 }
 
-// startFrom checks that a job can start from a savepoint, and returns it.
-func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error) {
-	s, err := c.completeSavepoint(ctx, name)
+// CheckRestore checks that a job can start from a savepoint, and returns it.
+func (c *Catalog) CheckRestore(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error) {
+	s, err := c.readComplete(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -157,10 +162,10 @@ func (c *savepointCatalog) startFrom(ctx context.Context, job *functions.Job, na
 }
 
 // unsentOf returns the keys of the clusters for which a savepoint holds at-least-once output.
-func (c *savepointCatalog) unsentOf(ctx context.Context, s *checkpoint.Savepoint) (keys []string, err error) {
+func (c *Catalog) unsentOf(ctx context.Context, s *checkpoint.Savepoint) (keys []string, err error) {
 	file, err := checkpoint.OpenSnapshot(ctx, c.storage, s.Manifest().Snapshots[0])
 	if err != nil {
-		return nil, unusable(s.Name, err)
+		return nil, ExplainDamage(s.Name, err)
 	}
 	for _, section := range file.Sections() {
 		if key, unsent := strings.CutPrefix(section.Name, wire.SendSection); unsent && section.Kind == checkpoint.KindOutbox && section.Length > 0 {
@@ -200,31 +205,31 @@ func unrestored(old, next *functions.Job) (lost []string) {
 	return lost
 }
 
-// open returns a complete savepoint, which cannot be deleted until release is called.
-func (c *savepointCatalog) open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error) {
-	if release, err = c.reserve(name, false); err != nil {
+// Open returns a complete savepoint, which cannot be deleted until release is called.
+func (c *Catalog) Open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error) {
+	if release, err = c.Lock(name, false); err != nil {
 		return nil, nil, err
 	}
-	if s, err = c.completeSavepoint(ctx, name); err != nil {
+	if s, err = c.readComplete(ctx, name); err != nil {
 		release()
 		return nil, nil, err
 	}
 	return s, release, nil
 }
 
-// savepointUsers finds the jobs that still read a savepoint's files.
-type savepointUsers interface {
-	usersOf(context.Context, *checkpoint.Savepoint) ([]string, error)
+// Users finds the jobs that still read a savepoint's files.
+type Users interface {
+	UsersOf(context.Context, *checkpoint.Savepoint) ([]string, error)
 }
 
-// delete removes a savepoint in any state, unless a job still reads it.
-func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepointUsers, l admission.Leader) error {
-	release, err := c.reserve(name, true)
+// Delete removes a savepoint in any state, unless a job still reads it.
+func (c *Catalog) Delete(ctx context.Context, name string, jobs Users, l admission.Leader) error {
+	release, err := c.Lock(name, true)
 	if err != nil {
 		return err
 	}
 	defer release()
-	s, err := c.readSavepoint(ctx, name)
+	s, err := c.Read(ctx, name)
 	if err != nil {
 		all, unlisted := checkpoint.ListSavepoints(ctx, c.storage) // includes damaged ones
 		if unlisted != nil || !slices.ContainsFunc(all, func(s *checkpoint.Savepoint) bool { return s.Name == name }) {
@@ -232,7 +237,7 @@ func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepoi
 		}
 		s = &checkpoint.Savepoint{Name: name}
 	}
-	users, err := jobs.usersOf(ctx, s)
+	users, err := jobs.UsersOf(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -245,4 +250,59 @@ func (c *savepointCatalog) delete(ctx context.Context, name string, jobs savepoi
 		return err
 	}
 	return s.Delete(ctx, c.storage)
+}
+
+// savepointName matches NAME or NAME@NAMESPACE, which is used in file names and URL paths.
+var savepointName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*(@[A-Za-z0-9._-]+)?$`)
+
+func wellFormed(name string) bool { return len(name) <= 250 && savepointName.MatchString(name) }
+
+// DefaultName returns a savepoint name made of a job's name and the current time.
+func DefaultName(job string) string {
+	name, namespace := qualified.Split(job)
+	return qualified.Join(name+"-"+time.Now().UTC().Format("20060102T150405Z"), namespace)
+}
+
+// CheckName returns an error unless a new savepoint may have this name.
+func CheckName(name string) error {
+	if _, err := strconv.ParseUint(qualified.Name(name), 10, 64); err != nil && wellFormed(name) {
+		return nil
+	}
+	return status.Error(status.Invalid, "savepoint-name", "invalid savepoint name",
+		fmt.Sprintf("%q: use up to 250 letters, digits, '.', '_' and '-', starting with a letter or a digit; plain numbers are reserved for checkpoints", name))
+}
+
+// SavepointView is a savepoint as the API shows it.
+type SavepointView struct {
+	Name        string    `json:"name"`
+	State       string    `json:"state" enum:"in-progress,complete,failed,damaged"`
+	Error       string    `json:"error,omitempty" doc:"Why the savepoint is failed or damaged."`
+	Job         string    `json:"job"`
+	Namespace   string    `json:"namespace,omitempty" doc:"Namespace of the job, if known."`
+	UID         string    `json:"uid" doc:"UID of the job."`
+	Version     int       `json:"version" doc:"Version of the job."`
+	Time        time.Time `json:"time,omitzero" doc:"When the savepoint was requested."`
+	Checkpoint  uint64    `json:"checkpoint" doc:"Checkpoint that the savepoint was copied from."`
+	KeyGroups   int       `json:"keyGroups"`
+	Parallelism int       `json:"parallelism"`
+	Files       int       `json:"files"`
+	Bytes       int64     `json:"bytes"`
+	Directory   string    `json:"directory" doc:"Directory of the savepoint in the checkpoint storage. A copy of the directory is a complete savepoint."`
+	Functions   []string  `json:"functions"`
+	UsedBy      []string  `json:"usedBy,omitempty" doc:"Jobs that were started from the savepoint and still read its files, which prevents its deletion. Omitted in lists."`
+}
+
+// NewSavepointView describes a savepoint.
+func NewSavepointView(s *checkpoint.Savepoint) SavepointView {
+	view := SavepointView{
+		Name: s.Name, State: string(s.State), Error: s.Failed, Job: s.Job, UID: s.UID, Version: s.Version, Time: s.Time, Checkpoint: s.Checkpoint,
+		KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Bytes: s.Bytes(), Directory: s.Directory(), Functions: []string{},
+	}
+	if len(s.Versions) > 0 {
+		view.Namespace = s.Spec().Namespace
+	}
+	if s.State == checkpoint.SavepointComplete {
+		view.Files, view.Functions = 2+len(s.Segments), jobspec.FunctionNames(s.Spec())
+	}
+	return view
 }
