@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -29,7 +30,7 @@ type environment struct {
 	policy          admission.Policy
 	registry        *registry.Registry
 	quotas          *quotas.Ledger
-	reaper          *reaper
+	reaper          *reaper.Reaper
 	instruments     *instruments // nil if metrics are off
 
 	// These lead to the parts that are built on masters.

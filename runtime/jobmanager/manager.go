@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -90,7 +91,7 @@ type Manager struct {
 	background *errgroup.Group // joined by Run
 	leader     *admission.Leader
 	registry   *registry.Registry
-	reaper     *reaper
+	reaper     *reaper.Reaper
 	quotas     *quotas.Ledger
 	savepoints *savepoints.Catalog
 	masters    *environment
@@ -110,7 +111,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	storage, log, lead := config.Storage, config.Log, admission.Leader{Elected: leadership > 0, Superseded: config.Superseded}
 
 	m := &Manager{config: &config, endpoint: endpoint, background: &errgroup.Group{}, leader: &lead, registry: registry.New(storage)}
-	m.reaper = &reaper{forget: config.Forget, log: log, registry: m.registry, background: m.background}
+	m.reaper = &reaper.Reaper{Forget: config.Forget, Log: log, Registry: m.registry, Background: m.background}
 	m.quotas = quotas.New(storage, endpoint.Send)
 	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = newSnapshotReader(storage, m.savepoints)
@@ -187,7 +188,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer stop()
 		group.Go(func() error { m.observer.sampleJobs(sampling); return nil })
 	}
-	m.reaper.sweep(ctx)
+	m.reaper.Sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)
 	defer tombstones.Stop()
 	for {
@@ -195,7 +196,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tombstones.C:
-			m.reaper.sweep(ctx)
+			m.reaper.Sweep(ctx)
 		case <-m.endpoint.Ready():
 			if ctx.Err() != nil { // select picks at random, and a stopped JobManager must do nothing
 				return nil
@@ -222,7 +223,7 @@ func (m *Manager) load(ctx context.Context) error {
 	m.shadows.restore(ctx, records, func() {
 		for _, r := range records {
 			if r.Deleted {
-				m.reaper.schedule(r)
+				m.reaper.Schedule(r)
 				continue
 			}
 			m.jobs.add(m.masters.load(r))

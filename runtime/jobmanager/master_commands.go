@@ -154,7 +154,7 @@ func (j *master) removeDeleted(ctx context.Context) {
 	for place := range j.tasks.everUsed {
 		j.env.endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
 	}
-	j.env.reaper.remove(ctx, j.store.record)
+	j.env.reaper.Remove(ctx, j.store.record)
 }
 
 // savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.

@@ -1,0 +1,86 @@
+// Package reaper cleans up after deleted jobs. See [Reaper].
+package reaper
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+)
+
+// Reaper removes the files, external state and tombstones of deleted jobs, retrying until it
+// succeeds.
+type Reaper struct {
+	Forget     func(ctx context.Context, uid string) error // removes external state; optional
+	Log        *slog.Logger
+	Registry   *registry.Registry
+	Background *errgroup.Group
+
+	mu      sync.Mutex
+	removed []removal
+}
+
+// removal is a job that was deleted.
+type removal struct {
+	record *registry.Record
+	files  bool // all files except the tombstone are removed
+	state  bool // state in external backends is removed
+}
+
+func (p *Reaper) add(r removal) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.removed = append(p.removed, r)
+}
+
+// Sweep makes one pass over the deleted jobs, in the background.
+func (p *Reaper) Sweep(ctx context.Context) {
+	p.mu.Lock()
+	removed := p.removed
+	p.removed = nil
+	p.mu.Unlock()
+	if len(removed) == 0 {
+		return
+	}
+	p.Background.Go(func() error {
+		for _, r := range removed {
+			var errState, errFiles error
+			if !r.state && p.Forget != nil {
+				errState = p.Forget(ctx, r.record.UID)
+			}
+			r.state = errState == nil
+			old := r.state && time.Since(r.record.DeletedAt) >= registry.TombstoneRetention
+			if !r.files || old {
+				errFiles = p.Registry.Remove(ctx, r.record)
+				r.files = errFiles == nil
+			}
+			if err := errors.Join(errState, errFiles); err != nil && ctx.Err() == nil {
+				p.Log.Warn("cannot clean up a deleted job; retrying later", "job", r.record.Name, "err", err)
+			}
+			if !r.files || !old {
+				p.add(r)
+			}
+		}
+		return nil
+	})
+}
+
+// Schedule leaves a deleted job to the next sweep.
+func (p *Reaper) Schedule(r *registry.Record) { p.add(removal{record: r}) }
+
+// Remove deletes the files of a job whose tombstone is durable. Sweeps remove the rest.
+func (p *Reaper) Remove(ctx context.Context, r *registry.Record) {
+	err := p.Registry.Remove(ctx, r)
+	if err != nil {
+		p.Log.Warn("cannot remove the files of a deleted job; retrying later", "job", r.Name, "err", err)
+	}
+	p.add(removal{record: r, files: err == nil})
+	if p.Forget != nil { // in the background, because the backend may be down
+		p.Sweep(ctx)
+	}
+}
