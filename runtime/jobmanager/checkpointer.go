@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 )
 
 // epochsMeasured is the number of epochs over which the median duration is taken.
@@ -28,7 +29,7 @@ type checkpointer struct {
 
 	committed time.Time // of the last epoch
 	epochTook []time.Duration
-	trace     epochTrace
+	trace     metrics.EpochTrace
 }
 
 func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
@@ -36,7 +37,7 @@ func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
 	c.tasks.broadcast(&wire.Trigger{
 		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
 		Switch: t.Request.Version, Final: t.Request.Final, Inline: c.inline(),
-		Trace: c.trace.begin(ctx, c.env.Tracing, c.handle.name, attempt.Attempt),
+		Trace: c.trace.Begin(ctx, c.env.Tracing, c.handle.name, attempt.Attempt),
 	})
 }
 
@@ -51,10 +52,10 @@ func (c *checkpointer) inline() int {
 // commit records an epoch whose manifest write began at started and has succeeded.
 func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started time.Time) []coordinator.Action {
 	m := c.store.manifest
-	c.trace.manifest(ctx, c.env.Tracing, started)
-	c.trace.end(m.Number, "")
+	c.trace.Manifest(ctx, c.env.Tracing, started)
+	c.trace.End(m.Number, "")
 	c.measure(e)
-	c.handle.metrics.committed(ctx, m, e, started, c.committed)
+	c.handle.metrics.Committed(ctx, m, e, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
 	unresolved := ""
 	for _, ack := range e.Acks {
@@ -95,8 +96,8 @@ func (c *checkpointer) complete(trigger uint64) {
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {
-	c.handle.metrics.failed(a.Reason)
-	c.trace.end(0, a.Reason)
+	c.handle.metrics.Failed(a.Reason)
+	c.trace.End(0, a.Reason)
 	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
 	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
 }
@@ -107,7 +108,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 		return
 	}
 	if since, ok := c.coordinator.CommittedAt(p.Lane, p.Number); ok {
-		c.handle.metrics.published(ctx, p.Number, time.Since(since))
+		c.handle.metrics.Published(ctx, p.Number, time.Since(since))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -153,7 +154,7 @@ func (d *directory) inspect(ctx context.Context, name string) (*jobHandle, *jobI
 }
 
 // metrics returns the measurements of all jobs.
-func (d *directory) metrics() (all []*jobMetrics) {
+func (d *directory) metrics() (all []*metrics.Job) {
 	for _, h := range d.all() {
 		all = append(all, h.metrics)
 	}

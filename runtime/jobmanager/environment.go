@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -31,7 +32,7 @@ type environment struct {
 	registry        *registry.Registry
 	quotas          *quotas.Ledger
 	reaper          *reaper.Reaper
-	instruments     *instruments // nil if metrics are off
+	instruments     *metrics.Instruments // nil if metrics are off
 
 	// These lead to the parts that are built on masters.
 	jobs    peers

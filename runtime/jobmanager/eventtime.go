@@ -3,25 +3,10 @@ package jobmanager
 import (
 	"slices"
 
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
-
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
-
-func (i *instruments) observeEventTime(o metric.Observer, job attribute.KeyValue, e *checkpoint.EventTime) {
-	if e == nil {
-		return
-	}
-	o.ObserveInt64(i.counts["weir.job.numLateRecords"], int64(e.Late), metric.WithAttributes(job))
-	o.ObserveInt64(i.counts["weir.job.numOutlierTimestamps"], int64(e.Outliers), metric.WithAttributes(job))
-	for function, watermark := range e.Watermarks {
-		o.ObserveFloat64(i.gauges["weir.job.currentInputWatermark"], float64(max(watermark, 0))/1000, metric.WithAttributes(job, telemetry.Function.String(function)))
-	}
-}
 
 // stayAwakeForTimers withdraws the tasks' consent to sleep if the epoch has advanced the watermark,
 // because they could not know which timers it makes due.

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -32,7 +33,7 @@ type jobHandle struct {
 	history   *eventlog.Log
 	lookups   *checkpoint.Lookups
 	link      *taskLink
-	metrics   *jobMetrics
+	metrics   *metrics.Job
 
 	env    *environment
 	log    *slog.Logger
@@ -53,7 +54,7 @@ type jobHandle struct {
 func newHandle(env *environment, r *registry.Record) *jobHandle {
 	log := env.Log.With("job", r.Name)
 	return &jobHandle{
-		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: newLink(env.endpoint), metrics: env.instruments.forJob(r.Name),
+		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: newLink(env.endpoint), metrics: env.instruments.ForJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
 		history: eventlog.New(env.Storage, r.UID, r.Discarded, log),
 		lookups: checkpoint.NewLookups(env.Storage),

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -130,7 +131,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Reach: config.Reach, AwaitInput: config.AwaitInput,
 	}
 	if config.Meter != nil {
-		m.masters.instruments = newInstruments(config.Meter, m.jobs.metrics)
+		m.masters.instruments = metrics.New(config.Meter, m.jobs.metrics)
 	}
 	m.deployer = &deployer{
 		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,

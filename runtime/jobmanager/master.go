@@ -106,7 +106,7 @@ func (j *master) run(ctx context.Context) error {
 		}
 		j.saver.advance(ctx)
 		if j.env.instruments != nil {
-			j.handle.metrics.update(j.status.standing())
+			j.handle.metrics.Update(j.status.standing())
 		}
 	}
 	return nil

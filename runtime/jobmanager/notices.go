@@ -12,7 +12,7 @@ func (h *jobHandle) deliver(from string, message wire.Message) {
 	h.post(func(ctx context.Context, j *master) error {
 		if attempt := attemptOf(message); attempt != j.store.attempt {
 			dismiss(j.env.endpoint, from, message)
-			j.env.instruments.countStale()
+			j.env.instruments.CountStale()
 			j.log.Debug("stale message dropped", "from", from, "attempt", attempt.Attempt)
 			return nil
 		}

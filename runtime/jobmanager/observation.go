@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 )
 
 // Timeline starts or prolongs the capture of a key, and returns the invocations after cursor. If
@@ -48,4 +49,4 @@ func (m *Manager) Logs(ctx context.Context, name string, follow bool, yield func
 }
 
 // Metrics returns the definitions of the JobManager's metrics.
-func Metrics() []telemetry.Metric { return declaredMetrics() }
+func Metrics() []telemetry.Metric { return metrics.Declared() }

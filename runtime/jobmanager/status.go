@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -175,21 +176,21 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 }
 
 // standing returns the values of the job's metrics.
-func (s *jobStatus) standing() standing {
+func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs
-	now := standing{state: s.life.State(), attempt: s.store.attempt.Attempt, committed: e.committed, restarts: s.restarts}
+	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.attempt.Attempt, CommittedAt: e.committed, Restarts: s.restarts}
 	if s.life.Phase() == lifecycle.Active {
-		now.running = s.tasks.since
+		now.RunningSince = s.tasks.since
 	}
 	if e.coordinator != nil && e.coordinator.Open() != nil {
-		now.open = 1
+		now.InProgress = 1
 	}
 	if s.store.manifest != nil {
-		now.number, now.eventTime = s.store.manifest.Number, s.store.manifest.EventTime
-		now.totals = s.store.manifest.Totals
+		now.Checkpoint, now.EventTime = s.store.manifest.Number, s.store.manifest.EventTime
+		now.Totals = s.store.manifest.Totals
 	}
 	if n := len(e.epochTook); n > 0 {
-		now.took = e.epochTook[n-1]
+		now.LastDuration = e.epochTook[n-1]
 	}
 	return now
 }

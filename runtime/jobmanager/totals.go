@@ -1,10 +1,6 @@
 package jobmanager
 
 import (
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
-
-	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -25,18 +21,4 @@ func nextTotals(previous *checkpoint.Manifest, e *coordinator.Epoch) *checkpoint
 		add(ack.Totals)
 	}
 	return next
-}
-
-func (i *instruments) observeTotals(o metric.Observer, job attribute.KeyValue, t *checkpoint.Totals) {
-	if t == nil {
-		return
-	}
-	for id, in := range t.Ingresses {
-		for outcome, n := range map[string]uint64{"delivered": in.Delivered, "filtered": in.Filtered, "skipped": in.Skipped, "dead-lettered": in.DeadLettered} {
-			o.ObserveInt64(i.counts["weir.job.records"], int64(n), metric.WithAttributes(job, telemetry.Ingress.String(id), telemetry.Outcome.String(outcome)))
-		}
-	}
-	for function, n := range t.Late {
-		o.ObserveInt64(i.counts["weir.job.numLateRecordsDropped"], int64(n), metric.WithAttributes(job, telemetry.Function.String(function)))
-	}
 }

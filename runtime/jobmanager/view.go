@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
@@ -164,4 +165,11 @@ type (
 // Types of package savepoints.
 type (
 	SavepointView = savepoints.SavepointView
+)
+
+// Types of package metrics.
+type (
+	CheckpointStats   = metrics.CheckpointStats
+	CheckpointTiming  = metrics.CheckpointTiming
+	CheckpointFailure = metrics.CheckpointFailure
 )

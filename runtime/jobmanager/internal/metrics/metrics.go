@@ -1,4 +1,4 @@
-package jobmanager
+package metrics
 
 import (
 	"sync/atomic"
@@ -15,8 +15,8 @@ import (
 // ms).
 var phaseBounds = []float64{.0002, .0005, .001, .0025, .005, .01, .015, .02, .025, .035, .05, .075, .1, .25, 1, 10}
 
-// declaredMetrics returns the definitions of the JobManager's metrics.
-func declaredMetrics() []telemetry.Metric {
+// Declared returns the definitions of the JobManager's metrics.
+func Declared() []telemetry.Metric {
 	job := []string{string(telemetry.Job)}
 	return []telemetry.Metric{
 		{Name: "weir.job.state", Kind: telemetry.Gauge, Help: "1 for the job's current state: created, running, failing, restarting, reconciling, cancelling, canceled, failed, finished, suspended or sleeping.",
@@ -44,20 +44,20 @@ func declaredMetrics() []telemetry.Metric {
 	}
 }
 
-// instruments exports the measurements of all jobs when metrics are collected. A nil pointer is
+// Instruments exports the measurements of all jobs when metrics are collected. A nil pointer is
 // valid, and exports nothing.
-type instruments struct {
+type Instruments struct {
 	stale    atomic.Uint64
 	duration metric.Float64Histogram
 	counts   map[string]metric.Int64Observable
 	gauges   map[string]metric.Float64Observable
 }
 
-// newInstruments registers the metrics with a meter.
-func newInstruments(meter metric.Meter, jobs func() []*jobMetrics) *instruments {
-	declared := declaredMetrics()
+// New registers the metrics with a meter.
+func New(meter metric.Meter, jobs func() []*Job) *Instruments {
+	declared := Declared()
 	set := telemetry.NewSet(meter, declared)
-	i := &instruments{
+	i := &Instruments{
 		duration: set.Histogram("weir.checkpoint.duration"), counts: map[string]metric.Int64Observable{}, gauges: map[string]metric.Float64Observable{},
 	}
 	for _, d := range declared {
@@ -78,7 +78,7 @@ func newInstruments(meter metric.Meter, jobs func() []*jobMetrics) *instruments 
 	return i
 }
 
-func (i *instruments) observe(o metric.Observer, c *jobMetrics) {
+func (i *Instruments) observe(o metric.Observer, c *Job) {
 	c.mu.Lock()
 	now, l, stats, size, fullSize := time.Now(), c.standing, c.stats, c.size, c.fullSize
 	c.mu.Unlock()
@@ -92,39 +92,53 @@ func (i *instruments) observe(o metric.Observer, c *jobMetrics) {
 	gauge := func(name string, v float64, attributes ...attribute.KeyValue) {
 		o.ObserveFloat64(i.gauges[name], v, metric.WithAttributes(append(attributes, job)...))
 	}
-	gauge("weir.job.state", 1, telemetry.State.String(string(l.state)))
-	gauge("weir.job.attempt", float64(l.attempt))
-	gauge("weir.job.uptime", since(l.running))
-	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.open))
-	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.number))
+	gauge("weir.job.state", 1, telemetry.State.String(string(l.State)))
+	gauge("weir.job.attempt", float64(l.Attempt))
+	gauge("weir.job.uptime", since(l.RunningSince))
+	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.InProgress))
+	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))
 	gauge("weir.checkpoint.lastCheckpointSize", float64(size))
 	gauge("weir.checkpoint.lastCheckpointFullSize", float64(fullSize))
-	gauge("weir.checkpoint.lastCheckpointDuration", l.took.Seconds())
-	gauge("weir.checkpoint.age", since(l.committed))
-	i.observeEventTime(o, job, l.eventTime)
-	i.observeTotals(o, job, l.totals)
+	gauge("weir.checkpoint.lastCheckpointDuration", l.LastDuration.Seconds())
+	gauge("weir.checkpoint.age", since(l.CommittedAt))
+	i.observeEventTime(o, job, l.EventTime)
+	i.observeTotals(o, job, l.Totals)
 	for name, v := range map[string]int{
-		"weir.job.numRestarts": l.restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
+		"weir.job.numRestarts": l.Restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
 		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed,
 	} {
 		o.ObserveInt64(i.counts[name], int64(v), metric.WithAttributes(job))
 	}
 }
 
-// standing holds the values that a master publishes after each turn.
-type standing struct {
-	state              JobState
-	attempt, number    uint64
-	running, committed time.Time
-	open, restarts     int
-	took               time.Duration
-	eventTime          *checkpoint.EventTime
-	totals             *checkpoint.Totals
-}
-
-// countStale counts a dropped message of another attempt.
-func (i *instruments) countStale() {
+// CountStale counts a dropped message of another attempt.
+func (i *Instruments) CountStale() {
 	if i != nil {
 		i.stale.Add(1)
+	}
+}
+
+func (i *Instruments) observeEventTime(o metric.Observer, job attribute.KeyValue, e *checkpoint.EventTime) {
+	if e == nil {
+		return
+	}
+	o.ObserveInt64(i.counts["weir.job.numLateRecords"], int64(e.Late), metric.WithAttributes(job))
+	o.ObserveInt64(i.counts["weir.job.numOutlierTimestamps"], int64(e.Outliers), metric.WithAttributes(job))
+	for function, watermark := range e.Watermarks {
+		o.ObserveFloat64(i.gauges["weir.job.currentInputWatermark"], float64(max(watermark, 0))/1000, metric.WithAttributes(job, telemetry.Function.String(function)))
+	}
+}
+
+func (i *Instruments) observeTotals(o metric.Observer, job attribute.KeyValue, t *checkpoint.Totals) {
+	if t == nil {
+		return
+	}
+	for id, in := range t.Ingresses {
+		for outcome, n := range map[string]uint64{"delivered": in.Delivered, "filtered": in.Filtered, "skipped": in.Skipped, "dead-lettered": in.DeadLettered} {
+			o.ObserveInt64(i.counts["weir.job.records"], int64(n), metric.WithAttributes(job, telemetry.Ingress.String(id), telemetry.Outcome.String(outcome)))
+		}
+	}
+	for function, n := range t.Late {
+		o.ObserveInt64(i.counts["weir.job.numLateRecordsDropped"], int64(n), metric.WithAttributes(job, telemetry.Function.String(function)))
 	}
 }
