@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
 )
@@ -72,7 +73,7 @@ func (o *observer) sampleJobs(ctx context.Context) {
 				s.add(h, at, nil, limit)
 			case s.latest().stillIdle(h, r):
 				idle := *s.latest()
-				idle.at = time.Now()
+				idle.At = time.Now()
 				s.add(h, at, &idle, limit)
 			default:
 				polls.Go(func() {
@@ -102,7 +103,7 @@ func (s *jobSampler) latest() *reading {
 func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
 	var sample series.Sample
 	if now != nil {
-		sample.Running, sample.Gauges = true, now.gauges
+		sample.Running, sample.Gauges = true, now.Gauges
 	}
 	if m := h.latestManifest(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
 		sample.Watermark = max(m.EventTime.Input, 0)
@@ -115,44 +116,35 @@ func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
 
 // reading is an immutable copy of the counters of an attempt.
 type reading struct {
-	sampled
+	health.Sample
 	polled     time.Time // earlier than the sample's time if the job has been idle since
 	checkpoint uint64
 	tasks      map[int]wire.TaskLoad // only the times
 }
 
-// sampled is a measurement of the tasks of one attempt.
-type sampled struct {
-	attempt wire.Attempt
-	at      time.Time
-	stats   wire.Stats
-	held    []string // quota limits that throttle the tasks
-	gauges  Gauges
-}
-
 // stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
 // fixed checkpoint interval, work may precede its checkpoint by long. last may be nil.
 func (last *reading) stillIdle(h *jobHandle, r *route) bool {
-	return last != nil && last.attempt == r.attempt && last.gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
-		last.stats.UnsentFor == 0 && len(last.stats.Delays)+len(last.held) == 0 &&
+	return last != nil && last.Attempt == r.attempt && last.Gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
+		last.Stats.UnsentFor == 0 && len(last.Stats.Delays)+len(last.Held) == 0 &&
 		time.Since(last.polled) < idlePoll && h.specification().Checkpoints.Interval < series.Step
 }
 
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
 func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
-	now := &reading{sampled: sampled{attempt: r.attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
+	now := &reading{Sample: health.Sample{Attempt: r.attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
 	answers := h.link.poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil
 	}
-	now.at, now.polled = time.Now(), time.Now()
+	now.At, now.polled = time.Now(), time.Now()
 	var uptime time.Duration
 	for _, a := range answers {
 		if a.Stats == nil {
 			return nil
 		}
-		now.stats.Add(a.Stats)
-		if now.held = quotas.MergeHeld(now.held, a.Stats.Tenant.Held); a.Stats.Load == nil { // an older TaskManager
+		now.Stats.Add(a.Stats)
+		if now.Held = quotas.MergeHeld(now.Held, a.Stats.Tenant.Held); a.Stats.Load == nil { // an older TaskManager
 			continue
 		}
 		for _, t := range a.Stats.Load.Tasks {
@@ -160,10 +152,10 @@ func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *
 		}
 	}
 	switch {
-	case before != nil && before.attempt == now.attempt:
-		now.gauges = now.since(before, now.at.Sub(before.at))
+	case before != nil && before.Attempt == now.Attempt:
+		now.Gauges = now.since(before, now.At.Sub(before.At))
 	case uptime > 0: // the counters started at 0, perhaps under another leader
-		now.gauges = now.since(&reading{}, max(uptime, series.Step))
+		now.Gauges = now.since(&reading{}, max(uptime, series.Step))
 	}
 	return now
 }
@@ -175,7 +167,7 @@ func (last *reading) since(before *reading, period time.Duration) Gauges {
 	share := func(d time.Duration) float32 {
 		return float32(min(math.Round(100*d.Seconds()/period.Seconds())/100, 1))
 	}
-	s, b := &last.stats, &before.stats
+	s, b := &last.Stats, &before.Stats
 	g := Gauges{
 		InRate: rate(s.In, b.In), OutRate: rate(s.Out, b.Out), InvocationRate: rate(s.Invocations, b.Invocations),
 		FailureRate: rate(s.Failures, b.Failures), Lag: float32(s.Lag),

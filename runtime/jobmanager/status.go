@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
@@ -83,9 +84,9 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 		view.InRate, view.OutRate = s.rates[0], s.rates[1]
 	}
 	p := s.progress(time.Now(), total)
-	view.Stalled, view.Delays = p.stall(), p.delays
+	view.Stalled, view.Delays = p.Stall(), p.Delays
 	s.events.showHistory(&view)
-	view.Problem = s.problem(&view, &sampled{stats: *total, held: view.Held})
+	view.Problem = s.problem(&view, &health.Sample{Stats: *total, Held: view.Held})
 	return view
 }
 
@@ -99,26 +100,26 @@ func medianMillis(took []time.Duration) float64 {
 }
 
 // progress collects what is known about the job's progress.
-func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *progress {
-	p := &progress{
-		state: s.life.State(), lastError: s.lastError, waitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), outage: s.outages.cause(),
-		delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), unsentFor: stats.UnsentFor, lettersFull: s.store.lettersFull(),
+func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress {
+	p := &health.Progress{
+		State: s.life.State(), LastError: s.lastError, WaitingFor: cmp.Or(s.waitingFor, s.epochs.starts.waiting(now)), Outage: s.outages.cause(),
+		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: s.store.lettersFull(),
 	}
-	p.services, p.servicesStall = serviceTrouble(stats)
+	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
 	if s.life.Blocked() && !s.upstreamStuck {
-		p.waitingFor = ""
+		p.WaitingFor = ""
 	}
 	c := s.epochs.coordinator
 	if c == nil {
 		return p
 	}
-	p.idleFor = min(now.Sub(s.epochs.committed), now.Sub(s.tasks.since)) - s.store.version().Job.Checkpoints.Interval
-	p.failures, p.lastFailure = c.Failures()
+	p.IdleFor = min(now.Sub(s.epochs.committed), now.Sub(s.tasks.since)) - s.store.version().Job.Checkpoints.Interval
+	p.Failures, p.LastFailure = c.Failures()
 	if _, since, ok := c.OldestUnpublished(); ok {
-		p.unpublishedFor, p.unpublishedTo = now.Sub(since), s.unpublishedTo()
+		p.UnpublishedFor, p.UnpublishedTo = now.Sub(since), s.unpublishedTo()
 	}
 	if c.Open() != nil {
-		p.checkpointFor, p.unacknowledged = now.Sub(c.Open().Started), c.Unacknowledged()
+		p.CheckpointFor, p.Unacknowledged = now.Sub(c.Open().Started), c.Unacknowledged()
 	}
 	return p
 }
