@@ -116,15 +116,15 @@ func (a *autoscaler) note(format string, args ...any) {
 
 // sample returns the load of all tasks, or nil if they are not running or do not all respond.
 func (h *jobHandle) sample(ctx context.Context, calls wire.CallRouting) *autoscale.Sample {
-	r := h.link.current()
+	r := h.link.Route()
 	if r == nil {
 		return nil
 	}
 	answers := h.query(ctx, func(wire.Attempt, string) wire.Query {
 		return wire.Query{Stats: true, Load: &wire.LoadQuery{Calls: calls}}
 	})
-	if h.link.current() != r {
+	if h.link.Route() != r {
 		return nil
 	}
-	return autoscale.NewSample(time.Now(), len(r.places), answers)
+	return autoscale.NewSample(time.Now(), len(r.Places), answers)
 }

@@ -6,11 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
-	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -39,19 +37,6 @@ type waitingCall struct {
 	bytes   int
 	since   time.Time
 	respond func(router.Answer)
-}
-
-// route locates the tasks of a running attempt. It never changes.
-type route struct {
-	attempt wire.Attempt
-	places  []wire.Place // by task
-	groups  int          // key groups of the job
-	log     *checkpoint.Log
-}
-
-// place returns the endpoint of the TaskManager that owns a key.
-func (r *route) place(key []byte) string {
-	return r.places[functions.Owner(functions.GroupOf(functions.Hash(key), r.groups), r.groups, len(r.places))].Endpoint
 }
 
 // newCalls starts the IDs at random, so that a response to another leader matches nothing.

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // heldCall is a call that waits for an autoscaled job to wake or to finish rescaling.
@@ -36,7 +37,7 @@ func (d *dispatcher) hold(h *jobHandle, call *router.Call, respond func(router.A
 
 // releaseCalls sends the job's held calls to its tasks, or rejects them if it is not running.
 func (d *dispatcher) releaseCalls(h *jobHandle) {
-	r, calls := h.link.current(), d.calls
+	r, calls := h.link.Route(), d.calls
 	held := calls.release(h, r)
 	for _, id := range slices.Sorted(maps.Keys(held)) {
 		if w := held[id]; r == nil || time.Since(w.since) >= lapseAfter {
@@ -48,7 +49,7 @@ func (d *dispatcher) releaseCalls(h *jobHandle) {
 }
 
 // release returns a job's held calls by ID, and assigns them to the attempt of r, which may be nil.
-func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
+func (c *calls) release(h *jobHandle, r *tasklink.Route) map[uint64]waitingCall {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	held := map[uint64]waitingCall{}
@@ -56,7 +57,7 @@ func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
 		if w.held != nil && w.held.job == h {
 			held[id] = *w
 			if w.held = nil; r != nil {
-				w.attempt = r.attempt
+				w.attempt = r.Attempt
 			}
 		}
 	}
@@ -64,14 +65,14 @@ func (c *calls) release(h *jobHandle, r *route) map[uint64]waitingCall {
 }
 
 // forward sends a registered call to its task.
-func (d *dispatcher) forward(h *jobHandle, r *route, id uint64, call *router.Call) {
+func (d *dispatcher) forward(h *jobHandle, r *tasklink.Route, id uint64, call *router.Call) {
 	c := wire.NewCall(call, id, d.endpoint.Name())
-	c.Attempt = r.attempt
+	c.Attempt = r.Attempt
 	_, key := h.specification().StoredAddress(call.Type, call.Key)
-	if !d.endpoint.TrySend(r.place(key), c) {
+	if !d.endpoint.TrySend(r.TaskManagerOf(key), c) {
 		d.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
 	}
-	if h.link.current() != r { // the attempt may have ended before the call was registered
+	if h.link.Route() != r { // the attempt may have ended before the call was registered
 		d.calls.answer(id, recovering())
 	}
 }

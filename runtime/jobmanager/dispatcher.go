@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // dispatcher delivers everything that arrives at the JobManager, and never waits for a master.
@@ -88,16 +89,16 @@ func (d *dispatcher) route(r wire.Received) {
 		d.surveys.answer(c)
 		return
 	}
-	attempt := attemptOf(r.Message)
+	attempt := tasklink.AttemptOf(r.Message)
 	h := d.jobs.withUID(attempt.Job)
 	if h == nil {
-		dismiss(d.endpoint, r.From, r.Message)
+		tasklink.Dismiss(d.endpoint, r.From, r.Message)
 		return
 	}
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
 		d.collect(h, a)
-		h.link.deliver(a)
+		h.link.Deliver(a)
 		return
 	}
 	h.deliver(r.From, r.Message)
@@ -145,12 +146,12 @@ func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id ui
 	if h.holding() {
 		return d.hold(h, call, respond)
 	}
-	r := h.link.current()
+	r := h.link.Route()
 	if r == nil {
 		respond(turnAway(h, call.Type))
 		return 0
 	}
-	id, ok := d.calls.put(&waitingCall{attempt: r.attempt, bytes: len(call.Body) + len(call.Ext), respond: respond})
+	id, ok := d.calls.put(&waitingCall{attempt: r.Attempt, bytes: len(call.Body) + len(call.Ext), respond: respond})
 	if !ok {
 		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
 			"the request was not sent: try again, preferably on a TaskManager's data plane"))
@@ -158,47 +159,4 @@ func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id ui
 	}
 	d.forward(h, r, id, call)
 	return id
-}
-
-// attemptOf returns the attempt that a control message is about, or the zero value.
-func attemptOf(message wire.Message) wire.Attempt {
-	switch a := message.(type) {
-	case *wire.Deployed:
-		return a.Attempt
-	case *wire.Running:
-		return a.Attempt
-	case *wire.Adopted:
-		return a.Attempt
-	case *wire.Prepared:
-		return a.Attempt
-	case *wire.Warmed:
-		return a.Attempt
-	case *wire.Failed:
-		return a.Attempt
-	case *wire.Waiting:
-		return a.Attempt
-	case *wire.Want:
-		return a.Attempt
-	case *wire.Acknowledge:
-		return a.Attempt
-	case *wire.Published:
-		return a.Attempt
-	case *wire.Folded:
-		return a.Attempt
-	case *wire.Halted:
-		return a.Attempt
-	case *wire.Finished:
-		return a.Attempt
-	case *wire.Answer:
-		return a.Attempt
-	case *wire.Grant:
-		return a.Attempt
-	case *wire.Refuse:
-		return a.Attempt
-	case *wire.Reserved:
-		return a.Attempt
-	case *wire.Rebalance:
-		return a.Attempt
-	}
-	return wire.Attempt{}
 }

@@ -60,11 +60,11 @@ func (o *observer) Graph(ctx context.Context, name string) (GraphView, error) {
 
 // measure returns recent samples, or nil if the tasks are not running or do not respond.
 func (o *observer) measure(ctx context.Context, h *jobHandle) *graphSamples {
-	r, last, next := h.link.current(), o.of(h).graph.Load(), &graphSamples{}
+	r, last, next := h.link.Route(), o.of(h).graph.Load(), &graphSamples{}
 	switch {
 	case r == nil:
 		return nil
-	case last == nil || last.now.Attempt != r.attempt || time.Since(last.now.At) > maxGraphWindow:
+	case last == nil || last.now.Attempt != r.Attempt || time.Since(last.now.At) > maxGraphWindow:
 		next.before = h.sample(ctx, "")
 		select {
 		case <-ctx.Done():

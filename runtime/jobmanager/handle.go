@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -32,7 +33,7 @@ type jobHandle struct {
 	name, uid string
 	history   *eventlog.Log
 	lookups   *checkpoint.Lookups
-	link      *taskLink
+	link      *tasklink.Link
 	metrics   *metrics.Job
 
 	env    *environment
@@ -54,7 +55,7 @@ type jobHandle struct {
 func newHandle(env *environment, r *registry.Record) *jobHandle {
 	log := env.Log.With("job", r.Name)
 	return &jobHandle{
-		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: newLink(env.endpoint), metrics: env.instruments.ForJob(r.Name),
+		env: env, name: r.Name, uid: r.UID, log: log, over: make(chan struct{}), link: tasklink.New(env.endpoint), metrics: env.instruments.ForJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
 		history: eventlog.New(env.Storage, r.UID, r.Discarded, log),
 		lookups: checkpoint.NewLookups(env.Storage),
@@ -218,7 +219,7 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 		}
 		answers = make(chan *wire.Answer, len(j.tasks.workers))
 		for w := range j.tasks.workers {
-			h.link.send(w, j.store.attempt, build(j.store.attempt, w), answers)
+			h.link.Send(w, j.store.attempt, build(j.store.attempt, w), answers)
 		}
 		return len(j.tasks.workers), nil
 	})
@@ -241,6 +242,6 @@ func (h *jobHandle) query(ctx context.Context, build func(attempt wire.Attempt, 
 
 // attemptEnded fails the queries and calls that wait for an attempt.
 func (h *jobHandle) attemptEnded(attempt wire.Attempt) {
-	h.link.endAttempt()
+	h.link.EndAttempt()
 	h.env.calls.attemptEnded(attempt)
 }

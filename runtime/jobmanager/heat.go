@@ -61,14 +61,14 @@ func (o *observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
 
 // pollHeat returns the estimates of all tasks, or nil.
 func pollHeat(ctx context.Context, h *jobHandle) (tasks []wire.Heat) {
-	r := h.link.current()
+	r := h.link.Route()
 	if r == nil {
 		return nil
 	}
-	for _, a := range h.link.poll(ctx, r, wire.Query{Heat: true}) {
+	for _, a := range h.link.Poll(ctx, r, wire.Query{Heat: true}) {
 		tasks = append(tasks, a.Heat...)
 	}
-	if len(tasks) != len(r.places) {
+	if len(tasks) != len(r.Places) {
 		return nil
 	}
 	return tasks

@@ -37,7 +37,7 @@ func (h *jobHandle) reopen(ctx context.Context) (release func(), err error) {
 			if j.store.record.Exhausted && j.life.State() == Finished && j.life.Inactive() {
 				return j.resume(ctx)
 			}
-			settled = !j.store.record.Exhausted && h.link.current() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
+			settled = !j.store.record.Exhausted && h.link.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
 			return nil
 		})
 		if err != nil {

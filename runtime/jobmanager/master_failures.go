@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -53,10 +54,10 @@ func unreadable(err error) bool {
 func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Event) {
 	if j.takeover.collecting() {
 		j.abandon()
-		dismiss(j.env.endpoint, f.TaskManager, f)
+		tasklink.Dismiss(j.env.endpoint, f.TaskManager, f)
 	} else if !j.life.HasTasks() {
 		if j.life.Phase() != lifecycle.Halting { // otherwise it has been sent Halt already
-			dismiss(j.env.endpoint, f.TaskManager, f)
+			tasklink.Dismiss(j.env.endpoint, f.TaskManager, f)
 		}
 		return
 	}

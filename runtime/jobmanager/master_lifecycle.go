@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // fire passes an event to the lifecycle and performs its actions, up to the first that fails.
@@ -115,7 +116,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	case lifecycle.DismissTasks:
 		j.abandon()
 	case lifecycle.CloseAttempt:
-		j.handle.link.setRoute(nil)
+		j.handle.link.SetRoute(nil)
 		if j.takeover.collecting() {
 			j.abandon()
 		}
@@ -173,7 +174,7 @@ func (j *master) requestSlots() {
 func (j *master) openAttempt() {
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.handle.latest.Store(j.store.manifest)
-	j.handle.link.setRoute(&route{attempt: j.store.attempt, places: j.tasks.placeOf, groups: j.store.version().Job.KeyGroups, log: j.store.manifests})
+	j.handle.link.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})
 	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -34,7 +35,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil // a duplicate report
 	}
 	if t == nil || t.ours {
-		dismiss(j.env.endpoint, from, r)
+		tasklink.Dismiss(j.env.endpoint, from, r)
 		return nil
 	}
 	t.reports[from] = r
@@ -146,7 +147,7 @@ func (j *master) abandon() {
 		return
 	}
 	for from, r := range j.takeover.reports {
-		dismiss(j.env.endpoint, from, r)
+		tasklink.Dismiss(j.env.endpoint, from, r)
 	}
 	j.takeover = nil
 }

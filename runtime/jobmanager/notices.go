@@ -5,13 +5,14 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // deliver queues a control message. The master drops it unless it is about the current attempt.
 func (h *jobHandle) deliver(from string, message wire.Message) {
 	h.post(func(ctx context.Context, j *master) error {
-		if attempt := attemptOf(message); attempt != j.store.attempt {
-			dismiss(j.env.endpoint, from, message)
+		if attempt := tasklink.AttemptOf(message); attempt != j.store.attempt {
+			tasklink.Dismiss(j.env.endpoint, from, message)
 			j.env.instruments.CountStale()
 			j.log.Debug("stale message dropped", "from", from, "attempt", attempt.Attempt)
 			return nil

@@ -3,15 +3,11 @@ package jobmanager
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
-
-// observeTimeout limits the wait for TaskManagers' measurements.
-const observeTimeout = 2 * time.Second
 
 // storedAddress is an address of a job, in the form that its tasks and checkpoints use.
 type storedAddress struct {

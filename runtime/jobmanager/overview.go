@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // Overview summarizes all jobs by name, or only the named one.
@@ -39,7 +40,7 @@ func summarize(ctx context.Context, jobs []*jobHandle, latest func(*jobHandle) *
 			return nil
 		})
 	}
-	limited, cancel := context.WithTimeout(ctx, observeTimeout)
+	limited, cancel := context.WithTimeout(ctx, tasklink.PollTimeout)
 	defer cancel()
 	summaries := make([]JobSummary, 0, len(jobs))
 	for i, h := range jobs {

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 const (
@@ -62,7 +63,7 @@ func (o *observer) sampleJobs(ctx context.Context) {
 		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
 		var polls sync.WaitGroup
 		for _, h := range jobs {
-			r, s := h.link.current(), &o.of(h).sampler
+			r, s := h.link.Route(), &o.of(h).sampler
 			if r == nil {
 				o.of(h).graph.Store(nil)
 			}
@@ -124,16 +125,16 @@ type reading struct {
 
 // stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
 // fixed checkpoint interval, work may precede its checkpoint by long. last may be nil.
-func (last *reading) stillIdle(h *jobHandle, r *route) bool {
-	return last != nil && last.Attempt == r.attempt && last.Gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
+func (last *reading) stillIdle(h *jobHandle, r *tasklink.Route) bool {
+	return last != nil && last.Attempt == r.Attempt && last.Gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
 		last.Stats.UnsentFor == 0 && len(last.Stats.Delays)+len(last.Held) == 0 &&
 		time.Since(last.polled) < idlePoll && h.specification().Checkpoints.Interval < series.Step
 }
 
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
-func takeReading(ctx context.Context, h *jobHandle, r *route, before *reading) *reading {
-	now := &reading{Sample: health.Sample{Attempt: r.attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
-	answers := h.link.poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
+func takeReading(ctx context.Context, h *jobHandle, r *tasklink.Route, before *reading) *reading {
+	now := &reading{Sample: health.Sample{Attempt: r.Attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
+	answers := h.link.Poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -132,7 +133,7 @@ func knownState(ctx context.Context, h *jobHandle, q wire.Query) (view StateView
 	defer cancel()
 	for limited.Err() == nil {
 		latest := h.latestManifest()
-		if latest == nil || len(latest.Snapshots) == 0 || h.link.current() == nil || h.holding() {
+		if latest == nil || len(latest.Snapshots) == 0 || h.link.Route() == nil || h.holding() {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
@@ -158,7 +159,7 @@ func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Dura
 		switch {
 		case a != nil && a.Refused != nil:
 			return nil, a.Refused
-		case a != nil && a.Problem == "" && (len(q.Edits)+len(q.Erase)+len(q.Migrate) > 0 || asked.log.Leads(limited) == nil):
+		case a != nil && a.Problem == "" && (len(q.Edits)+len(q.Erase)+len(q.Migrate) > 0 || asked.Log.Leads(limited) == nil):
 			// Without a commit, only the log proves that this leader and its tasks are current.
 			return a, nil
 		case len(q.Edits) > 0 && (asked != nil || limited.Err() != nil):
@@ -195,8 +196,8 @@ func askOwners(ctx context.Context, h *jobHandle, atOnce int, scan func(ctx cont
 
 // askOnce is AskOwner for one attempt. The response is nil if no attempt is running or ctx ends. It
 // returns an error if the job is stopped.
-func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of *route, err error) {
-	r := h.link.current()
+func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of *tasklink.Route, err error) {
+	r := h.link.Route()
 	if h.holding() {
 		h.wake("its state was requested")
 		r = nil
@@ -208,7 +209,7 @@ func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer,
 		}
 		return nil, nil, err
 	}
-	return h.link.ask(ctx, r, *q), r, nil
+	return h.link.Ask(ctx, r, *q), r, nil
 }
 
 // spec returns a function's declaration in the current version.

@@ -57,17 +57,17 @@ func (o *observer) Timeline(ctx context.Context, h *jobHandle, function function
 // startCapture passes a watch to the running tasks, and reports whether the next invocation will be
 // captured. Tasks that start later get it through Watched.
 func startCapture(ctx context.Context, h *jobHandle, w *timeline.Watch) bool {
-	r := h.link.current()
+	r := h.link.Route()
 	if r == nil {
 		return h.holding()
 	}
-	if w.Confirmed(r.attempt) {
+	if w.Confirmed(r.Attempt) {
 		return true
 	}
-	answers := h.link.poll(ctx, r, wire.Query{Watch: &w.Request})
+	answers := h.link.Poll(ctx, r, wire.Query{Watch: &w.Request})
 	if answers == nil || slices.ContainsFunc(answers, func(a *wire.Answer) bool { return !a.Watching }) {
 		return false
 	}
-	w.Confirm(r.attempt)
+	w.Confirm(r.Attempt)
 	return true
 }
