@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 )
 
@@ -23,8 +24,8 @@ type checkpointer struct {
 	tasks  *taskSet
 
 	coordinator *coordinator.Coordinator // nil unless the phase is Active
-	compactor   compactor
-	sweeper     sweeper
+	compactor   manifests.Compactor
+	sweeper     manifests.Sweeper
 	starts      startGate
 
 	committed time.Time // of the last epoch
@@ -76,12 +77,12 @@ func (c *checkpointer) measure(e *coordinator.Epoch) {
 // maintain starts the compactions and the sweep that are due after a commit.
 func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 	at := c.store.head()
-	c.compactor.compact(at, warming, func(f *wire.Fold) { c.env.endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
-	if !c.sweeper.due() {
+	c.compactor.Compact(at, warming, func(f *wire.Fold) { c.env.endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
+	if !c.sweeper.Due() {
 		return
 	}
-	inUse := at.namesInUse(c.store.pinned, c.compactor.oldest(at), c.coordinator.LastTrigger())
-	sweep := c.sweeper.plan(c.store.manifests, at, &c.store.version().Job, inUse)
+	inUse := at.NamesInUse(c.store.pinned, c.compactor.Oldest(at), c.coordinator.LastTrigger())
+	sweep := c.sweeper.Plan(c.store.manifests, at, &c.store.version().Job, inUse)
 	c.env.background.Go(func() error {
 		if err := sweep(ctx); err != nil && ctx.Err() == nil {
 			c.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
@@ -91,7 +92,7 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 }
 
 func (c *checkpointer) complete(trigger uint64) {
-	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.folded(c.store.head()), EventTime: c.store.manifest.EventTime,
+	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.Folded(c.store.head()), EventTime: c.store.manifest.EventTime,
 		LettersFull: c.store.lettersFull() != ""})
 }
 
@@ -115,7 +116,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 // unpublishedThrough reports whether output of an epoch up to number may be unpublished.
 func (c *checkpointer) unpublishedThrough(number uint64) bool {
 	if c.coordinator == nil {
-		return c.store.manifest == nil || owes(c.store.manifest)
+		return c.store.manifest == nil || manifests.HasUnpublished(c.store.manifest)
 	}
 	oldest, _, ok := c.coordinator.OldestUnpublished()
 	return ok && oldest <= number

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -129,7 +130,7 @@ func (j *master) finishIdle(ctx context.Context) error {
 // leader fails at that write, and so cannot delete its successor's job.
 func (j *master) discard(ctx context.Context) error {
 	if j.store.manifest != nil {
-		if err := j.append(ctx, repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
+		if err := j.append(ctx, manifests.Repeat(j.store.manifest, time.Now()), lifecycle.DeleteFailed); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
@@ -40,7 +41,7 @@ func (j *master) facts() lifecycle.Facts {
 		Asleep: j.sleeper.asleep(), Blocked: j.upstream.blocked(),
 	}
 	if m := j.store.manifest; m != nil {
-		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, owes(m)
+		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, manifests.HasUnpublished(m)
 		f.OtherVersion, f.Attempted = m.Version != r.Current, c != nil && m.Version == c.version
 	}
 	return f
@@ -160,7 +161,7 @@ func (j *master) recordAttempt(ctx context.Context) error {
 		return err
 	}
 	j.status.waitingFor = ""
-	j.epochs.compactor.reset()
+	j.epochs.compactor.Reset()
 	return j.fire(ctx, lifecycle.AttemptRecorded)
 }
 
@@ -207,7 +208,7 @@ func (j *master) recordStop(ctx context.Context) error {
 	// next manifest number taken, or the job would run once more after it has stopped.
 	fence := j.store.version().Job.ScalesToZero() && j.store.claimedBy == 0 && j.store.manifest.Claim < j.store.record.Sequence
 	if j.store.manifest.Number > 0 && (fence || !j.store.manifest.Final || j.store.record.Discard && !j.store.manifest.Sent) {
-		last := settledManifest(j.store.manifest, time.Now())
+		last := manifests.Settled(j.store.manifest, time.Now())
 		last.Final, last.Sent = true, last.Sent || j.store.sent || j.store.record.Discard
 		if err := j.append(ctx, last, lifecycle.WriteFailed); err != nil {
 			return err

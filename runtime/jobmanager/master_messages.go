@@ -10,6 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -31,7 +32,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		j.notify(ctx, lifecycle.OutputPublished)
 		return err
 	case *wire.Folded:
-		j.epochs.compactor.compacted(m, j.log)
+		j.epochs.compactor.Compacted(m, j.log)
 	case *wire.Running:
 		return j.reported(ctx, from, m)
 	case *wire.Adopted:
@@ -102,7 +103,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 			j.events.note(eventlog.CheckpointFailed, a.Reason)
 			c.abort(a)
 		case coordinator.Settle:
-			if err := j.append(ctx, settledManifest(j.store.manifest, time.Now()), lifecycle.WriteFailed); err != nil {
+			if err := j.append(ctx, manifests.Settled(j.store.manifest, time.Now()), lifecycle.WriteFailed); err != nil {
 				return err
 			}
 			actions = append(actions, c.coordinator.Step(time.Now(), coordinator.Settled{})...)
@@ -119,7 +120,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
 	started, eventTime := time.Now(), j.store.manifest.EventTime
-	if err := j.append(ctx, nextManifest(j.store.manifest, e, j.epochs.compactor.takeCompacted(), started), lifecycle.WriteFailed); err != nil {
+	if err := j.append(ctx, manifests.Next(j.store.manifest, e, j.epochs.compactor.TakeCompacted(), started), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")

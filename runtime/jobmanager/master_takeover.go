@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -107,7 +108,7 @@ func (j *master) overwrite(ctx context.Context) error {
 			return errOvertaken
 		}
 		j.store.manifest, j.store.term = latest, j.store.manifests.Term()+1
-		if err = j.append(ctx, repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errOvertaken) {
+		if err = j.append(ctx, manifests.Repeat(latest, time.Now()), lifecycle.WriteFailed); !errors.Is(err, errOvertaken) {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -86,8 +87,8 @@ func (s *jobStore) created() { s.claimed, s.claimedWith = true, s.record.Sequenc
 // version returns the current version.
 func (s *jobStore) version() *registry.Version { return s.record.Version(s.record.Current) }
 
-func (s *jobStore) head() logHead {
-	return logHead{manifest: s.manifest, term: s.term, attempt: s.attempt}
+func (s *jobStore) head() manifests.Head {
+	return manifests.Head{Manifest: s.manifest, Term: s.term, Attempt: s.attempt}
 }
 
 // countQuota updates the job's use of its namespace's quota. A resume or a deployment ends a sleep
@@ -234,9 +235,9 @@ func (s *jobStore) confirmClaim(ctx context.Context) error {
 // published.
 func (s *jobStore) repeated() *checkpoint.Manifest {
 	if !s.settled {
-		return repeat(s.manifest, time.Now())
+		return manifests.Repeat(s.manifest, time.Now())
 	}
-	next := settledManifest(s.manifest, time.Now())
+	next := manifests.Settled(s.manifest, time.Now())
 	next.Sent = true
 	return next
 }
@@ -246,7 +247,7 @@ func (s *jobStore) nextAttempt() *checkpoint.Manifest {
 	s.attempt = wire.Attempt{Job: s.record.UID, Attempt: s.manifest.Attempt + 1}
 	next, job := s.repeated(), &s.version().Job
 	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
-	next.EventTime = resumeEventTime(next.EventTime, job)
+	next.EventTime = manifests.ResumeEventTime(next.EventTime, job)
 	next.Begin()
 	if job.State.Kind() != functions.DiskState { // only disk state outlives its attempt
 		next.Origins = nil
@@ -262,7 +263,7 @@ func (s *jobStore) takeOrphans() []checkpoint.Lane {
 		return nil
 	}
 	job := &s.version().Job
-	return orphans(s.manifest, job.Parallelism, jobspec.Clusters(job))
+	return manifests.Orphans(s.manifest, job.Parallelism, jobspec.Clusters(job))
 }
 
 // pendingOutput describes the committed output that is not known to be published.

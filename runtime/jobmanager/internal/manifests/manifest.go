@@ -1,10 +1,13 @@
-package jobmanager
+// Package manifests builds the next entry of a job's manifest log, and bounds the files that the
+// log refers to. The job's master writes the entries, and owns one [Compactor] and one [Sweeper].
+package manifests
 
 import (
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
@@ -14,16 +17,16 @@ import (
 // manifestFormat is the version of the manifest's fields that this coordinator writes.
 const manifestFormat = 1
 
-// repeat returns the manifest after m with the same content, as for a new term or attempt.
-func repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
+// Repeat returns the manifest after m with the same content, as for a new term or attempt.
+func Repeat(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 	next := *m
 	next.Format, next.Number, next.Time, next.Epoch = manifestFormat, m.Number+1, now, false
 	return &next
 }
 
-// nextManifest returns the manifest that commits an epoch. It keeps unpublished outboxes.
-func nextManifest(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
-	next := repeat(m, now)
+// Next returns the manifest that commits an epoch. It keeps unpublished outboxes.
+func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction, now time.Time) *checkpoint.Manifest {
+	next := Repeat(m, now)
 	next.Epoch, next.Sent = true, false
 	next.Totals = nextTotals(m, e)
 	next.EventTime = e.EventTime(m.EventTime)
@@ -72,9 +75,9 @@ func laneOf(output *wire.LaneOutput, file checkpoint.FileRef, owed []checkpoint.
 	return lane
 }
 
-// settledManifest returns the manifest that records that all output is published.
-func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
-	next := repeat(m, now)
+// Settled returns the manifest that records that all output is published.
+func Settled(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
+	next := Repeat(m, now)
 	next.Lanes = slices.Clone(m.Lanes)
 	for i := range next.Lanes {
 		next.Lanes[i].Published, next.Lanes[i].Outboxes = m.Number, nil
@@ -83,9 +86,9 @@ func settledManifest(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest
 	return next
 }
 
-// orphans returns the lanes whose task or cluster a new attempt lacks. Recovery must still fence
+// Orphans returns the lanes whose task or cluster a new attempt lacks. Recovery must still fence
 // them and publish their output.
-func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
+func Orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
 	var lanes []checkpoint.Lane
 	for _, lane := range m.Lanes {
 		if lane.Task >= parallelism || !clusters[lane.Cluster] {
@@ -95,12 +98,43 @@ func orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) 
 	return lanes
 }
 
-// owes reports whether a manifest lists outboxes that are not known to be published.
-func owes(m *checkpoint.Manifest) bool {
+// HasUnpublished reports whether a manifest lists outboxes that are not known to be published.
+func HasUnpublished(m *checkpoint.Manifest) bool {
 	for i := range m.Lanes {
 		if len(m.Lanes[i].Outboxes) > 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// nextTotals adds the records of an epoch to the totals of the previous manifest.
+func nextTotals(previous *checkpoint.Manifest, e *coordinator.Epoch) *checkpoint.Totals {
+	next := &checkpoint.Totals{}
+	add := func(t *checkpoint.Totals) {
+		if t == nil { // from an earlier release
+			t = &checkpoint.Totals{Incomplete: true}
+		}
+		next.Add(t)
+	}
+	if len(previous.Snapshots) > 0 {
+		add(previous.Totals)
+	}
+	for _, ack := range e.Acks {
+		add(ack.Totals)
+	}
+	return next
+}
+
+// ResumeEventTime returns the watermarks with which an attempt starts. If a job continues on
+// unbounded input after its bounded input has ended, they restart from those of the partitions.
+// Otherwise every further record would be late.
+func ResumeEventTime(e *checkpoint.EventTime, job *functions.Job) *checkpoint.EventTime {
+	unbounded := func(in functions.Ingress) bool {
+		return in.Bounded == nil && in.Watermark.Strategy != functions.WatermarkNone
+	}
+	if e == nil || e.Input != functions.EndOfTime || !slices.ContainsFunc(job.Ingresses, unbounded) {
+		return e
+	}
+	return &checkpoint.EventTime{Input: functions.NoWatermark, Senders: e.Senders, Late: e.Late, Outliers: e.Outliers}
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package manifests
 
 import (
 	"io"
@@ -16,16 +16,16 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 	const own = "jobs/ab12/"
 	storage := &checkpoint.MemoryStorage{}
 	log := checkpoint.OpenLog(storage, own)
-	at := logHead{
-		term: 7, attempt: wire.Attempt{Job: "ab12", Attempt: 4},
-		manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
+	at := Head{
+		Term: 7, Attempt: wire.Attempt{Job: "ab12", Attempt: 4},
+		Manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
 	}
 	pinned := map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true}
-	c := &compactor{fold: &compaction{started: 28}}
+	c := &Compactor{fold: &compaction{started: 28}}
 	if _, err := log.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := log.Append(t.Context(), at.manifest); err != nil {
+	if err := log.Append(t.Context(), at.Manifest); err != nil {
 		t.Fatal(err)
 	}
 	stay := strings.Fields(`
@@ -45,8 +45,8 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	inUse := at.namesInUse(pinned, c.oldest(at), 12) // trigger 12 is in progress
-	if err := new(sweeper).plan(log, at, &functions.Job{}, inUse)(t.Context()); err != nil {
+	inUse := at.NamesInUse(pinned, c.Oldest(at), 12) // trigger 12 is in progress
+	if err := new(Sweeper).Plan(log, at, &functions.Job{}, inUse)(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	left, err := storage.List(t.Context(), own)

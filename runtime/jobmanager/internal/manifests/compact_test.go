@@ -1,4 +1,4 @@
-package jobmanager
+package manifests
 
 import (
 	"fmt"
@@ -42,7 +42,7 @@ func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
 		"the join first": {[]*compaction{join, fold}, "base", "4-5 6"},
 	} {
 		m := &checkpoint.Manifest{Number: 7, Bases: refs("old"), Deltas: refs("1 2 3 4 5 6")}
-		next := nextManifest(m, &coordinator.Epoch{}, test.done, m.Time)
+		next := Next(m, &coordinator.Epoch{}, test.done, m.Time)
 		if names(next.Bases) != test.bases || names(next.Deltas) != test.deltas {
 			t.Errorf("%s: bases %s, deltas %s", what, names(next.Bases), names(next.Deltas))
 		}
@@ -52,19 +52,19 @@ func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
 func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 	for _, merge := range []bool{false, true} {
 		c := &compaction{name: "base/7-1-40-fold", merge: merge}
-		p := &compactor{}
+		p := &Compactor{}
 		if merge {
 			p.join = c
 		} else {
 			p.fold = c
 		}
-		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}}, discard)
-		p.compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"}, discard)
+		p.Compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}}, discard)
+		p.Compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"}, discard)
 		if p.fold != nil && p.fold.file != nil || p.join != nil && p.join.file != nil || p.fold == nil && p.join == nil {
 			t.Fatalf("merge %v: %+v, %+v", merge, p.fold, p.join)
 		}
-		p.compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}}, discard)
-		if done := p.takeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
+		p.Compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}}, discard)
+		if done := p.TakeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
 			t.Errorf("merge %v: %+v", merge, done)
 		}
 	}
@@ -72,13 +72,13 @@ func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &compactor{}
+		p := &Compactor{}
 		var folds, joins []int
 		for second := range 100 { // an epoch is committed in each, and whoever is asked for a fold or a join answers
-			p.compact(overdue, false, func(*wire.Fold) {})
+			p.Compact(overdue, false, func(*wire.Fold) {})
 			if p.fold != nil {
 				folds = append(folds, second)
-				p.compacted(&wire.Folded{Name: p.fold.name, Error: "no room"}, discard)
+				p.Compacted(&wire.Folded{Name: p.fold.name, Error: "no room"}, discard)
 			}
 			if p.join != nil {
 				joins = append(joins, second)
@@ -86,8 +86,8 @@ func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 				if len(joins) == 1 {
 					answer.Error = "no room"
 				}
-				p.compacted(answer, discard)
-				p.takeCompacted()
+				p.Compacted(answer, discard)
+				p.TakeCompacted()
 			}
 			time.Sleep(time.Second)
 		}
@@ -100,7 +100,7 @@ func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []*wire.Fold
-		new(compactor).compact(overdue, false, func(f *wire.Fold) { got = append(got, f) })
+		new(Compactor).Compact(overdue, false, func(f *wire.Fold) { got = append(got, f) })
 		if len(got) != 1 || got[0].Now != time.Now().UnixMilli() {
 			t.Errorf("%+v", got)
 		}
@@ -108,6 +108,6 @@ func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 }
 
 // overdue has too many deltas.
-var overdue = logHead{manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}}
+var overdue = Head{Manifest: &checkpoint.Manifest{Deltas: refs(strings.Repeat("delta ", 100))}}
 
 var discard = slog.New(slog.DiscardHandler)

@@ -1,4 +1,4 @@
-package jobmanager
+package manifests
 
 import (
 	"context"
@@ -15,24 +15,24 @@ import (
 // sweepEvery is the number of epochs between sweeps, each of which lists the job's directory.
 const sweepEvery = 64
 
-// sweeper deletes expired manifests and unreferenced files.
-type sweeper struct {
+// Sweeper deletes expired manifests and unreferenced files.
+type Sweeper struct {
 	sweeping   atomic.Bool
 	sinceSweep int // epochs
 }
 
-// due counts a committed epoch and reports whether it is time to sweep.
-func (s *sweeper) due() bool {
+// Due counts a committed epoch and reports whether it is time to sweep.
+func (s *Sweeper) Due() bool {
 	s.sinceSweep++
 	return s.sinceSweep >= planted.Limit(sweepEvery, 6) && !s.sweeping.Load()
 }
 
-// plan returns a sweep, which the caller must run and may run in the background. What it keeps is
+// Plan returns a sweep, which the caller must run and may run in the background. What it keeps is
 // fixed now: a savepoint that begins meanwhile reads later manifests.
-func (s *sweeper) plan(log *checkpoint.Log, at logHead, job *functions.Job, inUse func(name string) bool) func(context.Context) error {
+func (s *Sweeper) Plan(log *checkpoint.Log, at Head, job *functions.Job, inUse func(name string) bool) func(context.Context) error {
 	s.sweeping.Store(true)
 	s.sinceSweep = 0
-	newest, retain, age := at.manifest.Number, uint64(max(job.Checkpoints.Retain, 1)), job.Checkpoints.RetainFor
+	newest, retain, age := at.Manifest.Number, uint64(max(job.Checkpoints.Retain, 1)), job.Checkpoints.RetainFor
 	oldest := newest + 1 - min(retain, newest)
 	return func(ctx context.Context) error {
 		defer s.sweeping.Store(false)
@@ -50,8 +50,8 @@ func (s *sweeper) plan(log *checkpoint.Log, at logHead, job *functions.Job, inUs
 // abandoned matches the files that failed epochs, compactions and attempts may have left;
 // namesInUse then protects those still needed. Files of a later term or attempt belong to a new
 // leader.
-func (at logHead) abandoned() func(name string) bool {
-	own, term, attempt := registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt
+func (at Head) abandoned() func(name string) bool {
+	own, term, attempt := registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt
 	return func(name string) bool {
 		for _, directory := range []string{"data/", "base/"} {
 			if of, by, ok := makerOf(name, own+directory); ok {
@@ -62,12 +62,12 @@ func (at logHead) abandoned() func(name string) bool {
 	}
 }
 
-// namesInUse matches the files that are pinned or that a future manifest may list. This includes
+// NamesInUse matches the files that are pinned or that a future manifest may list. This includes
 // the segments that an adopted attempt spilled under an earlier term.
-func (at logHead) namesInUse(pinned map[*checkpoint.Manifest]bool, oldestCompaction, undecided uint64) func(name string) bool {
-	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt)
-	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt)
-	spill, term, attempt := registry.FilesPrefix(at.attempt.Job)+"spill/", at.term, at.attempt.Attempt
+func (at Head) NamesInUse(pinned map[*checkpoint.Manifest]bool, oldestCompaction, undecided uint64) func(name string) bool {
+	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt)
+	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt)
+	spill, term, attempt := registry.FilesPrefix(at.Attempt.Job)+"spill/", at.Term, at.Attempt.Attempt
 	wanted := map[string]bool{}
 	for m := range pinned {
 		for _, ref := range m.Files() {

@@ -1,4 +1,4 @@
-package jobmanager
+package manifests
 
 import (
 	"fmt"
@@ -53,53 +53,53 @@ func (c *compaction) replace(bases, deltas []checkpoint.FileRef) (newBases, newD
 	return []checkpoint.FileRef{*c.file}, newDeltas
 }
 
-// logHead is the latest manifest of a job, with the term and attempt that write the next one.
-type logHead struct {
-	manifest *checkpoint.Manifest
-	term     uint64
-	attempt  wire.Attempt
+// Head is the latest manifest of a job, with the term and attempt that write the next one.
+type Head struct {
+	Manifest *checkpoint.Manifest
+	Term     uint64
+	Attempt  wire.Attempt
 }
 
-// compactor schedules the compaction of checkpoint files, which a TaskManager performs. A fold is a
+// Compactor schedules the compaction of checkpoint files, which a TaskManager performs. A fold is a
 // full compaction into a new base, and a join merges deltas.
-type compactor struct {
+type Compactor struct {
 	fold, join           *compaction // in progress, or finished and not yet in a manifest
 	foldAfter, joinAfter time.Time   // earliest retries after a failure
 	foldPause            time.Duration
 }
 
-// reset abandons the compactions of the previous attempt.
-func (p *compactor) reset() { p.fold, p.join = nil, nil }
+// Reset abandons the compactions of the previous attempt.
+func (p *Compactor) Reset() { p.fold, p.join = nil, nil }
 
-// compact starts a fold if the deltas are too large, and a join if there are too many. One of each
+// Compact starts a fold if the deltas are too large, and a join if there are too many. One of each
 // may run at a time, on different deltas. A fold takes all deltas, so it waits for a join or a
 // warm-up.
-func (p *compactor) compact(at logHead, warming bool, send func(*wire.Fold)) {
+func (p *Compactor) Compact(at Head, warming bool, send func(*wire.Fold)) {
 	now := time.Now()
-	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(at.manifest) || at.borrows()) {
-		p.fold = at.request(send, at.manifest.Deltas, false)
+	if p.fold == nil && p.join == nil && !warming && !now.Before(p.foldAfter) && (checkpoint.FoldNeeded(at.Manifest) || at.borrows()) {
+		p.fold = at.request(send, at.Manifest.Deltas, false)
 	}
 	folding := 0 // leading deltas that the fold covers
 	if p.fold != nil {
 		folding = len(p.fold.deltas)
 	}
-	if joined := checkpoint.MergeNeeded(at.manifest, folding); joined != nil && p.join == nil && !now.Before(p.joinAfter) {
+	if joined := checkpoint.MergeNeeded(at.Manifest, folding); joined != nil && p.join == nil && !now.Before(p.joinAfter) {
 		p.join = at.request(send, joined, true)
 	}
 }
 
-// folded returns the last epoch whose changes are in a base or are being folded into one.
-func (p *compactor) folded(at logHead) uint64 {
-	last := checkpoint.Latest(at.manifest.Bases)
+// Folded returns the last epoch whose changes are in a base or are being folded into one.
+func (p *Compactor) Folded(at Head) uint64 {
+	last := checkpoint.Latest(at.Manifest.Bases)
 	if p.fold != nil {
 		last = max(last, checkpoint.Latest(p.fold.deltas))
 	}
 	return last
 }
 
-// oldest returns the manifest number at which the oldest unfinished compaction may have started.
-func (p *compactor) oldest(at logHead) uint64 {
-	oldest := at.manifest.Number
+// Oldest returns the manifest number at which the oldest unfinished compaction may have started.
+func (p *Compactor) Oldest(at Head) uint64 {
+	oldest := at.Manifest.Number
 	for _, c := range []*compaction{p.fold, p.join} {
 		if c != nil {
 			oldest = min(oldest, c.started)
@@ -109,29 +109,29 @@ func (p *compactor) oldest(at logHead) uint64 {
 }
 
 // borrows reports whether the job still uses files of its origin savepoint. A fold copies them.
-func (at logHead) borrows() bool {
-	own := registry.FilesPrefix(at.attempt.Job)
-	return slices.ContainsFunc(at.manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
+func (at Head) borrows() bool {
+	own := registry.FilesPrefix(at.Attempt.Job)
+	return slices.ContainsFunc(at.Manifest.Bases, func(ref checkpoint.FileRef) bool { return !strings.HasPrefix(ref.Name, own) })
 }
 
-func (at logHead) request(send func(*wire.Fold), deltas []checkpoint.FileRef, merge bool) *compaction {
+func (at Head) request(send func(*wire.Fold), deltas []checkpoint.FileRef, merge bool) *compaction {
 	kind := "fold"
 	if merge {
 		kind = "join"
 	}
 	c := &compaction{
-		deltas: slices.Clone(deltas), merge: merge, started: at.manifest.Number,
-		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(at.attempt.Job), at.term, at.attempt.Attempt, at.manifest.Number, kind),
+		deltas: slices.Clone(deltas), merge: merge, started: at.Manifest.Number,
+		name: fmt.Sprintf("%sbase/%d-%d-%d-%s", registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt, at.Manifest.Number, kind),
 	}
 	send(&wire.Fold{
-		Attempt: at.attempt, Name: c.name,
-		Bases: at.manifest.Bases, Deltas: c.deltas, Groups: at.manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: at.manifest.InlineOf(c.deltas),
+		Attempt: at.Attempt, Name: c.name,
+		Bases: at.Manifest.Bases, Deltas: c.deltas, Groups: at.Manifest.KeyGroups, Merge: merge, Now: time.Now().UnixMilli(), Inline: at.Manifest.InlineOf(c.deltas),
 	})
 	return c
 }
 
-// compacted keeps a result for the next manifest, or schedules a retry.
-func (p *compactor) compacted(f *wire.Folded, log *slog.Logger) {
+// Compacted keeps a result for the next manifest, or schedules a retry.
+func (p *Compactor) Compacted(f *wire.Folded, log *slog.Logger) {
 	c := &p.fold
 	if f.Merge {
 		c = &p.join
@@ -154,8 +154,8 @@ func (p *compactor) compacted(f *wire.Folded, log *slog.Logger) {
 	p.fold, p.foldAfter = nil, time.Now().Add(p.foldPause)
 }
 
-// takeCompacted removes and returns the finished compactions, the fold first.
-func (p *compactor) takeCompacted() (done []*compaction) {
+// TakeCompacted removes and returns the finished compactions, the fold first.
+func (p *Compactor) TakeCompacted() (done []*compaction) {
 	for _, c := range []**compaction{&p.fold, &p.join} {
 		if *c != nil && (*c).file != nil {
 			done = append(done, *c)
