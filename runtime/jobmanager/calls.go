@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -104,8 +105,8 @@ func (c *calls) lapse(now time.Time) bool {
 	return due
 }
 
-// attemptEnded fails the calls that were sent to an attempt.
-func (d *dispatcher) attemptEnded(attempt wire.Attempt) {
+// AttemptEnded fails the calls that were sent to an attempt.
+func (d *dispatcher) AttemptEnded(attempt wire.Attempt) {
 	d.calls.giveUp(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
 }
 
@@ -139,8 +140,8 @@ func (d *dispatcher) Call(ctx context.Context, call *router.Call) (router.Answer
 }
 
 // turnAway returns the response to a call of a job without tasks.
-func turnAway(h *jobHandle, function string) router.Answer {
-	if rests := h.stoppedProblem(); rests != nil {
+func turnAway(h *master.Handle, function string) router.Answer {
+	if rests := h.StoppedProblem(); rests != nil {
 		return router.Answer{Status: rests.Status, Problem: rests}
 	}
 	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
@@ -159,7 +160,7 @@ func (d *dispatcher) wrap(next router.Dispatch) router.Dispatch {
 		if err != nil || !foundNoTask(answer.Problem) {
 			return answer, err
 		}
-		if !d.jobs.loaded() {
+		if !d.jobs.Loaded() {
 			return starting(), nil
 		}
 		if h := d.jobs.owner(call); h != nil {

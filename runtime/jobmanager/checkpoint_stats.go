@@ -8,5 +8,5 @@ func (m Manager) CheckpointStats(_ context.Context, name string) (CheckpointStat
 	if err != nil {
 		return CheckpointStats{}, err
 	}
-	return h.metrics.Checkpoints(), nil
+	return h.Metrics.Checkpoints(), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -49,14 +50,14 @@ type OutboxView struct {
 }
 
 // kept reads a retained manifest of a job.
-func kept(ctx context.Context, h *jobHandle, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
-	info, err := h.inspect(ctx)
+func kept(ctx context.Context, h *master.Handle, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	c, err := info.Log.Get(ctx, number)
 	if errors.Is(err, checkpoint.ErrNotExist) {
-		err = unknownCheckpoint(h.name, number)
+		err = unknownCheckpoint(h.Name, number)
 	}
 	return info.Log, c, err
 }
@@ -153,7 +154,7 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 	if err != nil {
 		return CheckpointView{}, err
 	}
-	_, release, err := h.pin(ctx, c)
+	_, release, err := h.Pin(ctx, c)
 	if err != nil {
 		return CheckpointView{}, err
 	}

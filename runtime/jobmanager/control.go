@@ -12,18 +12,15 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// readLimit bounds a state read, which waits for one commit.
-const readLimit = 10 * time.Second
-
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
 	for _, h := range m.jobs.all() {
-		if shadow.IsFork(h.name) {
+		if shadow.IsFork(h.Name) {
 			continue
 		}
-		v, err := h.listed(ctx)
-		if h.gone(err) {
+		v, err := h.ListView(ctx)
+		if h.Gone(err) {
 			continue
 		}
 		if err != nil {
@@ -41,12 +38,12 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 	if err != nil {
 		return JobView{}, err
 	}
-	h.history.AwaitLoaded(ctx)
-	view, err := h.job(ctx)
+	h.History.AwaitLoaded(ctx)
+	view, err := h.View(ctx)
 	if err != nil || view.State != Running {
 		return view, err
 	}
-	view.Schedules = api.NewScheduleViews(h.specification().Schedules, time.Now())
+	view.Schedules = api.NewScheduleViews(h.Spec().Schedules, time.Now())
 	return view, nil
 }
 
@@ -90,8 +87,8 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	if err != nil {
 		return nil, err
 	}
-	answers := h.stats(ctx)
-	info, err := h.inspect(ctx)
+	answers := h.Stats(ctx)
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -132,10 +129,10 @@ func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bo
 		return nil, err
 	}
 	if wait {
-		h.history.Await(ctx, h.done(), after)
+		h.History.Await(ctx, h.Done(), after)
 	}
-	h.history.Flush(ctx)
-	events, ok := h.history.After(after)
+	h.History.Flush(ctx)
+	events, ok := h.History.After(after)
 	if !ok {
 		return nil, status.UnknownJob(name)
 	}
@@ -159,7 +156,7 @@ func (m *Manager) JobIDs(ctx context.Context) (ids []string, _ error) {
 		return nil, err
 	}
 	for _, h := range m.jobs.all() {
-		ids = append(ids, h.name)
+		ids = append(ids, h.Name)
 	}
 	return ids, nil
 }
@@ -170,5 +167,5 @@ func (m *Manager) NamespaceOf(_ context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return h.specification().Namespace, nil
+	return h.Spec().Namespace, nil
 }

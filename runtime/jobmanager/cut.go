@@ -2,14 +2,13 @@ package jobmanager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -40,45 +39,28 @@ type cut struct {
 }
 
 // cut opens a checkpoint by number, a savepoint by name, or the last checkpoint if at is empty.
-func (r *snapshotReader) cut(ctx context.Context, h *jobHandle, at string) (*cut, error) {
+func (r *snapshotReader) cut(ctx context.Context, h *master.Handle, at string) (*cut, error) {
 	number, err := strconv.ParseUint(at, 10, 64)
 	if at != "" && err != nil {
 		return r.savedCut(ctx, h, at)
 	}
-	c := &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: jobspec.Windows(h.specification())}}
+	c := &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: jobspec.Windows(h.Spec())}}
 	if at == "" {
-		c.Lookups = h.lookups
-		c.Manifest, c.Dictionary, c.release, err = h.pinLatest(ctx)
+		c.Lookups = h.Lookups
+		c.Manifest, c.Dictionary, c.release, err = h.PinLatest(ctx)
 		return c, err
 	}
 	var log *checkpoint.Log
 	if log, c.Manifest, err = kept(ctx, h, number); err != nil {
 		return nil, err
 	}
-	c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.name, number, err) }
-	c.Dictionary, c.release, err = h.pin(ctx, c.Manifest)
+	c.Missing = func(ctx context.Context, err error) error { return swept(ctx, log, h.Name, number, err) }
+	c.Dictionary, c.release, err = h.Pin(ctx, c.Manifest)
 	return c, err
 }
 
-// lastCommitted returns the newest manifest. After a failed write, as on a full disk, only the
-// storage knows which one that is.
-func lastCommitted(ctx context.Context, s *jobStore) (*checkpoint.Manifest, error) {
-	if s.manifest != nil {
-		return s.manifest, nil
-	}
-	log := checkpoint.OpenLog(s.env.Storage, registry.FilesPrefix(s.record.UID))
-	m, err := log.Latest(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if m == nil {
-		return nil, errors.New("none has been written yet")
-	}
-	return m, log.Sync(ctx) // the failed write may be visible but not durable
-}
-
 // savedCut opens a savepoint of the job, or the one that it was started from.
-func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string) (*cut, error) {
+func (r *snapshotReader) savedCut(ctx context.Context, h *master.Handle, name string) (*cut, error) {
 	s, release, err := r.savepoints.Open(ctx, name)
 	if err != nil {
 		return nil, err
@@ -88,13 +70,13 @@ func (r *snapshotReader) savedCut(ctx context.Context, h *jobHandle, name string
 		release()
 		return nil, err
 	}
-	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: jobspec.Windows(h.specification())}, release: release}, nil
+	return &cut{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: jobspec.Windows(h.Spec())}, release: release}, nil
 }
 
 // related returns the current names of a savepoint's states. It refuses a savepoint whose state IDs
 // or key groups differ from the job's.
-func related(ctx context.Context, h *jobHandle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
-	info, err := h.inspect(ctx)
+func related(ctx context.Context, h *master.Handle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return names, err
 	}
@@ -103,11 +85,11 @@ func related(ctx context.Context, h *jobHandle, s *checkpoint.Savepoint) (names 
 		return names, nil
 	}
 	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
-		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.name))
+		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.Name))
 }
 
 // committedState reads the state of a key out of the storage, unless its task knows the same.
-func (m *Manager) committedState(ctx context.Context, h *jobHandle, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
+func (m *Manager) committedState(ctx context.Context, h *master.Handle, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
 	if at == "" {
 		if view, known := knownState(ctx, h, wire.Query{Function: function, Key: []byte(key)}); known {
 			return view, nil

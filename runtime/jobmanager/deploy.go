@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -54,7 +55,7 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		if err != nil {
 			return DeployedView{}, err
 		}
-		return h.revive(ctx, plan.view)
+		return h.Revive(ctx, plan.view)
 	}
 	release, err := d.proposeUse(job, current != nil)
 	if err != nil {
@@ -69,42 +70,17 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 	if err != nil {
 		return DeployedView{}, deleted
 	}
-	deployed, err := h.deploy(ctx, plan.view, func(r *registry.Record) (*registry.Version, error) {
+	deployed, err := h.Deploy(ctx, plan.view, func(r *registry.Record) (*registry.Version, error) {
 		err := options.outdated(r)
 		if err == nil && (plan.next.Number <= r.Latest() || !plan.current(r)) {
 			err = status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job came first", "check the job with weir jobs, then deploy again")
 		}
 		return plan.next, err
 	})
-	if h.gone(err) {
+	if h.Gone(err) {
 		err = deleted
 	}
 	return deployed, err
-}
-
-// revive restarts a failed job that is deployed again unchanged, because the upload may have
-// repaired its modules.
-func (h *jobHandle) revive(ctx context.Context, view DeployedView) (DeployedView, error) {
-	err := h.change(ctx, func(ctx context.Context, j *master) error {
-		if err := j.alive(ctx); err != nil {
-			return err
-		}
-		if j.life.Phase() != lifecycle.Idle || j.store.record.Desired != lifecycle.WantRunning || j.store.record.Current != view.Version {
-			return nil
-		}
-		if j.life.State() == Sleeping || j.life.Blocked() {
-			return nil
-		}
-		view.Unchanged, view.Restarted, view.Checkpoint, j.status.lastError = false, true, 0, ""
-		if j.store.manifest != nil {
-			view.Checkpoint = j.store.manifest.Number
-		}
-		return j.resume(ctx)
-	})
-	if err != nil { // the master may still be writing to view
-		return DeployedView{}, err
-	}
-	return view, nil
 }
 
 // deployer creates jobs and their versions. Scaling, rolling back and promoting a shadow are all
@@ -136,20 +112,20 @@ type deployer struct {
 // deployJobs finds jobs, and checks and reserves the names that a version needs.
 type deployJobs interface {
 	checkReady() error
-	find(name string) (*jobHandle, error)
-	inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error)
+	find(name string) (*master.Handle, error)
+	inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
 	current(ctx context.Context, name string) (*registry.Record, error)
 	checkUpstream(*functions.Job, *registry.Record) error
 	vacant(context.Context, *functions.Job) error
 	propose(*functions.Job) (release func(), err error)
 	keepUnmade(*registry.Record)
-	add(*jobHandle)
+	add(*master.Handle)
 }
 
 // masterFactory builds the master of a new or stored job.
 type masterFactory interface {
-	create(*registry.Record) *jobHandle
-	load(*registry.Record) *jobHandle
+	Create(*registry.Record) *master.Handle
+	Load(*registry.Record) *master.Handle
 }
 
 // deployQuotas checks and reserves a job's share of its namespace's quota.
@@ -192,7 +168,7 @@ func (d *deployer) create(ctx context.Context, plan *plan) (DeployedView, error)
 	if err != nil {
 		return DeployedView{}, err
 	}
-	return h.deployFirst(ctx, plan.view, d.jobs.add)
+	return h.DeployFirst(ctx, plan.view, d.jobs.add)
 }
 
 // createFork creates one of a shadow's jobs. It stays stopped until its first round.
@@ -208,7 +184,7 @@ func (d *deployer) createFork(ctx context.Context, fork *functions.Job, names *f
 }
 
 // register writes a job's first record. The caller must add the job to the directory.
-func (d *deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*jobHandle, error) {
+func (d *deployer) register(ctx context.Context, first *registry.Version, from *registry.Origin) (*master.Handle, error) {
 	above, err := d.registry.Vacate(ctx, first.Job.Name)
 	if errors.Is(err, checkpoint.ErrExists) && d.leader.Elected {
 		return nil, d.pickUp(ctx, first.Job.Name, err)
@@ -227,7 +203,7 @@ func (d *deployer) register(ctx context.Context, first *registry.Version, from *
 		d.jobs.keepUnmade(r)
 		return nil, err
 	}
-	return d.masters.create(r), nil
+	return d.masters.Create(r), nil
 }
 
 // pickUp takes over a job that the previous leader created after this one loaded the registry.
@@ -239,7 +215,7 @@ func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
 	if r == nil || r.Deleted {
 		return cause
 	}
-	d.jobs.add(d.masters.load(r))
+	d.jobs.add(d.masters.Load(r))
 	return status.Error(status.Conflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 

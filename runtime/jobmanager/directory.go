@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -24,32 +25,32 @@ type directory struct {
 	owners   owners
 
 	mu       sync.Mutex // guards the fields below; no other lock is taken under it
-	byName   map[string]*jobHandle
-	byUID    map[string]*jobHandle
+	byName   map[string]*master.Handle
+	byUID    map[string]*master.Handle
 	proposal map[string][]ownedFunction         // functions of the deployments in progress, by job
-	reserved map[*jobHandle][]ownedFunction     // functions of both versions during a rollout
+	reserved map[*master.Handle][]ownedFunction // functions of both versions during a rollout
 	unmade   map[ownedFunction]*registry.Record // first records whose write failed but may have taken effect
-	start    func(*jobHandle)                   // nil once Run is ending
+	start    func(*master.Handle)               // nil once Run is ending
 	stopping bool
 }
 
 // newDirectory returns an empty directory.
 func newDirectory(records *registry.Registry) *directory {
 	return &directory{
-		registry: records, ready: make(chan struct{}), byName: map[string]*jobHandle{}, byUID: map[string]*jobHandle{},
-		proposal: map[string][]ownedFunction{}, reserved: map[*jobHandle][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
+		registry: records, ready: make(chan struct{}), byName: map[string]*master.Handle{}, byUID: map[string]*master.Handle{},
+		proposal: map[string][]ownedFunction{}, reserved: map[*master.Handle][]ownedFunction{}, unmade: map[ownedFunction]*registry.Record{},
 	}
 }
 
 // runWith sets the function that starts the master of an added job.
-func (d *directory) runWith(start func(*jobHandle)) {
+func (d *directory) runWith(start func(*master.Handle)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.start = start
 }
 
-// loaded reports whether all stored jobs have been added.
-func (d *directory) loaded() bool {
+// Loaded reports whether all stored jobs have been added.
+func (d *directory) Loaded() bool {
 	select {
 	case <-d.ready:
 		return true
@@ -69,57 +70,57 @@ func (d *directory) refuseNewWork() {
 func (d *directory) accepting() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.stopping && d.loaded()
+	return !d.stopping && d.Loaded()
 }
 
 // add registers a job and starts its master. If Run is ending, the job is left to the next
 // JobManager.
-func (d *directory) add(h *jobHandle) {
+func (d *directory) add(h *master.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.byName[h.name], d.byUID[h.uid] = h, h
-	maps.DeleteFunc(d.unmade, func(_ ownedFunction, r *registry.Record) bool { return r.Name == h.name })
+	d.byName[h.Name], d.byUID[h.Uid] = h, h
+	maps.DeleteFunc(d.unmade, func(_ ownedFunction, r *registry.Record) bool { return r.Name == h.Name })
 	d.owners.changes.Add(1)
 	if d.start == nil {
-		h.abandon()
+		h.Abandon()
 		return
 	}
 	d.start(h)
 }
 
-// forget removes a deleted job.
-func (d *directory) forget(h *jobHandle) {
+// Remove removes a deleted job.
+func (d *directory) Remove(h *master.Handle) {
 	d.mu.Lock()
-	delete(d.byName, h.name)
-	delete(d.byUID, h.uid)
+	delete(d.byName, h.Name)
+	delete(d.byUID, h.Uid)
 	delete(d.reserved, h)
 	d.mu.Unlock()
 	d.owners.changes.Add(1)
 }
 
-// get returns the job with a name, or nil.
-func (d *directory) get(name string) *jobHandle {
+// Get returns the job with a name, or nil.
+func (d *directory) Get(name string) *master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.byName[name]
 }
 
 // withUID returns the job with a UID, or nil.
-func (d *directory) withUID(uid string) *jobHandle {
+func (d *directory) withUID(uid string) *master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.byUID[uid]
 }
 
 // all returns the jobs, sorted by name.
-func (d *directory) all() []*jobHandle {
+func (d *directory) all() []*master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make([]*jobHandle, 0, len(d.byName))
+	all := make([]*master.Handle, 0, len(d.byName))
 	for _, h := range d.byName {
 		all = append(all, h)
 	}
-	slices.SortFunc(all, func(a, b *jobHandle) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(all, func(a, b *master.Handle) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -136,27 +137,27 @@ func (d *directory) current(ctx context.Context, name string) (*registry.Record,
 }
 
 // find returns the job with a name, or an error for the client.
-func (d *directory) find(name string) (*jobHandle, error) {
-	if h := d.get(name); h != nil {
+func (d *directory) find(name string) (*master.Handle, error) {
+	if h := d.Get(name); h != nil {
 		return h, nil
 	}
 	return nil, status.UnknownJob(name)
 }
 
 // inspect returns the job with a name, and its state.
-func (d *directory) inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error) {
+func (d *directory) inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error) {
 	h, err := d.find(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	info, err := h.inspect(ctx)
+	info, err := h.Inspect(ctx)
 	return h, info, err
 }
 
 // metrics returns the measurements of all jobs.
 func (d *directory) metrics() (all []*metrics.Job) {
 	for _, h := range d.all() {
-		all = append(all, h.metrics)
+		all = append(all, h.Metrics)
 	}
 	return all
 }
@@ -174,7 +175,7 @@ func (d *directory) awaitLoaded(ctx context.Context) {
 
 // checkReady returns an error for the client until all stored jobs have been added.
 func (d *directory) checkReady() error {
-	if !d.loaded() {
+	if !d.Loaded() {
 		return status.Error(status.Unavailable, "starting", "weir is starting", "the jobs are being loaded; try again in a moment")
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
@@ -30,18 +31,18 @@ type dispatchConfig struct {
 	resources       string // endpoint of the ResourceManager
 	remoteResources bool   // that runs in another process
 	jobs            dispatchJobs
-	collect         func(*jobHandle, *wire.Answer) // sees each response before its query does
+	collect         func(*master.Handle, *wire.Answer) // sees each response before its query does
 	webhook         func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
 }
 
 // dispatchJobs finds the recipient of a message or call. A method returns nil if there is none.
 type dispatchJobs interface {
-	loaded() bool
+	Loaded() bool
 	accepting() bool
-	all() []*jobHandle
-	withUID(uid string) *jobHandle
-	inNamespace(namespace, name string) *jobHandle
-	owner(*router.Call) *jobHandle
+	all() []*master.Handle
+	withUID(uid string) *master.Handle
+	InNamespace(namespace, name string) *master.Handle
+	owner(*router.Call) *master.Handle
 }
 
 // newDispatcher returns a Dispatcher. The caller passes it the endpoint's messages.
@@ -62,7 +63,7 @@ func (d *dispatcher) route(r wire.Received) {
 		if r.From == d.resources {
 			d.surveys.lost()
 			for _, h := range d.jobs.all() {
-				h.resourcesLost()
+				h.ResourcesLost()
 			}
 		}
 		d.lost(r.From)
@@ -70,7 +71,7 @@ func (d *dispatcher) route(r wire.Received) {
 	case *wire.Here:
 		if d.remoteResources && r.From == d.resources {
 			for _, h := range d.jobs.all() {
-				h.resourcesConnected()
+				h.ResourcesConnected()
 			}
 		}
 		return
@@ -98,15 +99,15 @@ func (d *dispatcher) route(r wire.Received) {
 	if a, ok := r.Message.(*wire.Answer); ok {
 		a.TaskManager = r.From
 		d.collect(h, a)
-		h.link.Deliver(a)
+		h.Tasks.Deliver(a)
 		return
 	}
-	h.deliver(r.From, r.Message)
+	h.Deliver(r.From, r.Message)
 }
 
 func (d *dispatcher) lost(taskManager string) {
 	for _, h := range d.jobs.all() {
-		h.taskManagerLost(taskManager)
+		h.TaskManagerLost(taskManager)
 	}
 }
 
@@ -121,7 +122,7 @@ func (d *dispatcher) leaves(taskManager string) {
 		}
 	}
 	for _, h := range all {
-		h.vacate(taskManager, free)
+		h.Vacate(taskManager, free)
 	}
 	free()
 }
@@ -143,10 +144,10 @@ func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id ui
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
 		return 0
 	}
-	if h.holding() {
+	if h.Holding() {
 		return d.hold(h, call, respond)
 	}
-	r := h.link.Route()
+	r := h.Tasks.Route()
 	if r == nil {
 		respond(turnAway(h, call.Type))
 		return 0

@@ -23,17 +23,17 @@ func (m *Manager) Drain(ctx context.Context) error {
 	m.jobs.refuseNewWork()
 	left := m.jobs.all()
 	for _, h := range left {
-		h.drain()
+		h.Drain()
 	}
 	notice := time.NewTimer(drainNotice)
 	defer notice.Stop()
 	for len(left) > 0 {
 		select {
-		case <-left[0].done(): // stopped, or deleted meanwhile
+		case <-left[0].Done(): // stopped, or deleted meanwhile
 			left = left[1:]
 		case <-notice.C:
 			for _, h := range left {
-				h.logHoldup(drainLimit)
+				h.LogHoldup(drainLimit)
 			}
 		case <-ctx.Done():
 			m.config.Log.Warn("timed out waiting for final checkpoints; those jobs will resume from their last checkpoint without data loss", "limit", drainLimit)
@@ -49,6 +49,6 @@ func (d *directory) flushHistories(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, eventlog.FlushTimeout)
 	defer cancel()
 	for _, h := range d.all() {
-		h.history.Flush(ctx)
+		h.History.Flush(ctx)
 	}
 }

@@ -2,13 +2,10 @@ package jobmanager
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -34,11 +31,11 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	if err != nil {
 		return dropped, err
 	}
-	freed, err := h.freeState(ctx, functions.StateKey{Function: function, State: state}, by)
+	freed, err := h.FreeState(ctx, functions.StateKey{Function: function, State: state}, by)
 	if err != nil {
 		return dropped, err
 	}
-	anybody := h.specification().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
+	anybody := h.Spec().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
 	c, err := m.snapshots.cut(ctx, h, "")
 	if err != nil {
 		return dropped, err
@@ -75,43 +72,4 @@ func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
 		}
 	}
 	return values
-}
-
-// settledVersion returns an error if the job is stopped, or another version may still be running.
-func settledVersion(j *master, advice string) error {
-	if rests := j.status.stoppedProblem(); rests != nil {
-		return rests
-	}
-	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
-		return status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", advice)
-	}
-	return nil
-}
-
-func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
-	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
-		return nil, nil, err
-	}
-	r := *j.store.record
-	latest := *r.Dictionary()
-	if r.Version(r.Current).Job.Declares(state) {
-		return latest.Dropped(state), status.Error(status.Conflict, "state-in-use", "the state is in use", fmt.Sprintf(
-			"version %d declares state %q of %s; deploy one without it first", r.Current, state.State, state.Function)), nil
-	}
-	if slices.Contains(latest.States, state) {
-		r.Versions = slices.Clone(r.Versions)
-		for i := range r.Versions { // whichever the next one takes its names from
-			r.Versions[i].Dictionary = r.Versions[i].Dictionary.Drop(state)
-		}
-		if err := j.save(ctx, &r); err != nil {
-			return nil, nil, err
-		}
-		j.events.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, requested by %s", state.State, state.Function, by))
-		latest = *r.Dictionary()
-	}
-	if ids = latest.Dropped(state); len(ids) == 0 {
-		return nil, nil, status.Error(status.NotFound, "unknown-state", "no such state",
-			fmt.Sprintf("job %s has never declared state %q of %s", j.name, state.State, state.Function))
-	}
-	return ids, nil, nil
 }

@@ -30,10 +30,10 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err != nil {
 		return StateView{}, err
 	}
-	if h.isRemote(function) {
+	if h.IsRemote(function) {
 		return editRemoteState(ctx, m, name, function, key, edit)
 	}
-	spec, err := h.spec(function)
+	spec, err := h.Function(function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -47,7 +47,7 @@ func (m *Manager) EditState(ctx context.Context, name string, function functions
 	if err != nil {
 		return StateView{}, err
 	}
-	if err := h.enter(ctx, edit.event(function, key, edits)); err != nil {
+	if err := h.RecordEdit(ctx, edit.event(function, key, edits)); err != nil {
 		return StateView{}, err
 	}
 	view, err := currentState(ctx, h, wire.Query{Function: function, Key: []byte(key), Edits: edits})
@@ -112,42 +112,6 @@ func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.
 		kind = eventlog.StateDeleted
 	}
 	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, requested by %s", strings.Join(names, ", "), function, key, e.By)}
-}
-
-// enter durably adds an event to the job's history. It also logs it, because the history is
-// bounded.
-func (h *jobHandle) enter(ctx context.Context, e Event) error {
-	err := h.change(ctx, func(ctx context.Context, j *master) error {
-		if rests := j.status.stoppedProblem(); rests != nil {
-			return rests
-		}
-		if err := j.claim(ctx); err != nil { // only the job's owner stores events
-			return err
-		}
-		j.events.note(e.Kind, e.Detail)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if _, err := h.inspect(ctx); err != nil { // the event is appended at the end of that turn
-		return err
-	}
-	if !h.history.Sync(ctx) {
-		return status.Error(status.Unavailable, "edit-not-recorded", "cannot record the edit in the job's events",
-			fmt.Sprintf("cannot write the events of job %s to the checkpoint storage; nothing was changed; try again when the storage is available", h.name))
-	}
-	h.log.Info("state edited through the API", "kind", e.Kind, "detail", e.Detail)
-	return nil
-}
-
-func editInDoubt(a *wire.Answer) error {
-	why := fmt.Sprintf("no checkpoint was committed within %v", readLimit)
-	if a != nil {
-		why = a.Problem
-	}
-	return status.Error(status.TimedOut, "edit-in-doubt", "the outcome of the edit is unknown",
-		why+"; read the state before you try again")
 }
 
 // unsettable refuses to set a map or a list.

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/autoscale"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
 type (
@@ -39,7 +40,7 @@ func (o *observer) Graph(ctx context.Context, name string) (GraphView, error) {
 		return GraphView{}, err
 	}
 	samples := o.measure(ctx, h)
-	info, err := h.inspect(ctx)
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return GraphView{}, err
 	}
@@ -59,13 +60,13 @@ func (o *observer) Graph(ctx context.Context, name string) (GraphView, error) {
 }
 
 // measure returns recent samples, or nil if the tasks are not running or do not respond.
-func (o *observer) measure(ctx context.Context, h *jobHandle) *graphSamples {
-	r, last, next := h.link.Route(), o.of(h).graph.Load(), &graphSamples{}
+func (o *observer) measure(ctx context.Context, h *master.Handle) *graphSamples {
+	r, last, next := h.Tasks.Route(), o.of(h).graph.Load(), &graphSamples{}
 	switch {
 	case r == nil:
 		return nil
 	case last == nil || last.now.Attempt != r.Attempt || time.Since(last.now.At) > maxGraphWindow:
-		next.before = h.sample(ctx, "")
+		next.before = h.Sample(ctx, "")
 		select {
 		case <-ctx.Done():
 			return nil
@@ -76,7 +77,7 @@ func (o *observer) measure(ctx context.Context, h *jobHandle) *graphSamples {
 	default:
 		next.before = last.now
 	}
-	if next.now = h.sample(ctx, ""); !next.now.Follows(next.before) {
+	if next.now = h.Sample(ctx, ""); !next.now.Follows(next.before) {
 		return nil
 	}
 	o.of(h).graph.Store(next)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
 const (
@@ -52,7 +53,7 @@ func (o *observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
 		}
 		tasks = pollHeat(ctx, h)
 	}
-	info, err := h.inspect(ctx)
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return KeyHeat{}, err
 	}
@@ -60,12 +61,12 @@ func (o *observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
 }
 
 // pollHeat returns the estimates of all tasks, or nil.
-func pollHeat(ctx context.Context, h *jobHandle) (tasks []wire.Heat) {
-	r := h.link.Route()
+func pollHeat(ctx context.Context, h *master.Handle) (tasks []wire.Heat) {
+	r := h.Tasks.Route()
 	if r == nil {
 		return nil
 	}
-	for _, a := range h.link.Poll(ctx, r, wire.Query{Heat: true}) {
+	for _, a := range h.Tasks.Poll(ctx, r, wire.Query{Heat: true}) {
 		tasks = append(tasks, a.Heat...)
 	}
 	if len(tasks) != len(r.Places) {

@@ -33,7 +33,7 @@ func (s *letterService) DeleteDeadLetters(ctx context.Context, job string, ids [
 	if err != nil {
 		return DeletedLetters{}, err
 	}
-	release, err := r.handle.reopen(ctx)
+	release, err := r.handle.HoldOpen(ctx)
 	defer release()
 	if err != nil {
 		return DeletedLetters{}, err
@@ -87,7 +87,7 @@ func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[d
 	for group, refs := range byGroup {
 		queries.Go(func() error {
 			change := &deadletter.Change{Group: group, Mark: mark, Refs: refs, Clear: all}
-			answer, err := r.handle.askOwner(ctx, &wire.Query{Key: keys[group], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
+			answer, err := r.handle.AskOwner(ctx, &wire.Query{Key: keys[group], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
 			switch {
 			case err == nil:
 				closed.Add(answer.Closed)
@@ -102,23 +102,4 @@ func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[d
 	}
 	err := queries.Wait()
 	return closed.Load(), err
-}
-
-// openLetterCount returns the number of dead letters that are neither redriven nor deleted.
-func (s *jobStore) openLetterCount() uint64 {
-	if s.manifest == nil {
-		return 0
-	}
-	sum := deadletter.Sum(s.manifest.Letters)
-	return uint64(sum.Topic + sum.Stored)
-}
-
-// lettersFull returns why stored dead letters keep the job from taking input, or "".
-func (s *jobStore) lettersFull() string {
-	if s.manifest == nil || !deadletter.Full(s.manifest.Letters) || s.version().Job.UsesKafka() {
-		return ""
-	}
-	sum := deadletter.Sum(s.manifest.Letters)
-	return fmt.Sprintf("input is paused by %d stored dead letters of %d MiB (the limit is %d or %d MiB); redrive or delete them with weir dlq",
-		sum.Stored, sum.Bytes>>20, deadletter.MaxStored, deadletter.MaxStoredBytes>>20)
 }

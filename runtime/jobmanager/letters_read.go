@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -54,7 +55,7 @@ func (s *letterService) DeadLetters(ctx context.Context, name string, limit int)
 // jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
 type jobLetters struct {
 	service   *letterService
-	handle    *jobHandle
+	handle    *master.Handle
 	job       functions.Job
 	created   time.Time
 	inherited []checkpoint.Period // see registry.Record.Inherited
@@ -88,7 +89,7 @@ func (s *letterService) open(ctx context.Context, name string) (*jobLetters, err
 		if err != nil {
 			return nil, err
 		}
-		g.Ledger.Adopt(r.handle.uid, &r.job)
+		g.Ledger.Adopt(r.handle.Uid, &r.job)
 		r.ledgers[count.Group] = g.Ledger
 		maps.Copy(r.marks, g.Marks)
 		for i := range g.Letters {
@@ -114,7 +115,7 @@ func (r *jobLetters) visible(l *Letter) bool {
 	case uid == "": // Earlier releases wrote only the name, which one job has at a time.
 		return !l.Time.Before(r.created) || slices.ContainsFunc(r.inherited, func(p checkpoint.Period) bool { return p.Contains(l.Time) })
 	}
-	return uid == r.handle.uid || ref.Number < ledger.Inherited[uid]
+	return uid == r.handle.Uid || ref.Number < ledger.Inherited[uid]
 }
 
 // read returns the selected letters from the topics and the checkpoint, the latest last.
@@ -207,7 +208,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, markLimit)
 	defer cancel()
-	for _, a := range r.handle.query(ctx, func(wire.Attempt, string) wire.Query { return query }) {
+	for _, a := range r.handle.Query(ctx, func(wire.Attempt, string) wire.Query { return query }) {
 		for _, result := range a.Redrives {
 			l := asked[result.Letter]
 			l.Redriven, l.RedriveCause = &Redriven{Times: result.Times, Through: result.Through, Dropped: result.Dropped}, result.Cause
@@ -222,7 +223,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 // the last checkpoint and merges it with the topics. Changes go through the tasks, and take effect
 // with a checkpoint like any other state.
 type letterService struct {
-	inspect   func(ctx context.Context, job string) (*jobHandle, *jobInfo, error)
+	inspect   func(ctx context.Context, job string) (*master.Handle, *master.Info, error)
 	snapshots *snapshotReader
 	policy    admission.Policy
 

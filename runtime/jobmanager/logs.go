@@ -33,7 +33,7 @@ func (o *observer) Logs(ctx context.Context, name string, follow bool, yield fun
 	log := &o.of(h).logs
 	for position := 0; ; {
 		for range logQueries {
-			answers := h.query(ctx, log.query) // the dispatcher adds their lines
+			answers := h.Query(ctx, log.query) // the dispatcher adds their lines
 			if !slices.ContainsFunc(answers, func(a *wire.Answer) bool { return len(a.Logs) > 0 }) {
 				break
 			}
@@ -52,7 +52,7 @@ func (o *observer) Logs(ctx context.Context, name string, follow bool, yield fun
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-h.done():
+		case <-h.Done():
 			return nil
 		case <-time.After(logPoll):
 		}

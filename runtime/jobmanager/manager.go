@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
@@ -95,7 +96,7 @@ type Manager struct {
 	reaper     *reaper.Reaper
 	quotas     *quotas.Ledger
 	savepoints *savepoints.Catalog
-	masters    *environment
+	masters    *master.Factory
 	jobs       *directory
 	snapshots  *snapshotReader
 	observer   *observer
@@ -122,23 +123,23 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		endpoint: endpoint, resources: resources, remoteResources: remote,
 		jobs: m.jobs, collect: m.observer.collect, webhook: config.Webhook,
 	})
-	m.masters = &environment{
-		endpoint: endpoint, resources: resources, remoteResources: remote, background: m.background,
-		leader: lead, policy: config.Admit, registry: m.registry, quotas: m.quotas, reaper: m.reaper,
-		jobs: m.jobs, calls: m.dispatcher, watched: m.observer.watched,
+	m.masters = &master.Factory{
+		Endpoint: endpoint, Resources: resources, RemoteResources: remote, Background: m.background,
+		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper,
+		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
 		Reach: config.Reach, AwaitInput: config.AwaitInput,
 	}
 	if config.Meter != nil {
-		m.masters.instruments = metrics.New(config.Meter, m.jobs.metrics)
+		m.masters.Instruments = metrics.New(config.Meter, m.jobs.metrics)
 	}
 	m.deployer = &deployer{
 		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,
 		storage: storage, leader: lead, policy: config.Admit, log: log, survey: m.dispatcher.survey,
 		check: config.Check, clusterID: config.ClusterID, kafkaPrefix: config.KafkaPrefix, noBroker: config.NoBroker,
 	}
-	m.masters.scale = m.deployer.autoscale
+	m.masters.Scale = m.deployer.autoscale
 	m.letters = &letterService{
 		inspect: m.jobs.inspect, snapshots: m.snapshots, policy: config.Admit,
 		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,
@@ -164,10 +165,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	}()
 	defer m.dispatcher.close()
 	defer m.shadows.open(inner)()
-	m.jobs.runWith(func(h *jobHandle) {
+	m.jobs.runWith(func(h *master.Handle) {
 		group.Go(func() error {
-			err := h.run(inner)
-			if h.deleted() {
+			err := h.Run(inner)
+			if h.Deleted() {
 				m.observer.forget(h)
 			}
 			return err
@@ -227,7 +228,7 @@ func (m *Manager) load(ctx context.Context) error {
 				m.reaper.Schedule(r)
 				continue
 			}
-			m.jobs.add(m.masters.load(r))
+			m.jobs.add(m.masters.Load(r))
 		}
 	})
 	return nil

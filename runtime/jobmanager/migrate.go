@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
 const (
@@ -35,14 +36,14 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 		return migrated, err
 	}
 	atOnce := migrating
-	if h.specification().Checkpoints.Interval > 0 {
+	if h.Spec().Checkpoints.Interval > 0 {
 		atOnce = migratingSlowly
 	}
-	moves, err := h.migrations(ctx, function)
+	moves, err := h.Migrations(ctx, function)
 	if err != nil {
 		return migrated, err
 	}
-	if err := h.enter(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all keys of %s, requested by %s", function, by)}); err != nil {
+	if err := h.RecordEdit(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all keys of %s, requested by %s", function, by)}); err != nil {
 		return migrated, err
 	}
 	before := 0
@@ -62,7 +63,7 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
 // a time.
-func (m *Manager) unmoved(ctx context.Context, h *jobHandle, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
+func (m *Manager) unmoved(ctx context.Context, h *master.Handle, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
 	c, err := m.snapshots.cut(ctx, h, "")
 	if err != nil {
 		return 0, err

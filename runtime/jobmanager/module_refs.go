@@ -39,8 +39,8 @@ func (m Manager) SavepointModules(ctx context.Context) (map[string]bool, error) 
 		}
 	}
 	for _, h := range m.jobs.all() {
-		if shadow.IsFork(h.name) {
-			addDigests(digests, h.specification())
+		if shadow.IsFork(h.Name) {
+			addDigests(digests, h.Spec())
 		}
 	}
 	return digests, err

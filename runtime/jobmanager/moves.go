@@ -7,12 +7,13 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 // foresee adds to a dry run how the state of a running job would move.
-func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView) error {
-	info, err := h.inspect(ctx)
+func (d *deployer) foresee(ctx context.Context, h *master.Handle, view *DeployedView) error {
+	info, err := h.Inspect(ctx)
 	if err != nil || info.Phase != lifecycle.Active { // without tasks, there is no state in memory to move
 		return err
 	}
@@ -20,7 +21,7 @@ func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView
 	for _, place := range info.Places {
 		before = append(before, place.Endpoint)
 	}
-	found, err := d.survey(ctx, &wire.Survey{Job: h.uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
+	found, err := d.survey(ctx, &wire.Survey{Job: h.Uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
 	if err != nil {
 		return err
 	}
@@ -28,7 +29,7 @@ func (d *deployer) foresee(ctx context.Context, h *jobHandle, view *DeployedView
 		view.Waiting = "slots: " + found.Short
 		return nil
 	}
-	m, _, release, err := h.pinLatest(ctx)
+	m, _, release, err := h.PinLatest(ctx)
 	if err != nil {
 		return err
 	}

@@ -6,12 +6,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
 
 // storedAddress is an address of a job, in the form that its tasks and checkpoints use.
 type storedAddress struct {
-	job      *jobHandle
+	job      *master.Handle
 	function functions.TypeName
 	key      string
 }
@@ -21,7 +22,7 @@ func (m *Manager) address(job string, function functions.TypeName, key string) (
 	if err != nil {
 		return storedAddress{}, err
 	}
-	spec, err := h.spec(function)
+	spec, err := h.Function(function)
 	if err != nil {
 		return storedAddress{}, err
 	}
@@ -39,13 +40,13 @@ type observer struct {
 	watches timeline.Hub
 
 	mu    sync.Mutex // guards byJob
-	byJob map[*jobHandle]*observations
+	byJob map[*master.Handle]*observations
 }
 
 // observedJobs finds the jobs to observe.
 type observedJobs interface {
-	find(name string) (*jobHandle, error)
-	all() []*jobHandle
+	find(name string) (*master.Handle, error)
+	all() []*master.Handle
 }
 
 type observations struct {
@@ -56,15 +57,15 @@ type observations struct {
 
 // newObserver returns an observer of jobs.
 func newObserver(jobs observedJobs) *observer {
-	return &observer{jobs: jobs, byJob: map[*jobHandle]*observations{}}
+	return &observer{jobs: jobs, byJob: map[*master.Handle]*observations{}}
 }
 
-func (o *observer) of(h *jobHandle) *observations {
+func (o *observer) of(h *master.Handle) *observations {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	found := o.byJob[h]
 	if found == nil {
-		if found = new(observations); !h.deleted() { // a late request must not undo Forget
+		if found = new(observations); !h.Deleted() { // a late request must not undo Forget
 			o.byJob[h] = found
 		}
 	}
@@ -72,16 +73,16 @@ func (o *observer) of(h *jobHandle) *observations {
 }
 
 // forget drops the observations of a deleted job.
-func (o *observer) forget(h *jobHandle) {
+func (o *observer) forget(h *master.Handle) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.byJob, h)
 }
 
 // collect keeps the log lines and captured invocations in a TaskManager's response.
-func (o *observer) collect(h *jobHandle, a *wire.Answer) {
+func (o *observer) collect(h *master.Handle, a *wire.Answer) {
 	o.of(h).logs.add(a)
-	o.watches.Add(h.uid, a.Captured)
+	o.watches.Add(h.Uid, a.Captured)
 }
 
 // watched returns the keys that the tasks of a new attempt must capture.

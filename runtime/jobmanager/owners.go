@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -25,7 +26,7 @@ type owners struct {
 // ownersAt is the immutable index as of a number of changes.
 type ownersAt struct {
 	changes uint64
-	jobs    map[ownedFunction]*jobHandle
+	jobs    map[ownedFunction]*master.Handle
 }
 
 type ownedFunction struct{ namespace, function string }
@@ -62,26 +63,26 @@ func (d *directory) propose(job *functions.Job) (func(), error) {
 	}, nil
 }
 
-// addFunctions reserves the functions of next for a rollout, and the current ones for its reversal.
-func (d *directory) addFunctions(h *jobHandle, next *functions.Job) error {
+// ReserveFunctions reserves the functions of next for a rollout, and the current ones for its reversal.
+func (d *directory) ReserveFunctions(h *master.Handle, next *functions.Job) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.contested(next); err != nil {
 		return err
 	}
-	d.reserved[h] = slices.Concat(functionsOf(next), functionsOf(h.specification()))
+	d.reserved[h] = slices.Concat(functionsOf(next), functionsOf(h.Spec()))
 	return nil
 }
 
-// releaseFunctions ends a job's reservation. It keeps the functions of its current version.
-func (d *directory) releaseFunctions(h *jobHandle) {
+// ReleaseFunctions ends a job's reservation. It keeps the functions of its current version.
+func (d *directory) ReleaseFunctions(h *master.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.reserved, h)
 }
 
-// versionChanged must be called after a job's current version may have changed.
-func (d *directory) versionChanged() { d.owners.changes.Add(1) }
+// VersionChanged must be called after a job's current version may have changed.
+func (d *directory) VersionChanged() { d.owners.changes.Add(1) }
 
 // keepUnmade reserves the functions of a job whose first write failed. If it took effect anyway,
 // the next JobManager will run the job.
@@ -131,9 +132,9 @@ func (d *directory) contested(job *functions.Job) error {
 		mine[f] = true
 	}
 	for _, h := range d.byName {
-		for _, f := range slices.Concat(functionsOf(h.specification()), d.reserved[h]) {
-			if mine[f] && h.name != job.Name {
-				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, h.name, f.namespace)
+		for _, f := range slices.Concat(functionsOf(h.Spec()), d.reserved[h]) {
+			if mine[f] && h.Name != job.Name {
+				return taken("function %s belongs to job %s of namespace %s; delete that job, or give the function another name", f.function, h.Name, f.namespace)
 			}
 		}
 	}
@@ -148,13 +149,13 @@ func (d *directory) contested(job *functions.Job) error {
 }
 
 // owner returns the job that has the function of a call, or nil.
-func (d *directory) owner(call *router.Call) *jobHandle {
+func (d *directory) owner(call *router.Call) *master.Handle {
 	changes := d.owners.changes.Load()
 	known := d.owners.known.Load()
 	if known == nil || known.changes != changes {
-		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*jobHandle{}}
+		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*master.Handle{}}
 		for _, h := range slices.Backward(d.all()) { // if two leaders gave a function to two jobs, the first wins
-			for _, f := range functionsOf(h.specification()) {
+			for _, f := range functionsOf(h.Spec()) {
 				known.jobs[f] = h
 			}
 		}
@@ -164,7 +165,7 @@ func (d *directory) owner(call *router.Call) *jobHandle {
 		return h
 	}
 	h := known.jobs[ownedFunction{call.Namespace, functions.WildcardOf(call.Type)}]
-	if t, err := functions.ParseTypeName(call.Type); h == nil || err != nil || !h.isRemote(t) {
+	if t, err := functions.ParseTypeName(call.Type); h == nil || err != nil || !h.IsRemote(t) {
 		return nil
 	}
 	return h

@@ -27,11 +27,11 @@ func (m *Manager) Quota(ctx context.Context, namespace string) (QuotaView, error
 	view, jobs := m.quotas.View(namespace)
 	asked := map[string]bool{} // TaskManagers: each tells of all its tasks of the namespace
 	for _, job := range jobs {
-		h := m.jobs.get(job)
+		h := m.jobs.Get(job)
 		if h == nil {
 			continue
 		}
-		for _, a := range h.stats(ctx) {
+		for _, a := range h.Stats(ctx) {
 			if a.Stats == nil || asked[a.TaskManager] {
 				continue
 			}

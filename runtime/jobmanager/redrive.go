@@ -59,7 +59,7 @@ func (s *letterService) Redrive(ctx context.Context, name string, ids []string) 
 	if r.view.Unfit = unfit; len(chosen) == 0 {
 		return r.view, nil
 	}
-	release, err := r.handle.reopen(ctx)
+	release, err := r.handle.HoldOpen(ctx)
 	defer release()
 	for len(chosen) > 0 && err == nil {
 		n := 1
@@ -150,7 +150,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, dispatchLimit)
 		defer cancel()
 		origin := l.redrive
-		origin.UID, origin.Ref = r.handle.uid, l.ref()
+		origin.UID, origin.Ref = r.handle.Uid, l.ref()
 		answer, err = r.service.dispatch(ctx, &router.Call{
 			Namespace: r.job.Namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value,
 			Idempotency: l.redriveKey(), Ext: origin.Append(slices.Clip(l.Ext)), Redrive: true,
@@ -171,7 +171,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 	case answer.Problem != nil && kind == status.FunctionFailed:
 		v.Redriven, v.Failed = v.Redriven+1, v.Failed+1
 	case answer.Problem != nil:
-		if stopped := r.handle.stoppedProblem(); stopped != nil {
+		if stopped := r.handle.StoppedProblem(); stopped != nil {
 			return stopped
 		}
 		if r.named || kind != status.NotFound && kind != status.Malformed {

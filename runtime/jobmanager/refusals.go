@@ -8,11 +8,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// canceling rejects a request that needs another checkpoint of a job that is being canceled.
-func canceling() error {
-	return status.Error(status.Conflict, "deploy-in-progress", "the job is being canceled", "try again after it has stopped; see weir jobs")
-}
-
 // incompatible turns an incompatibility between two versions into an API error.
 func incompatible(err error, old, next, running int) error {
 	var states *functions.Incompatible

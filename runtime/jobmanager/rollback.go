@@ -8,16 +8,17 @@ import (
 	"strconv"
 
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // rollback deploys a retained version again, or the previous one if version is 0.
-func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) error {
+func (d *deployer) rollback(ctx context.Context, h *master.Handle, version int) error {
 	if err := d.leader.Check(ctx); err != nil {
 		return err
 	}
-	info, err := h.inspect(ctx)
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return err
 	}
@@ -26,7 +27,7 @@ func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) erro
 		return nil
 	}
 	if version == 0 {
-		if version, err = previousVersion(ctx, planned, h.history); err != nil {
+		if version, err = previousVersion(ctx, planned, h.History); err != nil {
 			return err
 		}
 	}
@@ -38,7 +39,7 @@ func (d *deployer) rollback(ctx context.Context, h *jobHandle, version int) erro
 		return err
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
-	_, err = h.deploy(ctx, DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
+	_, err = h.Deploy(ctx, DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {
 			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")

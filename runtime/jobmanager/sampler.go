@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/health"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
@@ -63,12 +64,12 @@ func (o *observer) sampleJobs(ctx context.Context) {
 		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
 		var polls sync.WaitGroup
 		for _, h := range jobs {
-			r, s := h.link.Route(), &o.of(h).sampler
+			r, s := h.Tasks.Route(), &o.of(h).sampler
 			if r == nil {
 				o.of(h).graph.Store(nil)
 			}
 			switch {
-			case r == nil && h.holding():
+			case r == nil && h.Holding():
 				s.add(h, at, nil, min(limit, sleepingEntries))
 			case r == nil:
 				s.add(h, at, nil, limit)
@@ -101,12 +102,12 @@ func (s *jobSampler) latest() *reading {
 	return s.last
 }
 
-func (s *jobSampler) add(h *jobHandle, at time.Time, now *reading, limit int) {
+func (s *jobSampler) add(h *master.Handle, at time.Time, now *reading, limit int) {
 	var sample series.Sample
 	if now != nil {
 		sample.Running, sample.Gauges = true, now.Gauges
 	}
-	if m := h.latestManifest(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
+	if m := h.LatestManifest(); m != nil && m.EventTime != nil && m.EventTime.Input < functions.EndOfTime {
 		sample.Watermark = max(m.EventTime.Input, 0)
 	}
 	s.mu.Lock()
@@ -125,16 +126,16 @@ type reading struct {
 
 // stillIdle reports whether a job had no work at this reading, and has none to commit since. With a
 // fixed checkpoint interval, work may precede its checkpoint by long. last may be nil.
-func (last *reading) stillIdle(h *jobHandle, r *tasklink.Route) bool {
-	return last != nil && last.Attempt == r.Attempt && last.Gauges == Gauges{} && last.checkpoint == h.offeredEpoch() &&
+func (last *reading) stillIdle(h *master.Handle, r *tasklink.Route) bool {
+	return last != nil && last.Attempt == r.Attempt && last.Gauges == Gauges{} && last.checkpoint == h.OfferedEpoch() &&
 		last.Stats.UnsentFor == 0 && len(last.Stats.Delays)+len(last.Held) == 0 &&
-		time.Since(last.polled) < idlePoll && h.specification().Checkpoints.Interval < series.Step
+		time.Since(last.polled) < idlePoll && h.Spec().Checkpoints.Interval < series.Step
 }
 
 // takeReading asks the tasks for their counters. It returns nil unless all respond.
-func takeReading(ctx context.Context, h *jobHandle, r *tasklink.Route, before *reading) *reading {
-	now := &reading{Sample: health.Sample{Attempt: r.Attempt}, checkpoint: h.offeredEpoch(), tasks: map[int]wire.TaskLoad{}}
-	answers := h.link.Poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
+func takeReading(ctx context.Context, h *master.Handle, r *tasklink.Route, before *reading) *reading {
+	now := &reading{Sample: health.Sample{Attempt: r.Attempt}, checkpoint: h.OfferedEpoch(), tasks: map[int]wire.TaskLoad{}}
+	answers := h.Tasks.Poll(ctx, r, wire.Query{Stats: true, Load: &wire.LoadQuery{Recent: series.Step}})
 	if answers == nil {
 		return nil
 	}

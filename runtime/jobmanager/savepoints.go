@@ -29,7 +29,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	if err != nil {
 		return SavepointView{}, err
 	}
-	s, err := h.savepoint(ctx, name, release)
+	s, err := h.Savepoint(ctx, name, release)
 	if err != nil {
 		return SavepointView{}, err
 	}
@@ -89,8 +89,8 @@ func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, er
 // UsersOf returns the jobs that read files of a savepoint, or are about to.
 func (d *directory) UsersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
 	for _, h := range d.all() {
-		info, err := h.inspect(ctx)
-		if h.gone(err) {
+		info, err := h.Inspect(ctx)
+		if h.Gone(err) {
 			continue
 		}
 		if err != nil {
@@ -105,7 +105,7 @@ func (d *directory) UsersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs 
 		}
 		borrowed := func(ref checkpoint.FileRef) bool { return strings.HasPrefix(ref.Name, s.Directory()) }
 		if named || empty || info.Saving != nil && slices.ContainsFunc(info.Saving.Files(), borrowed) {
-			jobs = append(jobs, h.name)
+			jobs = append(jobs, h.Name)
 		}
 	}
 	return jobs, nil

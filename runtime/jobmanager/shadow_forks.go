@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -98,23 +99,6 @@ func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progre
 	return nil
 }
 
-// startRound starts a shadow's fork that is neither at the target nor on its way there.
-func (h *jobHandle) startRound(ctx context.Context, target *shadow.Target) error {
-	return h.change(ctx, func(ctx context.Context, j *master) error {
-		if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
-			r.Versions = slices.Clone(r.Versions)
-			r.Version(r.Current).Shadow, r.Exhausted = target, false
-			if err := j.save(ctx, &r); err != nil {
-				return err
-			}
-		}
-		if j.life.Phase() != lifecycle.Idle || j.store.record.Exhausted {
-			return nil
-		}
-		return j.resume(ctx)
-	})
-}
-
 // run runs one fork to a target. While the live job needs slots, the fork gives up its own.
 func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
 	fork, err := f.jobs.find(name)
@@ -131,7 +115,7 @@ func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Targe
 			progress("the live job is waiting for slots")
 			_, err = f.control.CancelDiscarding(ctx, name)
 		case !started:
-			err = fork.startRound(ctx, target)
+			err = fork.StartRound(ctx, target)
 		default:
 			complete, err = checkRound(ctx, fork, progress)
 		}
@@ -148,19 +132,19 @@ func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Targe
 }
 
 // checkRound reports whether a fork has reached its target, or returns why it has stopped short.
-func checkRound(ctx context.Context, fork *jobHandle, progress func(string)) (complete bool, _ error) {
-	info, err := fork.inspect(ctx)
+func checkRound(ctx context.Context, fork *master.Handle, progress func(string)) (complete bool, _ error) {
+	info, err := fork.Inspect(ctx)
 	switch {
 	case err != nil:
 		return false, err
 	case info.Phase == lifecycle.Idle && info.Record.Exhausted:
 		return true, nil
 	case info.Phase == lifecycle.Idle:
-		return false, fmt.Errorf("%s is %s: %s", fork.name, info.State, cmp.Or(info.LastError, "see weir events "+fork.name))
+		return false, fmt.Errorf("%s is %s: %s", fork.Name, info.State, cmp.Or(info.LastError, "see weir events "+fork.Name))
 	case info.WaitReason != "":
-		progress(fork.name + " is waiting for " + info.WaitReason)
+		progress(fork.Name + " is waiting for " + info.WaitReason)
 	default:
-		progress(fork.name + " is catching up")
+		progress(fork.Name + " is catching up")
 	}
 	return false, nil
 }

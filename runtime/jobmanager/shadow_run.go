@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
@@ -43,7 +44,7 @@ func (s *shadows) newRun(job, savepoint string) *shadowRun {
 }
 
 // live returns the job that was forked, or nil if that is deleted or the shadow is incomplete.
-func (r *shadowRun) live() *jobHandle {
+func (r *shadowRun) live() *master.Handle {
 	if spec := r.spec.Load(); spec != nil {
 		return r.forks.jobs.withUID(spec.LiveUID)
 	}
@@ -65,7 +66,7 @@ func (r *shadowRun) follow(ctx context.Context) {
 		case <-ctx.Done():
 		case <-r.wake:
 		case <-time.After(shadowPause):
-		case <-live.done():
+		case <-live.Done():
 			if r.live() != nil { // the JobManager is shutting down, so keep the shadow
 				<-ctx.Done()
 			}
@@ -74,7 +75,7 @@ func (r *shadowRun) follow(ctx context.Context) {
 }
 
 // round brings both forks to the live job's last checkpoint and compares them.
-func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
+func (r *shadowRun) round(ctx context.Context, live *master.Handle) error {
 	r.mu.Lock()
 	needed := r.requested || r.state != ShadowCompared
 	r.requested, r.state, r.detail = false, ShadowRunning, ""
@@ -119,8 +120,8 @@ func (r *shadowRun) round(ctx context.Context, live *jobHandle) error {
 }
 
 // nextTarget reads the live job's last checkpoint. It does not involve the job's tasks.
-func (f *shadowForks) nextTarget(ctx context.Context, live *jobHandle, last *shadow.Target) (*shadow.Target, error) {
-	m, _, release, err := live.pinLatest(ctx)
+func (f *shadowForks) nextTarget(ctx context.Context, live *master.Handle, last *shadow.Target) (*shadow.Target, error) {
+	m, _, release, err := live.PinLatest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func (f *shadowForks) nextTarget(ctx context.Context, live *jobHandle, last *sha
 	if m.EventTime != nil {
 		next.Watermark = m.EventTime.Input
 	}
-	next.Positions, err = f.kafkaPositions(ctx, m, live.specification())
+	next.Positions, err = f.kafkaPositions(ctx, m, live.Spec())
 	return next, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -51,9 +52,9 @@ type shadowConfig struct {
 type shadowJobs interface {
 	checkReady() error
 	awaitLoaded(context.Context)
-	find(name string) (*jobHandle, error)
-	withUID(uid string) *jobHandle
-	inspect(ctx context.Context, name string) (*jobHandle, *jobInfo, error)
+	find(name string) (*master.Handle, error)
+	withUID(uid string) *master.Handle
+	inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
 }
 
 // shadowControl is the part of the control API that a shadow uses as any client would.
@@ -85,7 +86,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 	if err != nil {
 		return ShadowView{}, err
 	}
-	base := live.specification()
+	base := live.Spec()
 	if err := cmp.Or(checkShadow(base, next), s.policy.Admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
@@ -93,7 +94,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 		return ShadowView{}, err
 	}
 	created := make(chan error, 1)
-	r := s.newRun(next.Name, shadowSavepoint+live.uid)
+	r := s.newRun(next.Name, shadowSavepoint+live.Uid)
 	if err := s.launch(r, func(ctx context.Context) {
 		spec, err := r.forks.create(ctx, next)
 		r.spec.Store(spec)

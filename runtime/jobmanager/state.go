@@ -10,13 +10,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -36,10 +33,10 @@ func (m *Manager) State(ctx context.Context, name string, function functions.Typ
 	if err != nil {
 		return StateView{}, err
 	}
-	if h.isRemote(function) {
+	if h.IsRemote(function) {
 		return readRemoteState(ctx, m, name, function, key, read)
 	}
-	spec, err := h.spec(function)
+	spec, err := h.Function(function)
 	if err != nil {
 		return StateView{}, err
 	}
@@ -103,15 +100,15 @@ func checkKey(key string) error {
 }
 
 // currentState asks the task that has a key.
-func currentState(ctx context.Context, h *jobHandle, q wire.Query) (StateView, error) {
-	if latest := h.latestManifest(); latest != nil && len(latest.Snapshots) > 0 {
-		q.Latest = max(latest.Snapshots[0].Number, h.offeredEpoch()) // a successor may have shown that one
+func currentState(ctx context.Context, h *master.Handle, q wire.Query) (StateView, error) {
+	if latest := h.LatestManifest(); latest != nil && len(latest.Snapshots) > 0 {
+		q.Latest = max(latest.Snapshots[0].Number, h.OfferedEpoch()) // a successor may have shown that one
 	}
-	a, err := h.askOwner(ctx, &q, readLimit)
+	a, err := h.AskOwner(ctx, &q, master.ReadTimeout)
 	if err != nil {
 		return StateView{}, err
 	}
-	return answered(&q, a, h.latestManifest()), nil
+	return answered(&q, a, h.LatestManifest()), nil
 }
 
 // answered is what a task has answered, when this was the latest manifest.
@@ -128,16 +125,16 @@ const glanceLimit = 50 * time.Millisecond
 
 // knownState asks the task that has a key for its committed state; false when it does not know that any more, or does not answer soon. That
 // reads no files.
-func knownState(ctx context.Context, h *jobHandle, q wire.Query) (view StateView, known bool) {
+func knownState(ctx context.Context, h *master.Handle, q wire.Query) (view StateView, known bool) {
 	limited, cancel := context.WithTimeout(ctx, glanceLimit)
 	defer cancel()
 	for limited.Err() == nil {
-		latest := h.latestManifest()
-		if latest == nil || len(latest.Snapshots) == 0 || h.link.Route() == nil || h.holding() {
+		latest := h.LatestManifest()
+		if latest == nil || len(latest.Snapshots) == 0 || h.Tasks.Route() == nil || h.Holding() {
 			return view, false
 		}
 		q.Since = latest.Snapshots[0].Number
-		a, _, err := h.askOnce(limited, &q)
+		a, _, err := h.AskOnce(limited, &q)
 		switch {
 		case err != nil || a == nil || a.Problem != "" || a.Refused != nil:
 			return view, false
@@ -149,42 +146,16 @@ func knownState(ctx context.Context, h *jobHandle, q wire.Query) (view StateView
 	return view, false
 }
 
-// askOwner queries the task that owns a key, and waits for the commit if the response needs one.
-// After a restart it asks again, unless the query is an edit, which may have been committed.
-func (h *jobHandle) askOwner(ctx context.Context, q *wire.Query, limit time.Duration) (*wire.Answer, error) {
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		a, asked, err := h.askOnce(limited, q)
-		switch {
-		case a != nil && a.Refused != nil:
-			return nil, a.Refused
-		case a != nil && a.Problem == "" && (len(q.Edits)+len(q.Erase)+len(q.Migrate) > 0 || asked.Log.Leads(limited) == nil):
-			// Without a commit, only the log proves that this leader and its tasks are current.
-			return a, nil
-		case len(q.Edits) > 0 && (asked != nil || limited.Err() != nil):
-			return nil, editInDoubt(a)
-		case err != nil && limited.Err() == nil:
-			return nil, err
-		}
-		select {
-		case <-time.After(settlePoll):
-		case <-limited.Done():
-			return nil, h.unread(ctx)
-		}
-	}
-}
-
 // ownersLimit bounds the wait for one answer to askOwners: twice the longest checkpoint interval.
 const ownersLimit = 2 * time.Hour
 
 // askOwners has scan ask the owners of many keys, of which so many answer at once: each answer may take a whole checkpoint interval.
-func askOwners(ctx context.Context, h *jobHandle, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
+func askOwners(ctx context.Context, h *master.Handle, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	err := scan(gctx, func(q *wire.Query) {
 		group.Go(func() error {
-			_, err := h.askOwner(gctx, q, ownersLimit)
+			_, err := h.AskOwner(gctx, q, ownersLimit)
 			return err
 		})
 	})
@@ -192,64 +163,4 @@ func askOwners(ctx context.Context, h *jobHandle, atOnce int, scan func(ctx cont
 		return failed // the scan only heard of it
 	}
 	return err
-}
-
-// askOnce is AskOwner for one attempt. The response is nil if no attempt is running or ctx ends. It
-// returns an error if the job is stopped.
-func (h *jobHandle) askOnce(ctx context.Context, q *wire.Query) (a *wire.Answer, of *tasklink.Route, err error) {
-	r := h.link.Route()
-	if h.holding() {
-		h.wake("its state was requested")
-		r = nil
-	}
-	if r == nil {
-		rests, err := ask(ctx, h, func(j *master) (*router.Problem, error) { return j.status.stoppedProblem(), nil })
-		if rests != nil {
-			return nil, nil, rests
-		}
-		return nil, nil, err
-	}
-	return h.link.Ask(ctx, r, *q), r, nil
-}
-
-// spec returns a function's declaration in the current version.
-func (h *jobHandle) spec(function functions.TypeName) (functions.FunctionSpec, error) {
-	job := h.specification()
-	if job.EndpointFor(function) != nil {
-		function = function.AnyName()
-	}
-	for i := range job.Modules {
-		for _, f := range job.Modules[i].Description.Functions {
-			if f.Type == function {
-				return f, nil
-			}
-		}
-	}
-	return functions.FunctionSpec{}, status.Error(status.NotFound, "unknown-function", "no such function",
-		fmt.Sprintf("job %s has no function %s; it has %v", h.name, function, jobspec.FunctionNames(job)))
-}
-
-// unread explains why a state read got no response.
-func (h *jobHandle) unread(ctx context.Context) error {
-	problem, err := ask(ctx, h, func(j *master) (error, error) {
-		interval := j.store.version().Job.Checkpoints.Interval
-		switch {
-		case j.life.Phase() == lifecycle.Active && interval > 0:
-			return status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit",
-				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v (checkpoints.interval is %v); try again later, or deploy the job with a shorter interval",
-					j.name, readLimit, interval)), nil
-		case j.life.Phase() == lifecycle.Active:
-			return status.Error(status.TimedOut, "no-commit", "timed out waiting for a commit",
-				fmt.Sprintf("the read needs the next checkpoint of job %s, but none completed within %v; weir jobs %s shows why", j.name, readLimit, j.name)), nil
-		}
-		if rests := j.status.stoppedProblem(); rests != nil {
-			return rests, nil
-		}
-		return status.Error(status.Unavailable, "job-not-running", "the job is not running",
-			fmt.Sprintf("job %s is %s; try again when weir jobs %s shows it running", j.name, j.life.State(), j.name)), nil
-	})
-	if err != nil {
-		return err
-	}
-	return problem
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -18,7 +19,7 @@ type (
 
 // readPending reads from a checkpoint, because a task has no index by address and would be blocked
 // while it scans the key group.
-func (m *Manager) readPending(ctx context.Context, h *jobHandle, function functions.TypeName, key, at string) (*PendingView, error) {
+func (m *Manager) readPending(ctx context.Context, h *master.Handle, function functions.TypeName, key, at string) (*PendingView, error) {
 	c, err := m.snapshots.cut(ctx, h, at)
 	if err != nil {
 		return nil, err

@@ -10,11 +10,6 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// isRemote reports whether an endpoint of the job's current version runs a function.
-func (h *jobHandle) isRemote(function functions.TypeName) bool {
-	return h.specification().EndpointFor(function) != nil
-}
-
 func remoteKey(function functions.TypeName, key string) string {
 	return string(functions.AppendRemoteKey(nil, function.Name, []byte(key)))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -33,7 +34,7 @@ func (m *Manager) readKeys(ctx context.Context, name string, function functions.
 	if err != nil {
 		return nil, nil, err
 	}
-	spec, err := h.spec(function)
+	spec, err := h.Function(function)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -72,7 +73,7 @@ func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield fu
 	return err
 }
 
-func (m *Manager) diff(ctx context.Context, h *jobHandle, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
+func (m *Manager) diff(ctx context.Context, h *master.Handle, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
 	var cuts [2]*cut
 	for i, at := range []string{from, to} {
 		c, err := m.snapshots.cut(ctx, h, at)
@@ -82,7 +83,7 @@ func (m *Manager) diff(ctx context.Context, h *jobHandle, from, to string, yield
 		defer c.release()
 		cuts[i] = c
 	}
-	info, err := h.inspect(ctx)
+	info, err := h.Inspect(ctx)
 	if err != nil {
 		return CheckpointDiff{}, err
 	}

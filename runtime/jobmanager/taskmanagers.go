@@ -34,7 +34,7 @@ func (m *Manager) TaskManagers(ctx context.Context) ([]TaskManagerView, error) {
 	for i := range all {
 		for k, uid := range all[i].Jobs {
 			if h := m.jobs.withUID(uid); h != nil { // else it was deleted meanwhile
-				all[i].Jobs[k] = h.name
+				all[i].Jobs[k] = h.Name
 			}
 		}
 		slices.Sort(all[i].Jobs)

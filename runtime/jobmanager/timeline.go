@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
@@ -32,8 +33,8 @@ type (
 const timelineWait = 10 * time.Second
 
 // Timeline returns the invocations of an address, given in its stored form, after cursor.
-func (o *observer) Timeline(ctx context.Context, h *jobHandle, function functions.TypeName, key, cursor string, wait bool) (Timeline, error) {
-	w, err := o.watches.Open(h.uid, function.String(), []byte(key))
+func (o *observer) Timeline(ctx context.Context, h *master.Handle, function functions.TypeName, key, cursor string, wait bool) (Timeline, error) {
+	w, err := o.watches.Open(h.Uid, function.String(), []byte(key))
 	if err != nil {
 		return Timeline{}, status.Error(status.Exhausted, "too-many-watches", "too many keys are being watched", err.Error())
 	}
@@ -56,15 +57,15 @@ func (o *observer) Timeline(ctx context.Context, h *jobHandle, function function
 
 // startCapture passes a watch to the running tasks, and reports whether the next invocation will be
 // captured. Tasks that start later get it through Watched.
-func startCapture(ctx context.Context, h *jobHandle, w *timeline.Watch) bool {
-	r := h.link.Route()
+func startCapture(ctx context.Context, h *master.Handle, w *timeline.Watch) bool {
+	r := h.Tasks.Route()
 	if r == nil {
-		return h.holding()
+		return h.Holding()
 	}
 	if w.Confirmed(r.Attempt) {
 		return true
 	}
-	answers := h.link.Poll(ctx, r, wire.Query{Watch: &w.Request})
+	answers := h.Tasks.Poll(ctx, r, wire.Query{Watch: &w.Request})
 	if answers == nil || slices.ContainsFunc(answers, func(a *wire.Answer) bool { return !a.Watching }) {
 		return false
 	}

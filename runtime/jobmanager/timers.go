@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/sdk/abi"
@@ -56,9 +57,9 @@ func (m Manager) EditTimer(ctx context.Context, job string, function functions.T
 			return status.Error(status.Invalid, "state-value", "invalid due time", "a timer must be due within 10 years; nothing was changed")
 		}
 	}
-	if err := a.job.enter(ctx, event); err != nil {
+	if err := a.job.RecordEdit(ctx, event); err != nil {
 		return err
 	}
-	_, err = a.job.askOwner(ctx, &wire.Query{Function: a.function, Key: []byte(a.key), Edits: []wire.Value{{Timer: change}}}, readLimit)
+	_, err = a.job.AskOwner(ctx, &wire.Query{Function: a.function, Key: []byte(a.key), Edits: []wire.Value{{Timer: change}}}, master.ReadTimeout)
 	return err
 }

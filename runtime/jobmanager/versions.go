@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 )
 
 // Deploy creates a job or a new version of one. It returns when the version is running.
@@ -26,7 +27,7 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 // RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
 // It changes nothing if the version is already current.
 func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
-	return m.verb(ctx, name, func(h *jobHandle) error { return m.deployer.rollback(ctx, h, version) })
+	return m.verb(ctx, name, func(h *master.Handle) error { return m.deployer.rollback(ctx, h, version) })
 }
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when

@@ -11,11 +11,11 @@ import (
 
 // findWebhook finds a webhook in the current version of a job.
 func (d *dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
-	h := d.jobs.inNamespace(namespace, name)
+	h := d.jobs.InNamespace(namespace, name)
 	if h == nil {
 		return nil, nil
 	}
-	job := h.specification()
+	job := h.Spec()
 	for i := range job.Webhooks {
 		if job.Webhooks[i].ID == id {
 			return job, &job.Webhooks[i]

@@ -7,12 +7,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // addWindows fills in the window state among the values that a task has returned. It reads the last
 // checkpoint, because a task has no index of a key's panes.
-func (m *Manager) addWindows(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, values []StateValue) error {
+func (m *Manager) addWindows(ctx context.Context, h *master.Handle, spec *functions.FunctionSpec, key string, values []StateValue) error {
 	at := jobspec.WindowState(spec.States)
 	i := slices.IndexFunc(values, func(v StateValue) bool { return at >= 0 && v.Name == spec.States[at].Name })
 	if i < 0 || values[i].Windows != "" {
@@ -29,7 +30,7 @@ func (m *Manager) addWindows(ctx context.Context, h *jobHandle, spec *functions.
 }
 
 // checkWindowEdit refuses an edit of a window state, and the deletion of a key with open windows.
-func (m *Manager) checkWindowEdit(ctx context.Context, h *jobHandle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
+func (m *Manager) checkWindowEdit(ctx context.Context, h *master.Handle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
 	at := jobspec.WindowState(spec.States)
 	if at < 0 || edit.State != "" && edit.State != spec.States[at].Name {
 		return nil

@@ -1,7 +1,8 @@
-package jobmanager
+package master
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -18,8 +19,8 @@ const epochsMeasured = 64
 // checkpointer carries out the coordinator's decisions, apart from writing manifests, and keeps the
 // checkpoint statistics.
 type checkpointer struct {
-	env    *environment
-	handle *jobHandle
+	env    *Factory
+	handle *Handle
 	store  *jobStore
 	tasks  *taskSet
 
@@ -38,7 +39,7 @@ func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
 	c.tasks.broadcast(&wire.Trigger{
 		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
 		Switch: t.Request.Version, Final: t.Request.Final, Inline: c.inline(),
-		Trace: c.trace.Begin(ctx, c.env.Tracing, c.handle.name, attempt.Attempt),
+		Trace: c.trace.Begin(ctx, c.env.Tracing, c.handle.Name, attempt.Attempt),
 	})
 }
 
@@ -56,7 +57,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.trace.Manifest(ctx, c.env.Tracing, started)
 	c.trace.End(m.Number, "")
 	c.measure(e)
-	c.handle.metrics.Committed(ctx, m, e, started, c.committed)
+	c.handle.Metrics.Committed(ctx, m, e, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
 	unresolved := ""
 	for _, ack := range e.Acks {
@@ -77,13 +78,13 @@ func (c *checkpointer) measure(e *coordinator.Epoch) {
 // maintain starts the compactions and the sweep that are due after a commit.
 func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 	at := c.store.head()
-	c.compactor.Compact(at, warming, func(f *wire.Fold) { c.env.endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
+	c.compactor.Compact(at, warming, func(f *wire.Fold) { c.env.Endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
 	if !c.sweeper.Due() {
 		return
 	}
 	inUse := at.NamesInUse(c.store.pinned, c.compactor.Oldest(at), c.coordinator.LastTrigger())
 	sweep := c.sweeper.Plan(c.store.manifests, at, &c.store.version().Job, inUse)
-	c.env.background.Go(func() error {
+	c.env.Background.Go(func() error {
 		if err := sweep(ctx); err != nil && ctx.Err() == nil {
 			c.handle.log.Warn("cannot delete old checkpoint files; retrying later", "err", err)
 		}
@@ -97,7 +98,7 @@ func (c *checkpointer) complete(trigger uint64) {
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {
-	c.handle.metrics.Failed(a.Reason)
+	c.handle.Metrics.Failed(a.Reason)
 	c.trace.End(0, a.Reason)
 	c.handle.log.Warn("checkpoint failed", "trigger", a.ID, "err", a.Reason)
 	c.tasks.broadcast(&wire.Abort{Attempt: c.store.attempt, Trigger: a.ID})
@@ -109,7 +110,7 @@ func (c *checkpointer) measurePublish(ctx context.Context, p *wire.Published) {
 		return
 	}
 	if since, ok := c.coordinator.CommittedAt(p.Lane, p.Number); ok {
-		c.handle.metrics.Published(ctx, p.Number, time.Since(since))
+		c.handle.Metrics.Published(ctx, p.Number, time.Since(since))
 	}
 }
 
@@ -120,4 +121,51 @@ func (c *checkpointer) unpublishedThrough(number uint64) bool {
 	}
 	oldest, _, ok := c.coordinator.OldestUnpublished()
 	return ok && oldest <= number
+}
+
+// startGrace is how long resolving start offsets may take before a job is reported as waiting.
+const startGrace = 5 * time.Second
+
+// startGate keeps a job from being reported as running until a checkpoint holds the start and end
+// offsets of its ingresses. Before that, a recovery would resolve "latest" again and skip records.
+// The zero value is open. A copy may be used by another goroutine to wait.
+type startGate struct {
+	ingress string // an ingress whose offsets are missing; empty if the gate is open
+	since   time.Time
+	opened  chan struct{}
+}
+
+// update records an ingress whose offsets are not durable, or opens the gate if ingress is empty.
+func (g *startGate) update(ingress string, now time.Time) {
+	switch {
+	case g.open() && ingress != "":
+		g.since, g.opened = now, make(chan struct{})
+	case !g.open() && ingress == "":
+		close(g.opened)
+	}
+	g.ingress = ingress
+}
+
+func (g *startGate) open() bool { return g.ingress == "" }
+
+// waiting returns what the job is waiting for, once that has taken longer than startGrace.
+func (g *startGate) waiting(now time.Time) string {
+	if g.open() || now.Sub(g.since) < startGrace {
+		return ""
+	}
+	return fmt.Sprintf("the start and end offsets of ingress %s; check that all its partitions have a leader", g.ingress)
+}
+
+// await blocks until the gate opens or startGrace passes. It returns what the job still waits for.
+func (g *startGate) await(ctx context.Context) string {
+	if g.open() {
+		return ""
+	}
+	select {
+	case <-g.opened:
+		return ""
+	case <-time.After(startGrace):
+	case <-ctx.Done():
+	}
+	return g.waiting(g.since.Add(startGrace))
 }

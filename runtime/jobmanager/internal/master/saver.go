@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -35,8 +35,8 @@ type savingDone struct {
 
 // saver creates a job's savepoints, one at a time.
 type saver struct {
-	env    *environment
-	handle *jobHandle
+	env    *Factory
+	handle *Handle
 	store  *jobStore
 	life   *lifecycle.Machine
 	epochs *checkpointer
@@ -47,7 +47,7 @@ type saver struct {
 
 // checkStopped returns an error unless a stopped job's last checkpoint can become a savepoint.
 func (v *saver) checkStopped(ctx context.Context) error {
-	name, state := v.handle.name, v.life.State()
+	name, state := v.handle.Name, v.life.State()
 	if v.store.manifest == nil || v.store.manifest.Number == 0 {
 		return status.Error(status.Conflict, "no-checkpoint", "the job has no readable checkpoint",
 			fmt.Sprintf("job %s is %s; weir jobs %s shows why", name, state, name))
@@ -107,7 +107,7 @@ func (v *saver) advance(ctx context.Context) {
 	case s.manifest == nil:
 	case !v.epochs.unpublishedThrough(s.manifest.Number):
 		s.writing = true
-		v.env.background.Go(func() error {
+		v.env.Background.Go(func() error {
 			err := v.write(ctx, s)
 			v.handle.inbox.Put(func(ctx context.Context) error { v.finish(ctx, err); return nil })
 			return nil
@@ -127,7 +127,7 @@ func (v *saver) write(ctx context.Context, s *saving) error {
 		return err
 	}
 	failpoint.Hit("savepoint-written")
-	if err := v.env.leader.Check(ctx); err != nil {
+	if err := v.env.Leader.Check(ctx); err != nil {
 		return err
 	}
 	return s.savepoint.Complete(ctx, v.env.Storage)
@@ -148,13 +148,13 @@ func (v *saver) finish(ctx context.Context, err error) {
 		return
 	}
 	failed := savingDone{err: status.Error(status.Unavailable, "savepoint-failed", "the savepoint was not completed",
-		fmt.Sprintf("savepoint %s of job %s: %v; the job is not affected\ndelete the savepoint and create another", s.savepoint.Name, v.handle.name, err))}
+		fmt.Sprintf("savepoint %s of job %s: %v; the job is not affected\ndelete the savepoint and create another", s.savepoint.Name, v.handle.Name, err))}
 	if ctx.Err() != nil {
 		s.answer(failed)
 		return
 	}
 	storage := v.env.Storage
-	v.env.background.Go(func() error {
+	v.env.Background.Go(func() error {
 		unmarked := s.savepoint.Fail(ctx, storage, err.Error())
 		if errors.Is(unmarked, checkpoint.ErrExists) {
 			there, unread := checkpoint.ReadSavepoint(ctx, storage, s.savepoint.Name)
@@ -190,9 +190,9 @@ func (v *saver) close() {
 	}
 }
 
-// savepoint writes a savepoint, and continues if ctx ends. It calls release when the name is no
+// Savepoint writes a savepoint, and continues if ctx ends. It calls release when the name is no
 // longer in use.
-func (h *jobHandle) savepoint(ctx context.Context, name string, release func()) (*checkpoint.Savepoint, error) {
+func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*checkpoint.Savepoint, error) {
 	var taken atomic.Bool // whichever goroutine sets it must call release
 	done := make(chan savingDone, 1)
 	h.post(func(ctx context.Context, j *master) error {

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -20,7 +21,7 @@ import (
 func (j *master) advance(ctx context.Context, step rolloutStep) error {
 	if step == stepActivate || step == stepSwap || step == stepReplace {
 		if err := j.activate(ctx, j.rollout.change.next); err != nil {
-			j.rollout.finish(DeployedView{}, err)
+			j.rollout.finish(api.DeployedView{}, err)
 			return ifOvertaken(err)
 		}
 	}
@@ -36,7 +37,7 @@ func (j *master) advance(ctx context.Context, step rolloutStep) error {
 // activate durably makes a version the current one.
 func (j *master) activate(ctx context.Context, next *registry.Version) error {
 	before, failed := *j.store.record, ""
-	if j.life.State() == Failed {
+	if j.life.State() == lifecycle.Failed {
 		failed = j.status.lastError
 	}
 	r := before
@@ -72,7 +73,7 @@ func deployment(r *registry.Record, next *registry.Version) (kind, detail string
 
 // resume starts a stopped or failed job.
 func (j *master) resume(ctx context.Context) error {
-	release, err := j.env.quotas.Reserve(j.name, quotas.UsageOf(&j.store.version().Job, true))
+	release, err := j.env.Quotas.Reserve(j.name, quotas.UsageOf(&j.store.version().Job, true))
 	if err != nil {
 		return err
 	}
@@ -84,10 +85,10 @@ func (j *master) resume(ctx context.Context) error {
 	if err := j.save(ctx, &r); err != nil {
 		return err
 	}
-	j.handle.rests.Store(nil)
+	j.handle.stopped.Store(nil)
 	j.events.note(eventlog.Resumed, "requested by a user")
 	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
-	failed := j.life.State() == Failed
+	failed := j.life.State() == lifecycle.Failed
 	if err = j.fire(ctx, lifecycle.Resume); err != nil && failed {
 		j.status.lastError = err.Error()
 	}
@@ -109,7 +110,7 @@ func (j *master) end(ctx context.Context, to lifecycle.Desired, exhausted bool) 
 	}
 	j.events.note(endings[to], why)
 	if j.rollout.change != nil {
-		j.rollout.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
+		j.rollout.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
 	}
 	return j.fire(ctx, lifecycle.Stop)
 }
@@ -149,13 +150,13 @@ func (j *master) discard(ctx context.Context) error {
 // removeDeleted removes a job whose tombstone is durable.
 func (j *master) removeDeleted(ctx context.Context) {
 	j.notify(ctx, lifecycle.Deleted)
-	j.handle.history.Close(ctx)
-	j.env.jobs.forget(j.handle)
-	j.env.quotas.Forget(j.name)
+	j.handle.History.Close(ctx)
+	j.env.Jobs.Remove(j.handle)
+	j.env.Quotas.Forget(j.name)
 	for place := range j.tasks.everUsed {
-		j.env.endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
+		j.env.Endpoint.Send(place, &wire.Forget{Job: j.store.record.UID})
 	}
-	j.env.reaper.Remove(ctx, j.store.record)
+	j.env.Reaper.Remove(ctx, j.store.record)
 }
 
 // savable reports whether a savepoint needs a new checkpoint, or returns why none can be taken now.

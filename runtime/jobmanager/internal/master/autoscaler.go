@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -21,7 +21,7 @@ const maxSampleInterval = 10 * time.Second
 // autoscaler samples the load of a running job, rescales it, and asks it to sleep when it is idle.
 // It has its own goroutine, because it waits for the master.
 type autoscaler struct {
-	handle *jobHandle
+	handle *Handle
 
 	spec      functions.Autoscale
 	policy    *autoscale.Policy
@@ -32,7 +32,7 @@ type autoscaler struct {
 // run returns when ctx ends.
 func (a *autoscaler) run(ctx context.Context) {
 	for {
-		if spec := a.handle.specification().Autoscale; spec != nil && spec.WithDefaults() != a.spec {
+		if spec := a.handle.Spec().Autoscale; spec != nil && spec.WithDefaults() != a.spec {
 			a.spec, a.policy = spec.WithDefaults(), autoscale.NewPolicy(spec)
 		}
 		select {
@@ -45,11 +45,11 @@ func (a *autoscaler) run(ctx context.Context) {
 }
 
 func (a *autoscaler) observe(ctx context.Context) {
-	job := a.handle.specification()
+	job := a.handle.Spec()
 	if job.Autoscale == nil || job.Autoscale.WithDefaults() != a.spec {
 		return
 	}
-	before, now := a.last, a.handle.sample(ctx, wire.CallsDirect)
+	before, now := a.last, a.handle.Sample(ctx, wire.CallsDirect)
 	if a.last = now; !now.IdleSince(before) {
 		a.idleSince = time.Now()
 	}
@@ -71,7 +71,7 @@ func (a *autoscaler) observe(ctx context.Context) {
 func (a *autoscaler) limit(job functions.Job) autoscale.Limit {
 	allowed := sort.Search(a.spec.Max, func(i int) bool {
 		job.Parallelism = i + 1
-		_, err := a.handle.env.quotas.Check(job.Name, quotas.UsageOf(&job, true))
+		_, err := a.handle.env.Quotas.Check(job.Name, quotas.UsageOf(&job, true))
 		return err != nil
 	})
 	if allowed < a.spec.Max {
@@ -85,14 +85,14 @@ func (a *autoscaler) rescale(ctx context.Context, from int, d autoscale.Decision
 	a.note("parallelism %d to %d: %s", from, d.Tasks, d.Reason)
 	var err error
 	for step := d.Tasks - from; step != 0; step /= 2 {
-		if err = a.handle.env.scale(ctx, a.handle.name, from+step); !status.Is(err, "no-slots") {
+		if err = a.handle.env.Scale(ctx, a.handle.Name, from+step); !status.Is(err, "no-slots") {
 			break
 		}
 	}
 	if err != nil && ctx.Err() == nil {
 		a.note("cannot rescale; retrying after %v: %v", a.spec.CoolDown, err)
 	}
-	a.last = a.handle.sample(ctx, "")
+	a.last = a.handle.Sample(ctx, "")
 	a.policy.Rescaled(time.Now())
 }
 
@@ -102,7 +102,7 @@ func (a *autoscaler) trySleep(ctx context.Context) {
 	if ready, _ := ask(ctx, a.handle, func(j *master) (bool, error) { return j.sleeper.prepare(), nil }); !ready {
 		return
 	}
-	idle := a.handle.sample(ctx, wire.CallsViaJobManager).IdleSince(a.last)
+	idle := a.handle.Sample(ctx, wire.CallsViaJobManager).IdleSince(a.last)
 	a.handle.post(func(ctx context.Context, j *master) error { return j.sleeper.confirm(ctx, idle) })
 }
 
@@ -112,19 +112,4 @@ func (a *autoscaler) note(format string, args ...any) {
 		j.events.note(eventlog.Autoscale, detail)
 		return nil
 	})
-}
-
-// sample returns the load of all tasks, or nil if they are not running or do not all respond.
-func (h *jobHandle) sample(ctx context.Context, calls wire.CallRouting) *autoscale.Sample {
-	r := h.link.Route()
-	if r == nil {
-		return nil
-	}
-	answers := h.query(ctx, func(wire.Attempt, string) wire.Query {
-		return wire.Query{Stats: true, Load: &wire.LoadQuery{Calls: calls}}
-	})
-	if h.link.Route() != r {
-		return nil
-	}
-	return autoscale.NewSample(time.Now(), len(r.Places), answers)
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"maps"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -14,7 +16,7 @@ import (
 // taskSet tracks a job's slots, where its tasks run, and which TaskManagers have responded to the
 // last command.
 type taskSet struct {
-	env   *environment
+	env   *Factory
 	store *jobStore
 	life  *lifecycle.Machine
 
@@ -26,8 +28,8 @@ type taskSet struct {
 	finished map[string]bool  // TaskManagers that published the final checkpoint
 	widest   int              // highest parallelism started since the last epoch
 	since    time.Time        // when the tasks started
-	restored *RestoredView
-	result   *Result // totals of the TaskManagers that finished
+	restored *api.RestoredView
+	result   *eventlog.Result // totals of the TaskManagers that finished
 
 	finalLoad []wire.TaskLoad // edge counts of their tasks
 }
@@ -46,7 +48,7 @@ func (t *taskSet) requestSlots() bool {
 // holdSlots reports the job's slots to a ResourceManager that started after the attempt.
 func (t *taskSet) holdSlots() {
 	job := &t.store.version().Job
-	t.env.endpoint.Send(t.env.resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
+	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
 }
 
 // releaseSlots releases the slots of a stopped job. A restarting job keeps them, even during its
@@ -55,7 +57,7 @@ func (t *taskSet) releaseSlots() {
 	if t.life.Phase() != lifecycle.Idle && !t.life.Done() || t.slotsOf == (wire.Attempt{}) {
 		return
 	}
-	t.env.endpoint.Send(t.env.resources, &wire.Release{Attempt: t.slotsOf})
+	t.env.Endpoint.Send(t.env.Resources, &wire.Release{Attempt: t.slotsOf})
 	t.slotsOf = wire.Attempt{}
 }
 
@@ -66,7 +68,7 @@ func (t *taskSet) place(places []wire.Place) {
 		t.workers[place.Endpoint] = append(t.workers[place.Endpoint], task)
 		t.everUsed[place.Endpoint] = true
 	}
-	t.env.quotas.Place(t.store.record.Name, t.workers)
+	t.env.Quotas.Place(t.store.record.Name, t.workers)
 }
 
 // disconnected returns the workers that a remote ResourceManager chose but this process cannot
@@ -74,7 +76,7 @@ func (t *taskSet) place(places []wire.Place) {
 // between.
 func (t *taskSet) disconnected() (names []string) {
 	for name := range t.workers {
-		if t.env.remoteResources && !t.env.endpoint.Reaches(name) {
+		if t.env.RemoteResources && !t.env.Endpoint.Reaches(name) {
 			names = append(names, name)
 		}
 	}
@@ -85,7 +87,7 @@ func (t *taskSet) disconnected() (names []string) {
 func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 	s := t.store
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.endpoint.Send(worker, &wire.Deploy{
+		t.env.Endpoint.Send(worker, &wire.Deploy{
 			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
 			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true,
@@ -101,14 +103,14 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.slotsOf = s.attempt
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
+		t.env.Endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
 			LettersFull: s.lettersFull() != ""})
 	}
 }
 
 // deployed records that a worker has restored its tasks, and reports whether all have.
 func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
-	restored := RestoredView{Checkpoint: t.store.manifest.Number}
+	restored := api.RestoredView{Checkpoint: t.store.manifest.Number}
 	if t.restored != nil && len(t.answered) > 0 {
 		restored = *t.restored // a copy, because views share the old one
 	}
@@ -122,7 +124,7 @@ func (t *taskSet) deployed(from string, d *wire.Deployed) bool {
 
 func (t *taskSet) start() {
 	t.widest = max(t.widest, len(t.placeOf))
-	for _, watch := range t.env.watched(t.store.attempt.Job) {
+	for _, watch := range t.env.Watched(t.store.attempt.Job) {
 		t.broadcast(&wire.Query{Attempt: t.store.attempt, Watch: watch})
 	}
 	t.broadcast(&wire.Start{Attempt: t.store.attempt})
@@ -146,8 +148,8 @@ func (t *taskSet) finish(from string, stats *wire.Stats) bool {
 }
 
 // addStats returns r plus the totals of one TaskManager. Either may be nil.
-func addStats(r *Result, s *wire.Stats) *Result {
-	sum := Result{}
+func addStats(r *eventlog.Result, s *wire.Stats) *eventlog.Result {
+	sum := eventlog.Result{}
 	if r != nil {
 		sum = *r
 	}
@@ -186,6 +188,6 @@ func (t *taskSet) uses(taskManager string) bool {
 
 func (t *taskSet) broadcast(m wire.Message) {
 	for w := range t.workers {
-		t.env.endpoint.Send(w, m)
+		t.env.Endpoint.Send(w, m)
 	}
 }

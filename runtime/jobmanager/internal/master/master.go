@@ -1,14 +1,14 @@
-package jobmanager
+package master
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -26,8 +26,8 @@ const retryDelay = 5 * time.Second
 // One goroutine owns the master and its components. A component refers only to those listed before
 // it, and to the master only as a driver.
 type master struct {
-	env    *environment
-	handle *jobHandle
+	env    *Factory
+	handle *Handle
 	name   string
 	log    *slog.Logger
 	inbox  *wire.Inbox[func(context.Context) error]
@@ -49,44 +49,16 @@ type master struct {
 	takeover *takeover // nil unless one is in progress
 }
 
-// newMaster assembles a job. inherited reports whether a previous leader may have left tasks
-// running.
-func newMaster(env *environment, r *registry.Record, inherited bool) *master {
-	h := newHandle(env, r)
-	life, alarm, store := lifecycle.New(inherited), newAlarm(), newStore(h, r)
-	tasks := &taskSet{env: env, store: store, life: life, everUsed: map[string]bool{}}
-	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
-	epochs := &checkpointer{
-		env: env, handle: h, store: store, tasks: tasks,
-	}
-	outages := &outageTracker{handle: h, store: store, events: events, current: map[clusterPath]*outage{}}
-	h.master = &master{
-		env: env, handle: h, name: h.name, log: h.log, inbox: h.inbox,
-		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,
-		rollout: &rollout{
-			env: env, handle: h, store: store, life: life, tasks: tasks, events: events, alarm: alarm,
-			starts: &epochs.starts, nextQuery: rand.Uint64(),
-		},
-		saver:  &saver{env: env, handle: h, store: store, life: life, epochs: epochs, events: events},
-		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
-	}
-	j := h.master
-	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
-	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
-	h.holds.Store(r.Sleep != nil) // until the log has been read
-	return j
-}
-
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
 // process.
 func (j *master) run(ctx context.Context) error {
 	defer j.alarm.timer.Stop()
-	defer close(j.handle.over)
-	defer j.handle.lookups.Close()
+	defer close(j.handle.exited)
+	defer j.handle.Lookups.Close()
 	defer j.sleeper.close()
 	defer func() { j.handle.attemptEnded(j.store.attempt) }()
 	defer j.saver.close()
-	j.handle.history.Persist(ctx, j.env.background)
+	j.handle.History.Persist(ctx, j.env.Background)
 	j.endTurn(ctx, j.open(ctx))
 	for !j.life.Done() {
 		select {
@@ -105,8 +77,8 @@ func (j *master) run(ctx context.Context) error {
 			}
 		}
 		j.saver.advance(ctx)
-		if j.env.instruments != nil {
-			j.handle.metrics.Update(j.status.standing())
+		if j.env.Instruments != nil {
+			j.handle.Metrics.Update(j.status.standing())
 		}
 	}
 	return nil
@@ -123,7 +95,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 	}
 	j.tasks.releaseSlots()
 	j.events.flush(ctx, j.status.waitingFor)
-	j.handle.rests.Store(j.status.stoppedProblem())
+	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)
 	j.upstream.endTurn()
 }
@@ -187,7 +159,7 @@ func (j *master) reread(ctx context.Context) error {
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
 	if j.store.recordInDoubt { // a new leader may have acted on that record, so do not override it
-		if err := j.env.leader.Check(ctx); err != nil {
+		if err := j.env.Leader.Check(ctx); err != nil {
 			return err
 		}
 	}
@@ -239,14 +211,50 @@ func (j *master) checkWrite(ctx context.Context, err error) error {
 	switch err = j.store.resolveConflict(ctx, err); {
 	case errors.Is(err, errDeleted):
 		j.removeDeleted(ctx)
-		j.rollout.finish(DeployedView{}, status.UnknownJob(j.name))
+		j.rollout.finish(api.DeployedView{}, status.UnknownJob(j.name))
 	case errors.Is(err, errDeletedElsewhere):
 		j.abandon()
 		j.notify(ctx, lifecycle.Deleted)
-		j.env.jobs.forget(j.handle)
-		j.env.quotas.Forget(j.name)
+		j.env.Jobs.Remove(j.handle)
+		j.env.Quotas.Forget(j.name)
 	default:
 		return err
 	}
 	return status.UnknownJob(j.name)
+}
+
+// alarm is a master's only timer. It fires at the earliest time that any component asked for, so a
+// component that is woken early must ask again.
+type alarm struct {
+	timer     *time.Timer
+	next      time.Time // zero if no wake-up is pending
+	notBefore time.Time // end of the delay before the next attempt
+}
+
+func newAlarm() *alarm { return &alarm{timer: time.NewTimer(time.Hour)} }
+
+// wakeBy makes the timer fire no later than at.
+func (a *alarm) wakeBy(at time.Time) {
+	if a.next.IsZero() || at.Before(a.next) {
+		a.next = at
+		a.timer.Reset(time.Until(at))
+	}
+}
+
+// reset must be called after the timer fires.
+func (a *alarm) reset() { a.next = time.Time{} }
+
+// delay starts the delay before the next attempt.
+func (a *alarm) delay(d time.Duration) {
+	a.notBefore = time.Now().Add(d)
+	a.wakeBy(a.notBefore)
+}
+
+// delayElapsed reports whether the delay is over. If it is not, the timer is set again.
+func (a *alarm) delayElapsed() bool {
+	if time.Now().Before(a.notBefore) {
+		a.wakeBy(a.notBefore)
+		return false
+	}
+	return true
 }

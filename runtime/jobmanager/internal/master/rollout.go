@@ -1,10 +1,11 @@
-package jobmanager
+package master
 
 import (
 	"fmt"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -18,8 +19,8 @@ import (
 // writes nothing to the storage, so a refusal changes nothing. When all is ready it returns a step
 // for the master to take.
 type rollout struct {
-	env    *environment
-	handle *jobHandle
+	env    *Factory
+	handle *Handle
 	store  *jobStore
 	life   *lifecycle.Machine
 	tasks  *taskSet
@@ -62,12 +63,12 @@ type change struct {
 	before   registry.Record // the record before activation
 	failed   string          // the job's error, if it was failed before activation
 	failure  error           // why the version is being reverted
-	planned  DeployedView
+	planned  api.DeployedView
 	done     chan<- changed
 }
 
 // view returns the response for a version that runs from a checkpoint.
-func (c *change) view(checkpoint uint64, restarted bool) DeployedView {
+func (c *change) view(checkpoint uint64, restarted bool) api.DeployedView {
 	v := c.planned
 	v.Checkpoint, v.Restarted = checkpoint, restarted && c.previous != 0
 	return v
@@ -84,28 +85,28 @@ func (c *change) doubt(r *registry.Record, m *checkpoint.Manifest) {
 }
 
 type changed struct {
-	view   DeployedView
+	view   api.DeployedView
 	err    error
 	starts startGate
 }
 
 // deploy starts a deployment. If only modules differ, they are swapped at a barrier; any other
 // change restarts the job from a final checkpoint.
-func (r *rollout) deploy(next *registry.Version, planned DeployedView, done chan<- changed) rolloutStep {
+func (r *rollout) deploy(next *registry.Version, planned api.DeployedView, done chan<- changed) rolloutStep {
 	if r.change != nil {
 		done <- changed{err: status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", "wait for it, or cancel the job")}
 		return stepNone
 	}
-	if r.life.State() == Cancelling || r.life.Flushing() {
+	if r.life.State() == lifecycle.Cancelling || r.life.Flushing() {
 		done <- changed{err: canceling()}
 		return stepNone
 	}
-	release, err := r.env.quotas.Reserve(r.handle.name, quotas.UsageOf(&next.Job, true)) // held even if the caller leaves
+	release, err := r.env.Quotas.Reserve(r.handle.Name, quotas.UsageOf(&next.Job, true)) // held even if the caller leaves
 	if err != nil {
 		done <- changed{err: err}
 		return stepNone
 	}
-	if err := r.env.jobs.addFunctions(r.handle, &next.Job); err != nil {
+	if err := r.env.Jobs.ReserveFunctions(r.handle, &next.Job); err != nil {
 		release()
 		done <- changed{err: err}
 		return stepNone
@@ -130,7 +131,7 @@ func (r *rollout) prepare() {
 	}
 	r.tasks.broadcast(&wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: !c.swap})
 	if !c.swap {
-		c.kept, c.waiting[r.env.resources] = true, true
+		c.kept, c.waiting[r.env.Resources] = true, true
 		r.demand(&wire.Reserve{Attempt: r.store.attempt, ID: c.question, Tasks: c.next.Job.Parallelism, Placement: c.next.Job.Placement})
 	}
 }
@@ -151,8 +152,8 @@ func (r *rollout) resourcesLost() {
 		r.warmAt(nil)
 	}
 	c := r.change
-	if c != nil && (c.waiting[r.env.resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
-		r.finish(DeployedView{}, status.Error(status.Unavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
+	if c != nil && (c.waiting[r.env.Resources] || r.warming != nil && r.life.Phase() == lifecycle.Active && !c.begun(r.store.record)) {
+		r.finish(api.DeployedView{}, status.Error(status.Unavailable, "unreachable", "cannot request slots", resourcesUnreachable+"; "+r.unchanged()))
 	}
 }
 
@@ -174,7 +175,7 @@ func (r *rollout) prepared(from string, question uint64, refused error) rolloutS
 	case c == nil || c.question != question || !c.waiting[from]:
 		return stepNone
 	case refused != nil:
-		r.finish(DeployedView{}, refused)
+		r.finish(api.DeployedView{}, refused)
 		return stepNone
 	}
 	delete(c.waiting, from)
@@ -207,7 +208,7 @@ func (r *rollout) equip() bool {
 	c.question = r.nextQuery
 	for w, theirs := range tasks {
 		c.waiting[w] = true
-		r.env.endpoint.Send(w, &wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
+		r.env.Endpoint.Send(w, &wire.Prepare{Attempt: r.store.attempt, ID: c.question, Version: c.next.Version, Restart: true, Tasks: theirs})
 	}
 	return len(tasks) > 0
 }
@@ -243,18 +244,18 @@ func (r *rollout) committed() {
 }
 
 // finish ends the deployment in progress, if any, and responds to its caller.
-func (r *rollout) finish(view DeployedView, err error) {
+func (r *rollout) finish(view api.DeployedView, err error) {
 	c := r.change
 	if c == nil {
 		return
 	}
 	r.change = nil
-	r.env.jobs.releaseFunctions(r.handle)
+	r.env.Jobs.ReleaseFunctions(r.handle)
 	if c.release != nil {
 		c.release()
 	}
 	if c.kept {
-		r.env.endpoint.Send(r.env.resources, &wire.Reserve{Attempt: r.store.attempt})
+		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.attempt})
 	}
 	if !c.begun(r.store.record) {
 		r.endWarmUp(nil)
@@ -295,8 +296,8 @@ func (r *rollout) attemptEnded() rolloutStep {
 	case c == nil:
 	case c.begun(r.store.record):
 		c.swap = false // it takes over with the next attempt
-	case c.swap || c.waiting[r.env.resources] || r.life.Draining():
-		r.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))
+	case c.swap || c.waiting[r.env.Resources] || r.life.Draining():
+		r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the attempt ended before the version took over", "check the job with weir jobs, then deploy again"))
 	default:
 		c.waiting = nil
 		return stepActivate
@@ -320,8 +321,8 @@ func (r *rollout) move(why string) rolloutStep {
 // that is still waiting for slots is refused.
 func (r *rollout) vacate(taskManager string) rolloutStep {
 	why := "taskmanager " + taskManager + " is shutting down"
-	if c := r.change; c != nil && c.waiting[r.env.resources] {
-		r.finish(DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
+	if c := r.change; c != nil && c.waiting[r.env.Resources] {
+		r.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job had to move while the version was waiting for slots", why+"; "+r.unchanged()+"; deploy again"))
 	}
 	if r.leftSince.IsZero() {
 		r.leftSince = time.Now()

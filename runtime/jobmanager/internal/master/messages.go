@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func (j *master) reported(ctx context.Context, from string, r *wire.Running) err
 		return nil // a duplicate report
 	}
 	if t == nil || t.ours {
-		tasklink.Dismiss(j.env.endpoint, from, r)
+		tasklink.Dismiss(j.env.Endpoint, from, r)
 		return nil
 	}
 	t.reports[from] = r
@@ -148,7 +148,7 @@ func (j *master) abandon() {
 		return
 	}
 	for from, r := range j.takeover.reports {
-		tasklink.Dismiss(j.env.endpoint, from, r)
+		tasklink.Dismiss(j.env.Endpoint, from, r)
 	}
 	j.takeover = nil
 }

@@ -1,7 +1,8 @@
-package jobmanager
+package master
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,11 +18,12 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
 )
 
 // jobStatus describes a job for the API and the metrics. It only reads the other components.
 type jobStatus struct {
-	handle  *jobHandle
+	handle  *Handle
 	store   *jobStore
 	life    *lifecycle.Machine
 	tasks   *taskSet
@@ -42,9 +44,9 @@ type jobStatus struct {
 }
 
 // summary returns the part of the view that is cheap enough to compute for every manifest.
-func (s *jobStatus) summary() JobView {
+func (s *jobStatus) summary() api.JobView {
 	v := s.store.version()
-	view := JobView{
+	view := api.JobView{
 		Name: s.store.record.Name, Namespace: v.Job.Namespace, UID: s.store.record.UID, State: s.life.State(), Error: s.lastError,
 		Version: s.store.record.Current, Parallelism: v.Job.Parallelism, KeyGroups: v.Job.KeyGroups, Attempt: s.store.attempt.Attempt, Restarts: s.restarts,
 		CommittedAt: s.epochs.committed, Restored: s.tasks.restored, CreatedAt: s.store.record.CreatedAt, DeadLetters: s.store.openLetterCount(),
@@ -56,14 +58,14 @@ func (s *jobStatus) summary() JobView {
 	if s.store.record.From != nil {
 		view.From = s.store.record.From.Savepoint
 	}
-	if s.life.State() == Running {
+	if s.life.State() == lifecycle.Running {
 		view.Error = ""
 	}
 	return view
 }
 
 // view returns the job's view, given its TaskManagers' responses to a statistics query.
-func (s *jobStatus) view(answers []*wire.Answer) JobView {
+func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	view := s.summary()
 	view.Waiting, view.EpochMillis = s.waitReason(), medianMillis(s.epochs.epochTook)
 	total := &wire.Stats{}
@@ -76,7 +78,7 @@ func (s *jobStatus) view(answers []*wire.Answer) JobView {
 	view.Tasks, view.In, view.Out, view.Lag, view.Keys, view.StateBytes, view.DeadLettersWritten = total.Tasks, total.In, total.Out, total.Lag, total.Keys, total.StateBytes, total.DeadLetters
 	view.P99Millis, view.Invocations, view.Fuel = total.P99Millis, total.Invocations, total.Fuel
 	if now := time.Now(); len(answers) > 0 {
-		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > settlePoll {
+		if s.stats != nil && total.In >= s.stats.In && total.Out >= s.stats.Out && now.Sub(s.statsAt) > SettlePoll {
 			seconds := now.Sub(s.statsAt).Seconds()
 			s.rates = [2]float64{float64(total.In-s.stats.In) / seconds, float64(total.Out-s.stats.Out) / seconds}
 		}
@@ -161,15 +163,15 @@ func (s *jobStatus) unpublishedTo() []string {
 func (s *jobStatus) stoppedProblem() *router.Problem {
 	p := status.Problem(status.Unavailable, "job-at-rest", "the job is stopped", "")
 	switch s.life.State() {
-	case Suspended:
-		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.name, s.handle.name)
+	case lifecycle.Suspended:
+		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.Name, s.handle.Name)
 		if s.store.refusedRecord != nil {
-			p.Detail = fmt.Sprintf("job %s is suspended because a broker rejected one of its records; see weir outbox list %s", s.handle.name, s.handle.name)
+			p.Detail = fmt.Sprintf("job %s is suspended because a broker rejected one of its records; see weir outbox list %s", s.handle.Name, s.handle.Name)
 		}
-	case Failed:
-		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", s.handle.name, s.handle.name, s.handle.name)
-	case Finished, Canceled:
-		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", s.handle.name, s.life.State(), s.handle.name)
+	case lifecycle.Failed:
+		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", s.handle.Name, s.handle.Name, s.handle.Name)
+	case lifecycle.Finished, lifecycle.Canceled:
+		p.Detail = fmt.Sprintf("job %s is %s: weir restart %s runs it again", s.handle.Name, s.life.State(), s.handle.Name)
 	default:
 		return nil
 	}
@@ -194,4 +196,131 @@ func (s *jobStatus) standing() metrics.Gauges {
 		now.LastDuration = e.epochTook[n-1]
 	}
 	return now
+}
+
+func (s *jobStatus) overview(r *health.Sample) api.JobSummary {
+	view := s.summary()
+	s.events.showHistory(&view)
+	summary := api.NewJobSummary(&view)
+	if r == nil || r.Attempt != s.store.attempt || view.State != lifecycle.Running {
+		r = &health.Sample{}
+	} else {
+		summary.Gauges, summary.SampledAt, summary.Failures = r.Gauges, r.At, r.Stats.Failures
+		summary.Keys, summary.StateBytes = r.Stats.Keys, r.Stats.StateBytes
+	}
+	summary.Problem = s.problem(&view, r)
+	return summary
+}
+
+// problem returns the job's most serious problem, or nil.
+func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem {
+	p := s.progress(time.Now(), &r.Stats)
+	switch code, reason := p.Diagnose(); {
+	case view.State == lifecycle.Failed:
+		return health.NewProblem(view, "error", "failed", cmp.Or(view.Error, view.Cause))
+	case view.State == lifecycle.Suspended && s.store.refusedRecord != nil:
+		return health.NewProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.refusedRecord.Topic, s.store.refusedRecord.Cause))
+	case code != "":
+		return health.NewProblem(view, "error", code, reason)
+	case p.Services != "":
+		return health.NewProblem(view, "warning", "service", p.Services)
+	case len(r.Held) > 0:
+		return health.NewProblem(view, "warning", "quota", "throttled by the namespace's quota: "+strings.Join(r.Held, ", "))
+	case r.Gauges.FailureRate > 0:
+		return health.NewProblem(view, "warning", "failures", fmt.Sprintf("%.1f invocations per second are failing", r.Gauges.FailureRate))
+	}
+	return nil
+}
+
+// View returns the job's view, with statistics from its tasks.
+func (h *Handle) View(ctx context.Context) (api.JobView, error) {
+	return h.viewWith(ctx, h.Stats(ctx))
+}
+
+// ListView is View for the list of jobs, which must not hang on a master that is blocked on storage.
+func (h *Handle) ListView(ctx context.Context) (api.JobView, error) {
+	if view, blocked := h.writing.Load().stalled(); blocked {
+		return view, nil
+	}
+	answers := h.Stats(ctx) // times out if the master has become blocked
+	if view, blocked := h.writing.Load().stalled(); blocked {
+		return view, nil
+	}
+	return h.viewWith(ctx, answers)
+}
+
+func (h *Handle) viewWith(ctx context.Context, answers []*wire.Answer) (api.JobView, error) {
+	return ask(ctx, h, func(j *master) (api.JobView, error) {
+		for _, a := range answers {
+			if a.Stats != nil {
+				j.events.topicsDeleted(a.Stats.DeletedTopics)
+			}
+		}
+		return j.status.view(answers), nil
+	})
+}
+
+// Summarize asks the masters of jobs for their summaries concurrently. latest returns a job's last
+// measurement, or nil. Deleted jobs are left out, and a blocked master is not waited for.
+func Summarize(ctx context.Context, jobs []*Handle, latest func(*Handle) *health.Sample) ([]api.JobSummary, error) {
+	answers := make([]chan api.JobSummary, len(jobs))
+	for i, h := range jobs {
+		answers[i] = make(chan api.JobSummary, 1)
+		if _, blocked := h.writing.Load().stalled(); blocked {
+			answers[i] <- blockedSummary(h)
+			continue
+		}
+		h.post(func(_ context.Context, j *master) error {
+			answers[i] <- j.status.overview(latest(h))
+			return nil
+		})
+	}
+	limited, cancel := context.WithTimeout(ctx, tasklink.PollTimeout)
+	defer cancel()
+	summaries := make([]api.JobSummary, 0, len(jobs))
+	for i, h := range jobs {
+		switch s, err := reply(limited, h, answers[i]); {
+		case err == nil:
+			summaries = append(summaries, s)
+		case len(answers[i]) > 0:
+			summaries = append(summaries, <-answers[i])
+		case h.Gone(err):
+		case limited.Err() != nil:
+			summaries = append(summaries, blockedSummary(h))
+		default:
+			return nil, err
+		}
+	}
+	return summaries, ctx.Err()
+}
+
+// blockedSummary describes a job without the help of its master, which blocks only on storage.
+func blockedSummary(h *Handle) api.JobSummary {
+	job, severity := h.Spec(), "warning"
+	view := api.JobView{Name: h.Name, Namespace: job.Namespace, Parallelism: job.Parallelism, State: cmp.Or(h.History.LastTransition().State, lifecycle.Created)}
+	w := h.writing.Load()
+	if stalled, overdue := w.stalled(); overdue {
+		view, severity = stalled, "error"
+	} else if w != nil {
+		view = w.job
+	}
+	s := api.NewJobSummary(&view)
+	s.Problem = health.NewProblem(&view, severity, "storage", cmp.Or(view.Stalled, "the checkpoint storage is responding slowly"))
+	return s
+}
+
+// manifestWrite is a write in progress, during which the master cannot describe its job.
+type manifestWrite struct {
+	since time.Time
+	job   api.JobView // as of the start of the write
+}
+
+// stalled returns the job's view if the write is overdue. w may be nil.
+func (w *manifestWrite) stalled() (api.JobView, bool) {
+	if w == nil || time.Since(w.since) < health.StallAfter {
+		return api.JobView{}, false
+	}
+	view := w.job
+	view.Stalled = fmt.Sprintf("the checkpoint storage has not completed a write for %v", time.Since(w.since).Round(time.Second))
+	return view, true
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -28,8 +29,8 @@ import (
 // not fence: a replaced leader could read it again, take the next number, and run a job that its
 // successor has canceled.
 type jobStore struct {
-	env    *environment
-	handle *jobHandle
+	env    *Factory
+	handle *Handle
 
 	record        *registry.Record
 	loadError     error  // the record needed repair, so the job must not start by itself
@@ -71,7 +72,7 @@ func ifOvertaken(err error) error {
 	return nil
 }
 
-func newStore(h *jobHandle, r *registry.Record) *jobStore {
+func newStore(h *Handle, r *registry.Record) *jobStore {
 	s := &jobStore{
 		env: h.env, handle: h, record: r, loadError: r.Repair(), refusedRecord: r.Refused, diverting: r.Diverting,
 		manifests: checkpoint.OpenLog(h.env.Storage, registry.FilesPrefix(r.UID)),
@@ -95,20 +96,20 @@ func (s *jobStore) head() manifests.Head {
 // as soon as it is recorded.
 func (s *jobStore) countQuota() {
 	runs := s.record.Desired == lifecycle.WantRunning && (!s.sleeping || s.record.Sleep == nil)
-	s.env.quotas.Record(s.handle.name, quotas.UsageOf(&s.version().Job, runs))
+	s.env.Quotas.Record(s.handle.Name, quotas.UsageOf(&s.version().Job, runs))
 }
 
 // publish makes the current version's functions and quota use visible to other goroutines.
 func (s *jobStore) publish() {
 	s.countQuota()
 	s.handle.current.Store(new(s.version().Job))
-	s.env.jobs.versionChanged()
+	s.env.Jobs.VersionChanged()
 }
 
 // writeRecord makes r the job's record.
 func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
 	deletes := r.Deleted
-	if err := s.env.registry.Save(ctx, r); err != nil {
+	if err := s.env.Registry.Save(ctx, r); err != nil {
 		s.claimed, s.recordInDoubt = false, !errors.Is(err, checkpoint.ErrExists)
 		return err
 	}
@@ -126,10 +127,10 @@ func (s *jobStore) writeRecord(ctx context.Context, r *registry.Record) error {
 // resolveConflict examines a write error. If another JobManager wrote first and this one is still
 // the leader, it adopts the other's record and returns errOvertaken.
 func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
-	if !s.env.leader.Elected || !errors.Is(err, checkpoint.ErrExists) {
+	if !s.env.Leader.Elected || !errors.Is(err, checkpoint.ErrExists) {
 		return err
 	}
-	if superseded := s.env.leader.Superseded; superseded != nil {
+	if superseded := s.env.Leader.Superseded; superseded != nil {
 		replaced, checkErr := superseded(ctx)
 		if checkErr != nil {
 			return checkErr
@@ -138,7 +139,7 @@ func (s *jobStore) resolveConflict(ctx context.Context, err error) error {
 			return fmt.Errorf("this JobManager is no longer the leader: %w", err)
 		}
 	}
-	newest, readErr := s.env.registry.Newest(ctx, s.handle.name)
+	newest, readErr := s.env.Registry.Newest(ctx, s.handle.Name)
 	switch {
 	case readErr != nil:
 		return readErr
@@ -183,10 +184,10 @@ func (s *jobStore) firstManifest(ctx context.Context) (*checkpoint.Manifest, err
 		err = fmt.Errorf("savepoint %s is %s: %w", savepoint.Name, savepoint.State, checkpoint.ErrNotExist)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("start job %s: %w", s.handle.name, err)
+		return nil, fmt.Errorf("start job %s: %w", s.handle.Name, err)
 	}
 	m := savepoint.Manifest()
-	m.UID, m.Job, m.Version = s.record.UID, s.handle.name, s.record.Current
+	m.UID, m.Job, m.Version = s.record.UID, s.handle.Name, s.record.Current
 	return m, nil
 }
 
@@ -224,9 +225,9 @@ func (s *jobStore) writeManifest(ctx context.Context, next *checkpoint.Manifest)
 // confirmClaim checks that no successor has written a record. A free manifest number does not prove
 // that: a successor may have deleted the log, or stopped a job whose manifest was already final.
 func (s *jobStore) confirmClaim(ctx context.Context) error {
-	newest, err := s.env.registry.Refresh(ctx, s.handle.name)
+	newest, err := s.env.Registry.Refresh(ctx, s.handle.Name)
 	if err == nil && (newest == nil || newest.UID != s.record.UID || newest.Sequence > s.record.Sequence) {
-		err = fmt.Errorf("%w: another JobManager has written a newer record of job %s", checkpoint.ErrExists, s.handle.name)
+		err = fmt.Errorf("%w: another JobManager has written a newer record of job %s", checkpoint.ErrExists, s.handle.Name)
 	}
 	return err
 }
@@ -303,7 +304,7 @@ func (s *jobStore) unsent(ctx context.Context) (unsent []string, err error) {
 
 // checkDeletable rejects the deletion of a job with pending output, which would be lost silently.
 // Unreadable output cannot be published anyway.
-func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
+func (s *jobStore) checkDeletable(ctx context.Context, state lifecycle.JobState) error {
 	if s.manifest == nil || s.record.Discard {
 		return nil
 	}
@@ -317,7 +318,7 @@ func (s *jobStore) checkDeletable(ctx context.Context, state JobState) error {
 	return status.Error(status.Conflict, "job-owes-output", "the job has unpublished output", fmt.Sprintf(
 		"job %s is %s, and its last checkpoint holds output that may be unpublished: %s; nothing was deleted\n"+
 			"weir resume %s and weir stop %s publish it; weir cancel %s --discard-output drops it",
-		s.handle.name, state, strings.Join(owed, ", "), s.handle.name, s.handle.name, s.handle.name))
+		s.handle.Name, state, strings.Join(owed, ", "), s.handle.Name, s.handle.Name, s.handle.Name))
 }
 
 // clearRefusal forgets the refused record, after a recovery has published its outbox.
@@ -360,9 +361,28 @@ func (s *jobStore) withDiscardNote(ctx context.Context) (*registry.Record, strin
 	}
 	detail := strings.Join(dropped, ", ") + ": discarded on request, unless already published"
 	r := *s.record
-	r.Discarded = append(slices.Clone(r.Discarded), Event{Time: time.Now(), Attempt: s.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
+	r.Discarded = append(slices.Clone(r.Discarded), eventlog.Event{Time: time.Now(), Attempt: s.attempt.Attempt, Kind: eventlog.OutputDiscarded, Detail: detail})
 	if over := len(r.Discarded) - keptDiscards; over > 0 {
 		r.Discarded = r.Discarded[over:]
 	}
 	return &r, detail
+}
+
+// openLetterCount returns the number of dead letters that are neither redriven nor deleted.
+func (s *jobStore) openLetterCount() uint64 {
+	if s.manifest == nil {
+		return 0
+	}
+	sum := deadletter.Sum(s.manifest.Letters)
+	return uint64(sum.Topic + sum.Stored)
+}
+
+// lettersFull returns why stored dead letters keep the job from taking input, or "".
+func (s *jobStore) lettersFull() string {
+	if s.manifest == nil || !deadletter.Full(s.manifest.Letters) || s.version().Job.UsesKafka() {
+		return ""
+	}
+	sum := deadletter.Sum(s.manifest.Letters)
+	return fmt.Sprintf("input is paused by %d stored dead letters of %d MiB (the limit is %d or %d MiB); redrive or delete them with weir dlq",
+		sum.Stored, sum.Bytes>>20, deadletter.MaxStored, deadletter.MaxStoredBytes>>20)
 }

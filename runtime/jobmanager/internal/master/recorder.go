@@ -1,11 +1,14 @@
-package jobmanager
+package master
 
 import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 )
@@ -13,23 +16,23 @@ import (
 // recorder collects the events and task state changes of one turn of the master, and adds them to
 // the event log at the end of the turn.
 type recorder struct {
-	handle *jobHandle
+	handle *Handle
 	store  *jobStore
 	life   *lifecycle.Machine
 	tasks  *taskSet
 
-	pending         []Event
+	pending         []eventlog.Event
 	last            turn // as of the last flush
-	taskViews       []TaskView
-	taskChanges     []TaskChange      // attached to the next event, because each event costs a storage write
-	failedIn        []string          // TaskManagers in which the attempt failed, or that were lost afterwards
-	deleted         map[string]uint64 // by topic, the last attempt that reported its deletion
-	finishedCleanly bool              // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
+	taskViews       []api.TaskView
+	taskChanges     []eventlog.TaskChange // attached to the next event, because each event costs a storage write
+	failedIn        []string              // TaskManagers in which the attempt failed, or that were lost afterwards
+	deleted         map[string]uint64     // by topic, the last attempt that reported its deletion
+	finishedCleanly bool                  // the tasks published a final checkpoint; Manifest.Final is also set by a cancel
 }
 
 // turn holds the values whose change needs recording.
 type turn struct {
-	state JobState
+	state lifecycle.JobState
 	phase lifecycle.Phase
 	claim uint64
 }
@@ -37,7 +40,7 @@ type turn struct {
 // note records an event. The last event of a turn carries the job's resulting state.
 func (r *recorder) note(kind, detail string) {
 	detail = eventlog.Detail(detail)
-	r.pending = append(r.pending, Event{Time: time.Now(), State: r.last.state, Attempt: r.store.attempt.Attempt, Version: r.store.record.Current, Kind: kind, Detail: detail})
+	r.pending = append(r.pending, eventlog.Event{Time: time.Now(), State: r.last.state, Attempt: r.store.attempt.Attempt, Version: r.store.record.Current, Kind: kind, Detail: detail})
 }
 
 // created records the first event of a new job.
@@ -99,9 +102,9 @@ func (r *recorder) flush(ctx context.Context, waitingFor string) {
 		r.pending[0].Tasks, r.taskChanges = r.taskChanges, nil
 	}
 	r.last = now
-	r.handle.history.Append(r.pending, now.claim)
+	r.handle.History.Append(r.pending, now.claim)
 	r.pending = nil
-	r.handle.history.Persist(ctx, r.handle.env.background)
+	r.handle.History.Persist(ctx, r.handle.env.Background)
 }
 
 // updateTasks derives the task states from the phase, and queues the changes for the next event.
@@ -113,25 +116,25 @@ func (r *recorder) updateTasks(cause string) {
 	before := r.taskViews
 	switch r.life.Phase() {
 	case lifecycle.Requesting:
-		r.taskViews, r.failedIn, r.finishedCleanly = make([]TaskView, r.store.version().Job.Parallelism), nil, false
+		r.taskViews, r.failedIn, r.finishedCleanly = make([]api.TaskView, r.store.version().Job.Parallelism), nil, false
 	case lifecycle.Deploying, lifecycle.Active:
-		r.taskViews = make([]TaskView, len(r.tasks.placeOf))
+		r.taskViews = make([]api.TaskView, len(r.tasks.placeOf))
 	default:
 		r.taskViews = slices.Clone(before)
 	}
-	var changed []TaskView
+	var changed []api.TaskView
 	for i := range r.taskViews {
-		t := TaskView{Task: i, Since: now, Cause: cause}
+		t := api.TaskView{Task: i, Since: now, Cause: cause}
 		if i < len(before) {
 			t.State, t.TaskManager = before[i].State, before[i].TaskManager
 		}
 		switch r.life.Phase() {
 		case lifecycle.Requesting:
-			t.State, t.TaskManager = TaskScheduled, ""
+			t.State, t.TaskManager = api.TaskScheduled, ""
 		case lifecycle.Deploying:
-			t.State, t.TaskManager = TaskDeploying, r.tasks.placeOf[i].Endpoint
+			t.State, t.TaskManager = api.TaskDeploying, r.tasks.placeOf[i].Endpoint
 		case lifecycle.Active:
-			t.State, t.TaskManager = TaskRunning, r.tasks.placeOf[i].Endpoint
+			t.State, t.TaskManager = api.TaskRunning, r.tasks.placeOf[i].Endpoint
 		default:
 			t.State = r.endOf(t)
 		}
@@ -146,27 +149,27 @@ func (r *recorder) updateTasks(cause string) {
 }
 
 // endOf returns the state of a task whose attempt is ending or has ended.
-func (r *recorder) endOf(t TaskView) TaskState {
+func (r *recorder) endOf(t api.TaskView) eventlog.TaskState {
 	switch {
-	case t.State == TaskScheduled && r.life.Phase() == lifecycle.Idle: // else slots may be asked for again
-		return TaskCanceled
-	case t.State != TaskDeploying && t.State != TaskRunning:
+	case t.State == api.TaskScheduled && r.life.Phase() == lifecycle.Idle: // else slots may be asked for again
+		return api.TaskCanceled
+	case t.State != api.TaskDeploying && t.State != api.TaskRunning:
 		return t.State
 	case slices.Contains(r.failedIn, t.TaskManager):
-		return TaskFailed
+		return api.TaskFailed
 	case r.life.Phase() == lifecycle.Halting:
 		return t.State
 	case len(r.failedIn) == 0 && r.finishedCleanly:
-		return TaskFinished
+		return api.TaskFinished
 	}
-	return TaskCanceled
+	return api.TaskCanceled
 }
 
 // showHistory adds the time and cause of the current state to view, and the totals of a stopped
 // job.
-func (r *recorder) showHistory(view *JobView) {
+func (r *recorder) showHistory(view *api.JobView) {
 	view.TaskStates = slices.Clone(r.taskViews)
-	e := r.handle.history.LastTransition()
+	e := r.handle.History.LastTransition()
 	if e.State != r.life.State() {
 		return
 	}
@@ -175,4 +178,55 @@ func (r *recorder) showHistory(view *JobView) {
 		view.In, view.Out, view.Invocations, view.Fuel = result.In, result.Out, result.Invocations, result.Fuel
 		view.DeadLettersWritten, view.Keys, view.StateBytes = result.DeadLetters, result.Keys, result.StateBytes
 	}
+}
+
+const (
+	// maxNamedPlaces is how many TaskManagers an event tells apart: the changes of a job that is spread over a hundred would
+	// leave room for a few attempts only.
+	maxNamedPlaces = 8
+	// maxRangesBytes bounds the numbers of the tasks of one change, likewise.
+	maxRangesBytes = 128
+)
+
+// together makes one change of tasks that have come to the same state in the same TaskManager.
+func together(tasks []api.TaskView) (changes []eventlog.TaskChange) {
+	places := map[string]bool{}
+	for i := range tasks {
+		places[tasks[i].TaskManager] = true
+	}
+	numbers := map[eventlog.TaskChange][]int{}
+	for _, t := range tasks {
+		c := eventlog.TaskChange{State: t.State, Time: t.Since, TaskManager: t.TaskManager}
+		if len(places) > maxNamedPlaces && t.State != api.TaskFailed {
+			c.TaskManager = ""
+		}
+		if numbers[c] == nil {
+			changes = append(changes, c)
+		}
+		numbers[c] = append(numbers[c], t.Task)
+	}
+	for i, c := range changes {
+		changes[i].Tasks = ranges(numbers[c])
+	}
+	return changes
+}
+
+// ranges writes ascending numbers as 0-3,7.
+func ranges(numbers []int) string {
+	var text string
+	for from, to := 0, 0; from < len(numbers); from = to + 1 {
+		if len(text) > maxRangesBytes {
+			return text + "…"
+		}
+		to = from
+		for to+1 < len(numbers) && numbers[to+1] == numbers[to]+1 {
+			to++
+		}
+		text += strconv.Itoa(numbers[from])
+		if to > from {
+			text += "-" + strconv.Itoa(numbers[to])
+		}
+		text += ","
+	}
+	return strings.TrimSuffix(text, ",")
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -112,12 +113,12 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 	case lifecycle.AwaitTasks:
 		j.takeover = &takeover{reports: map[string]*wire.Running{}, published: map[string]uint64{}}
 		j.status.waitingFor = "its tasks to report"
-		j.events.note(string(Reconciling), "a new leader is waiting for running tasks to report")
+		j.events.note(string(lifecycle.Reconciling), "a new leader is waiting for running tasks to report")
 		j.alarm.delay(j.env.Reconcile)
 	case lifecycle.DismissTasks:
 		j.abandon()
 	case lifecycle.CloseAttempt:
-		j.handle.link.SetRoute(nil)
+		j.handle.Tasks.SetRoute(nil)
 		if j.takeover.collecting() {
 			j.abandon()
 		}
@@ -136,7 +137,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 		j.giveUp(ctx, j.status.fatal)
 	case lifecycle.ReportRunning:
 		j.status.lastError = ""
-		j.events.note(string(Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
+		j.events.note(string(lifecycle.Running), fmt.Sprintf("checkpoint %d is the first of this attempt", j.store.manifest.Number))
 	case lifecycle.ReportBlocked:
 		j.upstream.report()
 	case lifecycle.ReportDrained:
@@ -149,7 +150,7 @@ func (j *master) apply(ctx context.Context, action lifecycle.Action) {
 // recordAttempt writes the next attempt's number to the log before any of its tasks run.
 func (j *master) recordAttempt(ctx context.Context) error {
 	j.abandon()
-	if err := j.env.policy.AdmitStart(j.store.record, j.store.manifest); err != nil {
+	if err := j.env.Policy.AdmitStart(j.store.record, j.store.manifest); err != nil {
 		j.log.Warn("the namespace's policy does not allow the job to start", "err", err)
 		j.status.lastError, j.status.fatal = err.Error(), err.Error()
 		return j.fire(ctx, lifecycle.FatalError)
@@ -175,7 +176,7 @@ func (j *master) requestSlots() {
 func (j *master) openAttempt() {
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.handle.latest.Store(j.store.manifest)
-	j.handle.link.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})
+	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})
 	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))
 }
 
@@ -183,7 +184,7 @@ func (j *master) openAttempt() {
 func (j *master) releaseAttempt(ctx context.Context) error {
 	j.outages.reset()
 	j.handle.attemptEnded(j.store.attempt)
-	j.env.quotas.Place(j.name, nil)
+	j.env.Quotas.Place(j.name, nil)
 	if j.store.outdated { // regardless of what follows the halt
 		j.store.manifest, j.store.outdated = nil, false
 	}
@@ -240,7 +241,7 @@ func (j *master) recordRefusal(ctx context.Context) error {
 	if j.store.refusedRecord.Large {
 		detail += "; if that is the dead-letter topic, divert omits the record's value"
 	}
-	j.events.note(string(Suspended), detail)
+	j.events.note(string(lifecycle.Suspended), detail)
 	return nil
 }
 
@@ -251,7 +252,7 @@ func (j *master) revertDeployment(ctx context.Context) error {
 	if c.previous == 0 {
 		err := j.discard(ctx)
 		if j.life.Done() {
-			j.rollout.finish(DeployedView{}, cause)
+			j.rollout.finish(api.DeployedView{}, cause)
 		}
 		return err
 	}
@@ -264,7 +265,7 @@ func (j *master) revertDeployment(ctx context.Context) error {
 	j.restarts = lifecycle.RestartStrategy{Policy: j.store.version().Job.Restart}
 	j.events.note(eventlog.TakenBack, fmt.Sprintf("version %d: %v", c.version, cause))
 	if down := r.Desired != lifecycle.WantRunning; down || c.failed != "" {
-		j.rollout.finish(DeployedView{}, fmt.Errorf("reverted to version %d, and the job remains stopped: %w", c.previous, cause))
+		j.rollout.finish(api.DeployedView{}, fmt.Errorf("reverted to version %d, and the job remains stopped: %w", c.previous, cause))
 		if down {
 			return j.fire(ctx, lifecycle.Reverted)
 		}
@@ -272,6 +273,6 @@ func (j *master) revertDeployment(ctx context.Context) error {
 		j.giveUp(ctx, "still failed: "+c.failed)
 		return nil
 	}
-	j.rollout.finish(DeployedView{}, fmt.Errorf("reverted to version %d: %w", c.previous, cause))
+	j.rollout.finish(api.DeployedView{}, fmt.Errorf("reverted to version %d: %w", c.previous, cause))
 	return j.fire(ctx, lifecycle.Reverted)
 }

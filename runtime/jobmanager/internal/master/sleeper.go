@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
 const (
@@ -36,7 +37,7 @@ type driver interface {
 // the same exactly-once guarantee. The desired state stays "running". The record notes the sleep
 // only after that checkpoint, so a crash at any earlier point leaves the job awake.
 type sleeper struct {
-	handle  *jobHandle
+	handle  *Handle
 	store   *jobStore
 	life    *lifecycle.Machine
 	events  *recorder
@@ -55,9 +56,9 @@ type sleeper struct {
 // routine is a goroutine that runs while a condition holds.
 type routine struct{ cancel context.CancelFunc }
 
-func (r *routine) start(ctx context.Context, env *environment, run func(context.Context)) {
+func (r *routine) start(ctx context.Context, env *Factory, run func(context.Context)) {
 	ctx, r.cancel = context.WithCancel(ctx)
-	env.background.Go(func() error { run(ctx); return nil })
+	env.Background.Go(func() error { run(ctx); return nil })
 }
 
 func (r *routine) stop() {
@@ -94,7 +95,7 @@ func (s *sleeper) nothingDue() bool {
 func (s *sleeper) undisturbed() bool {
 	job := &s.store.version().Job
 	return job.ScalesToZero() && !job.Bounded() && (len(job.Ingresses) == 0 || s.handle.env.AwaitInput != nil) &&
-		s.life.Steady() && s.life.State() == Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
+		s.life.Steady() && s.life.State() == lifecycle.Running && s.status.waitReason() == "" && !s.status.epochs.coordinator.Publishing() &&
 		s.rollout.change == nil && s.rollout.warming == nil && s.saver.saving == nil
 }
 
@@ -133,17 +134,17 @@ func (s *sleeper) record(ctx context.Context) error {
 	if r.Sleep.Due != 0 {
 		detail += "; the next timer or schedule is due at " + time.UnixMilli(r.Sleep.Due).UTC().Format(time.RFC3339)
 	}
-	s.events.noteResult(string(Sleeping), detail)
+	s.events.noteResult(string(lifecycle.Sleeping), detail)
 	return s.driver.fire(ctx, lifecycle.SleepRecorded)
 }
 
 // wake starts a sleeping job. One that is going to sleep starts again instead.
 func (s *sleeper) wake(ctx context.Context, why string) error {
 	s.requested = true
-	if s.life.State() != Sleeping {
+	if s.life.State() != lifecycle.Sleeping {
 		return nil
 	}
-	release, err := s.handle.env.quotas.Reserve(s.handle.name, quotas.UsageOf(&s.store.version().Job, true))
+	release, err := s.handle.env.Quotas.Reserve(s.handle.Name, quotas.UsageOf(&s.store.version().Job, true))
 	if err != nil {
 		s.awaitQuota(ctx, why)
 		return nil
@@ -167,7 +168,7 @@ func (s *sleeper) awaitQuota(ctx context.Context, why string) {
 			case <-ctx.Done():
 				return
 			case <-time.After(quotaRetry):
-				s.handle.wake(why)
+				s.handle.Wake(why)
 			}
 		}
 	})
@@ -187,25 +188,25 @@ func (s *sleeper) setSleeping(sleeping bool) {
 
 // endTurn makes the goroutines and the held calls follow the job's state.
 func (s *sleeper) endTurn(ctx context.Context) {
-	h, job, state := s.handle, s.handle.specification(), s.life.State()
-	s.setSleeping(state == Sleeping)
+	h, job, state := s.handle, s.handle.Spec(), s.life.State()
+	s.setSleeping(state == lifecycle.Sleeping)
 	if job.Autoscale == nil || s.life.Phase() == lifecycle.Idle {
 		s.autoscaler.stop()
 		s.preparing = false
 	} else if s.autoscaler.cancel == nil {
 		s.autoscaler.start(ctx, h.env, (&autoscaler{handle: h}).run)
 	}
-	if sleep := s.store.record.Sleep; state != Sleeping || sleep == nil {
+	if sleep := s.store.record.Sleep; state != lifecycle.Sleeping || sleep == nil {
 		s.watcher.stop()
 	} else if s.watcher.cancel == nil {
 		s.watcher.start(ctx, h.env, func(ctx context.Context) { h.watch(ctx, job, sleep) })
 	}
-	serving := state == Running && s.life.Steady() && !s.preparing
-	expected := state == Sleeping || s.life.Phase() != lifecycle.Idle && (s.preparing || s.status.lastError == "")
+	serving := state == lifecycle.Running && s.life.Steady() && !s.preparing
+	expected := state == lifecycle.Sleeping || s.life.Phase() != lifecycle.Idle && (s.preparing || s.status.lastError == "")
 	holds := job.Autoscale != nil && !serving && expected
 	if h.holds.Store(holds); !holds && s.requested {
 		s.requested = false
-		h.env.calls.releaseCalls(h)
+		h.env.Calls.ReleaseCalls(h)
 	}
 }
 
@@ -215,28 +216,28 @@ func (s *sleeper) close() {
 	s.watcher.stop()
 	s.retrier.stop()
 	s.handle.holds.Store(false)
-	s.handle.env.calls.releaseCalls(s.handle)
+	s.handle.env.Calls.ReleaseCalls(s.handle)
 }
 
-// wake asks the master to run the job. Any goroutine may call it.
-func (h *jobHandle) wake(why string) {
+// Wake asks the master to run the job. Any goroutine may call it.
+func (h *Handle) Wake(why string) {
 	h.post(func(ctx context.Context, j *master) error { return j.sleeper.wake(ctx, why) })
 }
 
 // watch wakes a sleeping job when it has input or a timer is due, unless ctx ends first.
-func (h *jobHandle) watch(ctx context.Context, job *functions.Job, sleep *registry.Sleep) {
+func (h *Handle) watch(ctx context.Context, job *functions.Job, sleep *registry.Sleep) {
 	for i := range job.Ingresses {
 		in, await := &job.Ingresses[i], h.env.AwaitInput
 		if in.Bounded != nil || await == nil { // a bounded ingress ended before the job slept
 			continue
 		}
-		h.env.background.Go(func() error {
+		h.env.Background.Go(func() error {
 			switch err := await(ctx, job, in, sleep.PositionsOf(in.ID)); {
 			case ctx.Err() != nil:
 			case err != nil: // running tasks report the problem and recover from it
-				h.wake(fmt.Sprintf("cannot watch ingress %s: %v", in.ID, err))
+				h.Wake(fmt.Sprintf("cannot watch ingress %s: %v", in.ID, err))
 			default:
-				h.wake("ingress " + in.ID + " has new records")
+				h.Wake("ingress " + in.ID + " has new records")
 			}
 			return nil
 		})
@@ -251,5 +252,15 @@ func (h *jobHandle) watch(ctx context.Context, job *functions.Job, sleep *regist
 		case <-time.After(min(time.Until(at), clockCheck)):
 		}
 	}
-	h.wake("a timer or schedule is due")
+	h.Wake("a timer or schedule is due")
+}
+
+// stayAwakeForTimers withdraws the tasks' consent to sleep if the epoch has advanced the watermark,
+// because they could not know which timers it makes due.
+func stayAwakeForTimers(e *coordinator.Epoch, before, after *checkpoint.EventTime) {
+	if e.Request.Final && after != nil && (before == nil || after.Input > before.Input || after.Proposed != nil) {
+		for _, ack := range e.Acks {
+			ack.Quiet = nil
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package jobmanager
+package master
 
 import (
 	"cmp"
@@ -91,7 +91,7 @@ func (r *rollout) warmAt(places []string) {
 		from, to := r.tasks.placeOf[functions.Owner(group, job.KeyGroups, len(r.tasks.placeOf))].Endpoint, places[functions.Owner(group, job.KeyGroups, len(places))]
 		_, works := r.tasks.workers[to]
 		switch {
-		case from == to || !r.env.endpoint.Reaches(to):
+		case from == to || !r.env.Endpoint.Reaches(to):
 		case job.State.Kind() != functions.RedisState: // every attempt rewrites Redis state
 			w.readers[to] = append(w.readers[to], group)
 		case !works:
@@ -159,7 +159,7 @@ func (r *rollout) round() {
 	r.store.pinned[w.read] = true
 	for name, groups := range w.readers {
 		w.waiting[name] = true
-		r.env.endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
+		r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id, Version: w.version, Groups: groups, Manifest: w.read})
 	}
 	r.alarm.wakeBy(r.warmUntil())
 }
@@ -201,11 +201,11 @@ func (r *rollout) endWarmUp(workers map[string][]int) (id uint64) {
 	r.warming = nil
 	delete(r.store.pinned, w.read)
 	if w.change == nil && workers == nil { // a deployment releases its own slots
-		r.env.endpoint.Send(r.env.resources, &wire.Reserve{Attempt: r.store.attempt})
+		r.env.Endpoint.Send(r.env.Resources, &wire.Reserve{Attempt: r.store.attempt})
 	}
 	for name := range w.readers {
 		if workers[name] == nil {
-			r.env.endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id})
+			r.env.Endpoint.Send(name, &wire.Warm{Attempt: r.store.attempt, ID: w.id})
 		}
 	}
 	return w.id

@@ -1,0 +1,334 @@
+package master
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+)
+
+// End starts to stop, pause or cancel the job.
+func (h *Handle) End(ctx context.Context, to lifecycle.Desired) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error { return j.end(ctx, to, false) })
+}
+
+// Resume starts a job that is not running.
+func (h *Handle) Resume(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if !j.life.Inactive() || j.takeover != nil {
+			return status.Error(status.Conflict, "job-running", "the job is already running", fmt.Sprintf("job %s is %s", j.name, j.life.State()))
+		}
+		return j.resume(ctx)
+	})
+}
+
+// Restart starts a new attempt.
+func (h *Handle) Restart(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if j.life.Phase() == lifecycle.Idle {
+			return j.resume(ctx)
+		}
+		if j.life.Flushing() {
+			return canceling()
+		}
+		if j.store.record.Desired != lifecycle.WantRunning {
+			return status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "restart it after it has stopped; see weir jobs")
+		}
+		j.events.note(eventlog.Restart, "requested by a user")
+		return j.fire(ctx, lifecycle.Restart)
+	})
+}
+
+// Delete removes a job that is not running and has no unpublished output.
+func (h *Handle) Delete(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if !j.life.Inactive() || j.life.State() == lifecycle.Running || j.life.State() == lifecycle.Sleeping || j.takeover != nil {
+			return status.Error(status.Conflict, "job-running", "the job is running", fmt.Sprintf("job %s is %s; stop or cancel it first", j.store.record.Name, j.life.State()))
+		}
+		if j.saver.saving != nil {
+			return status.Error(status.Conflict, "savepoint-in-progress", "a savepoint of the job is in progress",
+				fmt.Sprintf("savepoint %s of job %s is not complete yet; delete the job after it completes", j.saver.saving.savepoint.Name, j.name))
+		}
+		if err := j.alive(ctx); j.life.Done() {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := j.reread(ctx); err != nil {
+			return err
+		}
+		if err := j.store.checkDeletable(ctx, j.life.State()); err != nil {
+			return err
+		}
+		return j.discard(ctx)
+	})
+}
+
+// Divert resumes a job, and sends the record that suspended it to the dead-letter topic.
+func (h *Handle) Divert(ctx context.Context, lane string) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if j.store.refusedRecord == nil || j.store.refusedRecord.Lane != lane || j.life.State() != lifecycle.Suspended {
+			return status.Error(status.Conflict, "nothing-refused", "the lane has no rejected record",
+				fmt.Sprintf("job %s is %s and lane %s has no rejected record; see weir outbox list", j.name, j.life.State(), lane))
+		}
+		before := j.store.diverting
+		j.store.diverting = append(j.store.diverting, *j.store.refusedRecord) // an outbox may have several: all go at once
+		err := j.resume(ctx)
+		if status.Is(err, "quota-exceeded") {
+			j.store.diverting = before
+		}
+		return err
+	})
+}
+
+// CancelDiscarding starts to cancel the job without publishing its output.
+func (h *Handle) CancelDiscarding(ctx context.Context) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		r := *j.store.record
+		r.Desired, r.Discard = lifecycle.WantCanceled, true
+		if err := j.save(ctx, &r); err != nil {
+			return err
+		}
+		j.events.note(endings[lifecycle.WantCanceled], "requested by a user; unpublished output is discarded")
+		j.rollout.finish(api.DeployedView{}, status.Error(status.Conflict, "deploy-in-progress", "the job is stopping", "deploy again after it has stopped"))
+		return j.fire(ctx, lifecycle.Discard)
+	})
+}
+
+// Drain takes a final checkpoint and ends the master, without changing the job's desired state.
+func (h *Handle) Drain() {
+	h.post(func(ctx context.Context, j *master) error { return j.fire(ctx, lifecycle.Drain) })
+}
+
+// LogHoldup logs what a draining job is waiting for, unless its master has exited.
+func (h *Handle) LogHoldup(limit time.Duration) {
+	h.post(func(_ context.Context, j *master) error {
+		j.log.Warn("job has not stopped yet", "for", j.status.waitReason(), "limit", limit)
+		return nil
+	})
+}
+
+// Deploy rolls out a version, and returns planned with the outcome filled in. The master calls
+// choose with its record, so that a plan made from an earlier record can be refused.
+func (h *Handle) Deploy(ctx context.Context, planned api.DeployedView, choose func(*registry.Record) (*registry.Version, error)) (api.DeployedView, error) {
+	done := make(chan changed, 1)
+	h.post(func(ctx context.Context, j *master) error {
+		next, err := choose(j.store.record)
+		if err != nil {
+			done <- changed{err: err}
+			return nil
+		}
+		return j.advance(ctx, j.rollout.deploy(next, planned, done))
+	})
+	return h.await(ctx, done)
+}
+
+// DeployFirst is Deploy for a new job, which is deleted if it fails to start. start runs the master.
+func (h *Handle) DeployFirst(ctx context.Context, planned api.DeployedView, start func(*Handle)) (api.DeployedView, error) {
+	done := make(chan changed, 1)
+	h.master.rollout.change = &change{version: planned.Version, planned: planned, done: done}
+	start(h)
+	return h.await(ctx, done)
+}
+
+// freedState identifies the values of a dropped state.
+type freedState struct {
+	IDs   []uint16
+	InUse error // set if the current version declares the name; IDs are then from earlier drops
+}
+
+// FreeState frees the name of a state that the current version does not declare.
+func (h *Handle) FreeState(ctx context.Context, state functions.StateKey, by string) (*freedState, error) {
+	freed := &freedState{}
+	return freed, h.change(ctx, func(ctx context.Context, j *master) (err error) {
+		freed.IDs, freed.InUse, err = freeStateName(ctx, j, state, by)
+		return err
+	})
+}
+
+// Migrations returns the states that a function of the running version migrates to others.
+func (h *Handle) Migrations(ctx context.Context, function functions.TypeName) ([]string, error) {
+	return ask(ctx, h, func(j *master) ([]string, error) {
+		if err := settledVersion(j, "the previous version may still write values; migrate the state after the change completes"); err != nil {
+			return nil, err
+		}
+		spec, err := j.handle.Function(function)
+		if err != nil {
+			return nil, err
+		}
+		if len(spec.Moves) == 0 {
+			return nil, status.Error(status.Conflict, "nothing-to-migrate", "the function has no migrations", fmt.Sprintf(
+				"version %d of job %s declares no state of %s with weir.Migrate; if the source does, rebuild it with the current SDK", j.store.record.Current, j.name, function))
+		}
+		return spec.Moves, nil
+	})
+}
+
+// Revive restarts a failed job that is deployed again unchanged, because the upload may have
+// repaired its modules.
+func (h *Handle) Revive(ctx context.Context, view api.DeployedView) (api.DeployedView, error) {
+	err := h.change(ctx, func(ctx context.Context, j *master) error {
+		if err := j.alive(ctx); err != nil {
+			return err
+		}
+		if j.life.Phase() != lifecycle.Idle || j.store.record.Desired != lifecycle.WantRunning || j.store.record.Current != view.Version {
+			return nil
+		}
+		if j.life.State() == lifecycle.Sleeping || j.life.Blocked() {
+			return nil
+		}
+		view.Unchanged, view.Restarted, view.Checkpoint, j.status.lastError = false, true, 0, ""
+		if j.store.manifest != nil {
+			view.Checkpoint = j.store.manifest.Number
+		}
+		return j.resume(ctx)
+	})
+	if err != nil { // the master may still be writing to view
+		return api.DeployedView{}, err
+	}
+	return view, nil
+}
+
+// StartRound starts a shadow's fork that is neither at the target nor on its way there.
+func (h *Handle) StartRound(ctx context.Context, target *shadow.Target) error {
+	return h.change(ctx, func(ctx context.Context, j *master) error {
+		if r := *j.store.record; j.store.version().Shadow.Round != target.Round {
+			r.Versions = slices.Clone(r.Versions)
+			r.Version(r.Current).Shadow, r.Exhausted = target, false
+			if err := j.save(ctx, &r); err != nil {
+				return err
+			}
+		}
+		if j.life.Phase() != lifecycle.Idle || j.store.record.Exhausted {
+			return nil
+		}
+		return j.resume(ctx)
+	})
+}
+
+func freeStateName(ctx context.Context, j *master, state functions.StateKey, by string) (ids []uint16, inUse, err error) {
+	if err := settledVersion(j, "the previous version may still write values; drop the state after the change completes"); err != nil {
+		return nil, nil, err
+	}
+	r := *j.store.record
+	latest := *r.Dictionary()
+	if r.Version(r.Current).Job.Declares(state) {
+		return latest.Dropped(state), status.Error(status.Conflict, "state-in-use", "the state is in use", fmt.Sprintf(
+			"version %d declares state %q of %s; deploy one without it first", r.Current, state.State, state.Function)), nil
+	}
+	if slices.Contains(latest.States, state) {
+		r.Versions = slices.Clone(r.Versions)
+		for i := range r.Versions { // whichever the next one takes its names from
+			r.Versions[i].Dictionary = r.Versions[i].Dictionary.Drop(state)
+		}
+		if err := j.save(ctx, &r); err != nil {
+			return nil, nil, err
+		}
+		j.events.note(eventlog.StateDropped, fmt.Sprintf("%s of %s, for every key, requested by %s", state.State, state.Function, by))
+		latest = *r.Dictionary()
+	}
+	if ids = latest.Dropped(state); len(ids) == 0 {
+		return nil, nil, status.Error(status.NotFound, "unknown-state", "no such state",
+			fmt.Sprintf("job %s has never declared state %q of %s", j.name, state.State, state.Function))
+	}
+	return ids, nil, nil
+}
+
+// settledVersion returns an error if the job is stopped, or another version may still be running.
+func settledVersion(j *master, advice string) error {
+	if rests := j.status.stoppedProblem(); rests != nil {
+		return rests
+	}
+	if j.rollout.change != nil || j.store.manifest == nil || j.store.manifest.Version != j.store.record.Current {
+		return status.Error(status.Conflict, "deploy-in-progress", "another change to this job is in progress", advice)
+	}
+	return nil
+}
+
+// RecordEdit durably adds an event to the job's history. It also logs it, because the history is
+// bounded.
+func (h *Handle) RecordEdit(ctx context.Context, e eventlog.Event) error {
+	err := h.change(ctx, func(ctx context.Context, j *master) error {
+		if rests := j.status.stoppedProblem(); rests != nil {
+			return rests
+		}
+		if err := j.claim(ctx); err != nil { // only the job's owner stores events
+			return err
+		}
+		j.events.note(e.Kind, e.Detail)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := h.Inspect(ctx); err != nil { // the event is appended at the end of that turn
+		return err
+	}
+	if !h.History.Sync(ctx) {
+		return status.Error(status.Unavailable, "edit-not-recorded", "cannot record the edit in the job's events",
+			fmt.Sprintf("cannot write the events of job %s to the checkpoint storage; nothing was changed; try again when the storage is available", h.Name))
+	}
+	h.log.Info("state edited through the API", "kind", e.Kind, "detail", e.Detail)
+	return nil
+}
+
+// finishHold keeps a bounded job from finishing while its dead letters are changed. It belongs to
+// the master's goroutine.
+type finishHold struct {
+	holders int
+	attempt wire.Attempt // of the last committed epoch
+	idle    bool         // that epoch would have finished the job
+}
+
+// HoldOpen keeps a bounded job running until release is called. If the job has finished at the end of
+// its input, reopen starts it first; a user could not, because it would finish again at once.
+func (h *Handle) HoldOpen(ctx context.Context) (release func(), err error) {
+	if !h.Spec().Bounded() || shadow.IsFork(h.Name) {
+		return func() {}, nil
+	}
+	h.post(func(_ context.Context, j *master) error { j.finish.holders++; return nil })
+	release = func() {
+		h.post(func(ctx context.Context, j *master) error {
+			if j.finish.holders--; j.finish.idle && j.finish.attempt == j.store.attempt {
+				return j.finishIdle(ctx)
+			}
+			return nil
+		})
+	}
+	for {
+		settled := false
+		err := h.change(ctx, func(ctx context.Context, j *master) error {
+			if j.store.record.Exhausted && j.life.State() == lifecycle.Finished && j.life.Inactive() {
+				return j.resume(ctx)
+			}
+			settled = !j.store.record.Exhausted && h.Tasks.Route() != nil || h.holds.Load() || j.status.stoppedProblem() != nil
+			return nil
+		})
+		if err != nil {
+			return release, err
+		}
+		if settled {
+			h.Stats(ctx) // a TaskManager responds after it has started the tasks
+			return release, nil
+		}
+		select {
+		case <-ctx.Done():
+			return release, ctx.Err()
+		case <-time.After(SettlePoll):
+		}
+	}
+}
+
+// canceling rejects a request that needs another checkpoint of a job that is being canceled.
+func canceling() error {
+	return status.Error(status.Conflict, "deploy-in-progress", "the job is being canceled", "try again after it has stopped; see weir jobs")
+}

@@ -1,0 +1,121 @@
+package master
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Factory holds the settings and services that all masters share, and builds masters. Its fields
+// must not change after the first has been built. Each service does its own locking.
+type Factory struct {
+	Endpoint        *wire.Endpoint
+	Resources       string          // endpoint of the ResourceManager
+	RemoteResources bool            // that runs in another process
+	Background      *errgroup.Group // for work that may outlive a master
+	Leader          admission.Leader
+	Policy          admission.Policy
+	Registry        *registry.Registry
+	Quotas          *quotas.Ledger
+	Reaper          *reaper.Reaper
+	Instruments     *metrics.Instruments // nil if metrics are off
+
+	// These lead to the parts that are built on masters.
+	Jobs    Directory
+	Calls   Calls
+	Scale   func(ctx context.Context, job string, parallelism int) error
+	Watched func(uid string) []*wire.Watch
+
+	// These fields are described in jobmanager.Config.
+	Storage       checkpoint.Storage
+	Log           *slog.Logger
+	Tracing       *telemetry.Tracing
+	Cores, Inline int
+	Behind        int64
+	Reconcile     time.Duration
+	Reach         func(context.Context, functions.Cluster) error
+	AwaitInput    func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
+
+	probes singleflight.Group // Kafka probes, by cluster key
+}
+
+// Directory is a master's view of the set of jobs. Its methods must not wait for a master.
+type Directory interface {
+	Loaded() bool
+	Get(name string) *Handle
+	InNamespace(namespace, name string) *Handle
+	DownstreamOf(name string) []*Handle
+	ReserveFunctions(h *Handle, next *functions.Job) error
+	ReleaseFunctions(*Handle)
+	VersionChanged()
+	Remove(*Handle)
+}
+
+// Calls holds the function calls that wait for a job.
+type Calls interface {
+	AttemptEnded(wire.Attempt)
+	ReleaseCalls(*Handle)
+}
+
+// askResources sends a request to the ResourceManager and reports whether that is connected.
+func (e *Factory) askResources(request wire.Message) bool {
+	e.Endpoint.Send(e.Resources, request)
+	return e.Endpoint.Reaches(e.Resources)
+}
+
+// Load returns the handle of a stored job. Its master is not running yet.
+func (e *Factory) Load(r *registry.Record) *Handle {
+	return newMaster(e, r, e.Leader.Elected).handle
+}
+
+// Create is Load for a job whose first record this JobManager has just written.
+func (e *Factory) Create(r *registry.Record) *Handle {
+	j := newMaster(e, r, false)
+	j.store.created()
+	j.events.created()
+	return j.handle
+}
+
+// newMaster assembles a job. inherited reports whether a previous leader may have left tasks
+// running.
+func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
+	h := newHandle(env, r)
+	life, alarm, store := lifecycle.New(inherited), newAlarm(), newStore(h, r)
+	tasks := &taskSet{env: env, store: store, life: life, everUsed: map[string]bool{}}
+	events := &recorder{handle: h, store: store, life: life, tasks: tasks, deleted: map[string]uint64{}}
+	epochs := &checkpointer{
+		env: env, handle: h, store: store, tasks: tasks,
+	}
+	outages := &outageTracker{handle: h, store: store, events: events, current: map[clusterPath]*outage{}}
+	h.master = &master{
+		env: env, handle: h, name: h.Name, log: h.log, inbox: h.inbox,
+		life: life, alarm: alarm, store: store, tasks: tasks, events: events, epochs: epochs, outages: outages,
+		rollout: &rollout{
+			env: env, handle: h, store: store, life: life, tasks: tasks, events: events, alarm: alarm,
+			starts: &epochs.starts, nextQuery: rand.Uint64(),
+		},
+		saver:  &saver{env: env, handle: h, store: store, life: life, epochs: epochs, events: events},
+		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
+	}
+	j := h.master
+	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
+	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
+	h.holds.Store(r.Sleep != nil) // until the log has been read
+	return j
+}
