@@ -163,7 +163,7 @@ func (d *dispatcher) wrap(next router.Dispatch) router.Dispatch {
 		if !d.jobs.Loaded() {
 			return starting(), nil
 		}
-		if h := d.jobs.owner(call); h != nil {
+		if h := d.jobs.Owner(call); h != nil {
 			return turnAway(h, call.Type), nil
 		}
 		return answer, nil

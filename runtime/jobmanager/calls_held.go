@@ -83,7 +83,7 @@ func (d *dispatcher) waking(next router.Dispatch) router.Dispatch {
 	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
 		answer, err := next(ctx, call)
 		if err == nil && foundNoTask(answer.Problem) {
-			if h := d.jobs.owner(call); h != nil && h.Spec().Autoscale != nil {
+			if h := d.jobs.Owner(call); h != nil && h.Spec().Autoscale != nil {
 				return d.Call(ctx, call)
 			}
 		}

@@ -80,7 +80,7 @@ func swept(ctx context.Context, log *checkpoint.Log, job string, number uint64, 
 
 // Checkpoint describes one manifest that is kept.
 func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (CheckpointDetail, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return CheckpointDetail{}, err
 	}
@@ -146,7 +146,7 @@ func readPositions(ctx context.Context, storage checkpoint.Storage, c *checkpoin
 
 // VerifyCheckpoint reads every section of every file that a manifest names, and compares it with its checksum.
 func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint64) (CheckpointView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return CheckpointView{}, err
 	}
@@ -164,7 +164,7 @@ func (m *Manager) VerifyCheckpoint(ctx context.Context, name string, number uint
 
 // DiffCheckpoints compares the state of two checkpoints that are kept.
 func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uint64) (CheckpointDiff, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return CheckpointDiff{}, err
 	}

@@ -15,7 +15,7 @@ import (
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 	views := []JobView{}
-	for _, h := range m.jobs.all() {
+	for _, h := range m.jobs.All() {
 		if shadow.IsFork(h.Name) {
 			continue
 		}
@@ -34,7 +34,7 @@ func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
 
 // Job describes one job; its figures are asked of its tasks.
 func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return JobView{}, err
 	}
@@ -49,7 +49,7 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 
 // Versions lists the versions that are kept, the oldest first.
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
-	_, info, err := m.jobs.inspect(ctx, name)
+	_, info, err := m.jobs.Inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, err
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	_, info, err := m.jobs.inspect(ctx, name)
+	_, info, err := m.jobs.Inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointVie
 
 // Lanes shows the publishers of a job's exactly-once output.
 func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 // Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
 // it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
-	h, _, err := m.jobs.inspect(ctx, name) // waits for the events of earlier requests
+	h, _, err := m.jobs.Inspect(ctx, name) // waits for the events of earlier requests
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (m *Manager) JobIDs(ctx context.Context) (ids []string, _ error) {
 	if err := m.Ready(ctx); err != nil {
 		return nil, err
 	}
-	for _, h := range m.jobs.all() {
+	for _, h := range m.jobs.All() {
 		ids = append(ids, h.Name)
 	}
 	return ids, nil
@@ -163,7 +163,7 @@ func (m *Manager) JobIDs(ctx context.Context) (ids []string, _ error) {
 
 // NamespaceOf returns the namespace of a job without waiting for the job or its tasks.
 func (m *Manager) NamespaceOf(_ context.Context, name string) (string, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return "", err
 	}

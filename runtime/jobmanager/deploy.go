@@ -23,10 +23,10 @@ import (
 
 // Deploy creates a job or a new version of one.
 func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options DeployOptions) (DeployedView, error) {
-	if err := errors.Join(d.jobs.checkReady(), d.leader.Check(ctx)); err != nil {
+	if err := errors.Join(d.jobs.CheckReady(), d.leader.Check(ctx)); err != nil {
 		return DeployedView{}, err
 	}
-	current, err := d.jobs.current(ctx, job.Name)
+	current, err := d.jobs.Record(ctx, job.Name)
 	if err != nil {
 		return DeployedView{}, err
 	}
@@ -37,7 +37,7 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		}
 		defer release()
 	}
-	if err := cmp.Or(options.outdated(current), d.jobs.checkUpstream(job, current)); err != nil {
+	if err := cmp.Or(options.outdated(current), d.jobs.CheckUpstream(job, current)); err != nil {
 		return DeployedView{}, err
 	}
 	if job, err = d.admitted(job, current, options.scales != 0); err != nil {
@@ -51,7 +51,7 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return plan.view, nil
 	}
 	if plan.view.Unchanged {
-		h, err := d.jobs.find(job.Name)
+		h, err := d.jobs.Find(job.Name)
 		if err != nil {
 			return DeployedView{}, err
 		}
@@ -66,7 +66,7 @@ func (d *deployer) Deploy(ctx context.Context, job *functions.Job, options Deplo
 		return d.create(ctx, plan)
 	}
 	deleted := status.Error(status.Conflict, "deploy-in-progress", "the job was deleted during the deployment", "deploy again to create it")
-	h, err := d.jobs.find(job.Name)
+	h, err := d.jobs.Find(job.Name)
 	if err != nil {
 		return DeployedView{}, deleted
 	}
@@ -111,15 +111,15 @@ type deployer struct {
 
 // deployJobs finds jobs, and checks and reserves the names that a version needs.
 type deployJobs interface {
-	checkReady() error
-	find(name string) (*master.Handle, error)
-	inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
-	current(ctx context.Context, name string) (*registry.Record, error)
-	checkUpstream(*functions.Job, *registry.Record) error
-	vacant(context.Context, *functions.Job) error
-	propose(*functions.Job) (release func(), err error)
-	keepUnmade(*registry.Record)
-	add(*master.Handle)
+	CheckReady() error
+	Find(name string) (*master.Handle, error)
+	Inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
+	Record(ctx context.Context, name string) (*registry.Record, error)
+	CheckUpstream(*functions.Job, *registry.Record) error
+	CheckFunctions(context.Context, *functions.Job) error
+	ReserveDeployment(*functions.Job) (release func(), err error)
+	ReserveInDoubt(*registry.Record)
+	Add(*master.Handle)
 }
 
 // masterFactory builds the master of a new or stored job.
@@ -143,7 +143,7 @@ type deploySavepoints interface {
 // proposeUse reserves a job's name and functions, and the quota of a new job. It returns the
 // release.
 func (d *deployer) proposeUse(job *functions.Job, exists bool) (func(), error) {
-	done, err := d.jobs.propose(job)
+	done, err := d.jobs.ReserveDeployment(job)
 	if err != nil || exists {
 		return done, err
 	}
@@ -168,7 +168,7 @@ func (d *deployer) create(ctx context.Context, plan *plan) (DeployedView, error)
 	if err != nil {
 		return DeployedView{}, err
 	}
-	return h.DeployFirst(ctx, plan.view, d.jobs.add)
+	return h.DeployFirst(ctx, plan.view, d.jobs.Add)
 }
 
 // createFork creates one of a shadow's jobs. It stays stopped until its first round.
@@ -178,7 +178,7 @@ func (d *deployer) createFork(ctx context.Context, fork *functions.Job, names *f
 	version := wire.Version{Number: 1, Job: *fork, Dictionary: names.Extend(fork), Shadow: &shadow.Target{}}
 	h, err := d.register(ctx, &registry.Version{Version: version, CreatedAt: time.Now()}, &from)
 	if err == nil {
-		d.jobs.add(h)
+		d.jobs.Add(h)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (d *deployer) register(ctx context.Context, first *registry.Version, from *
 	defer cancel()
 	if err := d.registry.Save(saving, r); err != nil {
 		d.log.Warn("cannot create job; if the write took effect, the job starts with the next JobManager", "job", first.Job.Name, "err", err)
-		d.jobs.keepUnmade(r)
+		d.jobs.ReserveInDoubt(r)
 		return nil, err
 	}
 	return d.masters.Create(r), nil
@@ -215,7 +215,7 @@ func (d *deployer) pickUp(ctx context.Context, name string, cause error) error {
 	if r == nil || r.Deleted {
 		return cause
 	}
-	d.jobs.add(d.masters.Load(r))
+	d.jobs.Add(d.masters.Load(r))
 	return status.Error(status.Conflict, "deploy-in-progress", "another JobManager has just created this job", "check the job with weir jobs, then deploy again")
 }
 

@@ -38,11 +38,11 @@ type dispatchConfig struct {
 // dispatchJobs finds the recipient of a message or call. A method returns nil if there is none.
 type dispatchJobs interface {
 	Loaded() bool
-	accepting() bool
-	all() []*master.Handle
-	withUID(uid string) *master.Handle
+	Accepting() bool
+	All() []*master.Handle
+	ByUID(uid string) *master.Handle
 	InNamespace(namespace, name string) *master.Handle
-	owner(*router.Call) *master.Handle
+	Owner(*router.Call) *master.Handle
 }
 
 // newDispatcher returns a Dispatcher. The caller passes it the endpoint's messages.
@@ -62,7 +62,7 @@ func (d *dispatcher) route(r wire.Received) {
 	case *wire.Gone:
 		if r.From == d.resources {
 			d.surveys.lost()
-			for _, h := range d.jobs.all() {
+			for _, h := range d.jobs.All() {
 				h.ResourcesLost()
 			}
 		}
@@ -70,7 +70,7 @@ func (d *dispatcher) route(r wire.Received) {
 		return
 	case *wire.Here:
 		if d.remoteResources && r.From == d.resources {
-			for _, h := range d.jobs.all() {
+			for _, h := range d.jobs.All() {
 				h.ResourcesConnected()
 			}
 		}
@@ -91,7 +91,7 @@ func (d *dispatcher) route(r wire.Received) {
 		return
 	}
 	attempt := tasklink.AttemptOf(r.Message)
-	h := d.jobs.withUID(attempt.Job)
+	h := d.jobs.ByUID(attempt.Job)
 	if h == nil {
 		tasklink.Dismiss(d.endpoint, r.From, r.Message)
 		return
@@ -106,14 +106,14 @@ func (d *dispatcher) route(r wire.Received) {
 }
 
 func (d *dispatcher) lost(taskManager string) {
-	for _, h := range d.jobs.all() {
+	for _, h := range d.jobs.All() {
 		h.TaskManagerLost(taskManager)
 	}
 }
 
 // leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
 func (d *dispatcher) leaves(taskManager string) {
-	all := d.jobs.all()
+	all := d.jobs.All()
 	var left atomic.Int64 // jobs that may use it, plus one for this function
 	left.Store(int64(len(all)) + 1)
 	free := func() {
@@ -130,7 +130,7 @@ func (d *dispatcher) leaves(taskManager string) {
 // take forwards a call to its task, bypassing the master. It calls respond exactly once, unless the
 // returned ID is forgotten first.
 func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id uint64) {
-	if !d.jobs.accepting() {
+	if !d.jobs.Accepting() {
 		respond(starting())
 		return 0
 	}
@@ -138,7 +138,7 @@ func (d *dispatcher) take(call *router.Call, respond func(router.Answer)) (id ui
 		d.takeWebhook(*call, job, webhook, respond)
 		return 0
 	}
-	h := d.jobs.owner(call)
+	h := d.jobs.Owner(call)
 	if h == nil {
 		respond(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
 			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))

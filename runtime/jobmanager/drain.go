@@ -3,8 +3,6 @@ package jobmanager
 import (
 	"context"
 	"time"
-
-	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 )
 
 // drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
@@ -20,8 +18,8 @@ const drainNotice = 2 * time.Second
 func (m *Manager) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainLimit)
 	defer cancel()
-	m.jobs.refuseNewWork()
-	left := m.jobs.all()
+	m.jobs.RefuseNewWork()
+	left := m.jobs.All()
 	for _, h := range left {
 		h.Drain()
 	}
@@ -40,15 +38,6 @@ func (m *Manager) Drain(ctx context.Context) error {
 			return nil
 		}
 	}
-	m.jobs.flushHistories(ctx)
+	m.jobs.FlushHistories(ctx)
 	return nil
-}
-
-// flushHistories waits briefly for the events of all jobs to be stored.
-func (d *directory) flushHistories(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, eventlog.FlushTimeout)
-	defer cancel()
-	for _, h := range d.all() {
-		h.History.Flush(ctx)
-	}
 }

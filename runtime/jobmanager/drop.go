@@ -27,7 +27,7 @@ type DroppedState struct {
 // may be asked for again when it did not come to its end.
 func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
 	dropped := DroppedState{Function: function.String(), State: state}
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return dropped, err
 	}

@@ -26,7 +26,7 @@ type StateEdit struct {
 // mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
 // that they cannot take is refused.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return StateView{}, err
 	}

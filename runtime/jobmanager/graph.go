@@ -35,7 +35,7 @@ type graphSamples struct{ before, now *autoscale.Sample }
 
 // Graph returns a job's nodes and edges with their current load.
 func (o *observer) Graph(ctx context.Context, name string) (GraphView, error) {
-	h, err := o.jobs.find(name)
+	h, err := o.jobs.Find(name)
 	if err != nil {
 		return GraphView{}, err
 	}

@@ -41,7 +41,7 @@ type HotKey struct {
 
 // Heat returns the load of a job's key groups and hottest keys.
 func (o *observer) Heat(ctx context.Context, name string) (KeyHeat, error) {
-	h, err := o.jobs.find(name)
+	h, err := o.jobs.Find(name)
 	if err != nil {
 		return KeyHeat{}, err
 	}

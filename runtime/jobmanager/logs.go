@@ -26,7 +26,7 @@ const (
 // Logs yields the recent log lines and failures of a job's functions, including those of earlier
 // attempts.
 func (o *observer) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
-	h, err := o.jobs.find(name)
+	h, err := o.jobs.Find(name)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -97,7 +98,7 @@ type Manager struct {
 	quotas     *quotas.Ledger
 	savepoints *savepoints.Catalog
 	masters    *master.Factory
-	jobs       *directory
+	jobs       *directory.Directory
 	snapshots  *snapshotReader
 	observer   *observer
 	dispatcher *dispatcher
@@ -117,7 +118,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.quotas = quotas.New(storage, endpoint.Send)
 	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = newSnapshotReader(storage, m.savepoints)
-	m.jobs = newDirectory(m.registry)
+	m.jobs = directory.New(m.registry)
 	m.observer = newObserver(m.jobs)
 	m.dispatcher = newDispatcher(dispatchConfig{
 		endpoint: endpoint, resources: resources, remoteResources: remote,
@@ -132,7 +133,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Reach: config.Reach, AwaitInput: config.AwaitInput,
 	}
 	if config.Meter != nil {
-		m.masters.Instruments = metrics.New(config.Meter, m.jobs.metrics)
+		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
 	}
 	m.deployer = &deployer{
 		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,
@@ -141,7 +142,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m.masters.Scale = m.deployer.autoscale
 	m.letters = &letterService{
-		inspect: m.jobs.inspect, snapshots: m.snapshots, policy: config.Admit,
+		inspect: m.jobs.Inspect, snapshots: m.snapshots, policy: config.Admit,
 		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,
 	}
 	if config.Dispatch != nil {
@@ -159,13 +160,13 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 func (m *Manager) Run(ctx context.Context) error {
 	group, inner := errgroup.WithContext(ctx)
 	defer func() {
-		m.jobs.runWith(nil)
+		m.jobs.RunWith(nil)
 		_ = group.Wait() // masters keep their errors to their jobs
 		_ = m.background.Wait()
 	}()
 	defer m.dispatcher.close()
 	defer m.shadows.open(inner)()
-	m.jobs.runWith(func(h *master.Handle) {
+	m.jobs.RunWith(func(h *master.Handle) {
 		group.Go(func() error {
 			err := h.Run(inner)
 			if h.Deleted() {
@@ -183,7 +184,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if err := m.savepoints.FailUnfinished(ctx); err != nil && ctx.Err() == nil {
 		m.config.Log.Warn("cannot clean up unfinished savepoints", "err", err)
 	}
-	m.jobs.markLoaded()
+	m.jobs.MarkLoaded()
 	m.endpoint.Watch()
 	if m.config.Sample {
 		sampling, stop := context.WithCancel(inner)
@@ -228,14 +229,14 @@ func (m *Manager) load(ctx context.Context) error {
 				m.reaper.Schedule(r)
 				continue
 			}
-			m.jobs.add(m.masters.Load(r))
+			m.jobs.Add(m.masters.Load(r))
 		}
 	})
 	return nil
 }
 
 // Ready returns nil if jobs can be deployed and called.
-func (m *Manager) Ready(context.Context) error { return m.jobs.checkReady() }
+func (m *Manager) Ready(context.Context) error { return m.jobs.CheckReady() }
 
 // Call sends a call to the task that owns its address and waits for the response. It is a
 // router.Dispatch.

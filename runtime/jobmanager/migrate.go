@@ -31,7 +31,7 @@ type MigratedState struct {
 // asked for again when it did not come to its end.
 func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
 	migrated := MigratedState{Function: function.String()}
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return migrated, err
 	}

@@ -38,7 +38,7 @@ func (m Manager) SavepointModules(ctx context.Context) (map[string]bool, error) 
 			addDigests(digests, s.Spec())
 		}
 	}
-	for _, h := range m.jobs.all() {
+	for _, h := range m.jobs.All() {
 		if shadow.IsFork(h.Name) {
 			addDigests(digests, h.Spec())
 		}

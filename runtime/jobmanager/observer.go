@@ -18,7 +18,7 @@ type storedAddress struct {
 }
 
 func (m *Manager) address(job string, function functions.TypeName, key string) (storedAddress, error) {
-	h, err := m.jobs.find(job)
+	h, err := m.jobs.Find(job)
 	if err != nil {
 		return storedAddress{}, err
 	}
@@ -45,8 +45,8 @@ type observer struct {
 
 // observedJobs finds the jobs to observe.
 type observedJobs interface {
-	find(name string) (*master.Handle, error)
-	all() []*master.Handle
+	Find(name string) (*master.Handle, error)
+	All() []*master.Handle
 }
 
 type observations struct {

@@ -115,7 +115,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
-	if err := d.jobs.vacant(ctx, job); err != nil {
+	if err := d.jobs.CheckFunctions(ctx, job); err != nil {
 		return nil, err
 	}
 	quota, err := d.quotas.Check(job.Name, quotas.UsageOf(job, true))

@@ -40,7 +40,7 @@ type MetricHistory struct {
 
 // History returns a job's samples after a time.
 func (o *observer) History(_ context.Context, name string, after time.Time) (MetricHistory, error) {
-	h, err := o.jobs.find(name)
+	h, err := o.jobs.Find(name)
 	if err != nil {
 		return MetricHistory{}, err
 	}
@@ -60,7 +60,7 @@ func (o *observer) sampleJobs(ctx context.Context) {
 		case <-time.After(time.Until(at)):
 		}
 		o.watches.Expire()
-		jobs := o.jobs.all()
+		jobs := o.jobs.All()
 		limit := min(max(historyBytes/series.EntryBytes/max(len(jobs), 1), 1), series.Steps)
 		var polls sync.WaitGroup
 		for _, h := range jobs {

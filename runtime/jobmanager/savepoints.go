@@ -15,7 +15,7 @@ import (
 // CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
 // job's and the time. When the caller goes away it is completed all the same.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
-	h, err := m.jobs.find(job)
+	h, err := m.jobs.Find(job)
 	if err != nil {
 		return SavepointView{}, err
 	}
@@ -84,31 +84,6 @@ func (m *Manager) Savepoint(ctx context.Context, name string) (SavepointView, er
 	used, err := m.jobs.UsersOf(ctx, s)
 	view.UsedBy = append(view.UsedBy, used...)
 	return view, err
-}
-
-// UsersOf returns the jobs that read files of a savepoint, or are about to.
-func (d *directory) UsersOf(ctx context.Context, s *checkpoint.Savepoint) (jobs []string, err error) {
-	for _, h := range d.all() {
-		info, err := h.Inspect(ctx)
-		if h.Gone(err) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if from := info.Record.From; from == nil || from.Savepoint != s.Name {
-			continue
-		}
-		named, empty, err := info.Log.Names(ctx, s.Directory())
-		if err != nil {
-			return nil, err
-		}
-		borrowed := func(ref checkpoint.FileRef) bool { return strings.HasPrefix(ref.Name, s.Directory()) }
-		if named || empty || info.Saving != nil && slices.ContainsFunc(info.Saving.Files(), borrowed) {
-			jobs = append(jobs, h.Name)
-		}
-	}
-	return jobs, nil
 }
 
 // VerifySavepoint reads all of a savepoint, and compares it with its checksums.

@@ -11,7 +11,7 @@ import (
 
 // Scale deploys the current version of a running job with another parallelism.
 func (d *deployer) Scale(ctx context.Context, name string, parallelism int, options DeployOptions) (DeployedView, error) {
-	h, info, err := d.jobs.inspect(ctx, name)
+	h, info, err := d.jobs.Inspect(ctx, name)
 	if err != nil {
 		return DeployedView{}, err
 	}

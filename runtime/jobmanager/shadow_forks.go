@@ -101,13 +101,13 @@ func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progre
 
 // run runs one fork to a target. While the live job needs slots, the fork gives up its own.
 func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
-	fork, err := f.jobs.find(name)
+	fork, err := f.jobs.Find(name)
 	if err != nil {
 		return err
 	}
 	for started, yielded := false, false; ; {
 		complete := false
-		_, live, err := f.jobs.inspect(ctx, f.job)
+		_, live, err := f.jobs.Inspect(ctx, f.job)
 		starved := err == nil && live.NeedsSlots
 		switch {
 		case err != nil || starved && yielded:
@@ -153,7 +153,7 @@ func checkRound(ctx context.Context, fork *master.Handle, progress func(string))
 func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
 	var states []*statequery.Snapshot
 	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
-		h, err := f.jobs.find(name)
+		h, err := f.jobs.Find(name)
 		if err != nil {
 			return ShadowDiff{}, err
 		}
@@ -164,7 +164,7 @@ func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
 		defer c.release()
 		states = append(states, &c.Snapshot)
 	}
-	_, candidate, err := f.jobs.inspect(ctx, f.job+shadow.Candidate)
+	_, candidate, err := f.jobs.Inspect(ctx, f.job+shadow.Candidate)
 	if err != nil {
 		return ShadowDiff{}, err
 	}

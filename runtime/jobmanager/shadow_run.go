@@ -46,7 +46,7 @@ func (s *shadows) newRun(job, savepoint string) *shadowRun {
 // live returns the job that was forked, or nil if that is deleted or the shadow is incomplete.
 func (r *shadowRun) live() *master.Handle {
 	if spec := r.spec.Load(); spec != nil {
-		return r.forks.jobs.withUID(spec.LiveUID)
+		return r.forks.jobs.ByUID(spec.LiveUID)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (r *shadowRun) round(ctx context.Context, live *master.Handle) error {
 	if err := cmp.Or(r.checkBase(ctx), r.admit()); err != nil {
 		return err
 	}
-	_, baseline, err := r.forks.jobs.inspect(ctx, r.forks.job+shadow.Baseline)
+	_, baseline, err := r.forks.jobs.Inspect(ctx, r.forks.job+shadow.Baseline)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (f *shadowForks) nextTarget(ctx context.Context, live *master.Handle, last 
 }
 
 func (r *shadowRun) checkBase(ctx context.Context) error {
-	_, live, err := r.forks.jobs.inspect(ctx, r.forks.job)
+	_, live, err := r.forks.jobs.Inspect(ctx, r.forks.job)
 	if err != nil {
 		return err
 	}

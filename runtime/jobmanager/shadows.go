@@ -50,11 +50,11 @@ type shadowConfig struct {
 
 // shadowJobs finds live jobs and forks.
 type shadowJobs interface {
-	checkReady() error
-	awaitLoaded(context.Context)
-	find(name string) (*master.Handle, error)
-	withUID(uid string) *master.Handle
-	inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
+	CheckReady() error
+	AwaitLoaded(context.Context)
+	Find(name string) (*master.Handle, error)
+	ByUID(uid string) *master.Handle
+	Inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
 }
 
 // shadowControl is the part of the control API that a shadow uses as any client would.
@@ -82,7 +82,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 	if _, err := s.deployer.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
 		return ShadowView{}, err
 	}
-	live, err := s.jobs.find(next.Name)
+	live, err := s.jobs.Find(next.Name)
 	if err != nil {
 		return ShadowView{}, err
 	}
@@ -149,10 +149,10 @@ func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, 
 
 // DiscardShadow deletes a job's shadow.
 func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
-	if err := errors.Join(s.jobs.checkReady(), s.leader.Check(ctx)); err != nil {
+	if err := errors.Join(s.jobs.CheckReady(), s.leader.Check(ctx)); err != nil {
 		return err
 	}
-	if _, err := s.jobs.find(job); err != nil {
+	if _, err := s.jobs.Find(job); err != nil {
 		return err
 	}
 	r := s.runOf(job)
@@ -170,10 +170,10 @@ func (s *shadows) runOf(job string) *shadowRun {
 
 // find returns a job's complete shadow. That of a deleted job with the same name does not count.
 func (s *shadows) find(job string) (*shadowRun, error) {
-	if err := s.jobs.checkReady(); err != nil {
+	if err := s.jobs.CheckReady(); err != nil {
 		return nil, err
 	}
-	if _, err := s.jobs.find(job); err != nil {
+	if _, err := s.jobs.Find(job); err != nil {
 		return nil, err
 	}
 	if r := s.runOf(job); r != nil && r.live() != nil {
@@ -198,7 +198,7 @@ func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
 	s.running.Go(func() {
 		defer close(r.done)
 		defer cancel()
-		s.jobs.awaitLoaded(ctx)
+		s.jobs.AwaitLoaded(ctx)
 		work(ctx)
 		r.removed = r.forks.remove(serving)
 		s.mu.Lock()

@@ -29,7 +29,7 @@ type StateRead struct {
 // State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
 // what is committed, for which it may wait.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return StateView{}, err
 	}

@@ -30,7 +30,7 @@ func (m *Manager) EachKey(ctx context.Context, name string, function functions.T
 }
 
 func (m *Manager) readKeys(ctx context.Context, name string, function functions.TypeName, r KeyRange) (keys *statequery.KeyReader, release func(), err error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -50,7 +50,7 @@ func (m *Manager) readKeys(ctx context.Context, name string, function functions.
 
 // CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
 func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return StateCounts{}, err
 	}
@@ -65,7 +65,7 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 // DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
 // names, until yield returns false. Only states that functions declare are compared.
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (m *Manager) TaskManagers(ctx context.Context) ([]TaskManagerView, error) {
 	all := found.TaskManagers
 	for i := range all {
 		for k, uid := range all[i].Jobs {
-			if h := m.jobs.withUID(uid); h != nil { // else it was deleted meanwhile
+			if h := m.jobs.ByUID(uid); h != nil { // else it was deleted meanwhile
 				all[i].Jobs[k] = h.Name
 			}
 		}

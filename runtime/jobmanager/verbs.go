@@ -11,7 +11,7 @@ import (
 
 // verb runs a command on a job and returns the resulting view.
 func (m *Manager) verb(ctx context.Context, name string, do func(*master.Handle) error) (JobView, error) {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err == nil {
 		err = do(h)
 	}
@@ -77,7 +77,7 @@ func (m *Manager) Restart(ctx context.Context, name string) (JobView, error) {
 
 // Delete removes a job that is not running, with its versions, state and checkpoints.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	h, err := m.jobs.find(name)
+	h, err := m.jobs.Find(name)
 	if err != nil {
 		return err
 	}

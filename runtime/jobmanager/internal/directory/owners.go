@@ -1,4 +1,4 @@
-package jobmanager
+package directory
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// owners lets a call find its job without a lock or a scan (BenchmarkFleet). The first call after a
+// ownerCache lets a call find its job without a lock or a scan (BenchmarkFleet). The first call after a
 // change rebuilds the index.
-type owners struct {
+type ownerCache struct {
 	changes atomic.Uint64 // incremented after each change of a job or its version
-	known   atomic.Pointer[ownersAt]
+	known   atomic.Pointer[ownerIndex]
 }
 
-// ownersAt is the immutable index as of a number of changes.
-type ownersAt struct {
+// ownerIndex is the immutable index as of a number of changes.
+type ownerIndex struct {
 	changes uint64
 	jobs    map[ownedFunction]*master.Handle
 }
@@ -42,32 +42,32 @@ func functionsOf(job *functions.Job) (all []ownedFunction) {
 	return all
 }
 
-// propose reserves a job's name and functions until the returned function is called.
-func (d *directory) propose(job *functions.Job) (func(), error) {
+// ReserveDeployment reserves a job's name and functions until the returned function is called.
+func (d *Directory) ReserveDeployment(job *functions.Job) (func(), error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch _, proposed := d.proposal[job.Name]; {
+	switch _, proposed := d.deploying[job.Name]; {
 	case d.stopping:
 		return nil, status.Stopping("deploy again after it restarts")
 	case proposed:
 		return nil, status.Error(status.Conflict, "deploy-in-progress", "another deployment of this job is in progress", "wait for it to finish")
 	}
-	if err := d.contested(job); err != nil {
+	if err := d.checkFunctionsLocked(job); err != nil {
 		return nil, err
 	}
-	d.proposal[job.Name] = functionsOf(job)
+	d.deploying[job.Name] = functionsOf(job)
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		delete(d.proposal, job.Name)
+		delete(d.deploying, job.Name)
 	}, nil
 }
 
 // ReserveFunctions reserves the functions of next for a rollout, and the current ones for its reversal.
-func (d *directory) ReserveFunctions(h *master.Handle, next *functions.Job) error {
+func (d *Directory) ReserveFunctions(h *master.Handle, next *functions.Job) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.contested(next); err != nil {
+	if err := d.checkFunctionsLocked(next); err != nil {
 		return err
 	}
 	d.reserved[h] = slices.Concat(functionsOf(next), functionsOf(h.Spec()))
@@ -75,31 +75,31 @@ func (d *directory) ReserveFunctions(h *master.Handle, next *functions.Job) erro
 }
 
 // ReleaseFunctions ends a job's reservation. It keeps the functions of its current version.
-func (d *directory) ReleaseFunctions(h *master.Handle) {
+func (d *Directory) ReleaseFunctions(h *master.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.reserved, h)
 }
 
 // VersionChanged must be called after a job's current version may have changed.
-func (d *directory) VersionChanged() { d.owners.changes.Add(1) }
+func (d *Directory) VersionChanged() { d.owners.changes.Add(1) }
 
-// keepUnmade reserves the functions of a job whose first write failed. If it took effect anyway,
+// ReserveInDoubt reserves the functions of a job whose first write failed. If it took effect anyway,
 // the next JobManager will run the job.
-func (d *directory) keepUnmade(r *registry.Record) {
+func (d *Directory) ReserveInDoubt(r *registry.Record) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, f := range functionsOf(&r.Version(r.Current).Job) {
-		d.unmade[f] = r
+		d.inDoubt[f] = r
 	}
 }
 
-// vacant returns an error if another job has one of a job's functions. It reserves nothing, and
+// CheckFunctions returns an error if another job has one of a job's functions. It reserves nothing, and
 // frees the functions of jobs in doubt that turn out not to exist.
-func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
+func (d *Directory) CheckFunctions(ctx context.Context, job *functions.Job) error {
 	for _, f := range functionsOf(job) {
 		d.mu.Lock()
-		r := d.unmade[f]
+		r := d.inDoubt[f]
 		d.mu.Unlock()
 		if r == nil || r.Name == job.Name {
 			continue
@@ -110,22 +110,22 @@ func (d *directory) vacant(ctx context.Context, job *functions.Job) error {
 		}
 		if newest == nil || newest.Deleted {
 			d.mu.Lock()
-			maps.DeleteFunc(d.unmade, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // keeps those of a later deployment
+			maps.DeleteFunc(d.inDoubt, func(_ ownedFunction, of *registry.Record) bool { return of == r }) // keeps those of a later deployment
 			d.mu.Unlock()
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.contested(job)
+	return d.checkFunctionsLocked(job)
 }
 
-func (d *directory) contested(job *functions.Job) error {
+func (d *Directory) checkFunctionsLocked(job *functions.Job) error {
 	taken := func(format string, args ...any) error {
 		return status.Error(status.Conflict, "function-taken", "another job has this function", fmt.Sprintf(format, args...))
 	}
 	mine := map[ownedFunction]bool{}
 	for _, f := range functionsOf(job) {
-		if r := d.unmade[f]; r != nil && r.Name != job.Name {
+		if r := d.inDoubt[f]; r != nil && r.Name != job.Name {
 			return taken("job %s of namespace %s may have been created with function %s, although its deployment failed; deploy that job again, then delete it if you do not need it",
 				r.Name, f.namespace, f.function)
 		}
@@ -138,7 +138,7 @@ func (d *directory) contested(job *functions.Job) error {
 			}
 		}
 	}
-	for other, wanted := range d.proposal {
+	for other, wanted := range d.deploying {
 		for _, f := range wanted {
 			if mine[f] && other != job.Name {
 				return taken("job %s of namespace %s is being deployed with function %s; give the function another name, or try again if that fails", other, f.namespace, f.function)
@@ -148,13 +148,13 @@ func (d *directory) contested(job *functions.Job) error {
 	return nil
 }
 
-// owner returns the job that has the function of a call, or nil.
-func (d *directory) owner(call *router.Call) *master.Handle {
+// Owner returns the job that has the function of a call, or nil.
+func (d *Directory) Owner(call *router.Call) *master.Handle {
 	changes := d.owners.changes.Load()
 	known := d.owners.known.Load()
 	if known == nil || known.changes != changes {
-		known = &ownersAt{changes: changes, jobs: map[ownedFunction]*master.Handle{}}
-		for _, h := range slices.Backward(d.all()) { // if two leaders gave a function to two jobs, the first wins
+		known = &ownerIndex{changes: changes, jobs: map[ownedFunction]*master.Handle{}}
+		for _, h := range slices.Backward(d.All()) { // if two leaders gave a function to two jobs, the first wins
 			for _, f := range functionsOf(h.Spec()) {
 				known.jobs[f] = h
 			}
