@@ -36,11 +36,11 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 		return dropped, err
 	}
 	anybody := h.Spec().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
-	c, err := m.snapshots.cut(ctx, h, "")
+	c, err := m.snapshots.Open(ctx, h, "")
 	if err != nil {
 		return dropped, err
 	}
-	defer c.release()
+	defer c.Release()
 	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
 		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
 			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {

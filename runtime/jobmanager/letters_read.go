@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -75,11 +76,11 @@ func (s *letterService) open(ctx context.Context, name string) (*jobLetters, err
 	if shadow.IsFork(name) { // a fork writes none
 		return r, nil
 	}
-	c, err := s.snapshots.cut(ctx, r.handle, "")
+	c, err := s.snapshots.Open(ctx, r.handle, "")
 	if err != nil {
 		return nil, err
 	}
-	defer c.release()
+	defer c.Release()
 	r.counts, r.ledgers, r.marks = c.Manifest.Letters, map[functions.KeyGroup]deadletter.Ledger{}, map[deadletter.Ref]deadletter.Mark{}
 	for _, count := range r.counts {
 		if count.Stored == 0 && !count.Marked {
@@ -224,7 +225,7 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 // with a checkpoint like any other state.
 type letterService struct {
 	inspect   func(ctx context.Context, job string) (*master.Handle, *master.Info, error)
-	snapshots *snapshotReader
+	snapshots *snapshots.Reader
 	policy    admission.Policy
 
 	// These are Letters, DecodeLetters and Dispatch of jobmanager.Config.

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -99,7 +100,7 @@ type Manager struct {
 	savepoints *savepoints.Catalog
 	masters    *master.Factory
 	jobs       *directory.Directory
-	snapshots  *snapshotReader
+	snapshots  *snapshots.Reader
 	observer   *observer
 	dispatcher *dispatcher
 	deployer   *deployer
@@ -117,7 +118,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.reaper = &reaper.Reaper{Forget: config.Forget, Log: log, Registry: m.registry, Background: m.background}
 	m.quotas = quotas.New(storage, endpoint.Send)
 	m.savepoints = savepoints.New(storage, log, m.background)
-	m.snapshots = newSnapshotReader(storage, m.savepoints)
+	m.snapshots = snapshots.NewReader(storage, m.savepoints)
 	m.jobs = directory.New(m.registry)
 	m.observer = newObserver(m.jobs)
 	m.dispatcher = newDispatcher(dispatchConfig{

@@ -64,11 +64,11 @@ func (m *Manager) MigrateState(ctx context.Context, name string, function functi
 // unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
 // a time.
 func (m *Manager) unmoved(ctx context.Context, h *master.Handle, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
-	c, err := m.snapshots.cut(ctx, h, "")
+	c, err := m.snapshots.Open(ctx, h, "")
 	if err != nil {
 		return 0, err
 	}
-	defer c.release()
+	defer c.Release()
 	err = c.KeysWith(ctx, function, moves, func(keys [][]byte) {
 		count += len(keys)
 		for some := range slices.Chunk(keys, migratedTogether) {

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -68,7 +69,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 // kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
 // topic has none, because the forks would then choose their own.
 func (f *shadowForks) kafkaPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
-	all, err := readPositions(ctx, f.storage, m)
+	all, err := snapshots.Positions(ctx, f.storage, m)
 	if err != nil {
 		return nil, err
 	}
@@ -157,11 +158,11 @@ func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
 		if err != nil {
 			return ShadowDiff{}, err
 		}
-		c, err := f.snapshots.cut(ctx, h, "")
+		c, err := f.snapshots.Open(ctx, h, "")
 		if err != nil {
 			return ShadowDiff{}, err
 		}
-		defer c.release()
+		defer c.Release()
 		states = append(states, &c.Snapshot)
 	}
 	_, candidate, err := f.jobs.Inspect(ctx, f.job+shadow.Candidate)

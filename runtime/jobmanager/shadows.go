@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -41,7 +42,7 @@ type shadowConfig struct {
 	control    shadowControl
 	deployer   shadowDeployer
 	savepoints *savepoints.Catalog
-	snapshots  *snapshotReader
+	snapshots  *snapshots.Reader
 	storage    checkpoint.Storage
 	leader     admission.Leader
 	policy     admission.Policy

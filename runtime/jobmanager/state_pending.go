@@ -20,10 +20,10 @@ type (
 // readPending reads from a checkpoint, because a task has no index by address and would be blocked
 // while it scans the key group.
 func (m *Manager) readPending(ctx context.Context, h *master.Handle, function functions.TypeName, key, at string) (*PendingView, error) {
-	c, err := m.snapshots.cut(ctx, h, at)
+	c, err := m.snapshots.Open(ctx, h, at)
 	if err != nil {
 		return nil, err
 	}
-	defer c.release()
+	defer c.Release()
 	return c.Pending(ctx, function, key)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -38,14 +39,14 @@ func (m *Manager) readKeys(ctx context.Context, name string, function functions.
 	if err != nil {
 		return nil, nil, err
 	}
-	c, err := m.snapshots.cut(ctx, h, r.At)
+	c, err := m.snapshots.Open(ctx, h, r.At)
 	if err != nil {
 		return nil, nil, err
 	}
 	if spec.Type != function {
-		return c.RemoteKeys(function, spec.States, r), c.release, nil
+		return c.RemoteKeys(function, spec.States, r), c.Release, nil
 	}
-	return c.Keys(function, spec.States, r), c.release, nil
+	return c.Keys(function, spec.States, r), c.Release, nil
 }
 
 // CountState counts keys and values of every function. It reads all of a checkpoint; at says which, as in StateRead.
@@ -54,11 +55,11 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 	if err != nil {
 		return StateCounts{}, err
 	}
-	c, err := m.snapshots.cut(ctx, h, at)
+	c, err := m.snapshots.Open(ctx, h, at)
 	if err != nil {
 		return StateCounts{}, err
 	}
-	defer c.release()
+	defer c.Release()
 	return c.Count(ctx)
 }
 
@@ -74,13 +75,13 @@ func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield fu
 }
 
 func (m *Manager) diff(ctx context.Context, h *master.Handle, from, to string, yield func(ValueDiff) bool) (CheckpointDiff, error) {
-	var cuts [2]*cut
+	var cuts [2]*snapshots.Snapshot
 	for i, at := range []string{from, to} {
-		c, err := m.snapshots.cut(ctx, h, at)
+		c, err := m.snapshots.Open(ctx, h, at)
 		if err != nil {
 			return CheckpointDiff{}, err
 		}
-		defer c.release()
+		defer c.Release()
 		cuts[i] = c
 	}
 	info, err := h.Inspect(ctx)

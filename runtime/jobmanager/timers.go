@@ -28,11 +28,11 @@ func (m Manager) Timers(ctx context.Context, job string, function functions.Type
 	if err != nil {
 		return PendingView{}, err
 	}
-	c, err := m.snapshots.cut(ctx, a.job, "")
+	c, err := m.snapshots.Open(ctx, a.job, "")
 	if err != nil {
 		return PendingView{}, err
 	}
-	defer c.release()
+	defer c.Release()
 	view, err := c.Pending(ctx, a.function, a.key)
 	if view == nil {
 		return PendingView{Checkpoint: c.Manifest.Number, Items: []PendingItem{}}, err

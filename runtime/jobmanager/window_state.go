@@ -19,11 +19,11 @@ func (m *Manager) addWindows(ctx context.Context, h *master.Handle, spec *functi
 	if i < 0 || values[i].Windows != "" {
 		return nil
 	}
-	c, err := m.snapshots.cut(ctx, h, "")
+	c, err := m.snapshots.Open(ctx, h, "")
 	if err != nil {
 		return err
 	}
-	defer c.release()
+	defer c.Release()
 	read, err := c.Get(ctx, spec.Type, spec.States[at:at+1], key)
 	copy(values[i:], read)
 	return err

@@ -1,0 +1,151 @@
+// Package snapshots opens a job's checkpoints and savepoints for reading. See [Reader].
+package snapshots
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// Reader opens the committed state of jobs, in checkpoints or savepoints. It keeps the files
+// from being deleted while they are read, and all reads share one bounded pool. It never involves
+// the tasks, so it also works for stopped jobs.
+type Reader struct {
+	pool       *statequery.Pool
+	savepoints Savepoints
+}
+
+// Savepoints locks a complete savepoint for reading.
+type Savepoints interface {
+	Open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error)
+}
+
+// NewReader returns a reader of a storage.
+func NewReader(storage checkpoint.Storage, savepoints Savepoints) *Reader {
+	return &Reader{pool: statequery.NewPool(storage), savepoints: savepoints}
+}
+
+// Snapshot is committed state whose files are kept until Release is called.
+type Snapshot struct {
+	statequery.Snapshot
+	Release func()
+}
+
+// Open opens a checkpoint by number, a savepoint by name, or the last checkpoint if at is empty.
+func (r *Reader) Open(ctx context.Context, h *master.Handle, at string) (*Snapshot, error) {
+	number, err := strconv.ParseUint(at, 10, 64)
+	if at != "" && err != nil {
+		return r.openSavepoint(ctx, h, at)
+	}
+	c := &Snapshot{Snapshot: statequery.Snapshot{Pool: r.pool, Windows: jobspec.Windows(h.Spec())}}
+	if at == "" {
+		c.Lookups = h.Lookups
+		c.Manifest, c.Dictionary, c.Release, err = h.PinLatest(ctx)
+		return c, err
+	}
+	var log *checkpoint.Log
+	if log, c.Manifest, err = Retained(ctx, h, number); err != nil {
+		return nil, err
+	}
+	c.Missing = func(ctx context.Context, err error) error { return ExplainMissing(ctx, log, h.Name, number, err) }
+	c.Dictionary, c.Release, err = h.Pin(ctx, c.Manifest)
+	return c, err
+}
+
+// openSavepoint opens a savepoint of the job, or the one that it was started from.
+func (r *Reader) openSavepoint(ctx context.Context, h *master.Handle, name string) (*Snapshot, error) {
+	s, release, err := r.savepoints.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	names, err := currentNames(ctx, h, s)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return &Snapshot{Snapshot: statequery.Snapshot{Pool: r.pool, Manifest: s.Manifest(), Dictionary: names, Windows: jobspec.Windows(h.Spec())}, Release: release}, nil
+}
+
+// currentNames returns the current names of a savepoint's states. It refuses a savepoint whose state IDs
+// or key groups differ from the job's.
+func currentNames(ctx context.Context, h *master.Handle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
+	info, err := h.Inspect(ctx)
+	if err != nil {
+		return names, err
+	}
+	names, same := info.Record.Dictionary().Rename(&s.Dictionary)
+	if same && s.KeyGroups == info.Version.Job.KeyGroups {
+		return names, nil
+	}
+	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(
+		"savepoint %s belongs to job %s; job %s can read only its own savepoints and the one it was started from", s.Name, s.Job, h.Name))
+}
+
+// Retained reads a retained manifest of a job.
+func Retained(ctx context.Context, h *master.Handle, number uint64) (*checkpoint.Log, *checkpoint.Manifest, error) {
+	info, err := h.Inspect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := info.Log.Get(ctx, number)
+	if errors.Is(err, checkpoint.ErrNotExist) {
+		err = unknownCheckpoint(h.Name, number)
+	}
+	return info.Log, c, err
+}
+
+func unknownCheckpoint(job string, number uint64) error {
+	return status.Error(status.NotFound, "unknown-checkpoint", "no such checkpoint",
+		fmt.Sprintf("job %s has no checkpoint %d; see weir checkpoints list %s", job, number, job))
+}
+
+// ExplainMissing replaces a read error if its cause is that the checkpoint has expired meanwhile.
+func ExplainMissing(ctx context.Context, log *checkpoint.Log, job string, number uint64, err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, gone := log.Get(ctx, number); errors.Is(gone, checkpoint.ErrNotExist) {
+		return unknownCheckpoint(job, number)
+	}
+	return err
+}
+
+// Positions returns the sorted ingress positions of a checkpoint.
+func Positions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest) (all []router.Position, _ error) {
+	for _, ref := range c.Snapshots {
+		file, err := checkpoint.OpenSnapshot(ctx, c.Over(storage), ref)
+		if err != nil {
+			return nil, err
+		}
+		for _, section := range file.Sections() {
+			if section.Kind != checkpoint.KindPositions || err != nil {
+				continue
+			}
+			var body []byte
+			var positions []router.Position
+			if body, err = file.Read(section); err == nil {
+				err = json.Unmarshal(body, &positions)
+			}
+			all = append(all, positions...)
+		}
+		if err := errors.Join(err, file.Close()); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortFunc(all, func(a, b router.Position) int {
+		return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))
+	})
+	return all, nil
+}
