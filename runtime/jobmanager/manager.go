@@ -16,6 +16,7 @@ import (
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -102,7 +103,7 @@ type Manager struct {
 	jobs       *directory.Directory
 	snapshots  *snapshots.Reader
 	observer   *observer
-	dispatcher *dispatcher
+	dispatcher *dispatch.Dispatcher
 	deployer   *deployer
 	letters    *letterService
 	shadows    *shadows
@@ -121,9 +122,9 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.snapshots = snapshots.NewReader(storage, m.savepoints)
 	m.jobs = directory.New(m.registry)
 	m.observer = newObserver(m.jobs)
-	m.dispatcher = newDispatcher(dispatchConfig{
-		endpoint: endpoint, resources: resources, remoteResources: remote,
-		jobs: m.jobs, collect: m.observer.collect, webhook: config.Webhook,
+	m.dispatcher = dispatch.New(dispatch.Config{
+		Endpoint: endpoint, Resources: resources, RemoteResources: remote,
+		Jobs: m.jobs, Collect: m.observer.collect, Webhook: config.Webhook,
 	})
 	m.masters = &master.Factory{
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote, Background: m.background,
@@ -138,7 +139,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	}
 	m.deployer = &deployer{
 		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,
-		storage: storage, leader: lead, policy: config.Admit, log: log, survey: m.dispatcher.survey,
+		storage: storage, leader: lead, policy: config.Admit, log: log, survey: m.dispatcher.Survey,
 		check: config.Check, clusterID: config.ClusterID, kafkaPrefix: config.KafkaPrefix, noBroker: config.NoBroker,
 	}
 	m.masters.Scale = m.deployer.autoscale
@@ -147,7 +148,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,
 	}
 	if config.Dispatch != nil {
-		m.letters.dispatch = m.dispatcher.waking(config.Dispatch)
+		m.letters.dispatch = m.dispatcher.Waking(config.Dispatch)
 	}
 	m.shadows = newShadows(shadowConfig{
 		jobs: m.jobs, control: m, deployer: m.deployer, savepoints: m.savepoints, snapshots: m.snapshots,
@@ -165,7 +166,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		_ = group.Wait() // masters keep their errors to their jobs
 		_ = m.background.Wait()
 	}()
-	defer m.dispatcher.close()
+	defer m.dispatcher.Close()
 	defer m.shadows.open(inner)()
 	m.jobs.RunWith(func(h *master.Handle) {
 		group.Go(func() error {
@@ -210,7 +211,7 @@ func (m *Manager) Run(ctx context.Context) error {
 				return fmt.Errorf("jobmanager: %w", err)
 			}
 			for _, r := range received {
-				m.dispatcher.route(r)
+				m.dispatcher.Route(r)
 			}
 		}
 	}
@@ -247,4 +248,4 @@ func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, e
 
 // Dispatch returns a router.Dispatch that passes calls to next. It takes over webhooks and calls that
 // wake a job. If next has no task for a call, the response says why the job is not running.
-func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch { return m.dispatcher.wrap(next) }
+func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch { return m.dispatcher.Wrap(next) }

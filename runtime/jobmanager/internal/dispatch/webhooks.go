@@ -1,8 +1,9 @@
-package jobmanager
+package dispatch
 
 import (
 	"bytes"
 	"fmt"
+	"sync"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -10,8 +11,8 @@ import (
 )
 
 // findWebhook finds a webhook in the current version of a job.
-func (d *dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
-	h := d.jobs.InNamespace(namespace, name)
+func (d *Dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *functions.Webhook) {
+	h := d.Jobs.InNamespace(namespace, name)
 	if h == nil {
 		return nil, nil
 	}
@@ -24,17 +25,17 @@ func (d *dispatcher) findWebhook(namespace, name, id string) (*functions.Job, *f
 	return nil, nil
 }
 
-// takeWebhook verifies a request and forwards its event. The JobManager does this because it also
+// submitWebhook verifies a request and forwards its event. The JobManager does this because it also
 // knows the jobs that are asleep, which a forged request must not wake. Verification reads secrets
 // and evaluates expressions, so it stays off the dispatcher's goroutine.
-func (d *dispatcher) takeWebhook(request router.Call, name, id string, respond func(router.Answer)) {
+func (d *Dispatcher) submitWebhook(request router.Call, name, id string, respond func(router.Answer)) {
 	job, spec := d.findWebhook(request.Namespace, name, id)
 	if request.Anonymous && (spec == nil || spec.Unsigned) {
 		respond(status.Rejection(status.Unauthenticated, "unauthenticated", "not authenticated",
 			"send the header Authorization: Bearer TOKEN; only a deployed webhook with a secret needs no token"))
 		return
 	}
-	if spec == nil || d.webhook == nil {
+	if spec == nil || d.Webhook == nil {
 		respond(status.Rejection(status.NotFound, "not-found", "no such webhook",
 			fmt.Sprintf("namespace %.200q has no job %.200q with webhook %.200q", request.Namespace, name, id)))
 		return
@@ -42,7 +43,7 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, respond f
 	// The caller reuses its buffers if it times out.
 	request.Body, request.Header, request.Ext = bytes.Clone(request.Body), bytes.Clone(request.Header), bytes.Clone(request.Ext)
 	queued := d.webhooks.submit(job.Namespace, func() {
-		switch call, problem := d.webhook(job, spec, &request); {
+		switch call, problem := d.Webhook(job, spec, &request); {
 		case problem != nil:
 			respond(router.Answer{Status: problem.Status, Problem: problem})
 		case call == nil:
@@ -54,10 +55,58 @@ func (d *dispatcher) takeWebhook(request router.Call, name, id string, respond f
 			}
 			respond(answer)
 		default:
-			d.take(call, respond)
+			d.submit(call, respond)
 		}
 	})
 	if !queued {
 		respond(status.Rejection(status.Unavailable, "overloaded", "too many webhook requests", "the request was not accepted: try again"))
 	}
+}
+
+// Limits for the webhook requests of one namespace. An expression can take tens of megabytes, so
+// most requests wait.
+const (
+	maxWebhooksPending = 256
+	maxWebhooksRunning = 4
+)
+
+// webhookQueues keeps the webhook requests of one namespace from crowding out those of another. The
+// zero value is ready for use.
+type webhookQueues struct {
+	mu          sync.Mutex
+	byNamespace map[string]*webhookQueue
+}
+
+type webhookQueue struct {
+	pending int // guarded by webhookQueues.mu
+	running chan struct{}
+}
+
+// submit runs work on another goroutine. It returns false if the namespace's queue is full.
+func (w *webhookQueues) submit(namespace string, work func()) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byNamespace == nil {
+		w.byNamespace = map[string]*webhookQueue{}
+	}
+	q := w.byNamespace[namespace]
+	if q == nil {
+		q = &webhookQueue{running: make(chan struct{}, maxWebhooksRunning)}
+		w.byNamespace[namespace] = q
+	}
+	if q.pending == maxWebhooksPending {
+		return false
+	}
+	q.pending++
+	go func() {
+		q.running <- struct{}{}
+		work()
+		<-q.running
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if q.pending--; q.pending == 0 {
+			delete(w.byNamespace, namespace)
+		}
+	}()
+	return true
 }

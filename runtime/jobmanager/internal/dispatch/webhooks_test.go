@@ -1,4 +1,4 @@
-package jobmanager
+package dispatch
 
 import (
 	"sync/atomic"

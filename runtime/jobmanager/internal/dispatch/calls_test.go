@@ -1,4 +1,4 @@
-package jobmanager
+package dispatch
 
 import (
 	"testing"
@@ -10,21 +10,21 @@ import (
 
 func TestCallsWhoseCallersMayHaveLeftMakeRoomForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, told := newCalls(), 0
+		c, told := newCallTable(), 0
 		put := func() bool {
-			_, ok := c.put(&waitingCall{respond: func(router.Answer) { told++ }})
+			_, ok := c.add(&waitingCall{respond: func(router.Answer) { told++ }})
 			return ok
 		}
-		for range waitingCalls {
+		for range maxCalls {
 			put()
 		}
-		time.Sleep(lapseAfter - time.Second)
+		time.Sleep(expireAfter - time.Second)
 		if put() || told > 0 {
 			t.Errorf("%d calls are given up while their callers wait", told)
 		}
 		time.Sleep(time.Second)
-		if !put() || told != waitingCalls {
-			t.Errorf("%d of %d calls are given up", told, waitingCalls)
+		if !put() || told != maxCalls {
+			t.Errorf("%d of %d calls are given up", told, maxCalls)
 		}
 	})
 }

@@ -1,0 +1,296 @@
+package dispatch
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
+)
+
+const (
+	// maxCalls equals the limit of a TaskManager's data plane.
+	maxCalls = 4096
+	// maxCallBytes is small, because most calls go directly to a TaskManager.
+	maxCallBytes = 64 << 20
+	// expireAfter is the age at which a call may be failed to make room.
+	expireAfter = 30 * time.Second
+	// expiryInterval is the minimum time between scans for expired calls.
+	expiryInterval = time.Second
+)
+
+// callTable holds the pending calls, from the API or from TaskManagers without a task of the job.
+type callTable struct {
+	mu         sync.Mutex // guards the fields below; no other lock is taken under it
+	next       uint64
+	bytes      int
+	waiting    map[uint64]*waitingCall
+	lastExpiry time.Time // time of the last scan
+}
+
+type waitingCall struct {
+	attempt wire.Attempt
+	held    *heldCall // nil once the call has been sent
+	bytes   int
+	since   time.Time
+	respond func(router.Answer)
+}
+
+// newCallTable starts the IDs at random, so that a response to another leader matches nothing.
+func newCallTable() *callTable {
+	return &callTable{next: rand.Uint64(), waiting: map[uint64]*waitingCall{}}
+}
+
+// add registers a call, or returns false if the table is full. A TaskManager does not report that
+// its client has left, so expired calls make room.
+func (c *callTable) add(w *waitingCall) (id uint64, ok bool) {
+	w.since = time.Now()
+	if id, ok = c.tryAdd(w); ok || !c.expire(w.since) {
+		return id, ok
+	}
+	return c.tryAdd(w)
+}
+
+func (c *callTable) tryAdd(w *waitingCall) (id uint64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.waiting) >= maxCalls || c.bytes+w.bytes > maxCallBytes {
+		return 0, false
+	}
+	c.next++
+	c.bytes += w.bytes
+	c.waiting[c.next] = w
+	return c.next, true
+}
+
+// remove removes and returns a call, or returns nil. The caller holds mu.
+func (c *callTable) remove(id uint64) *waitingCall {
+	w := c.waiting[id]
+	if w != nil {
+		c.bytes -= w.bytes
+		delete(c.waiting, id)
+	}
+	return w
+}
+
+func (c *callTable) forget(id uint64) {
+	c.mu.Lock()
+	c.remove(id)
+	c.mu.Unlock()
+}
+
+func (c *callTable) answer(id uint64, answer router.Answer) {
+	c.mu.Lock()
+	w := c.remove(id)
+	c.mu.Unlock()
+	if w != nil {
+		w.respond(answer)
+	}
+}
+
+// expire fails the expired calls. It returns false if the last scan was too recent.
+func (c *callTable) expire(now time.Time) bool {
+	c.mu.Lock()
+	due := now.Sub(c.lastExpiry) >= expiryInterval
+	if due {
+		c.lastExpiry = now
+	}
+	c.mu.Unlock()
+	if due {
+		c.failWhere(func(w *waitingCall) bool { return now.Sub(w.since) >= expireAfter }, status.Rejection(status.TimedOut, "timed-out", "timed out waiting for a commit",
+			"the request may still take effect: try again with the same Idempotency-Key"))
+	}
+	return due
+}
+
+// AttemptEnded fails the calls that were sent to an attempt.
+func (d *Dispatcher) AttemptEnded(attempt wire.Attempt) {
+	d.calls.failWhere(func(w *waitingCall) bool { return w.held == nil && w.attempt == attempt }, recovering())
+}
+
+// failWhere removes the matching calls and responds to them.
+func (c *callTable) failWhere(which func(*waitingCall) bool, answer router.Answer) {
+	c.mu.Lock()
+	var left []*waitingCall
+	for id, w := range c.waiting {
+		if which(w) {
+			left = append(left, c.remove(id))
+		}
+	}
+	c.mu.Unlock()
+	for _, w := range left {
+		w.respond(answer)
+	}
+}
+
+func recovering() router.Answer {
+	return status.Rejection(status.Unavailable, "attempt-ended", "the job is recovering",
+		"the job restarted before it responded, and the request may still have been committed: try again with the same Idempotency-Key")
+}
+
+func starting() router.Answer {
+	return status.Rejection(status.Unavailable, "starting", "the JobManager is starting or stopping", "try again in a moment")
+}
+
+// Call sends a call to the task that owns its address and waits for the response.
+func (d *Dispatcher) Call(ctx context.Context, call *router.Call) (router.Answer, error) {
+	return wire.Await(ctx, call, func(respond func(router.Answer)) uint64 { return d.submit(call, respond) }, d.calls.forget)
+}
+
+// notRunning returns the response to a call of a job without tasks.
+func notRunning(h *master.Handle, function string) router.Answer {
+	if rests := h.StoppedProblem(); rests != nil {
+		return router.Answer{Status: rests.Status, Problem: rests}
+	}
+	return status.Rejection(status.Unavailable, "job-not-running", "the job is not running",
+		"the job with function "+function+" is starting or recovering (weir jobs shows it): try again, with the same Idempotency-Key if you sent one")
+}
+
+// Wrap is Waking that also takes webhooks, and explains why next has no task for a call. A
+// TaskManager cannot, because it knows only the jobs that it runs.
+func (d *Dispatcher) Wrap(next router.Dispatch) router.Dispatch {
+	next = d.Waking(next)
+	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
+		if _, _, ok := call.Webhook(); ok {
+			return d.Call(ctx, call)
+		}
+		answer, err := next(ctx, call)
+		if err != nil || !foundNoTask(answer.Problem) {
+			return answer, err
+		}
+		if !d.Jobs.Loaded() {
+			return starting(), nil
+		}
+		if h := d.Jobs.Owner(call); h != nil {
+			return notRunning(h, call.Type), nil
+		}
+		return answer, nil
+	}
+}
+
+// submit forwards a call to its task, bypassing the master. It calls respond exactly once, unless the
+// returned ID is forgotten first.
+func (d *Dispatcher) submit(call *router.Call, respond func(router.Answer)) (id uint64) {
+	if !d.Jobs.Accepting() {
+		respond(starting())
+		return 0
+	}
+	if job, webhook, ok := call.Webhook(); ok {
+		d.submitWebhook(*call, job, webhook, respond)
+		return 0
+	}
+	h := d.Jobs.Owner(call)
+	if h == nil {
+		respond(status.Rejection(status.NotFound, "function-not-running", "no running job has this function",
+			fmt.Sprintf("function %s is not deployed in namespace %s; see weir jobs", call.Type, call.Namespace)))
+		return 0
+	}
+	if h.Holding() {
+		return d.hold(h, call, respond)
+	}
+	r := h.Tasks.Route()
+	if r == nil {
+		respond(notRunning(h, call.Type))
+		return 0
+	}
+	id, ok := d.calls.add(&waitingCall{attempt: r.Attempt, bytes: len(call.Body) + len(call.Ext), respond: respond})
+	if !ok {
+		respond(status.Rejection(status.Unavailable, "overloaded", "the JobManager has too many calls to forward",
+			"the request was not sent: try again, preferably on a TaskManager's data plane"))
+		return 0
+	}
+	d.forward(h, r, id, call)
+	return id
+}
+
+// heldCall is a call that waits for an autoscaled job to wake or to finish rescaling.
+type heldCall struct {
+	job  *master.Handle
+	call router.Call
+}
+
+// hold keeps a call until the job runs, and wakes the job. It has the contract of submit.
+func (d *Dispatcher) hold(h *master.Handle, call *router.Call, respond func(router.Answer)) (id uint64) {
+	c := *call // a deep copy, because a caller that times out reuses its buffers
+	c.Key, c.Body, c.Ext, c.Header = bytes.Clone(c.Key), bytes.Clone(c.Body), bytes.Clone(c.Ext), bytes.Clone(c.Header)
+	for _, text := range []*string{&c.Namespace, &c.Type, &c.ContentType, &c.Idempotency, &c.Handler, &c.Query} {
+		*text = strings.Clone(*text)
+	}
+	id, ok := d.calls.add(&waitingCall{held: &heldCall{h, c}, bytes: len(c.Body) + len(c.Ext) + len(c.Header), respond: respond})
+	if !ok {
+		respond(status.Rejection(status.Unavailable, "overloaded", "too many calls are waiting for jobs to start", "the request was not sent: try again"))
+	}
+	h.Wake("function " + c.Type + " was called")
+	return id
+}
+
+// ReleaseCalls sends the job's held calls to its tasks, or rejects them if it is not running.
+func (d *Dispatcher) ReleaseCalls(h *master.Handle) {
+	r, calls := h.Tasks.Route(), d.calls
+	held := calls.release(h, r)
+	for _, id := range slices.Sorted(maps.Keys(held)) {
+		if w := held[id]; r == nil || time.Since(w.since) >= expireAfter {
+			calls.answer(id, notRunning(h, w.held.call.Type))
+		} else {
+			d.forward(h, r, id, &w.held.call)
+		}
+	}
+}
+
+// release returns a job's held calls by ID, and assigns them to the attempt of r, which may be nil.
+func (c *callTable) release(h *master.Handle, r *tasklink.Route) map[uint64]waitingCall {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := map[uint64]waitingCall{}
+	for id, w := range c.waiting {
+		if w.held != nil && w.held.job == h {
+			held[id] = *w
+			if w.held = nil; r != nil {
+				w.attempt = r.Attempt
+			}
+		}
+	}
+	return held
+}
+
+// forward sends a registered call to its task.
+func (d *Dispatcher) forward(h *master.Handle, r *tasklink.Route, id uint64, call *router.Call) {
+	c := wire.NewCall(call, id, d.Endpoint.Name())
+	c.Attempt = r.Attempt
+	_, key := h.Spec().StoredAddress(call.Type, call.Key)
+	if !d.Endpoint.TrySend(r.TaskManagerOf(key), c) {
+		d.calls.answer(id, status.Rejection(status.Unavailable, "unreachable", "the task cannot be reached right now", "the request was not sent: try again"))
+	}
+	if h.Tasks.Route() != r { // the attempt may have ended before the call was registered
+		d.calls.answer(id, recovering())
+	}
+}
+
+// Waking passes calls to next. If next has no task for an autoscaled job, d takes the call.
+func (d *Dispatcher) Waking(next router.Dispatch) router.Dispatch {
+	return func(ctx context.Context, call *router.Call) (router.Answer, error) {
+		answer, err := next(ctx, call)
+		if err == nil && foundNoTask(answer.Problem) {
+			if h := d.Jobs.Owner(call); h != nil && h.Spec().Autoscale != nil {
+				return d.Call(ctx, call)
+			}
+		}
+		return answer, err
+	}
+}
+
+// foundNoTask reports whether a call was rejected, without effect, because no task runs its
+// function.
+func foundNoTask(p *router.Problem) bool {
+	return p != nil && (p.Type == "job-not-running" || p.Type == "function-not-running")
+}

@@ -1,0 +1,196 @@
+// Package dispatch routes control messages, function calls and webhooks to jobs. See [Dispatcher].
+package dispatch
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/tasklink"
+)
+
+// Dispatcher delivers everything that arrives at the JobManager, and never waits for a master.
+//
+// A control message goes to the inbox of its job. A function call goes straight to the task that
+// owns its key, and stays in a bounded table until the task responds or the attempt ends. If the
+// job is sleeping or rescaling, the call is held there until the master releases it. A webhook
+// becomes a call after it has been verified.
+type Dispatcher struct {
+	Config
+	calls    *callTable
+	surveys  surveys
+	webhooks webhookQueues
+}
+
+// Config holds the dependencies of a Dispatcher.
+type Config struct {
+	Endpoint        *wire.Endpoint
+	Resources       string // endpoint of the ResourceManager
+	RemoteResources bool   // that runs in another process
+	Jobs            Jobs
+	Collect         func(*master.Handle, *wire.Answer) // sees each response before its query does
+	Webhook         func(*functions.Job, *functions.Webhook, *router.Call) (*router.Call, *router.Problem)
+}
+
+// Jobs finds the recipient of a message or call. A method returns nil if there is none.
+type Jobs interface {
+	Loaded() bool
+	Accepting() bool
+	All() []*master.Handle
+	ByUID(uid string) *master.Handle
+	InNamespace(namespace, name string) *master.Handle
+	Owner(*router.Call) *master.Handle
+}
+
+// New returns a Dispatcher. The caller passes it the endpoint's messages.
+func New(config Config) *Dispatcher {
+	return &Dispatcher{Config: config, calls: newCallTable(), surveys: surveys{over: make(chan struct{})}}
+}
+
+// Close fails the pending surveys after the last message has been routed.
+func (d *Dispatcher) Close() { close(d.surveys.over) }
+
+// Route handles one message. It never waits for a master.
+func (d *Dispatcher) Route(r wire.Received) {
+	switch c := r.Message.(type) {
+	case *wire.Lost:
+		d.lost(c.TaskManager)
+		return
+	case *wire.Gone:
+		if r.From == d.Resources {
+			d.surveys.lost()
+			for _, h := range d.Jobs.All() {
+				h.ResourcesLost()
+			}
+		}
+		d.lost(r.From)
+		return
+	case *wire.Here:
+		if d.RemoteResources && r.From == d.Resources {
+			for _, h := range d.Jobs.All() {
+				h.ResourcesConnected()
+			}
+		}
+		return
+	case *wire.Leave:
+		d.leaves(r.From)
+		return
+	case *wire.Call:
+		d.submit(c.Call(), func(a router.Answer) {
+			d.Endpoint.TrySend(c.ReplyTo, wire.NewReply(c.ID, &a)) // the caller has a deadline
+		})
+		return
+	case *wire.Reply:
+		d.calls.answer(c.ID, c.Answer())
+		return
+	case *wire.Surveyed:
+		d.surveys.answer(c)
+		return
+	}
+	attempt := tasklink.AttemptOf(r.Message)
+	h := d.Jobs.ByUID(attempt.Job)
+	if h == nil {
+		tasklink.Dismiss(d.Endpoint, r.From, r.Message)
+		return
+	}
+	if a, ok := r.Message.(*wire.Answer); ok {
+		a.TaskManager = r.From
+		d.Collect(h, a)
+		h.Tasks.Deliver(a)
+		return
+	}
+	h.Deliver(r.From, r.Message)
+}
+
+func (d *Dispatcher) lost(taskManager string) {
+	for _, h := range d.Jobs.All() {
+		h.TaskManagerLost(taskManager)
+	}
+}
+
+// leaves moves all tasks off a TaskManager that is shutting down, or replies Free if it has none.
+func (d *Dispatcher) leaves(taskManager string) {
+	all := d.Jobs.All()
+	var left atomic.Int64 // jobs that may use it, plus one for this function
+	left.Store(int64(len(all)) + 1)
+	free := func() {
+		if left.Add(-1) == 0 {
+			d.Endpoint.Send(taskManager, &wire.Free{})
+		}
+	}
+	for _, h := range all {
+		h.Vacate(taskManager, free)
+	}
+	free()
+}
+
+// surveys holds the pending requests to the ResourceManager.
+type surveys struct {
+	over chan struct{} // closed when the JobManager stops receiving
+
+	mu      sync.Mutex // guards the fields below; no other lock is taken under it
+	last    uint64
+	waiting map[uint64]chan *wire.Surveyed // capacity 1
+}
+
+func (s *surveys) open() (uint64, <-chan *wire.Surveyed) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.waiting == nil {
+		s.waiting = map[uint64]chan *wire.Surveyed{}
+	}
+	s.last++
+	s.waiting[s.last] = make(chan *wire.Surveyed, 1)
+	return s.last, s.waiting[s.last]
+}
+
+// take removes a request and returns its channel, or nil.
+func (s *surveys) take(id uint64) chan<- *wire.Surveyed {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer delete(s.waiting, id)
+	return s.waiting[id]
+}
+
+// lost fails all pending requests.
+func (s *surveys) lost() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, waits := range s.waiting {
+		waits <- nil
+	}
+	clear(s.waiting)
+}
+
+func (s *surveys) answer(a *wire.Surveyed) {
+	if waits := s.take(a.ID); waits != nil {
+		waits <- a
+	}
+}
+
+// Survey sends a survey to the ResourceManager and waits for the response.
+func (d *Dispatcher) Survey(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
+	id, answer := d.surveys.open()
+	defer d.surveys.take(id)
+	question.ID = id
+	away := status.Error(status.Unavailable, "unreachable", "the ResourceManager cannot be reached right now", "the JobManager is not connected to the ResourceManager, which tracks the TaskManagers: try again")
+	if !d.Endpoint.TrySend(d.Resources, question) {
+		return nil, away
+	}
+	select {
+	case found := <-answer:
+		if found == nil {
+			return nil, away
+		}
+		return found, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-d.surveys.over:
+		return nil, status.Stopping("try again after it restarts")
+	}
+}
