@@ -19,6 +19,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
@@ -102,7 +103,7 @@ type Manager struct {
 	masters    *master.Factory
 	jobs       *directory.Directory
 	snapshots  *snapshots.Reader
-	observer   *observer
+	observer   *observe.Observer
 	dispatcher *dispatch.Dispatcher
 	deployer   *deployer
 	letters    *letterService
@@ -121,15 +122,15 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	m.savepoints = savepoints.New(storage, log, m.background)
 	m.snapshots = snapshots.NewReader(storage, m.savepoints)
 	m.jobs = directory.New(m.registry)
-	m.observer = newObserver(m.jobs)
+	m.observer = observe.New(m.jobs)
 	m.dispatcher = dispatch.New(dispatch.Config{
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote,
-		Jobs: m.jobs, Collect: m.observer.collect, Webhook: config.Webhook,
+		Jobs: m.jobs, Collect: m.observer.Collect, Webhook: config.Webhook,
 	})
 	m.masters = &master.Factory{
 		Endpoint: endpoint, Resources: resources, RemoteResources: remote, Background: m.background,
 		Leader: lead, Policy: config.Admit, Registry: m.registry, Quotas: m.quotas, Reaper: m.reaper,
-		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.watched,
+		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
 		Reach: config.Reach, AwaitInput: config.AwaitInput,
@@ -172,7 +173,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		group.Go(func() error {
 			err := h.Run(inner)
 			if h.Deleted() {
-				m.observer.forget(h)
+				m.observer.Forget(h)
 			}
 			return err
 		})
@@ -191,7 +192,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if m.config.Sample {
 		sampling, stop := context.WithCancel(inner)
 		defer stop()
-		group.Go(func() error { m.observer.sampleJobs(sampling); return nil })
+		group.Go(func() error { m.observer.Sample(sampling); return nil })
 	}
 	m.reaper.Sweep(ctx)
 	tombstones := time.NewTicker(tombstoneSweep)

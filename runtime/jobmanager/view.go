@@ -8,6 +8,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
@@ -60,17 +61,6 @@ type LaneView struct {
 	Pending   uint64 `json:"pending" doc:"Oldest epoch waiting to be published, or 0 if there is none."`
 	Bytes     int64  `json:"bytes"`
 	Error     string `json:"error,omitempty"`
-}
-
-// LogLine is one line that a guest wrote.
-type LogLine struct {
-	Time     time.Time `json:"time"`
-	Level    string    `json:"level"`
-	Function string    `json:"function,omitempty"`
-	Key      string    `json:"key,omitempty"`
-	Task     int       `json:"task"`
-	Text     string    `json:"text"`
-	Source   string    `json:"source,omitempty"` // file:line
 }
 
 // DeployOptions changes what a deployment does.
@@ -172,4 +162,13 @@ type (
 	CheckpointStats   = metrics.CheckpointStats
 	CheckpointTiming  = metrics.CheckpointTiming
 	CheckpointFailure = metrics.CheckpointFailure
+)
+
+// Types of package observe.
+type (
+	MetricHistory = observe.MetricHistory
+	LogLine       = observe.LogLine
+	KeyHeat       = observe.KeyHeat
+	GroupHeat     = observe.GroupHeat
+	HotKey        = observe.HotKey
 )

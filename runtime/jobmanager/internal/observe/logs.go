@@ -1,4 +1,4 @@
-package jobmanager
+package observe
 
 import (
 	"context"
@@ -13,6 +13,17 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
+// LogLine is one line that a guest wrote.
+type LogLine struct {
+	Time     time.Time `json:"time"`
+	Level    string    `json:"level"`
+	Function string    `json:"function,omitempty"`
+	Key      string    `json:"key,omitempty"`
+	Task     int       `json:"task"`
+	Text     string    `json:"text"`
+	Source   string    `json:"source,omitempty"` // file:line
+}
+
 const (
 	// logPoll is the interval at which a follower asks the TaskManagers for new lines.
 	logPoll = 200 * time.Millisecond
@@ -25,7 +36,7 @@ const (
 
 // Logs yields the recent log lines and failures of a job's functions, including those of earlier
 // attempts.
-func (o *observer) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
+func (o *Observer) Logs(ctx context.Context, name string, follow bool, yield func(LogLine) bool) error {
 	h, err := o.jobs.Find(name)
 	if err != nil {
 		return err
