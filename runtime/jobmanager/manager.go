@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -105,7 +106,7 @@ type Manager struct {
 	snapshots  *snapshots.Reader
 	observer   *observe.Observer
 	dispatcher *dispatch.Dispatcher
-	deployer   *deployer
+	deployer   *deployment.Deployer
 	letters    *letterService
 	shadows    *shadows
 }
@@ -138,12 +139,12 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)
 	}
-	m.deployer = &deployer{
-		jobs: m.jobs, masters: m.masters, quotas: m.quotas, savepoints: m.savepoints, registry: m.registry,
-		storage: storage, leader: lead, policy: config.Admit, log: log, survey: m.dispatcher.Survey,
-		check: config.Check, clusterID: config.ClusterID, kafkaPrefix: config.KafkaPrefix, noBroker: config.NoBroker,
+	m.deployer = &deployment.Deployer{
+		Jobs: m.jobs, Masters: m.masters, Quotas: m.quotas, Savepoints: m.savepoints, Registry: m.registry,
+		Storage: storage, Leader: lead, Policy: config.Admit, Log: log, Survey: m.dispatcher.Survey,
+		Check: config.Check, ClusterID: config.ClusterID, KafkaPrefix: config.KafkaPrefix, NoBroker: config.NoBroker,
 	}
-	m.masters.Scale = m.deployer.autoscale
+	m.masters.Scale = m.deployer.Autoscale
 	m.letters = &letterService{
 		inspect: m.jobs.Inspect, snapshots: m.snapshots, policy: config.Admit,
 		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,

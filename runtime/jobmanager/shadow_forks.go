@@ -56,11 +56,11 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}
-	if err := f.deployer.createFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
+	if err := f.deployer.CreateFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	from.Shadow = spec
-	if err := f.deployer.createFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
+	if err := f.deployer.CreateFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	return spec, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -139,7 +140,7 @@ func (r *shadowRun) checkBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return checkBase(r.spec.Load(), live.Record)
+	return deployment.CheckBase(r.spec.Load(), live.Record)
 }
 
 // admit checks both forks against the namespace policy, which may have changed since the last round.

@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
@@ -69,8 +68,8 @@ type shadowControl interface {
 // shadowDeployer checks, forks and promotes a version.
 type shadowDeployer interface {
 	Deploy(context.Context, *functions.Job, DeployOptions) (DeployedView, error)
-	createFork(context.Context, *functions.Job, *functions.Dictionary, registry.Origin) error
-	promote(context.Context, *registry.Shadow) (DeployedView, error)
+	CreateFork(context.Context, *functions.Job, *functions.Dictionary, registry.Origin) error
+	Promote(context.Context, *registry.Shadow) (DeployedView, error)
 }
 
 // newShadows returns a Supervisor. Call Open and Restore before any other method.
@@ -141,7 +140,7 @@ func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, 
 		return DeployedView{}, err
 	}
 	spec := r.spec.Load()
-	view, err := s.deployer.promote(ctx, spec)
+	view, err := s.deployer.Promote(ctx, spec)
 	if err != nil {
 		return view, err
 	}
@@ -274,17 +273,4 @@ func checkShadow(live, next *functions.Job) error {
 		return status.Error(status.Invalid, "shadow-unsupported", "this version cannot run as a shadow", err.Error()+"; nothing was changed")
 	}
 	return nil
-}
-
-// checkBase returns an error unless a job still has the version that was forked, at any parallelism.
-func checkBase(spec *registry.Shadow, live *registry.Record) error {
-	if live == nil || live.UID != spec.LiveUID {
-		return status.UnknownJob(spec.Base.Name)
-	}
-	current := live.Version(live.Current).Job
-	if current.Parallelism = spec.Base.Parallelism; jobspec.Equal(&current, &spec.Base) {
-		return nil
-	}
-	return status.Error(status.Conflict, "shadow-outdated", "the job has changed since its shadow started", fmt.Sprintf(
-		"the shadow was forked from version %d, but job %s now has version %d; run weir deploy --shadow again", spec.BaseVersion, live.Name, live.Current))
 }

@@ -27,7 +27,7 @@ func (m *Manager) Rollback(ctx context.Context, name string) (JobView, error) {
 // RollbackTo is Rollback to any retained version, or to the previous one if version is 0.
 // It changes nothing if the version is already current.
 func (m *Manager) RollbackTo(ctx context.Context, name string, version int) (JobView, error) {
-	return m.verb(ctx, name, func(h *master.Handle) error { return m.deployer.rollback(ctx, h, version) })
+	return m.verb(ctx, name, func(h *master.Handle) error { return m.deployer.Rollback(ctx, h, version) })
 }
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow. It returns when

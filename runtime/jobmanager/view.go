@@ -5,12 +5,12 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
@@ -61,22 +61,6 @@ type LaneView struct {
 	Pending   uint64 `json:"pending" doc:"Oldest epoch waiting to be published, or 0 if there is none."`
 	Bytes     int64  `json:"bytes"`
 	Error     string `json:"error,omitempty"`
-}
-
-// DeployOptions changes what a deployment does.
-type DeployOptions struct {
-	DryRun bool // check everything and change nothing
-	// Savepoint is what a new job starts from; empty is nothing.
-	Savepoint string
-	// AllowNonRestoredState starts it although it lacks functions or ingresses that the savepoint has (Flink's
-	// --allowNonRestoredState).
-	AllowNonRestoredState bool
-	// scales is the version being rescaled, or 0.
-	scales int
-	// automatic is set if the autoscaler requests the change.
-	automatic bool
-	// promotes is the shadow whose version this is, or nil.
-	promotes *registry.Shadow
 }
 
 type (
@@ -171,4 +155,9 @@ type (
 	KeyHeat       = observe.KeyHeat
 	GroupHeat     = observe.GroupHeat
 	HotKey        = observe.HotKey
+)
+
+// Types of package deployment.
+type (
+	DeployOptions = deployment.DeployOptions
 )

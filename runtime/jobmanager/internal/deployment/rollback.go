@@ -1,4 +1,4 @@
-package jobmanager
+package deployment
 
 import (
 	"context"
@@ -7,15 +7,16 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
-// rollback deploys a retained version again, or the previous one if version is 0.
-func (d *deployer) rollback(ctx context.Context, h *master.Handle, version int) error {
-	if err := d.leader.Check(ctx); err != nil {
+// Rollback deploys a retained version again, or the previous one if version is 0.
+func (d *Deployer) Rollback(ctx context.Context, h *master.Handle, version int) error {
+	if err := d.Leader.Check(ctx); err != nil {
 		return err
 	}
 	info, err := h.Inspect(ctx)
@@ -33,13 +34,13 @@ func (d *deployer) rollback(ctx context.Context, h *master.Handle, version int) 
 	}
 	older, err := rollbackTarget(planned, version)
 	if err == nil {
-		err = d.policy.Admit(&older.Job, planned)
+		err = d.Policy.Admit(&older.Job, planned)
 	}
 	if err != nil {
 		return err
 	}
 	carry, _ := d.planOffsets(ctx, planned, nil, &older.Job, true) // may call Kafka, so not in the job's goroutine
-	_, err = h.Deploy(ctx, DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
+	_, err = h.Deploy(ctx, api.DeployedView{}, func(r *registry.Record) (*registry.Version, error) {
 		target, err := rollbackTarget(r, version)
 		if err == nil && r.Current != planned.Current {
 			err = status.Error(status.Conflict, "deploy-in-progress", "the job changed during the rollback", "check its version with weir jobs, then try again")
@@ -73,7 +74,7 @@ var replacement = regexp.MustCompile(`^version (\d+) (?:replaces|in place of) (\
 
 // previousInEvents finds the predecessor of a version that was deployed by a release without
 // Record.Trail. If the event has expired, it returns the next lower version, as those releases did.
-func previousInEvents(r *registry.Record, events []Event) *registry.Version {
+func previousInEvents(r *registry.Record, events []eventlog.Event) *registry.Version {
 	number := r.Version(r.Current).Deployed()
 	for _, e := range slices.Backward(events) {
 		match := replacement.FindStringSubmatch(e.Detail)

@@ -1,4 +1,4 @@
-package jobmanager
+package deployment
 
 import (
 	"testing"
@@ -12,15 +12,15 @@ func TestRollbackOfARecordWithoutATrail(t *testing.T) {
 	for i, number := range []int{1, 2, 4} { // the autoscaler's version 3 was evicted
 		r.Versions[i].Number = number
 	}
-	deployed := func(detail string) Event { return Event{Kind: eventlog.Deployed, Detail: detail} }
+	deployed := func(detail string) eventlog.Event { return eventlog.Event{Kind: eventlog.Deployed, Detail: detail} }
 	for _, test := range []struct {
-		events []Event
+		events []eventlog.Event
 		want   int
 	}{
-		{[]Event{deployed("version 2 replaces 1"), deployed("version 4 replaces 1")}, 1},
-		{[]Event{deployed("version 4 in place of 1, parallelism 3 in place of 2")}, 1},
-		{[]Event{deployed("version 4 replaces 1"), {Kind: eventlog.RolledBack, Detail: "version 4 replaces 5"}}, 1},
-		{[]Event{{Kind: eventlog.Scaled, Detail: "version 3 replaces 1"}, deployed("version 4 replaces 3")}, 1},
+		{[]eventlog.Event{deployed("version 2 replaces 1"), deployed("version 4 replaces 1")}, 1},
+		{[]eventlog.Event{deployed("version 4 in place of 1, parallelism 3 in place of 2")}, 1},
+		{[]eventlog.Event{deployed("version 4 replaces 1"), {Kind: eventlog.RolledBack, Detail: "version 4 replaces 5"}}, 1},
+		{[]eventlog.Event{{Kind: eventlog.Scaled, Detail: "version 3 replaces 1"}, deployed("version 4 replaces 3")}, 1},
 		{nil, 2},
 	} {
 		if got := previousInEvents(r, test.events); got == nil || got.Number != test.want {

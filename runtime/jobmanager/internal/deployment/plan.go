@@ -1,15 +1,18 @@
-package jobmanager
+package deployment
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/offsets"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -23,7 +26,7 @@ type plan struct {
 	next      *registry.Version
 	from      *registry.Origin
 	savepoint *checkpoint.Savepoint // that from names
-	view      DeployedView
+	view      api.DeployedView
 	// names are the states by ID at planning time. A rollback or drop may change them.
 	names []functions.StateKey
 }
@@ -33,8 +36,8 @@ func (p *plan) current(r *registry.Record) bool {
 	return slices.Equal(p.names, r.Dictionary().States)
 }
 
-// sized fills in the parallelism. An existing job keeps its own if it autoscales or names none.
-func sized(job *functions.Job, current *registry.Record, scaling bool) *functions.Job {
+// withParallelism fills in the parallelism. An existing job keeps its own if it autoscales or names none.
+func withParallelism(job *functions.Job, current *registry.Record, scaling bool) *functions.Job {
 	if job.Parallelism > 0 && (job.Autoscale == nil || current == nil || scaling) {
 		return job
 	}
@@ -67,9 +70,9 @@ func withKafkaPrefix(job *functions.Job, current *registry.Record, serverPrefix 
 }
 
 // plan checks a job against everything that could refuse it, and changes nothing.
-func (d *deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
+func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *registry.Record, options *DeployOptions) (*plan, error) {
 	p := &plan{next: &registry.Version{Version: wire.Version{Number: 1, Job: *job}, CreatedAt: time.Now()}}
-	p.view = DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
+	p.view = api.DeployedView{Job: job.Name, Version: 1, Tasks: job.Parallelism}
 	var dictionary functions.Dictionary
 	switch {
 	case current != nil && options.Savepoint != "":
@@ -77,7 +80,7 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
-		s, err := d.savepoints.CheckRestore(ctx, job, options.Savepoint, options.AllowNonRestoredState)
+		s, err := d.Savepoints.CheckRestore(ctx, job, options.Savepoint, options.AllowNonRestoredState)
 		if err != nil {
 			return nil, err
 		}
@@ -115,17 +118,17 @@ func (d *deployer) plan(ctx context.Context, job *functions.Job, current *regist
 		return nil, status.Error(status.Conflict, "job-too-old", "the job has run out of function or state IDs", err.Error())
 	}
 	p.next.Dictionary = dictionary.Extend(job)
-	if err := d.jobs.CheckFunctions(ctx, job); err != nil {
+	if err := d.Jobs.CheckFunctions(ctx, job); err != nil {
 		return nil, err
 	}
-	quota, err := d.quotas.Check(job.Name, quotas.UsageOf(job, true))
+	quota, err := d.Quotas.Check(job.Name, quotas.UsageOf(job, true))
 	if err != nil {
 		return nil, err
 	}
 	if quota != "" {
 		p.view.Checked = append(p.view.Checked, quota)
 	}
-	checked, err := d.check(ctx, job)
+	checked, err := d.Check(ctx, job)
 	if err != nil {
 		return nil, err
 	}
@@ -155,4 +158,102 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 		return incompatible(err, 0, r.Latest()+1, r.Current)
 	}
 	return nil
+}
+
+// incompatible turns an incompatibility between two versions into an API error.
+func incompatible(err error, old, next, running int) error {
+	var states *functions.Incompatible
+	if errors.As(err, &states) {
+		return status.Error(status.Conflict, "state-incompatible", "state type changed",
+			fmt.Sprintf("%s; nothing was changed; version %d is still running", states.Between(old, next), running))
+	}
+	return status.Error(status.Conflict, "job-incompatible", "incompatible job change", err.Error()+"; nothing was changed")
+}
+
+// admitted returns a job with its parallelism and Kafka prefix, if the policy allows it. Scaling
+// is exempt because it uses no new resource.
+func (d *Deployer) admitted(job *functions.Job, current *registry.Record, scaling bool) (*functions.Job, error) {
+	job, err := withKafkaPrefix(withParallelism(job, current, scaling), current, d.KafkaPrefix)
+	if err != nil || scaling {
+		return job, err
+	}
+	if !job.StoreDeadLetters && d.storesLetters(job, current) {
+		job = new(*job)
+		job.StoreDeadLetters = true
+	}
+	return job, d.Policy.Admit(job, current)
+}
+
+// storesLetters reports whether a job that needs Kafka only for its default dead-letter topic runs
+// without it. A job stays with its choice, so that its letters remain listed.
+func (d *Deployer) storesLetters(job *functions.Job, current *registry.Record) bool {
+	if !job.KafkaOptional() {
+		return false
+	}
+	if current != nil {
+		if running := &current.Version(current.Current).Job; running.KafkaOptional() {
+			return running.StoreDeadLetters
+		}
+	}
+	return d.NoBroker || d.Policy.Admit(job, current) != nil
+}
+
+// admittedClusterID reads a cluster's ID if the namespace may use the cluster. The cluster of an
+// earlier version or a savepoint may no longer be allowed, and connecting sends its credentials.
+func (d *Deployer) admittedClusterID(ctx context.Context, namespace string, cluster functions.Cluster) (string, error) {
+	if err := d.Policy.Admit(&functions.Job{Namespace: namespace, Ingresses: []functions.Ingress{{Cluster: cluster}}}, nil); err != nil {
+		return "", err
+	}
+	return d.ClusterID(ctx, cluster)
+}
+
+// planOffsets decides which offsets next takes over from the current version of r. A new job has
+// no record, and from is its savepoint, if any.
+func (d *Deployer) planOffsets(ctx context.Context, r *registry.Record, from *registry.Origin, next *functions.Job, rollback bool) (offsets.Carry, []api.RereadView) {
+	change := offsets.Change{Next: next, Rollback: rollback, SameCluster: d.sameCluster(ctx, next.Namespace)}
+	if r != nil {
+		current := r.Version(r.Current)
+		change.Current, change.Carry, from = &current.Job, current.Offsets, r.From
+		for _, v := range slices.Backward(r.Versions) {
+			if !v.TakenBack {
+				change.History = append(change.History, &v.Job)
+			}
+		}
+	}
+	if from != nil && len(from.Versions) > 0 {
+		saved := &from.Versions[len(from.Versions)-1]
+		if change.History = append(change.History, saved); r == nil {
+			change.Current = saved
+		}
+	}
+	if change.Current == nil {
+		return nil, nil
+	}
+	carry, restarts := offsets.Plan(change)
+	var views []api.RereadView
+	for _, restart := range restarts {
+		views = append(views, api.RereadView(restart))
+	}
+	return carry, views
+}
+
+// sameCluster compares clusters by their IDs. A cluster that does not respond counts as the same:
+// if that is wrong, the ingress detects the different topic ID and fails, while the opposite
+// mistake would silently process records twice.
+func (d *Deployer) sameCluster(ctx context.Context, namespace string) func(a, b functions.Cluster) bool {
+	ids := map[string]string{}
+	id := func(c functions.Cluster) string {
+		if d.ClusterID == nil {
+			return c.Address
+		}
+		if _, ok := ids[c.Address]; !ok {
+			found, err := d.admittedClusterID(ctx, namespace, c)
+			if err != nil {
+				d.Log.Warn("cannot read the Kafka cluster ID; assuming that the cluster is unchanged", "address", c.Address, "err", err)
+			}
+			ids[c.Address] = found
+		}
+		return ids[c.Address]
+	}
+	return func(a, b functions.Cluster) bool { return id(a) == "" || id(b) == "" || id(a) == id(b) }
 }
