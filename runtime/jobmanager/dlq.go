@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 )
 
 // DeadLetters lists a job's newest dead letters, the latest last. If the job is running, they have
@@ -25,4 +26,4 @@ func (m Manager) DeleteDeadLetters(ctx context.Context, job string, ids []string
 }
 
 // ParseLetter returns a copy of the dead letter in a record of a dead-letter topic.
-func ParseLetter(id string, r router.Record) Letter { return parseLetter(id, r) }
+func ParseLetter(id string, r router.Record) Letter { return deadletters.Parse(id, r) }

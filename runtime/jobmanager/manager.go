@@ -15,6 +15,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/directory"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/dispatch"
@@ -107,7 +108,7 @@ type Manager struct {
 	observer   *observe.Observer
 	dispatcher *dispatch.Dispatcher
 	deployer   *deployment.Deployer
-	letters    *letterService
+	letters    *deadletters.Service
 	shadows    *shadows
 }
 
@@ -145,12 +146,12 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Check: config.Check, ClusterID: config.ClusterID, KafkaPrefix: config.KafkaPrefix, NoBroker: config.NoBroker,
 	}
 	m.masters.Scale = m.deployer.Autoscale
-	m.letters = &letterService{
-		inspect: m.jobs.Inspect, snapshots: m.snapshots, policy: config.Admit,
-		readTopics: config.Letters, decode: config.DecodeLetters, dispatch: m.Call,
+	m.letters = &deadletters.Service{
+		Inspect: m.jobs.Inspect, Snapshots: m.snapshots, Policy: config.Admit,
+		ReadTopics: config.Letters, Decode: config.DecodeLetters, Dispatch: m.Call,
 	}
 	if config.Dispatch != nil {
-		m.letters.dispatch = m.dispatcher.Waking(config.Dispatch)
+		m.letters.Dispatch = m.dispatcher.Waking(config.Dispatch)
 	}
 	m.shadows = newShadows(shadowConfig{
 		jobs: m.jobs, control: m, deployer: m.deployer, savepoints: m.savepoints, snapshots: m.snapshots,

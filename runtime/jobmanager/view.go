@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -160,4 +161,14 @@ type (
 // Types of package deployment.
 type (
 	DeployOptions = deployment.DeployOptions
+)
+
+// Types of package deadletters.
+type (
+	Selection      = deadletters.Selection
+	DeletedLetters = deadletters.DeletedLetters
+	DeadLetterView = deadletters.DeadLetterView
+	Redriven       = deadletters.Redriven
+	Letter         = deadletters.Letter
+	RedriveView    = deadletters.RedriveView
 )

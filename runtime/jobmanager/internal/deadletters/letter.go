@@ -1,4 +1,4 @@
-package jobmanager
+package deadletters
 
 import (
 	"bytes"
@@ -60,8 +60,8 @@ type Letter struct {
 	piece   bool // an earlier release split an oversized window into several letters
 }
 
-// parseLetter returns a copy of the dead letter in a record of a dead-letter topic.
-func parseLetter(id string, r router.Record) Letter {
+// Parse returns a copy of the dead letter in a record of a dead-letter topic.
+func Parse(id string, r router.Record) Letter {
 	r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
 	for i := range r.Headers {
 		r.Headers[i] = router.Header{Key: strings.Clone(r.Headers[i].Key), Value: bytes.Clone(r.Headers[i].Value)}

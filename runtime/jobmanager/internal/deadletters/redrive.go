@@ -1,4 +1,4 @@
-package jobmanager
+package deadletters
 
 import (
 	"cmp"
@@ -42,7 +42,7 @@ type RedriveView struct {
 
 // Redrive sends the dead letters with the given IDs, or all if there are none, to their functions
 // again.
-func (s *letterService) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
+func (s *Service) Redrive(ctx context.Context, name string, ids []string) (RedriveView, error) {
 	source, err := s.open(ctx, name)
 	if err != nil {
 		return RedriveView{}, err
@@ -151,7 +151,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 		defer cancel()
 		origin := l.redrive
 		origin.UID, origin.Ref = r.handle.Uid, l.ref()
-		answer, err = r.service.dispatch(ctx, &router.Call{
+		answer, err = r.service.Dispatch(ctx, &router.Call{
 			Namespace: r.job.Namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value,
 			Idempotency: l.redriveKey(), Ext: origin.Append(slices.Clip(l.Ext)), Redrive: true,
 		})

@@ -1,4 +1,4 @@
-package jobmanager
+package deadletters
 
 import (
 	"errors"

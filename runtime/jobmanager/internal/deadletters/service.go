@@ -1,11 +1,16 @@
-package jobmanager
+// Package deadletters serves the requests for a job's dead letters. See [Service].
+package deadletters
 
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -16,8 +21,26 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
+
+// Service lists, redrives and deletes dead letters.
+//
+// A letter is either a record in a Kafka topic or stored with the job's checkpoints. Topics cannot be
+// edited, so the job's state also marks which letters are redriven or deleted. Each request reads
+// the last checkpoint and merges it with the topics. Changes go through the tasks, and take effect
+// with a checkpoint like any other state.
+type Service struct {
+	Inspect   func(ctx context.Context, job string) (*master.Handle, *master.Info, error)
+	Snapshots *snapshots.Reader
+	Policy    admission.Policy
+
+	// These are Letters, DecodeLetters and Dispatch of jobmanager.Config.
+	ReadTopics func(context.Context, *functions.Job, Selection) ([]Letter, error)
+	Decode     func(ctx context.Context, job *functions.Job, letters []Letter, bare bool) []Letter
+	Dispatch   router.Dispatch
+}
 
 const (
 	// listedLetterBytes keeps a list, whose values are in base64, within the client's limit.
@@ -38,7 +61,7 @@ type Selection struct {
 }
 
 // DeadLetters lists a job's newest dead letters, the latest last.
-func (s *letterService) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
+func (s *Service) DeadLetters(ctx context.Context, name string, limit int) ([]DeadLetterView, error) {
 	views := []DeadLetterView{}
 	r, err := s.open(ctx, name)
 	if err != nil {
@@ -55,7 +78,7 @@ func (s *letterService) DeadLetters(ctx context.Context, name string, limit int)
 
 // jobLetters gives one request access to a job's dead letters, as of its last checkpoint.
 type jobLetters struct {
-	service   *letterService
+	service   *Service
 	handle    *master.Handle
 	job       functions.Job
 	created   time.Time
@@ -67,8 +90,8 @@ type jobLetters struct {
 	stored  []Letter // the latest last
 }
 
-func (s *letterService) open(ctx context.Context, name string) (*jobLetters, error) {
-	h, info, err := s.inspect(ctx, name)
+func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
+	h, info, err := s.Inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +99,7 @@ func (s *letterService) open(ctx context.Context, name string) (*jobLetters, err
 	if shadow.IsFork(name) { // a fork writes none
 		return r, nil
 	}
-	c, err := s.snapshots.Open(ctx, r.handle, "")
+	c, err := s.Snapshots.Open(ctx, r.handle, "")
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +147,7 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	if shadow.IsFork(r.job.Name) {
 		return nil, nil
 	}
-	if err := r.service.policy.Admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
+	if err := r.service.Policy.Admit(&r.job, nil); err != nil { // reading uses the job's brokers, registries and secrets
 		return nil, err
 	}
 	letters, copies, err := r.readTopics(ctx, which)
@@ -138,8 +161,8 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 	} else {
 		stored = newest(stored, which)
 	}
-	if r.service.decode != nil {
-		stored = r.service.decode(ctx, &r.job, stored, which.Bare)
+	if r.service.Decode != nil {
+		stored = r.service.Decode(ctx, &r.job, stored, which.Bare)
 	}
 	if len(stored) == 0 {
 		return letters, nil
@@ -175,7 +198,7 @@ func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, 
 		}
 		return r.visible(l) && (keep == nil || keep(l))
 	}
-	letters, err = r.service.readTopics(ctx, &r.job, which)
+	letters, err = r.service.ReadTopics(ctx, &r.job, which)
 	return letters, copies, err
 }
 
@@ -217,19 +240,91 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 	}
 }
 
-// letterService lists, redrives and deletes dead letters.
-//
-// A letter is either a record in a Kafka topic or stored with the job's checkpoints. Topics cannot be
-// edited, so the job's state also marks which letters are redriven or deleted. Each request reads
-// the last checkpoint and merges it with the topics. Changes go through the tasks, and take effect
-// with a checkpoint like any other state.
-type letterService struct {
-	inspect   func(ctx context.Context, job string) (*master.Handle, *master.Info, error)
-	snapshots *snapshots.Reader
-	policy    admission.Policy
+// DeletedLetters is the result of deleting dead letters.
+type DeletedLetters struct {
+	Deleted int64 `json:"deleted" doc:"Number of messages deleted. Deleting all counts only those that were not yet redriven."`
+}
 
-	// These are Letters, DecodeLetters and Dispatch of jobmanager.Config.
-	readTopics func(context.Context, *functions.Job, Selection) ([]Letter, error)
-	decode     func(ctx context.Context, job *functions.Job, letters []Letter, bare bool) []Letter
-	dispatch   router.Dispatch
+// DeleteDeadLetters deletes the dead letters with the given IDs, or all if there are none.
+func (s *Service) DeleteDeadLetters(ctx context.Context, job string, ids []string) (DeletedLetters, error) {
+	r, err := s.open(ctx, job)
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	letters, err := r.read(ctx, Selection{IDs: ids, Newest: redriveLimit, Bare: true})
+	if err == nil {
+		err = checkLetterIDs(job, letters, ids, "deleted")
+	}
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	release, err := r.handle.HoldOpen(ctx)
+	defer release()
+	if err != nil {
+		return DeletedLetters{}, err
+	}
+	refs := refsOf(letters)
+	if len(ids) > 0 {
+		_, err = r.close(ctx, deadletter.Deleted, refs, false)
+		return DeletedLetters{Deleted: int64(len(refs))}, err
+	}
+	maps.DeleteFunc(refs, func(ref deadletter.Ref, _ bool) bool { return ref.Place != deadletter.Uncounted || r.marks[ref] != "" })
+	closed, err := r.close(ctx, deadletter.Deleted, refsOf(r.stored), true)
+	return DeletedLetters{Deleted: closed + int64(len(refs))}, err
+}
+
+func refsOf(letters []Letter) map[deadletter.Ref]bool {
+	refs := map[deadletter.Ref]bool{}
+	for i := range letters {
+		refs[letters[i].ref()] = true
+	}
+	return refs
+}
+
+// checkLetterIDs returns an error if an ID is not among letters.
+func checkLetterIDs(job string, letters []Letter, ids []string, verb string) error {
+	for _, id := range ids {
+		if !slices.ContainsFunc(letters, func(l Letter) bool { return l.ID == id }) {
+			return status.Error(status.NotFound, "no-such-letter", "no such dead letter", fmt.Sprintf(
+				"%.300q is not a dead letter of job %s; nothing was %s\nweir dlq list %s shows their ids", id, job, verb, job))
+		}
+	}
+	return nil
+}
+
+// close has the tasks close letters, and waits for the commit. If all is set, they also delete all
+// letters in topics. It returns by how much the job's count fell.
+func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[deadletter.Ref]bool, all bool) (int64, error) {
+	byGroup := map[functions.KeyGroup][]deadletter.Ref{}
+	if all {
+		byGroup[0] = nil // for uncounted letters
+		for _, count := range r.counts {
+			byGroup[count.Group] = nil
+		}
+	}
+	for ref := range refs {
+		byGroup[ref.Group] = append(byGroup[ref.Group], ref)
+	}
+	var closed atomic.Int64
+	var queries errgroup.Group
+	queries.SetLimit(concurrentRedrives)
+	keys := functions.CopyKeys(r.job.KeyGroups)
+	for group, refs := range byGroup {
+		queries.Go(func() error {
+			change := &deadletter.Change{Group: group, Mark: mark, Refs: refs, Clear: all}
+			answer, err := r.handle.AskOwner(ctx, &wire.Query{Key: keys[group], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
+			switch {
+			case err == nil:
+				closed.Add(answer.Closed)
+			case !status.Is(err, "unknown-function"): // an earlier release takes the query for a state read
+				return err
+			case mark == deadletter.Deleted:
+				return status.Error(status.Unavailable, "job-not-running", "cannot delete dead letters",
+					"a TaskManager of the job runs an older release of Weir; upgrade it and try again")
+			}
+			return nil
+		})
+	}
+	err := queries.Wait()
+	return closed.Load(), err
 }
