@@ -26,6 +26,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/reaper"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/shadows"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -109,7 +110,7 @@ type Manager struct {
 	dispatcher *dispatch.Dispatcher
 	deployer   *deployment.Deployer
 	letters    *deadletters.Service
-	shadows    *shadows
+	shadows    *shadows.Supervisor
 }
 
 // New returns a Manager for an endpoint. Nothing runs until Run is called.
@@ -153,9 +154,9 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 	if config.Dispatch != nil {
 		m.letters.Dispatch = m.dispatcher.Waking(config.Dispatch)
 	}
-	m.shadows = newShadows(shadowConfig{
-		jobs: m.jobs, control: m, deployer: m.deployer, savepoints: m.savepoints, snapshots: m.snapshots,
-		storage: storage, leader: lead, policy: config.Admit, log: log,
+	m.shadows = shadows.New(shadows.Config{
+		Jobs: m.jobs, Control: m, Deployer: m.deployer, Savepoints: m.savepoints, Snapshots: m.snapshots,
+		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
 	return m
 }
@@ -170,7 +171,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		_ = m.background.Wait()
 	}()
 	defer m.dispatcher.Close()
-	defer m.shadows.open(inner)()
+	defer m.shadows.Open(inner)()
 	m.jobs.RunWith(func(h *master.Handle) {
 		group.Go(func() error {
 			err := h.Run(inner)
@@ -228,7 +229,7 @@ func (m *Manager) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.shadows.restore(ctx, records, func() {
+	m.shadows.Restore(ctx, records, func() {
 		for _, r := range records {
 			if r.Deleted {
 				m.reaper.Schedule(r)

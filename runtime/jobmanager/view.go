@@ -13,6 +13,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/shadows"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 )
 
@@ -171,4 +172,19 @@ type (
 	Redriven       = deadletters.Redriven
 	Letter         = deadletters.Letter
 	RedriveView    = deadletters.RedriveView
+)
+
+// Types of package shadows.
+type (
+	ShadowView       = shadows.ShadowView
+	ShadowComparison = shadows.ShadowComparison
+	ShadowPartition  = shadows.ShadowPartition
+)
+
+// Constants of package shadows.
+const (
+	ShadowRunning  = shadows.ShadowRunning
+	ShadowCompared = shadows.ShadowCompared
+	ShadowFailed   = shadows.ShadowFailed
+	ShadowOutdated = shadows.ShadowOutdated
 )

@@ -1,4 +1,4 @@
-package jobmanager
+package shadows
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
@@ -37,9 +38,9 @@ type shadowRun struct {
 	comparison *ShadowComparison
 }
 
-func (s *shadows) newRun(job, savepoint string) *shadowRun {
+func (s *Supervisor) newRun(job, savepoint string) *shadowRun {
 	return &shadowRun{
-		forks: &shadowForks{shadowConfig: &s.shadowConfig, job: job, savepoint: savepoint},
+		forks: &shadowForks{Config: &s.Config, job: job, savepoint: savepoint},
 		wake:  make(chan struct{}, 1), done: make(chan struct{}), state: ShadowRunning,
 	}
 }
@@ -47,7 +48,7 @@ func (s *shadows) newRun(job, savepoint string) *shadowRun {
 // live returns the job that was forked, or nil if that is deleted or the shadow is incomplete.
 func (r *shadowRun) live() *master.Handle {
 	if spec := r.spec.Load(); spec != nil {
-		return r.forks.jobs.ByUID(spec.LiveUID)
+		return r.forks.Jobs.ByUID(spec.LiveUID)
 	}
 	return nil
 }
@@ -84,7 +85,7 @@ func (r *shadowRun) round(ctx context.Context, live *master.Handle) error {
 	if err := cmp.Or(r.checkBase(ctx), r.admit()); err != nil {
 		return err
 	}
-	_, baseline, err := r.forks.jobs.Inspect(ctx, r.forks.job+shadow.Baseline)
+	_, baseline, err := r.forks.Jobs.Inspect(ctx, r.forks.job+shadow.Baseline)
 	if err != nil {
 		return err
 	}
@@ -136,7 +137,7 @@ func (f *shadowForks) nextTarget(ctx context.Context, live *master.Handle, last 
 }
 
 func (r *shadowRun) checkBase(ctx context.Context) error {
-	_, live, err := r.forks.jobs.Inspect(ctx, r.forks.job)
+	_, live, err := r.forks.Jobs.Inspect(ctx, r.forks.job)
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (r *shadowRun) checkBase(ctx context.Context) error {
 
 // admit checks both forks against the namespace policy, which may have changed since the last round.
 func (r *shadowRun) admit() error {
-	policy, spec := r.forks.policy, r.spec.Load()
+	policy, spec := r.forks.Policy, r.spec.Load()
 	return cmp.Or(policy.Admit(shadow.Fork(&spec.Base, shadow.Baseline, 1), nil), policy.Admit(shadow.Fork(&spec.Next, shadow.Candidate, 1), nil))
 }
 
@@ -198,4 +199,44 @@ func (r *shadowRun) view(ctx context.Context) (ShadowView, error) {
 		view.State, view.Detail, err = ShadowOutdated, err.Error(), nil
 	}
 	return view, err
+}
+
+// The states of a shadow.
+const (
+	ShadowRunning  = "running"  // it is catching up or being compared
+	ShadowCompared = "compared" // it is waiting for the next round
+	ShadowFailed   = "failed"   // the last round failed, and will be retried
+	ShadowOutdated = "outdated" // the job no longer runs the version that was forked
+)
+
+// ShadowView describes a version that runs next to a job without outside effects.
+type ShadowView struct {
+	Job          string            `json:"job"`
+	State        string            `json:"state" enum:"running,compared,failed,outdated"`
+	Detail       string            `json:"detail,omitempty" doc:"Progress of a running shadow, or why it is failed or outdated."`
+	CreatedAt    time.Time         `json:"createdAt"`
+	BaseVersion  int               `json:"baseVersion" doc:"Version of the job that was forked."`
+	Modules      []string          `json:"modules" doc:"Digests of the new version's modules."`
+	CandidateJob string            `json:"candidateJob" doc:"Unlisted, read-only job that runs the new version."`
+	BaselineJob  string            `json:"baselineJob" doc:"Unlisted, read-only job that runs the live version."`
+	NotCompared  []string          `json:"notCompared" doc:"Inputs that the shadow does not get."`
+	Comparison   *ShadowComparison `json:"comparison,omitempty" doc:"The last complete comparison."`
+}
+
+// ShadowComparison is the result of running both versions from the fork to the same offsets.
+type ShadowComparison struct {
+	Time       time.Time         `json:"time"`
+	Checkpoint uint64            `json:"checkpoint" doc:"Checkpoint of the live job that has these offsets."`
+	Offsets    int64             `json:"offsets" doc:"Number of input offsets since the fork, including transaction markers."`
+	Partitions []ShadowPartition `json:"partitions"`
+	statequery.ShadowDiff
+}
+
+// ShadowPartition is the range of one partition that both versions have processed.
+type ShadowPartition struct {
+	Ingress   string `json:"ingress"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to" doc:"First offset that was not processed."`
 }

@@ -1,4 +1,5 @@
-package jobmanager
+// Package shadows compares a new version of a job with the live one. See [Supervisor].
+package shadows
 
 import (
 	"cmp"
@@ -12,6 +13,8 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/admission"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
@@ -20,14 +23,14 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// shadows runs the shadows of all jobs. A shadow tries a version on live input without outside
+// Supervisor runs the shadows of all jobs. A shadow tries a version on live input without outside
 // effects.
 //
 // It consists of a savepoint and two hidden jobs that start from it, one with each version. A
 // goroutine per shadow runs both to the live job's offsets in rounds, compares them, and finally
 // removes them. Package shadow explains what their tasks do differently.
-type shadows struct {
-	shadowConfig
+type Supervisor struct {
+	Config
 	running sync.WaitGroup
 
 	mu   sync.Mutex            // guards the fields below
@@ -35,21 +38,21 @@ type shadows struct {
 	runs map[string]*shadowRun // by live job; an entry lasts until its forks are removed
 }
 
-// shadowConfig holds the dependencies of a Supervisor.
-type shadowConfig struct {
-	jobs       shadowJobs
-	control    shadowControl
-	deployer   shadowDeployer
-	savepoints *savepoints.Catalog
-	snapshots  *snapshots.Reader
-	storage    checkpoint.Storage
-	leader     admission.Leader
-	policy     admission.Policy
-	log        *slog.Logger
+// Config holds the dependencies of a Supervisor.
+type Config struct {
+	Jobs       Jobs
+	Control    Control
+	Deployer   Deployer
+	Savepoints *savepoints.Catalog
+	Snapshots  *snapshots.Reader
+	Storage    checkpoint.Storage
+	Leader     admission.Leader
+	Policy     admission.Policy
+	Log        *slog.Logger
 }
 
-// shadowJobs finds live jobs and forks.
-type shadowJobs interface {
+// Jobs finds live jobs and forks.
+type Jobs interface {
 	CheckReady() error
 	AwaitLoaded(context.Context)
 	Find(name string) (*master.Handle, error)
@@ -57,37 +60,37 @@ type shadowJobs interface {
 	Inspect(ctx context.Context, name string) (*master.Handle, *master.Info, error)
 }
 
-// shadowControl is the part of the control API that a shadow uses as any client would.
-type shadowControl interface {
-	CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error)
+// Control is the part of the control API that a shadow uses as any client would.
+type Control interface {
+	CreateSavepoint(ctx context.Context, job, name string) (savepoints.SavepointView, error)
 	DeleteSavepoint(ctx context.Context, name string) error
-	CancelDiscarding(ctx context.Context, job string) (JobView, error)
+	CancelDiscarding(ctx context.Context, job string) (api.JobView, error)
 	Delete(ctx context.Context, job string) error
 }
 
-// shadowDeployer checks, forks and promotes a version.
-type shadowDeployer interface {
-	Deploy(context.Context, *functions.Job, DeployOptions) (DeployedView, error)
+// Deployer checks, forks and promotes a version.
+type Deployer interface {
+	Deploy(context.Context, *functions.Job, deployment.DeployOptions) (api.DeployedView, error)
 	CreateFork(context.Context, *functions.Job, *functions.Dictionary, registry.Origin) error
-	Promote(context.Context, *registry.Shadow) (DeployedView, error)
+	Promote(context.Context, *registry.Shadow) (api.DeployedView, error)
 }
 
-// newShadows returns a Supervisor. Call Open and Restore before any other method.
-func newShadows(config shadowConfig) *shadows {
-	return &shadows{shadowConfig: config, runs: map[string]*shadowRun{}}
+// New returns a Supervisor. Call Open and Restore before any other method.
+func New(config Config) *Supervisor {
+	return &Supervisor{Config: config, runs: map[string]*shadowRun{}}
 }
 
 // StartShadow forks a job and runs next on its input, replacing any earlier shadow.
-func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
-	if _, err := s.deployer.Deploy(ctx, next, DeployOptions{DryRun: true}); err != nil {
+func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (ShadowView, error) {
+	if _, err := s.Deployer.Deploy(ctx, next, deployment.DeployOptions{DryRun: true}); err != nil {
 		return ShadowView{}, err
 	}
-	live, err := s.jobs.Find(next.Name)
+	live, err := s.Jobs.Find(next.Name)
 	if err != nil {
 		return ShadowView{}, err
 	}
 	base := live.Spec()
-	if err := cmp.Or(checkShadow(base, next), s.policy.Admit(base, nil)); err != nil {
+	if err := cmp.Or(checkShadow(base, next), s.Policy.Admit(base, nil)); err != nil {
 		return ShadowView{}, err
 	}
 	if err := s.DiscardShadow(ctx, next.Name); err != nil && !status.Is(err, "no-shadow") {
@@ -115,7 +118,7 @@ func (s *shadows) StartShadow(ctx context.Context, next *functions.Job) (ShadowV
 }
 
 // Shadow describes a job's shadow and its last comparison.
-func (s *shadows) Shadow(ctx context.Context, job string) (ShadowView, error) {
+func (s *Supervisor) Shadow(ctx context.Context, job string) (ShadowView, error) {
 	r, err := s.find(job)
 	if err != nil {
 		return ShadowView{}, err
@@ -124,7 +127,7 @@ func (s *shadows) Shadow(ctx context.Context, job string) (ShadowView, error) {
 }
 
 // CompareShadow starts a comparison at the job's current offsets.
-func (s *shadows) CompareShadow(ctx context.Context, job string) (ShadowView, error) {
+func (s *Supervisor) CompareShadow(ctx context.Context, job string) (ShadowView, error) {
 	r, err := s.find(job)
 	if err != nil {
 		return ShadowView{}, err
@@ -134,13 +137,13 @@ func (s *shadows) CompareShadow(ctx context.Context, job string) (ShadowView, er
 }
 
 // PromoteShadow deploys the shadow's version and discards the shadow.
-func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, error) {
+func (s *Supervisor) PromoteShadow(ctx context.Context, job string) (api.DeployedView, error) {
 	r, err := s.find(job)
 	if err != nil {
-		return DeployedView{}, err
+		return api.DeployedView{}, err
 	}
 	spec := r.spec.Load()
-	view, err := s.deployer.Promote(ctx, spec)
+	view, err := s.Deployer.Promote(ctx, spec)
 	if err != nil {
 		return view, err
 	}
@@ -148,11 +151,11 @@ func (s *shadows) PromoteShadow(ctx context.Context, job string) (DeployedView, 
 }
 
 // DiscardShadow deletes a job's shadow.
-func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
-	if err := errors.Join(s.jobs.CheckReady(), s.leader.Check(ctx)); err != nil {
+func (s *Supervisor) DiscardShadow(ctx context.Context, job string) error {
+	if err := errors.Join(s.Jobs.CheckReady(), s.Leader.Check(ctx)); err != nil {
 		return err
 	}
-	if _, err := s.jobs.Find(job); err != nil {
+	if _, err := s.Jobs.Find(job); err != nil {
 		return err
 	}
 	r := s.runOf(job)
@@ -162,18 +165,18 @@ func (s *shadows) DiscardShadow(ctx context.Context, job string) error {
 	return r.discard(ctx)
 }
 
-func (s *shadows) runOf(job string) *shadowRun {
+func (s *Supervisor) runOf(job string) *shadowRun {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.runs[job]
 }
 
 // find returns a job's complete shadow. That of a deleted job with the same name does not count.
-func (s *shadows) find(job string) (*shadowRun, error) {
-	if err := s.jobs.CheckReady(); err != nil {
+func (s *Supervisor) find(job string) (*shadowRun, error) {
+	if err := s.Jobs.CheckReady(); err != nil {
 		return nil, err
 	}
-	if _, err := s.jobs.Find(job); err != nil {
+	if _, err := s.Jobs.Find(job); err != nil {
 		return nil, err
 	}
 	if r := s.runOf(job); r != nil && r.live() != nil {
@@ -183,7 +186,7 @@ func (s *shadows) find(job string) (*shadowRun, error) {
 }
 
 // launch runs work in the background, and then removes the shadow unless the JobManager is stopping.
-func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
+func (s *Supervisor) launch(r *shadowRun, work func(context.Context)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	serving, job := s.ctx, r.forks.job
@@ -198,7 +201,7 @@ func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
 	s.running.Go(func() {
 		defer close(r.done)
 		defer cancel()
-		s.jobs.AwaitLoaded(ctx)
+		s.Jobs.AwaitLoaded(ctx)
 		work(ctx)
 		r.removed = r.forks.remove(serving)
 		s.mu.Lock()
@@ -208,8 +211,8 @@ func (s *shadows) launch(r *shadowRun, work func(context.Context)) error {
 	return nil
 }
 
-// open lets shadows run until the returned function is called, which waits for them.
-func (s *shadows) open(ctx context.Context) (stop func()) {
+// Open lets shadows run until the returned function is called, which waits for them.
+func (s *Supervisor) Open(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,9 +225,9 @@ func (s *shadows) open(ctx context.Context) (stop func()) {
 	}
 }
 
-// restore resumes the complete shadows among the stored jobs, and removes the remains of others.
+// Restore resumes the complete shadows among the stored jobs, and removes the remains of others.
 // It reads the records and then calls addJobs, whose masters change them.
-func (s *shadows) restore(ctx context.Context, records []*registry.Record, addJobs func()) {
+func (s *Supervisor) Restore(ctx context.Context, records []*registry.Record, addJobs func()) {
 	found := map[string]*shadowRun{}
 	for _, record := range records {
 		if record.Deleted || !shadow.IsFork(record.Name) {
@@ -242,14 +245,14 @@ func (s *shadows) restore(ctx context.Context, records []*registry.Record, addJo
 	}
 	s.running.Go(func() {
 		if err := s.removeOrphans(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot look for the savepoints of unfinished shadows", "err", err)
+			s.Log.Warn("cannot look for the savepoints of unfinished shadows", "err", err)
 		}
 	})
 }
 
 // removeOrphans removes the savepoints of shadows that have no fork.
-func (s *shadows) removeOrphans(ctx context.Context) error {
-	storage := s.storage
+func (s *Supervisor) removeOrphans(ctx context.Context) error {
+	storage := s.Storage
 	prefix := strings.TrimSuffix((&checkpoint.Savepoint{Name: shadowSavepoint}).Directory(), "/")
 	if files, err := storage.List(ctx, prefix); len(files) == 0 {
 		return err

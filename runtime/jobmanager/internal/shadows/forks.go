@@ -1,4 +1,4 @@
-package jobmanager
+package shadows
 
 import (
 	"cmp"
@@ -30,7 +30,7 @@ const (
 
 // shadowForks creates, runs and removes the two jobs and the savepoint of a shadow.
 type shadowForks struct {
-	*shadowConfig
+	*Config
 	job, savepoint string
 }
 
@@ -39,10 +39,10 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	if err := f.removeOnce(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := f.control.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
+	if _, err := f.Control.CreateSavepoint(ctx, f.job, f.savepoint); err != nil {
 		return nil, err
 	}
-	saved, err := f.savepoints.CheckRestore(ctx, next, f.savepoint, true)
+	saved, err := f.Savepoints.CheckRestore(ctx, next, f.savepoint, true)
 	if err != nil {
 		return nil, err
 	}
@@ -56,11 +56,11 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 		return nil, err
 	}
 	from := registry.Origin{Savepoint: saved.Name, Versions: saved.Versions}
-	if err := f.deployer.CreateFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
+	if err := f.Deployer.CreateFork(ctx, shadow.Fork(base, shadow.Baseline, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	from.Shadow = spec
-	if err := f.deployer.CreateFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
+	if err := f.Deployer.CreateFork(ctx, shadow.Fork(next, shadow.Candidate, base.Parallelism), &names, from); err != nil {
 		return nil, err
 	}
 	return spec, nil
@@ -69,7 +69,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 // kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
 // topic has none, because the forks would then choose their own.
 func (f *shadowForks) kafkaPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
-	all, err := snapshots.Positions(ctx, f.storage, m)
+	all, err := snapshots.Positions(ctx, f.Storage, m)
 	if err != nil {
 		return nil, err
 	}
@@ -102,19 +102,19 @@ func (f *shadowForks) advance(ctx context.Context, target *shadow.Target, progre
 
 // run runs one fork to a target. While the live job needs slots, the fork gives up its own.
 func (f *shadowForks) run(ctx context.Context, name string, target *shadow.Target, progress func(string)) error {
-	fork, err := f.jobs.Find(name)
+	fork, err := f.Jobs.Find(name)
 	if err != nil {
 		return err
 	}
 	for started, yielded := false, false; ; {
 		complete := false
-		_, live, err := f.jobs.Inspect(ctx, f.job)
+		_, live, err := f.Jobs.Inspect(ctx, f.job)
 		starved := err == nil && live.NeedsSlots
 		switch {
 		case err != nil || starved && yielded:
 		case starved:
 			progress("the live job is waiting for slots")
-			_, err = f.control.CancelDiscarding(ctx, name)
+			_, err = f.Control.CancelDiscarding(ctx, name)
 		case !started:
 			err = fork.StartRound(ctx, target)
 		default:
@@ -151,23 +151,23 @@ func checkRound(ctx context.Context, fork *master.Handle, progress func(string))
 }
 
 // diff compares the forks' last checkpoints.
-func (f *shadowForks) diff(ctx context.Context) (ShadowDiff, error) {
+func (f *shadowForks) diff(ctx context.Context) (statequery.ShadowDiff, error) {
 	var states []*statequery.Snapshot
 	for _, name := range []string{f.job + shadow.Baseline, f.job + shadow.Candidate} {
-		h, err := f.jobs.Find(name)
+		h, err := f.Jobs.Find(name)
 		if err != nil {
-			return ShadowDiff{}, err
+			return statequery.ShadowDiff{}, err
 		}
-		c, err := f.snapshots.Open(ctx, h, "")
+		c, err := f.Snapshots.Open(ctx, h, "")
 		if err != nil {
-			return ShadowDiff{}, err
+			return statequery.ShadowDiff{}, err
 		}
 		defer c.Release()
 		states = append(states, &c.Snapshot)
 	}
-	_, candidate, err := f.jobs.Inspect(ctx, f.job+shadow.Candidate)
+	_, candidate, err := f.Jobs.Inspect(ctx, f.job+shadow.Candidate)
 	if err != nil {
-		return ShadowDiff{}, err
+		return statequery.ShadowDiff{}, err
 	}
 	return statequery.DiffForks(ctx, states[0], states[1], candidate.Record.StateTypes())
 }
@@ -182,7 +182,7 @@ func (f *shadowForks) remove(ctx context.Context) bool {
 		select {
 		case <-ctx.Done():
 		case <-time.After(removeRetry):
-			f.log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
+			f.Log.Warn("cannot remove a shadow; retrying", "job", f.job, "err", err)
 		}
 	}
 	return false
@@ -191,15 +191,15 @@ func (f *shadowForks) remove(ctx context.Context) bool {
 // removeOnce deletes whichever of the forks and the savepoint exist.
 func (f *shadowForks) removeOnce(ctx context.Context) error {
 	for _, name := range []string{f.job + shadow.Candidate, f.job + shadow.Baseline} {
-		_, err := f.control.CancelDiscarding(ctx, name)
+		_, err := f.Control.CancelDiscarding(ctx, name)
 		if err == nil {
-			err = f.control.Delete(ctx, name)
+			err = f.Control.Delete(ctx, name)
 		}
 		if err != nil && !status.Is(err, "unknown-job") {
 			return err
 		}
 	}
-	if err := f.control.DeleteSavepoint(ctx, f.savepoint); !status.Is(err, "unknown-savepoint") {
+	if err := f.Control.DeleteSavepoint(ctx, f.savepoint); !status.Is(err, "unknown-savepoint") {
 		return err
 	}
 	return nil
