@@ -106,3 +106,33 @@ func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uin
 	}
 	return m.diff(ctx, h, strconv.FormatUint(from, 10), strconv.FormatUint(to, 10), nil)
 }
+
+// Checkpoints lists the manifests that are kept, the oldest first.
+func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
+	_, info, err := m.jobs.Inspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	kept, err := info.Log.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	views := []CheckpointView{}
+	for _, number := range kept {
+		c, err := info.Log.Get(ctx, number)
+		if err != nil {
+			continue // swept since it was listed
+		}
+		views = append(views, api.NewCheckpointView(c))
+	}
+	return views, nil
+}
+
+// CheckpointStats returns the phases of a job's recent checkpoints. It reads no storage.
+func (m Manager) CheckpointStats(_ context.Context, name string) (CheckpointStats, error) {
+	h, err := m.jobs.Find(name)
+	if err != nil {
+		return CheckpointStats{}, err
+	}
+	return h.Metrics.Checkpoints(), nil
+}

@@ -1,15 +1,21 @@
 // Package jobmanager implements the JobManager role. It stores jobs and their versions, runs them
 // on TaskManagers, and commits their checkpoints. It talks to the other roles only in wire messages.
 //
-// Manager is the control API. Each job has a master, a goroutine that drives two state machines and
-// performs the I/O they ask for. Other goroutines reach it through a jobHandle.
+// [Manager] is the control API, and [New] connects the parts in internal. A part imports only those
+// listed below it, and declares an interface or a function for anything else that it needs.
 //
-//	internal/lifecycle    when attempts start and end; no I/O or clock
-//	internal/coordinator  when checkpoints are triggered and committed; no I/O or clock
-//	internal/registry     job records: versions and the desired state
-//	internal/eventlog     the history of each job
-//	internal/statequery   reads of state from checkpoint files
+//	shadows      trials of a version next to the live job
+//	deployment   plans for new jobs, versions, rescales and rollbacks
+//	deadletters  listing, redriving and deleting dead letters
+//	dispatch     incoming messages, pending calls and webhooks
+//	observe      logs, metric history, load and timelines
+//	snapshots    committed state, pinned for reading
+//	directory    the set of jobs, and the owner of each function
+//	master       one goroutine per job, which writes its record and manifests
+//	savepoints   stored savepoints and their locks
+//	quotas       limits and usage of namespaces
+//	status       kinds of errors, and their HTTP statuses
 //
-// At most one checkpoint of a job is in progress, and its manifest is written only after every task
-// has acknowledged it. jobStore explains how a replaced leader is fenced.
+// The other packages serve these. Start with the master's two state machines: lifecycle decides
+// when attempts start and end, and coordinator when checkpoints are triggered and committed.
 package jobmanager

@@ -7,10 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
@@ -146,21 +145,118 @@ func knownState(ctx context.Context, h *master.Handle, q wire.Query) (view State
 	return view, false
 }
 
-// ownersLimit bounds the wait for one answer to askOwners: twice the longest checkpoint interval.
-const ownersLimit = 2 * time.Hour
-
-// askOwners has scan ask the owners of many keys, of which so many answer at once: each answer may take a whole checkpoint interval.
-func askOwners(ctx context.Context, h *master.Handle, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
-	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(atOnce)
-	err := scan(gctx, func(q *wire.Query) {
-		group.Go(func() error {
-			_, err := h.AskOwner(gctx, q, ownersLimit)
-			return err
-		})
-	})
-	if failed := group.Wait(); failed != nil {
-		return failed // the scan only heard of it
+// committedState reads the state of a key out of the storage, unless its task knows the same.
+func (m *Manager) committedState(ctx context.Context, h *master.Handle, function functions.TypeName, key string, specs []functions.StateSpec, at string) (StateView, error) {
+	if at == "" {
+		if view, known := knownState(ctx, h, wire.Query{Function: function, Key: []byte(key)}); known {
+			return view, nil
+		}
 	}
+	c, err := m.snapshots.Open(ctx, h, at)
+	if err != nil {
+		return StateView{}, err
+	}
+	defer c.Release()
+	view := StateView{Function: function.String(), Key: key, KeyBytes: statequery.BinaryKey(key), Checkpoint: c.Manifest.Number, Age: statequery.AgeMillis(c.Manifest.Time)}
+	view.States, err = c.Get(ctx, function, specs, key)
+	return view, err
+}
+
+// addWindows fills in the window state among the values that a task has returned. It reads the last
+// checkpoint, because a task has no index of a key's panes.
+func (m *Manager) addWindows(ctx context.Context, h *master.Handle, spec *functions.FunctionSpec, key string, values []StateValue) error {
+	at := jobspec.WindowState(spec.States)
+	i := slices.IndexFunc(values, func(v StateValue) bool { return at >= 0 && v.Name == spec.States[at].Name })
+	if i < 0 || values[i].Windows != "" {
+		return nil
+	}
+	c, err := m.snapshots.Open(ctx, h, "")
+	if err != nil {
+		return err
+	}
+	defer c.Release()
+	read, err := c.Get(ctx, spec.Type, spec.States[at:at+1], key)
+	copy(values[i:], read)
 	return err
+}
+
+// readPending reads from a checkpoint, because a task has no index by address and would be blocked
+// while it scans the key group.
+func (m *Manager) readPending(ctx context.Context, h *master.Handle, function functions.TypeName, key, at string) (*PendingView, error) {
+	c, err := m.snapshots.Open(ctx, h, at)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Release()
+	return c.Pending(ctx, function, key)
+}
+
+func remoteKey(function functions.TypeName, key string) string {
+	return string(functions.AppendRemoteKey(nil, function.Name, []byte(key)))
+}
+
+// readRemoteState reads the packed state of a remote function and returns its named values.
+func readRemoteState(ctx context.Context, m *Manager, job string, function functions.TypeName, key string, read StateRead) (StateView, error) {
+	only := read.State
+	read.State = ""
+	view, err := m.State(ctx, job, function.AnyName(), remoteKey(function, key), read)
+	if err != nil {
+		return view, err
+	}
+	if view, err = unpackState(view, function, key); err != nil || only == "" {
+		return view, err
+	}
+	if view.States = slices.DeleteFunc(view.States, func(v StateValue) bool { return v.Name != only }); len(view.States) == 0 {
+		return StateView{}, status.Error(status.NotFound, "unknown-key", "there is no state for this key",
+			fmt.Sprintf("%s has no state %q for key %q, as of checkpoint %d", function, only, key, view.Checkpoint))
+	}
+	return view, nil
+}
+
+func unpackState(view StateView, function functions.TypeName, key string) (_ StateView, err error) {
+	view.Function, view.Key, view.KeyBytes = function.String(), key, statequery.BinaryKey(key)
+	if len(view.States) > 0 {
+		view.States, err = statequery.RemoteValues(view.States[0].Stored)
+	}
+	return view, err
+}
+
+// storedAddress is an address of a job, in the form that its tasks and checkpoints use.
+type storedAddress struct {
+	job      *master.Handle
+	function functions.TypeName
+	key      string
+}
+
+func (m *Manager) address(job string, function functions.TypeName, key string) (storedAddress, error) {
+	h, err := m.jobs.Find(job)
+	if err != nil {
+		return storedAddress{}, err
+	}
+	spec, err := h.Function(function)
+	if err != nil {
+		return storedAddress{}, err
+	}
+	if spec.Type != function && key != "" {
+		key = remoteKey(function, key)
+	}
+	return storedAddress{h, spec.Type, key}, checkKey(key)
+}
+
+// Timers lists the delayed messages and service calls of a key, as of the last checkpoint.
+func (m Manager) Timers(ctx context.Context, job string, function functions.TypeName, key string) (PendingView, error) {
+	a, err := m.address(job, function, key)
+	if err != nil {
+		return PendingView{}, err
+	}
+	c, err := m.snapshots.Open(ctx, a.job, "")
+	if err != nil {
+		return PendingView{}, err
+	}
+	defer c.Release()
+	view, err := c.Pending(ctx, a.function, a.key)
+	if view == nil {
+		return PendingView{Checkpoint: c.Manifest.Number, Items: []PendingItem{}}, err
+	}
+	return *view, err
 }

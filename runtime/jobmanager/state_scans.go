@@ -2,11 +2,13 @@ package jobmanager
 
 import (
 	"context"
+	"errors"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 )
 
 // Keys lists the keys of a function in a checkpoint. It does not involve the tasks.
@@ -89,4 +91,18 @@ func (m *Manager) diff(ctx context.Context, h *master.Handle, from, to string, y
 		return CheckpointDiff{}, err
 	}
 	return statequery.Diff(ctx, &cuts[0].Snapshot, &cuts[1].Snapshot, info.Record.StateTypes(), yield)
+}
+
+// SearchKeys searches the last checkpoint for about a second. It does not involve the tasks.
+func (m Manager) SearchKeys(ctx context.Context, job string, function functions.TypeName, search KeySearch) (KeyMatches, error) {
+	keys, release, err := m.readKeys(ctx, job, function, KeyRange{})
+	if err != nil {
+		return KeyMatches{}, err
+	}
+	defer release()
+	matches, err := keys.Search(ctx, search)
+	if errors.Is(err, statequery.ErrCursor) {
+		err = status.Error(status.Malformed, "bad-cursor", "invalid cursor", "pass the cursor of the previous response, or none to start again")
+	}
+	return matches, err
 }

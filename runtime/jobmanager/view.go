@@ -4,21 +4,22 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deadletters"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/deployment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/graph"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/metrics"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/observe"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/series"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/shadows"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/timeline"
 )
-
-// JobState is the state of a job. The names are Flink's.
-type JobState = lifecycle.JobState
 
 // The states of a job. In Reconciling, a new leader is waiting for running tasks to report.
 const (
@@ -65,40 +66,6 @@ type LaneView struct {
 	Error     string `json:"error,omitempty"`
 }
 
-type (
-	// Event is one entry in a job's history.
-	Event = eventlog.Event
-	// Result holds the totals of an attempt that ended with a final checkpoint.
-	Result = eventlog.Result
-	// TaskState is the state of a task. The names are Flink's.
-	TaskState = eventlog.TaskState
-	// TaskChange describes tasks that entered a state together.
-	TaskChange = eventlog.TaskChange
-)
-
-type (
-	// StateCounts reports how much state a job has in a checkpoint.
-	StateCounts = statequery.StateCounts
-	// FunctionCount reports how much state a function has.
-	FunctionCount = statequery.FunctionCount
-	// KeyRange selects keys of a function.
-	KeyRange = statequery.KeyRange
-	// KeyPage is one page of a function's keys, ordered by key group.
-	KeyPage = statequery.KeyPage
-	// KeyView is a key with its state.
-	KeyView = statequery.KeyView
-	// StateValue is one named state. Value is JSON for int64, string and json, and base64 otherwise.
-	StateValue = statequery.StateValue
-	// ValueDiff is a value that differs between two checkpoints.
-	ValueDiff = statequery.ValueDiff
-	// CheckpointDiff summarizes the differences between two checkpoints.
-	CheckpointDiff = statequery.CheckpointDiff
-	// StateDiff summarizes the differences in one state.
-	StateDiff = statequery.StateDiff
-	// ValueForm is the media type in which a state value is given.
-	ValueForm = statequery.ValueForm
-)
-
 // The forms of a value for EditState.
 const (
 	FormStored = statequery.FormStored // the bytes that a function reads
@@ -106,7 +73,25 @@ const (
 	FormJSON   = statequery.FormJSON   // as returned by State
 )
 
-// Types of package api.
+// The states of a task.
+const (
+	TaskScheduled = api.TaskScheduled
+	TaskDeploying = api.TaskDeploying
+	TaskRunning   = api.TaskRunning
+	TaskFinished  = api.TaskFinished
+	TaskCanceled  = api.TaskCanceled
+	TaskFailed    = api.TaskFailed
+)
+
+// The states of a shadow.
+const (
+	ShadowRunning  = shadows.ShadowRunning
+	ShadowCompared = shadows.ShadowCompared
+	ShadowFailed   = shadows.ShadowFailed
+	ShadowOutdated = shadows.ShadowOutdated
+)
+
+// Jobs, their tasks, versions and events.
 type (
 	JobView        = api.JobView
 	ProgressView   = api.ProgressView
@@ -121,70 +106,72 @@ type (
 	MoveView       = api.MoveView
 	RereadView     = api.RereadView
 	CheckpointView = api.CheckpointView
+	JobState       = lifecycle.JobState
+	Event          = eventlog.Event
+	Result         = eventlog.Result
+	TaskState      = eventlog.TaskState
+	TaskChange     = eventlog.TaskChange
+	DeployOptions  = deployment.DeployOptions
 )
 
-// Constants of package api.
-const (
-	TaskScheduled = api.TaskScheduled
-	TaskDeploying = api.TaskDeploying
-	TaskRunning   = api.TaskRunning
-	TaskFinished  = api.TaskFinished
-	TaskCanceled  = api.TaskCanceled
-	TaskFailed    = api.TaskFailed
-)
-
-// Types of package quotas.
+// State, savepoints and quotas.
 type (
-	QuotaView = quotas.QuotaView
+	KeySearch        = statequery.KeySearch
+	KeyMatches       = statequery.KeyMatches
+	ShadowDiff       = statequery.ShadowDiff
+	ShadowDifference = statequery.ShadowDifference
+	PendingView      = statequery.PendingView
+	PendingItem      = statequery.PendingItem
+	PendingHold      = statequery.PendingHold
+	StateCounts      = statequery.StateCounts
+	FunctionCount    = statequery.FunctionCount
+	KeyRange         = statequery.KeyRange
+	KeyPage          = statequery.KeyPage
+	KeyView          = statequery.KeyView
+	StateValue       = statequery.StateValue
+	ValueDiff        = statequery.ValueDiff
+	CheckpointDiff   = statequery.CheckpointDiff
+	StateDiff        = statequery.StateDiff
+	ValueForm        = statequery.ValueForm
+	SavepointView    = savepoints.SavepointView
+	QuotaView        = quotas.QuotaView
 )
 
-// Types of package savepoints.
+// Measurements, logs and timelines.
 type (
-	SavepointView = savepoints.SavepointView
-)
-
-// Types of package metrics.
-type (
+	MetricHistory     = observe.MetricHistory
+	LogLine           = observe.LogLine
+	KeyHeat           = observe.KeyHeat
+	GroupHeat         = observe.GroupHeat
+	HotKey            = observe.HotKey
 	CheckpointStats   = metrics.CheckpointStats
 	CheckpointTiming  = metrics.CheckpointTiming
 	CheckpointFailure = metrics.CheckpointFailure
+	MetricPoint       = series.MetricPoint
+	Gauges            = series.Gauges
+	GraphView         = graph.GraphView
+	GraphNode         = graph.GraphNode
+	GraphEdge         = graph.GraphEdge
+	GraphTask         = graph.GraphTask
+	Timeline          = timeline.Timeline
+	TaskManagerView   = wire.TaskManager
+	Invocation        = wire.Invocation
+	KeyAddress        = wire.KeyAddress
+	Payload           = wire.Payload
+	StateChange       = wire.StateChange
+	Effect            = wire.Effect
+	InvocationLog     = wire.InvocationLog
 )
 
-// Types of package observe.
+// Dead letters and shadows.
 type (
-	MetricHistory = observe.MetricHistory
-	LogLine       = observe.LogLine
-	KeyHeat       = observe.KeyHeat
-	GroupHeat     = observe.GroupHeat
-	HotKey        = observe.HotKey
-)
-
-// Types of package deployment.
-type (
-	DeployOptions = deployment.DeployOptions
-)
-
-// Types of package deadletters.
-type (
-	Selection      = deadletters.Selection
-	DeletedLetters = deadletters.DeletedLetters
-	DeadLetterView = deadletters.DeadLetterView
-	Redriven       = deadletters.Redriven
-	Letter         = deadletters.Letter
-	RedriveView    = deadletters.RedriveView
-)
-
-// Types of package shadows.
-type (
+	Selection        = deadletters.Selection
+	DeletedLetters   = deadletters.DeletedLetters
+	DeadLetterView   = deadletters.DeadLetterView
+	Redriven         = deadletters.Redriven
+	Letter           = deadletters.Letter
+	RedriveView      = deadletters.RedriveView
 	ShadowView       = shadows.ShadowView
 	ShadowComparison = shadows.ShadowComparison
 	ShadowPartition  = shadows.ShadowPartition
-)
-
-// Constants of package shadows.
-const (
-	ShadowRunning  = shadows.ShadowRunning
-	ShadowCompared = shadows.ShadowCompared
-	ShadowFailed   = shadows.ShadowFailed
-	ShadowOutdated = shadows.ShadowOutdated
 )

@@ -3,8 +3,10 @@ package jobmanager
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 )
 
@@ -58,4 +60,25 @@ func (m *Manager) Quotas(ctx context.Context) ([]QuotaView, error) {
 		views = append(views, view)
 	}
 	return views, nil
+}
+
+// TaskManagers are those that have registered, by name, with the jobs that have slots there.
+func (m *Manager) TaskManagers(ctx context.Context) ([]TaskManagerView, error) {
+	if err := m.Ready(ctx); err != nil {
+		return nil, err
+	}
+	found, err := m.dispatcher.Survey(ctx, &wire.Survey{})
+	if err != nil {
+		return nil, err
+	}
+	all := found.TaskManagers
+	for i := range all {
+		for k, uid := range all[i].Jobs {
+			if h := m.jobs.ByUID(uid); h != nil { // else it was deleted meanwhile
+				all[i].Jobs[k] = h.Name
+			}
+		}
+		slices.Sort(all[i].Jobs)
+	}
+	return all, nil
 }

@@ -1,6 +1,0 @@
-package jobmanager
-
-import "time"
-
-// tombstoneSweep is the interval between sweeps of deleted jobs.
-const tombstoneSweep = time.Hour

@@ -1,0 +1,340 @@
+package jobmanager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
+	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
+)
+
+// StateEdit is what somebody changes in the state of a key, in place of its function.
+type StateEdit struct {
+	State  string // empty deletes all that the function declares
+	Delete bool
+	Form   ValueForm
+	Value  []byte
+	By     string // who asks, for the events of the job
+}
+
+// EditState changes the state of a key, and answers with what there is then, once that is committed. It goes through the key's
+// mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
+// that they cannot take is refused.
+func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
+	h, err := m.jobs.Find(name)
+	if err != nil {
+		return StateView{}, err
+	}
+	if h.IsRemote(function) {
+		return editRemoteState(ctx, m, name, function, key, edit)
+	}
+	spec, err := h.Function(function)
+	if err != nil {
+		return StateView{}, err
+	}
+	if err := checkKey(key); err != nil {
+		return StateView{}, err
+	}
+	if err := m.checkWindowEdit(ctx, h, &spec, key, &edit); err != nil {
+		return StateView{}, err
+	}
+	edits, err := edit.values(function, spec.States)
+	if err != nil {
+		return StateView{}, err
+	}
+	if err := h.RecordEdit(ctx, edit.event(function, key, edits)); err != nil {
+		return StateView{}, err
+	}
+	view, err := currentState(ctx, h, wire.Query{Function: function, Key: []byte(key), Edits: edits})
+	if err != nil {
+		return StateView{}, err
+	}
+	if err := m.addWindows(ctx, h, &spec, key, view.States); err != nil {
+		return StateView{}, fmt.Errorf("the edit is committed, but the key's windows cannot be read: %w", err)
+	}
+	return view, nil
+}
+
+// values are what the task is to write.
+func (e *StateEdit) values(function functions.TypeName, specs []functions.StateSpec) (edits []wire.Value, err error) {
+	if e.Delete && e.State == "" {
+		for _, s := range specs {
+			if !s.Shared() {
+				edits = append(edits, wire.Value{Name: s.Name, Type: s.Type})
+			}
+		}
+		if edits == nil {
+			return nil, status.Error(status.NotFound, "unknown-state", "no such state", fmt.Sprintf("%s declares no state of its own", function))
+		}
+		return edits, nil
+	}
+	at := slices.IndexFunc(specs, func(s functions.StateSpec) bool { return s.Name == e.State })
+	if at < 0 {
+		return nil, unknownState(function, e.State, specs)
+	}
+	if specs[at].Shared() {
+		return nil, status.Error(status.Invalid, "state-value", "only functions can change shared state", fmt.Sprintf(
+			"state %q of %s is shared between keys, so change it from a function; nothing was changed", e.State, function))
+	}
+	if e.Delete {
+		edits = []wire.Value{{Name: e.State, Type: specs[at].Type}}
+		for _, s := range specs {
+			if of, former := s.Former(); former && of == e.State { // the next call would bring it back
+				edits = append(edits, wire.Value{Name: s.Name, Type: s.Type})
+			}
+		}
+		return edits, nil
+	}
+	if statequery.IsCollection(specs[at].Type) {
+		return nil, unsettable(function, specs[at])
+	}
+	stored, err := statequery.Encode(specs[at].Type, e.Form, e.Value)
+	if err != nil {
+		return nil, status.Error(status.Invalid, "state-value", "invalid value for this state",
+			fmt.Sprintf("state %q of %s is %s: %v; nothing was changed", e.State, function, specs[at].Type, err))
+	}
+	return []wire.Value{{Name: e.State, Type: specs[at].Type, Present: true, Bytes: stored}}, nil
+}
+
+// event is what the job's events are to say of it: not the value, which may be nobody's business.
+func (e *StateEdit) event(function functions.TypeName, key string, edits []wire.Value) Event {
+	var names []string
+	for _, v := range edits {
+		names = append(names, v.Name)
+	}
+	kind := eventlog.StateSet
+	if e.Delete {
+		kind = eventlog.StateDeleted
+	}
+	return Event{Kind: kind, Detail: fmt.Sprintf("%s of %s %q, requested by %s", strings.Join(names, ", "), function, key, e.By)}
+}
+
+// unsettable refuses to set a map or a list.
+func unsettable(function functions.TypeName, state functions.StateSpec) error {
+	return status.Error(status.Invalid, "state-value", "a map or a list cannot be set", fmt.Sprintf(
+		"state %q of %s is %s: delete it, or have the function set its entries; nothing was changed", state.Name, function, state.Type))
+}
+
+// checkWindowEdit refuses an edit of a window state, and the deletion of a key with open windows.
+func (m *Manager) checkWindowEdit(ctx context.Context, h *master.Handle, spec *functions.FunctionSpec, key string, edit *StateEdit) error {
+	at := jobspec.WindowState(spec.States)
+	if at < 0 || edit.State != "" && edit.State != spec.States[at].Name {
+		return nil
+	}
+	if values := []StateValue{{Name: spec.States[at].Name}}; edit.State == "" {
+		if err := m.addWindows(ctx, h, spec, key, values); err != nil || !values[0].Present {
+			return err
+		}
+	}
+	return status.Error(status.Invalid, "state-value", "windows cannot be edited", fmt.Sprintf(
+		"state %q of %s holds the key's open windows, which only messages and time can change; name another state, or send a correcting message; nothing was changed",
+		spec.States[at].Name, spec.Type))
+}
+
+// editRemoteState deletes the state of a remote function's key.
+func editRemoteState(ctx context.Context, m *Manager, job string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
+	if !edit.Delete || edit.State != "" {
+		return StateView{}, status.Error(status.Invalid, "state-value", "cannot edit a single state of a remote function",
+			fmt.Sprintf("delete all states of the key, or send %s a message that changes the state; nothing was changed", function))
+	}
+	view, err := m.EditState(ctx, job, function.AnyName(), remoteKey(function, key), edit)
+	if err != nil {
+		return view, err
+	}
+	return unpackState(view, function, key)
+}
+
+// TimerEdit cancels or reschedules a delayed message.
+type TimerEdit struct {
+	ID     string // from a PendingItem
+	Cancel bool
+	Due    time.Time // a time in the past fires the timer now
+	By     string    // the caller, for the job's events
+}
+
+// EditTimer changes a delayed message of a key, with the same guarantees as Manager.EditState.
+func (m Manager) EditTimer(ctx context.Context, job string, function functions.TypeName, key string, edit TimerEdit) error {
+	a, err := m.address(job, function, key)
+	if err != nil {
+		return err
+	}
+	timer, ok := statequery.ParseTimerID(edit.ID)
+	if !ok {
+		return status.Error(status.NotFound, "unknown-timer", "no such timer", fmt.Sprintf("%.64q is not a timer ID; list the key's timers", edit.ID))
+	}
+	change := &wire.TimerEdit{Token: timer.Token, Number: timer.Number, Due: timer.Due}
+	event := Event{Kind: eventlog.StateDeleted, Detail: fmt.Sprintf("timer %q of %s %q, requested by %s", timer.Token, function, key, edit.By)}
+	if now := time.Now().UnixMilli(); !edit.Cancel {
+		if event.Kind, change.NewDue = eventlog.StateSet, max(edit.Due.UnixMilli(), now); change.NewDue-now > abi.MaxDelay {
+			return status.Error(status.Invalid, "state-value", "invalid due time", "a timer must be due within 10 years; nothing was changed")
+		}
+	}
+	if err := a.job.RecordEdit(ctx, event); err != nil {
+		return err
+	}
+	_, err = a.job.AskOwner(ctx, &wire.Query{Function: a.function, Key: []byte(a.key), Edits: []wire.Value{{Timer: change}}}, master.ReadTimeout)
+	return err
+}
+
+const (
+	// erasedTogether bounds the keys of one message that takes values away, which is JSON, and one epoch's work for a task.
+	erasedTogether = 1000
+	// erasing is how many such messages wait for their commits at once: each may take a whole checkpoint interval.
+	erasing = 64
+)
+
+// DroppedState tells what became of a state that was dropped.
+type DroppedState struct {
+	Function string `json:"function"`
+	State    string `json:"state"`
+	Values   int    `json:"values" doc:"Number of values deleted. A map or a list counts as its entries plus one."`
+}
+
+// DropState takes the values away that a state has left behind which the running version does not declare, for every key, and frees its name. It
+// may be asked for again when it did not come to its end.
+func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
+	dropped := DroppedState{Function: function.String(), State: state}
+	h, err := m.jobs.Find(name)
+	if err != nil {
+		return dropped, err
+	}
+	freed, err := h.FreeState(ctx, functions.StateKey{Function: function, State: state}, by)
+	if err != nil {
+		return dropped, err
+	}
+	anybody := h.Spec().Modules[0].Description.Functions[0].Type // a query needs one, but erasing ignores it
+	c, err := m.snapshots.Open(ctx, h, "")
+	if err != nil {
+		return dropped, err
+	}
+	defer c.Release()
+	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
+		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
+			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {
+				dropped.Values += len(values)
+				address := values[0].Key
+				if values[0].State&functions.MapEntries != 0 {
+					address, _, _ = functions.SplitMapEntry(address)
+				}
+				ask(&wire.Query{Function: anybody, Key: address, Erase: values})
+			}
+			return err == nil, err
+		})
+	})
+	if err == nil && dropped.Values == 0 {
+		err = freed.InUse
+	}
+	return dropped, err
+}
+
+// left are the values of a block that have one of these numbers. err is why they are not all.
+func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
+	for e, broken := range statestore.Entries(block) {
+		if broken != nil {
+			*err = broken
+			return nil
+		}
+		if e.State < functions.DelayedState && slices.Contains(ids, e.State&^functions.MapEntries) {
+			values = append(values, wire.Erased{State: e.State, Key: slices.Clone(e.Key)})
+		}
+	}
+	return values
+}
+
+const (
+	// migratedTogether bounds the keys of one message that has them migrated: each is a call of the function, and they come before others.
+	migratedTogether = 1000
+	// migrating is how many such messages wait for their commits at once. Records and calls wait behind them: with a fixed checkpoint
+	// interval, which each of them takes, there are more.
+	migrating       = 8
+	migratingSlowly = 64
+)
+
+// MigratedState tells what became of the values that a function moves.
+type MigratedState struct {
+	Function string `json:"function"`
+	Keys     int    `json:"keys" doc:"Number of keys migrated."`
+	Left     int    `json:"left" doc:"Number of keys not migrated, because the migration failed (see the log) or the key is blocked by a failed message."`
+}
+
+// MigrateState has a function move the state of all keys to what it is in the running version, as a call of each would. Calls go on meanwhile. It may be
+// asked for again when it did not come to its end.
+func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
+	migrated := MigratedState{Function: function.String()}
+	h, err := m.jobs.Find(name)
+	if err != nil {
+		return migrated, err
+	}
+	atOnce := migrating
+	if h.Spec().Checkpoints.Interval > 0 {
+		atOnce = migratingSlowly
+	}
+	moves, err := h.Migrations(ctx, function)
+	if err != nil {
+		return migrated, err
+	}
+	if err := h.RecordEdit(ctx, Event{Kind: eventlog.StateMigrated, Detail: fmt.Sprintf("all keys of %s, requested by %s", function, by)}); err != nil {
+		return migrated, err
+	}
+	before := 0
+	err = askOwners(ctx, h, atOnce, func(ctx context.Context, ask func(*wire.Query)) (err error) {
+		before, err = m.unmoved(ctx, h, function, moves, func(keys [][]byte) {
+			ask(&wire.Query{Function: function, Key: keys[0], Migrate: keys})
+		})
+		return err
+	})
+	if err != nil {
+		return migrated, err
+	}
+	migrated.Left, err = m.unmoved(ctx, h, function, moves, func([][]byte) {})
+	migrated.Keys = max(before-migrated.Left, 0)
+	return migrated, err
+}
+
+// unmoved counts the keys that have a value in one of the states that a function moves, as of the last checkpoint, and yields them, those of one key group at
+// a time.
+func (m *Manager) unmoved(ctx context.Context, h *master.Handle, function functions.TypeName, moves []string, yield func(keys [][]byte)) (count int, err error) {
+	c, err := m.snapshots.Open(ctx, h, "")
+	if err != nil {
+		return 0, err
+	}
+	defer c.Release()
+	err = c.KeysWith(ctx, function, moves, func(keys [][]byte) {
+		count += len(keys)
+		for some := range slices.Chunk(keys, migratedTogether) {
+			yield(some)
+		}
+	})
+	return count, err
+}
+
+// ownersLimit bounds the wait for one answer to askOwners: twice the longest checkpoint interval.
+const ownersLimit = 2 * time.Hour
+
+// askOwners has scan ask the owners of many keys, of which so many answer at once: each answer may take a whole checkpoint interval.
+func askOwners(ctx context.Context, h *master.Handle, atOnce int, scan func(ctx context.Context, ask func(*wire.Query)) error) error {
+	group, gctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	err := scan(gctx, func(q *wire.Query) {
+		group.Go(func() error {
+			_, err := h.AskOwner(gctx, q, ownersLimit)
+			return err
+		})
+	})
+	if failed := group.Wait(); failed != nil {
+		return failed // the scan only heard of it
+	}
+	return err
+}
