@@ -274,3 +274,9 @@ func (m Manager) DeleteDeadLetters(ctx context.Context, job string, ids []string
 
 // ParseLetter returns a copy of the dead letter in a record of a dead-letter topic.
 func ParseLetter(id string, r router.Record) Letter { return deadletters.Parse(id, r) }
+
+// KafkaOwner returns the namespace of the current or deleted job that has used Kafka under a plain
+// ID, or "".
+func (m *Manager) KafkaOwner(ctx context.Context, job string) (string, error) {
+	return m.registry.KafkaOwner(ctx, job)
+}
