@@ -87,7 +87,7 @@ type redriver struct {
 // that repeated redrives reach all.
 func (r *redriver) list(ctx context.Context, ids []string) ([]Letter, error) {
 	which := Selection{IDs: ids, Newest: max(redriveLimit, len(r.stored)), Bare: true}
-	truncated := func(letters []Letter) bool { return !r.named && r.job.UsesKafka() && len(letters) >= which.Newest }
+	truncated := func(letters []Letter) bool { return !r.named && r.external() && len(letters) >= which.Newest }
 	letters, err := r.read(ctx, which)
 	if truncated(letters) && len(r.marks) > 0 {
 		which.Keep = func(l *Letter) bool { return r.marks[l.ref()] == "" }

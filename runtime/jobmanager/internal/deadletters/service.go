@@ -127,6 +127,9 @@ func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
 	return r, nil
 }
 
+// external reports whether the job may have letters outside its checkpoints.
+func (r *jobLetters) external() bool { return r.job.UsesKafka() || len(r.job.Egresses) > 0 }
+
 // visible reports whether a letter in a topic belongs to this job and is not deleted.
 func (r *jobLetters) visible(l *Letter) bool {
 	ref, uid := l.ref(), l.redrive.UID
@@ -178,7 +181,7 @@ func (r *jobLetters) read(ctx context.Context, which Selection) ([]Letter, error
 // readTopics returns the selected letters in topics. If an ID names the topic's copy of a stored
 // letter, copies has the stored letter under that ID.
 func (r *jobLetters) readTopics(ctx context.Context, which Selection) (letters, copies []Letter, err error) {
-	if !r.job.UsesKafka() {
+	if !r.external() {
 		return nil, nil, nil
 	}
 	keep := which.Keep

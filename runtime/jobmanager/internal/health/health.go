@@ -23,7 +23,7 @@ type Progress struct {
 	State      lifecycle.JobState
 	LastError  string
 	WaitingFor string   // what keeps the attempt from starting
-	Outage     string   // a Kafka cluster that a TaskManager cannot reach
+	Outage     string   // a Kafka cluster or an egress that a TaskManager cannot reach
 	Delays     []string // reported by ingresses and egresses
 
 	Services      string // see ServiceTrouble
@@ -56,6 +56,8 @@ func (p *Progress) Diagnose() (code, reason string) {
 	switch {
 	case lifecycle.Stopped(p.State) || p.State == lifecycle.Reconciling || p.State == lifecycle.Sleeping && p.WaitingFor == "":
 		return "", ""
+	case strings.HasPrefix(p.Outage, "egress "):
+		return "output", p.Outage
 	case p.Outage != "":
 		return "broker", p.Outage
 	case strings.HasPrefix(p.WaitingFor, "slots: "):
@@ -127,7 +129,7 @@ var advice = map[string]string{
 	"broker":          "Check that the Kafka brokers are running and that the TaskManagers can reach them. The job continues by itself.",
 	"slots":           "Start another TaskManager, pause another job, or deploy this one with a lower parallelism.",
 	"waiting":         "The job starts by itself when this is available. For details, run: weir events JOB",
-	"output":          "Check the output topics' leaders, in-sync replicas, ACLs and quotas. The output is kept and retried.",
+	"output":          "Check that the destination is reachable. For Kafka, check the output topics' leaders, in-sync replicas, ACLs and quotas. The output is kept and retried.",
 	"checkpoint":      "Check the TaskManagers' logs, and the free space and latency of the checkpoint storage.",
 	"storage":         "Check that the checkpoint storage is reachable and has free space.",
 	"restarting":      "The job restarts from its last checkpoint. If a new version caused this, run: weir rollback JOB",

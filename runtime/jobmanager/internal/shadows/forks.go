@@ -48,7 +48,7 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	}
 	base := saved.Spec()
 	spec := &registry.Shadow{CreatedAt: time.Now(), LiveUID: saved.UID, BaseVersion: saved.Version, Base: *base, Next: *next}
-	if spec.Start, err = f.kafkaPositions(ctx, saved.Manifest(), base); err != nil {
+	if spec.Start, err = f.replayPositions(ctx, saved.Manifest(), base); err != nil {
 		return nil, err
 	}
 	names := shadow.WithDigests(&saved.Dictionary, next)
@@ -66,15 +66,15 @@ func (f *shadowForks) create(ctx context.Context, next *functions.Job) (*registr
 	return spec, nil
 }
 
-// kafkaPositions returns the positions of a job's Kafka ingresses in a checkpoint. It fails if a
+// replayPositions returns the positions of replayable ingresses in a checkpoint. It fails if a
 // topic has none, because the forks would then choose their own.
-func (f *shadowForks) kafkaPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
+func (f *shadowForks) replayPositions(ctx context.Context, m *checkpoint.Manifest, job *functions.Job) (positions []router.Position, _ error) {
 	all, err := snapshots.Positions(ctx, f.Storage, m)
 	if err != nil {
 		return nil, err
 	}
 	for _, in := range job.Ingresses {
-		if !in.Kafka() {
+		if !in.Replayable() {
 			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(all), func(p router.Position) bool { return p.Ingress != in.ID })

@@ -132,7 +132,7 @@ func (f *shadowForks) nextTarget(ctx context.Context, live *master.Handle, last 
 	if m.EventTime != nil {
 		next.Watermark = m.EventTime.Input
 	}
-	next.Positions, err = f.kafkaPositions(ctx, m, live.Spec())
+	next.Positions, err = f.replayPositions(ctx, m, live.Spec())
 	return next, err
 }
 
