@@ -123,12 +123,7 @@ func (d *Directory) ByUID(uid string) *master.Handle {
 func (d *Directory) All() []*master.Handle {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make([]*master.Handle, 0, len(d.byName))
-	for _, h := range d.byName {
-		all = append(all, h)
-	}
-	slices.SortFunc(all, func(a, b *master.Handle) int { return cmp.Compare(a.Name, b.Name) })
-	return all
+	return slices.SortedFunc(maps.Values(d.byName), func(a, b *master.Handle) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // Record returns a copy of a job's record, or nil if there is no such job.

@@ -23,8 +23,11 @@ import (
 type Dispatcher struct {
 	Config
 	calls    *callTable
-	surveys  surveys
 	webhooks webhookQueues
+
+	lastSurvey atomic.Uint64
+	surveys    sync.Map // from ID to a chan *wire.Surveyed of capacity 1
+	closed     chan struct{}
 }
 
 // Config holds the dependencies of a Dispatcher.
@@ -49,11 +52,11 @@ type Jobs interface {
 
 // New returns a Dispatcher. The caller passes it the endpoint's messages.
 func New(config Config) *Dispatcher {
-	return &Dispatcher{Config: config, calls: newCallTable(), surveys: surveys{over: make(chan struct{})}}
+	return &Dispatcher{Config: config, calls: newCallTable(), closed: make(chan struct{})}
 }
 
 // Close fails the pending surveys after the last message has been routed.
-func (d *Dispatcher) Close() { close(d.surveys.over) }
+func (d *Dispatcher) Close() { close(d.closed) }
 
 // Route handles one message. It never waits for a master.
 func (d *Dispatcher) Route(r wire.Received) {
@@ -63,7 +66,9 @@ func (d *Dispatcher) Route(r wire.Received) {
 		return
 	case *wire.Gone:
 		if r.From == d.Resources {
-			d.surveys.lost()
+			for id := range d.surveys.Range {
+				d.endSurvey(id.(uint64), nil)
+			}
 			for _, h := range d.Jobs.All() {
 				h.ResourcesLost()
 			}
@@ -89,7 +94,7 @@ func (d *Dispatcher) Route(r wire.Received) {
 		d.calls.answer(c.ID, c.Answer())
 		return
 	case *wire.Surveyed:
-		d.surveys.answer(c)
+		d.endSurvey(c.ID, c)
 		return
 	}
 	attempt := tasklink.AttemptOf(r.Message)
@@ -129,54 +134,11 @@ func (d *Dispatcher) leaves(taskManager string) {
 	free()
 }
 
-// surveys holds the pending requests to the ResourceManager.
-type surveys struct {
-	over chan struct{} // closed when the JobManager stops receiving
-
-	mu      sync.Mutex // guards the fields below; no other lock is taken under it
-	last    uint64
-	waiting map[uint64]chan *wire.Surveyed // capacity 1
-}
-
-func (s *surveys) open() (uint64, <-chan *wire.Surveyed) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.waiting == nil {
-		s.waiting = map[uint64]chan *wire.Surveyed{}
-	}
-	s.last++
-	s.waiting[s.last] = make(chan *wire.Surveyed, 1)
-	return s.last, s.waiting[s.last]
-}
-
-// take removes a request and returns its channel, or nil.
-func (s *surveys) take(id uint64) chan<- *wire.Surveyed {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer delete(s.waiting, id)
-	return s.waiting[id]
-}
-
-// lost fails all pending requests.
-func (s *surveys) lost() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, waits := range s.waiting {
-		waits <- nil
-	}
-	clear(s.waiting)
-}
-
-func (s *surveys) answer(a *wire.Surveyed) {
-	if waits := s.take(a.ID); waits != nil {
-		waits <- a
-	}
-}
-
 // Survey sends a survey to the ResourceManager and waits for the response.
 func (d *Dispatcher) Survey(ctx context.Context, question *wire.Survey) (*wire.Surveyed, error) {
-	id, answer := d.surveys.open()
-	defer d.surveys.take(id)
+	id, answer := d.lastSurvey.Add(1), make(chan *wire.Surveyed, 1)
+	d.surveys.Store(id, answer)
+	defer d.surveys.Delete(id)
 	question.ID = id
 	away := status.Error(status.Unavailable, "unreachable", "the ResourceManager cannot be reached right now", "the JobManager is not connected to the ResourceManager, which tracks the TaskManagers: try again")
 	if !d.Endpoint.TrySend(d.Resources, question) {
@@ -190,7 +152,14 @@ func (d *Dispatcher) Survey(ctx context.Context, question *wire.Survey) (*wire.S
 		return found, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-d.surveys.over:
+	case <-d.closed:
 		return nil, status.Stopping("try again after it restarts")
+	}
+}
+
+// endSurvey responds to a pending survey. found is nil if the connection was lost.
+func (d *Dispatcher) endSurvey(id uint64, found *wire.Surveyed) {
+	if answer, pending := d.surveys.LoadAndDelete(id); pending {
+		answer.(chan *wire.Surveyed) <- found
 	}
 }

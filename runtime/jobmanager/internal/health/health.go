@@ -40,14 +40,8 @@ type Progress struct {
 	IdleFor        time.Duration // time since the last commit, less the checkpoint interval
 }
 
-// Stall returns why the job makes no progress, or "" if it is healthy or not meant to run.
-func (p *Progress) Stall() string {
-	_, reason := p.Diagnose()
-	return reason
-}
-
-// Diagnose is stall with the code for a JobProblem. Causes are checked before their effects: an
-// outage blocks output, and blocked output blocks checkpoints.
+// Diagnose returns why the job makes no progress, or "" if it is healthy or not meant to run.
+// Causes come before their effects: an outage blocks output, and blocked output blocks checkpoints.
 func (p *Progress) Diagnose() (code, reason string) {
 	delays := ""
 	if len(p.Delays) > 0 {

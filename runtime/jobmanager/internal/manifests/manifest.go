@@ -100,12 +100,7 @@ func Orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) 
 
 // HasUnpublished reports whether a manifest lists outboxes that are not known to be published.
 func HasUnpublished(m *checkpoint.Manifest) bool {
-	for i := range m.Lanes {
-		if len(m.Lanes[i].Outboxes) > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.Lanes, func(l checkpoint.Lane) bool { return len(l.Outboxes) > 0 })
 }
 
 // nextTotals adds the records of an epoch to the totals of the previous manifest.

@@ -86,7 +86,8 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 		view.InRate, view.OutRate = s.rates[0], s.rates[1]
 	}
 	p := s.progress(time.Now(), total)
-	view.Stalled, view.Delays = p.Stall(), p.Delays
+	_, view.Stalled = p.Diagnose()
+	view.Delays = p.Delays
 	s.events.showHistory(&view)
 	view.Problem = s.problem(&view, &health.Sample{Stats: *total, Held: view.Held})
 	return view

@@ -176,33 +176,21 @@ func (c *Catalog) unsentOf(ctx context.Context, s *checkpoint.Savepoint) (keys [
 }
 
 // unrestored lists the functions, ingresses and schedules of old that next lacks.
-func unrestored(old, next *functions.Job) (lost []string) {
-	has := map[string]bool{}
-	for _, name := range jobspec.FunctionNames(next) {
-		has["function "+name] = true
-	}
-	for i := range next.Ingresses {
-		has["ingress "+next.Ingresses[i].ID] = true
-	}
-	for i := range next.Schedules {
-		has["schedule "+next.Schedules[i].ID] = true
-	}
-	for _, name := range jobspec.FunctionNames(old) {
-		if !has["function "+name] {
-			lost = append(lost, "function "+name)
+func unrestored(old, next *functions.Job) []string {
+	parts := func(job *functions.Job) (all []string) {
+		for _, name := range jobspec.FunctionNames(job) {
+			all = append(all, "function "+name)
 		}
-	}
-	for i := range old.Ingresses {
-		if id := "ingress " + old.Ingresses[i].ID; !has[id] {
-			lost = append(lost, id)
+		for i := range job.Ingresses {
+			all = append(all, "ingress "+job.Ingresses[i].ID)
 		}
-	}
-	for i := range old.Schedules {
-		if id := "schedule " + old.Schedules[i].ID; !has[id] {
-			lost = append(lost, id)
+		for i := range job.Schedules {
+			all = append(all, "schedule "+job.Schedules[i].ID)
 		}
+		return all
 	}
-	return lost
+	kept := parts(next)
+	return slices.DeleteFunc(parts(old), func(part string) bool { return slices.Contains(kept, part) })
 }
 
 // Open returns a complete savepoint, which cannot be deleted until release is called.
