@@ -10,7 +10,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 )
 
-// SetQuota says what the jobs of a namespace may use together. Those that run go on, also when they use more.
+// SetQuota sets the limits of a namespace. Running jobs continue even if they exceed them.
 func (m *Manager) SetQuota(ctx context.Context, namespace string, quota functions.Quota) (QuotaView, error) {
 	if err := errors.Join(m.Ready(ctx), m.leader.Check(ctx)); err != nil {
 		return QuotaView{}, err

@@ -105,8 +105,8 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 	return views, nil
 }
 
-// Events are those of a job behind the one with a number, the oldest first. When wait is set and there are none it waits for the next. What
-// it returns is in the storage too, unless that takes nothing. Nothing at all comes back from a wait when ctx has ended, or the job.
+// Events returns a job's events after a number, oldest first, and tries to store them first. If
+// wait is set and there are none, it blocks until there is one, ctx ends or the job is deleted.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
 	h, _, err := m.jobs.Inspect(ctx, name) // waits for the events of earlier requests
 	if err != nil {

@@ -93,7 +93,7 @@ type Config struct {
 }
 
 // Manager is the JobManager role. Its methods are the control API, and it runs one master per job.
-// It holds only pointers to its parts, so a copy refers to the same JobManager.
+// It holds only pointers, so methods with a value receiver act on the same JobManager.
 type Manager struct {
 	config     *Config
 	endpoint   *wire.Endpoint
@@ -254,16 +254,14 @@ func (m *Manager) Call(ctx context.Context, call *router.Call) (router.Answer, e
 // wake a job. If next has no task for a call, the response says why the job is not running.
 func (m *Manager) Dispatch(next router.Dispatch) router.Dispatch { return m.dispatcher.Wrap(next) }
 
-// drainLimit bounds how long a process that is told to end waits for final checkpoints and their publication: less than
-// the 30 s after which orchestrators kill.
+// drainLimit is below the 30 s after which orchestrators kill a process.
 const drainLimit = 25 * time.Second
 
-// drainNotice is when a process that is told to end says what its jobs wait for: a drain takes part of a second when nothing
-// is amiss, and whoever sits before it for longer wants to know.
+// drainNotice is the time after which Drain logs what its jobs are waiting for.
 const drainNotice = 2 * time.Second
 
-// Drain brings every job to rest behind a final epoch, without changing what its user wants of it: the next start goes on
-// from there. It waits until all output is published, or for drainLimit.
+// Drain stops every job after a final checkpoint, so that the next JobManager resumes it from
+// there. It waits up to 25 seconds for all output to be published.
 func (m *Manager) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainLimit)
 	defer cancel()

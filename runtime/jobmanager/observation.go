@@ -21,7 +21,7 @@ func (m Manager) Timeline(ctx context.Context, job string, function functions.Ty
 }
 
 // Overview summarizes all jobs by name, or only the named one. It sends nothing to the tasks, and a
-// job whose master is blocked delays it by at most observeTimeout.
+// job whose master is blocked delays it by at most 2 seconds.
 func (m Manager) Overview(ctx context.Context, only string) ([]JobSummary, error) {
 	return m.observer.Overview(ctx, only)
 }

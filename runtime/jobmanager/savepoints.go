@@ -12,8 +12,8 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// CreateSavepoint makes a savepoint of a job that runs, or is at rest, and returns when it is complete. An empty name is made of the
-// job's and the time. When the caller goes away it is completed all the same.
+// CreateSavepoint takes a savepoint of a running or stopped job, and returns when it is complete.
+// The default name is made of the job's name and the time. The savepoint continues if ctx ends.
 func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (SavepointView, error) {
 	h, err := m.jobs.Find(job)
 	if err != nil {
@@ -36,7 +36,7 @@ func (m *Manager) CreateSavepoint(ctx context.Context, job, name string) (Savepo
 	return savepoints.NewSavepointView(s), nil
 }
 
-// StopWithSavepoint ends a job behind a final checkpoint, and makes a savepoint of that.
+// StopWithSavepoint stops a job and makes a savepoint of its final checkpoint.
 func (m *Manager) StopWithSavepoint(ctx context.Context, job, name string) (JobView, error) {
 	if name == "" {
 		name = savepoints.DefaultName(job)

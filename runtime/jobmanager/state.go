@@ -25,8 +25,8 @@ type StateRead struct {
 	Pending   bool   // also list the timers and service calls of the key
 }
 
-// State reads the state of a key. Unless it is told otherwise the read is linearizable: it goes through the key's mailbox, and shows
-// what is committed, for which it may wait.
+// State reads the state of a key. By default the read is linearizable: it goes through the key's
+// mailbox, and may wait for a commit.
 func (m *Manager) State(ctx context.Context, name string, function functions.TypeName, key string, read StateRead) (StateView, error) {
 	h, err := m.jobs.Find(name)
 	if err != nil {

@@ -29,9 +29,8 @@ type StateEdit struct {
 	By     string // who asks, for the events of the job
 }
 
-// EditState changes the state of a key, and answers with what there is then, once that is committed. It goes through the key's
-// mailbox as a call does, and takes effect within one epoch. The job's events have who asked for it before anything is changed: an edit
-// that they cannot take is refused.
+// EditState changes the state of a key through its mailbox, and returns the committed result. It
+// first records the request in the job's events, and changes nothing if that fails.
 func (m *Manager) EditState(ctx context.Context, name string, function functions.TypeName, key string, edit StateEdit) (StateView, error) {
 	h, err := m.jobs.Find(name)
 	if err != nil {
@@ -202,8 +201,8 @@ type DroppedState struct {
 	Values   int    `json:"values" doc:"Number of values deleted. A map or a list counts as its entries plus one."`
 }
 
-// DropState takes the values away that a state has left behind which the running version does not declare, for every key, and frees its name. It
-// may be asked for again when it did not come to its end.
+// DropState deletes all values of a state that the running version does not declare, and frees its
+// name. If it is interrupted, it can be repeated.
 func (m *Manager) DropState(ctx context.Context, name string, function functions.TypeName, state, by string) (DroppedState, error) {
 	dropped := DroppedState{Function: function.String(), State: state}
 	h, err := m.jobs.Find(name)
@@ -269,8 +268,8 @@ type MigratedState struct {
 	Left     int    `json:"left" doc:"Number of keys not migrated, because the migration failed (see the log) or the key is blocked by a failed message."`
 }
 
-// MigrateState has a function move the state of all keys to what it is in the running version, as a call of each would. Calls go on meanwhile. It may be
-// asked for again when it did not come to its end.
+// MigrateState runs a function's state migrations for all keys while the job keeps running. If it
+// is interrupted, it can be repeated.
 func (m *Manager) MigrateState(ctx context.Context, name string, function functions.TypeName, by string) (MigratedState, error) {
 	migrated := MigratedState{Function: function.String()}
 	h, err := m.jobs.Find(name)

@@ -65,8 +65,8 @@ func (m *Manager) CountState(ctx context.Context, name, at string) (StateCounts,
 	return c.Count(ctx)
 }
 
-// DiffState yields the values that differ between two checkpoints that are kept, by their numbers, or savepoints of the job, by their
-// names, until yield returns false. Only states that functions declare are compared.
+// DiffState yields the declared state values that differ between two checkpoints or savepoints,
+// until yield returns false.
 func (m *Manager) DiffState(ctx context.Context, name, from, to string, yield func(ValueDiff) bool) error {
 	h, err := m.jobs.Find(name)
 	if err != nil {

@@ -150,7 +150,7 @@ func (r *redriver) send(ctx context.Context, l *Letter) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, dispatchLimit)
 		defer cancel()
 		origin := l.redrive
-		origin.UID, origin.Ref = r.handle.Uid, l.ref()
+		origin.UID, origin.Ref = r.handle.UID, l.ref()
 		answer, err = r.service.Dispatch(ctx, &router.Call{
 			Namespace: r.job.Namespace, Type: l.Function, Key: []byte(l.Key), Body: l.Value,
 			Idempotency: l.redriveKey(), Ext: origin.Append(slices.Clip(l.Ext)), Redrive: true,

@@ -113,7 +113,7 @@ func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
 		if err != nil {
 			return nil, err
 		}
-		g.Ledger.Adopt(r.handle.Uid, &r.job)
+		g.Ledger.Adopt(r.handle.UID, &r.job)
 		r.ledgers[count.Group] = g.Ledger
 		maps.Copy(r.marks, g.Marks)
 		for i := range g.Letters {
@@ -142,7 +142,7 @@ func (r *jobLetters) visible(l *Letter) bool {
 	case uid == "": // Earlier releases wrote only the name, which one job has at a time.
 		return !l.Time.Before(r.created) || slices.ContainsFunc(r.inherited, func(p checkpoint.Period) bool { return p.Contains(l.Time) })
 	}
-	return uid == r.handle.Uid || ref.Number < ledger.Inherited[uid]
+	return uid == r.handle.UID || ref.Number < ledger.Inherited[uid]
 }
 
 // read returns the selected letters from the topics and the checkpoint, the latest last.

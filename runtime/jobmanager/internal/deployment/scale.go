@@ -61,7 +61,7 @@ func (d *Deployer) previewMoves(ctx context.Context, h *master.Handle, view *api
 	for _, place := range info.Places {
 		before = append(before, place.Endpoint)
 	}
-	found, err := d.Survey(ctx, &wire.Survey{Job: h.Uid, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
+	found, err := d.Survey(ctx, &wire.Survey{Job: h.UID, Tasks: view.Tasks, Placement: info.Version.Job.Placement})
 	if err != nil {
 		return err
 	}

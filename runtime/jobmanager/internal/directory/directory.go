@@ -85,7 +85,7 @@ func (d *Directory) Accepting() bool {
 func (d *Directory) Add(h *master.Handle) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.byName[h.Name], d.byUID[h.Uid] = h, h
+	d.byName[h.Name], d.byUID[h.UID] = h, h
 	maps.DeleteFunc(d.inDoubt, func(_ ownedFunction, r *registry.Record) bool { return r.Name == h.Name })
 	d.owners.changes.Add(1)
 	if d.start == nil {
@@ -99,7 +99,7 @@ func (d *Directory) Add(h *master.Handle) {
 func (d *Directory) Remove(h *master.Handle) {
 	d.mu.Lock()
 	delete(d.byName, h.Name)
-	delete(d.byUID, h.Uid)
+	delete(d.byUID, h.UID)
 	delete(d.reserved, h)
 	d.mu.Unlock()
 	d.owners.changes.Add(1)

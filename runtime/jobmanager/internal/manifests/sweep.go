@@ -48,7 +48,7 @@ func (s *Sweeper) Plan(log *checkpoint.Log, at Head, job *functions.Job, inUse f
 }
 
 // abandoned matches the files that failed epochs, compactions and attempts may have left;
-// namesInUse then protects those still needed. Files of a later term or attempt belong to a new
+// NamesInUse then protects those still needed. Files of a later term or attempt belong to a new
 // leader.
 func (at Head) abandoned() func(name string) bool {
 	own, term, attempt := registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt

@@ -33,7 +33,7 @@ import (
 // return a value that the master has published. So calls and state reads continue while the master
 // is blocked on storage.
 type Handle struct {
-	Name, Uid string
+	Name, UID string
 	History   *eventlog.Log
 	Lookups   *checkpoint.Lookups
 	Tasks     *tasklink.Link
@@ -58,7 +58,7 @@ type Handle struct {
 func newHandle(env *Factory, r *registry.Record) *Handle {
 	log := env.Log.With("job", r.Name)
 	return &Handle{
-		env: env, Name: r.Name, Uid: r.UID, log: log, exited: make(chan struct{}), Tasks: tasklink.New(env.Endpoint), Metrics: env.Instruments.ForJob(r.Name),
+		env: env, Name: r.Name, UID: r.UID, log: log, exited: make(chan struct{}), Tasks: tasklink.New(env.Endpoint), Metrics: env.Instruments.ForJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
 		History: eventlog.New(env.Storage, r.UID, r.Discarded, log),
 		Lookups: checkpoint.NewLookups(env.Storage),

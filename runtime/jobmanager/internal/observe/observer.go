@@ -65,7 +65,7 @@ func (o *Observer) Forget(h *master.Handle) {
 // Collect keeps the log lines and captured invocations in a TaskManager's response.
 func (o *Observer) Collect(h *master.Handle, a *wire.Answer) {
 	o.of(h).logs.add(a)
-	o.watches.Add(h.Uid, a.Captured)
+	o.watches.Add(h.UID, a.Captured)
 }
 
 // Watched returns the keys that the tasks of a new attempt must capture.
@@ -76,7 +76,7 @@ const timelineWait = 10 * time.Second
 
 // Timeline returns the invocations of an address, given in its stored form, after cursor.
 func (o *Observer) Timeline(ctx context.Context, h *master.Handle, function functions.TypeName, key, cursor string, wait bool) (timeline.Timeline, error) {
-	w, err := o.watches.Open(h.Uid, function.String(), []byte(key))
+	w, err := o.watches.Open(h.UID, function.String(), []byte(key))
 	if err != nil {
 		return timeline.Timeline{}, status.Error(status.Exhausted, "too-many-watches", "too many keys are being watched", err.Error())
 	}

@@ -97,7 +97,7 @@ func (s *Supervisor) StartShadow(ctx context.Context, next *functions.Job) (Shad
 		return ShadowView{}, err
 	}
 	created := make(chan error, 1)
-	r := s.newRun(next.Name, shadowSavepoint+live.Uid)
+	r := s.newRun(next.Name, shadowSavepoint+live.UID)
 	if err := s.launch(r, func(ctx context.Context) {
 		spec, err := r.forks.create(ctx, next)
 		r.spec.Store(spec)
