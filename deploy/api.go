@@ -36,6 +36,9 @@ type Config struct {
 	Access *Access
 	// Reserve, if set, lets cleanup operations run on a full disk.
 	Reserve Reserve
+	// QualifyNames gives every new job and savepoint the ID NAME@NAMESPACE, even if no other
+	// namespace uses its name.
+	QualifyNames bool
 }
 
 // Release is the answer of GET /v1/version: what runs, and where its other ports are.
@@ -61,6 +64,7 @@ const (
 type API struct {
 	cfg      Config
 	guard    guard
+	names    *naming
 	mux      *verbMux
 	document []byte
 
@@ -78,17 +82,21 @@ func New(cfg Config, controller Controller) (*API, error) {
 	if cfg.Log == nil {
 		a.cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	config := huma.DefaultConfig("Weir control API", cfg.Release.Version)
-	config.Info.Description = "Deploy, inspect and manage stateful function jobs."
-	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
-	config.CreateHooks = nil // they add $schema to every answer
-	api := humago.New(a.mux, config)
 	a.guard = guard{
 		access: cfg.Access, controller: controller, directory: extension[directory](controller),
 		modules: cfg.Modules, log: a.cfg.Log, reserve: cfg.Reserve,
 	}
+	a.names = newNaming(&a.guard, cfg.QualifyNames)
+	config := huma.DefaultConfig("Weir control API", cfg.Release.Version)
+	config.Info.Description = "Deploy, inspect and manage stateful function jobs."
+	config.OpenAPIPath, config.DocsPath, config.SchemasPath = "", "", ""
+	config.CreateHooks = nil // they add $schema to every answer
+	config.Transformers = append(config.Transformers, a.names.display)
+	api := humago.New(a.mux, config)
+	api.UseMiddleware(a.names.resolve)
 	a.guard.protect(api)
 	a.registerRoutes(api, controller)
+	describeScoped(api.OpenAPI())
 	describeOthers(api, cfg.Metrics != nil)
 	// Every error of the API is a router.Problem, which has one field more than huma's own.
 	if model := api.OpenAPI().Components.Schemas.Map()["ErrorModel"]; model != nil {
@@ -185,5 +193,5 @@ type body[V any] struct{ Body V }
 
 // JobPath names a job by its path. It is exported because huma looks past embedded types that are not.
 type JobPath struct {
-	Job string `path:"job" maxLength:"255" example:"ad-billing" doc:"Job name."`
+	Job string `path:"job" maxLength:"255" example:"ad-billing" doc:"Job name. Use NAME@NAMESPACE if the caller can see it in several namespaces; otherwise the response is 409."`
 }

@@ -34,6 +34,8 @@ type caller struct {
 	access.Principal
 	authorization []byte            // the header; nil if authentication is off
 	audit         access.AuditEntry // a handler may set Namespace and Detail
+	scope         string            // the namespace in a path under scopePrefix
+	job, at       string            // these parameters before they were replaced with IDs
 }
 
 type callerKey struct{}

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -34,6 +33,7 @@ type inventory interface {
 // names as IDs. Its methods do not wait for a job.
 type directory interface {
 	NamespaceOf(ctx context.Context, job string) (string, error)
+	KafkaOwner(ctx context.Context, job string) (namespace string, _ error)
 	JobIDs(ctx context.Context) ([]string, error)
 	SavepointIDs(ctx context.Context) ([]string, error)
 }
@@ -54,13 +54,17 @@ func (g *guard) jobNamespace(ctx context.Context, job string) (string, error) {
 
 func (g *guard) savepointNamespace(ctx context.Context, name string) (string, error) {
 	view, err := g.controller.Savepoint(ctx, name)
+	view.Name = name // also if it is damaged
 	return reveal(ctx, g.ownerOf(ctx, &view), err,
 		newProblem(http.StatusNotFound, "unknown-savepoint", "no such savepoint", fmt.Sprintf("savepoint %.256q does not exist; see weir savepoints list", name)))
 }
 
 // ownerOf returns the namespace of a savepoint. An incomplete one records only its job.
 func (g *guard) ownerOf(ctx context.Context, s *jobmanager.SavepointView) string {
-	if s.Namespace == "" && s.Job != "" && g.access != nil {
+	if _, namespace := qualified.Split(s.Name); namespace != "" {
+		return namespace
+	}
+	if s.Namespace == "" && s.Job != "" {
 		if job, err := g.controller.Job(ctx, s.Job); err == nil && job.UID == s.UID {
 			return job.Namespace
 		}
@@ -82,23 +86,17 @@ func reveal(ctx context.Context, namespace string, err, absent error) (string, e
 
 // checkSavepointParameters checks the savepoints that a state query reads instead of a checkpoint.
 func (g *guard) checkSavepointParameters(hc huma.Context) error {
-	for _, p := range hc.Operation().Parameters {
-		if !slices.Contains([]string{"at", "from", "to"}, p.Name) {
-			continue
-		}
-		name := hc.Query(p.Name)
-		if _, err := strconv.ParseUint(name, 10, 64); name != "" && err != nil {
-			if _, err := g.savepointNamespace(hc.Context(), name); err != nil {
-				return err
-			}
+	for _, parameter := range savepointParameters(hc) {
+		if _, err := g.savepointNamespace(hc.Context(), hc.Query(parameter)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// authorizeDeployment checks that the caller may use a job's name, namespace and savepoint. The
-// JobManager checks the namespace policy, and repeats the name check against concurrent requests.
-func (g *guard) authorizeDeployment(ctx context.Context, in *deployInput, job *functions.Job) error {
+// authorizeDeployment checks that the caller may use a job's namespace and savepoint. The
+// JobManager checks the namespace policy.
+func (g *guard) authorizeDeployment(ctx context.Context, job *functions.Job, savepoint string) error {
 	if g.access == nil {
 		return nil
 	}
@@ -107,13 +105,10 @@ func (g *guard) authorizeDeployment(ctx context.Context, in *deployInput, job *f
 		return fmt.Errorf("%w; set namespace in module.yaml to %s", err, strings.Join(c.Namespaces(access.Deployer), " or "))
 	}
 	c.audit.Namespace = job.Namespace
-	if current, err := g.lookUpNamespace(ctx, in.Job); err == nil && current != job.Namespace {
-		return access.NameTaken(in.Job)
-	}
-	if in.Savepoint == "" {
+	if savepoint == "" {
 		return nil
 	}
-	_, err := g.savepointNamespace(ctx, in.Savepoint)
+	_, err := g.savepointNamespace(ctx, savepoint)
 	return err
 }
 

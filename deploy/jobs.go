@@ -9,6 +9,7 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -45,7 +46,7 @@ type deployInput struct {
 	JobPath
 	ContentType string `header:"Content-Type"`
 	DryRun      bool   `query:"dryRun" doc:"Validate the request without changing anything."`
-	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job."`
+	Savepoint   string `query:"savepoint" maxLength:"250" doc:"Name of the savepoint from which to start a new job. It is looked up in the job's namespace first."`
 	AllowLost   bool   `query:"allowNonRestoredState" doc:"Start even if the savepoint contains functions or ingresses that the job lacks."`
 	RawBody     []byte
 }
@@ -70,7 +71,9 @@ func (a jobRoutes) register(api huma.API) {
 			http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
 			http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 		},
-	}, a.deploy)
+	}, func(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
+		return bounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) { return a.deploy(ctx, in) })
+	})
 	huma.Register(api, huma.Operation{
 		OperationID: "list-jobs",
 		Extensions:  needs(access.Viewer, inAnyNamespace),
@@ -98,27 +101,40 @@ func (a jobRoutes) register(api huma.API) {
 	})
 }
 
-func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (*body[jobmanager.DeployedView], error) {
-	return bounded(ctx, func(ctx context.Context) (jobmanager.DeployedView, error) {
-		job, err := decodeJob(in.ContentType, in.RawBody)
-		if err != nil {
-			return jobmanager.DeployedView{}, err
-		}
-		if err := a.guard.authorizeDeployment(ctx, in, job); err != nil {
-			return jobmanager.DeployedView{}, err
-		}
-		if err := a.complete(ctx, in.Job, job); err != nil {
-			return jobmanager.DeployedView{}, err
-		}
-		view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
-			DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowLost,
-		})
-		if err == nil && !in.DryRun {
-			a.guard.recordDeployment(ctx, job, view.Version)
-			a.sweep(ctx)
-		}
-		return view, err
+func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (none jobmanager.DeployedView, _ error) {
+	job, err := decodeJob(in.ContentType, in.RawBody)
+	if err == nil && in.Savepoint != "" {
+		in.Savepoint, err = viewOf(ctx, &a.names.savepoints).Resolve(ctx, in.Savepoint, job.Namespace)
+	}
+	if err == nil {
+		err = a.guard.authorizeDeployment(ctx, job, in.Savepoint)
+	}
+	if err == nil {
+		err = a.complete(ctx, in.Job, job)
+	}
+	if err != nil {
+		return none, err
+	}
+	release, err := a.names.assignID(ctx, job, in.Savepoint)
+	if err != nil {
+		return none, err
+	}
+	defer release()
+	notes, err := a.names.checkNamesakes(ctx, job)
+	if err != nil {
+		return none, err
+	}
+	view, err := a.controller.Deploy(ctx, job, jobmanager.DeployOptions{
+		DryRun: in.DryRun, Savepoint: in.Savepoint, AllowNonRestoredState: in.AllowLost,
 	})
+	if view.Version == 1 {
+		view.Checked = slices.Concat(view.Checked, notes)
+	}
+	if err == nil && !in.DryRun {
+		a.guard.recordDeployment(ctx, job, view.Version)
+		a.sweep(ctx)
+	}
+	return view, err
 }
 
 // unusedAge is how long a module that no version names is kept: a client uploads, and deploys in a later request.
@@ -186,12 +202,8 @@ func decodeJob(contentType string, source []byte) (*functions.Job, error) {
 
 // complete fills in what the modules say of themselves, and checks what the document alone can show.
 func (a *API) complete(ctx context.Context, name string, job *functions.Job) error {
-	if job.Name == "" {
-		job.Name = name
-	}
-	if job.Name != name {
-		return newProblem(http.StatusUnprocessableEntity, "job-name", "job name mismatch",
-			fmt.Sprintf("the name is %q in the path but %q in the document", name, job.Name))
+	if err := checkJobName(ctx, name, job); err != nil {
+		return err
 	}
 	if len(job.Modules) == 0 {
 		return newProblem(http.StatusUnprocessableEntity, "job-empty", "the job has no module",

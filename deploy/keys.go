@@ -22,7 +22,10 @@ func guardKey(r *http.Request) *http.Request {
 		parts[i], _ = url.PathUnescape(parts[i]) // net/http has validated the path
 	}
 	last := strings.Count(keyRoute, "/")
-	if len(parts) != last+1 || parts[4] != "state" || parts[last] == "" {
+	if len(parts) > 2 && parts[2] == "namespaces" { // see scopePrefix
+		last += 2
+	}
+	if len(parts) != last+1 || parts[last-3] != "state" || parts[last] == "" {
 		return r
 	}
 	parts[last] = keyGuard + parts[last]

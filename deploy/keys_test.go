@@ -101,3 +101,13 @@ func TestAForeignOriginIsRefusedForEveryMethod(t *testing.T) {
 		}
 	}
 }
+
+func TestStateRoutesInANamespace(t *testing.T) {
+	send := listenWithKeys(t, ".", "/")
+	path := strings.Replace(counterState, "/v1", "/v1/namespaces/default", 1)
+	for suffix, want := range map[string]string{"/.": `"name":"."`, "/%2F": `"name":"%2F"`, "?limit=1": `"next":"` + path + "?"} {
+		if status, body := send("GET", path+suffix, http.Header{}); !strings.Contains(body, want) {
+			t.Errorf("%s: %d %s; want %s", suffix, status, body, want)
+		}
+	}
+}

@@ -58,6 +58,12 @@ func (a dashboardRoutes) register(api huma.API) {
 		OperationID: "get-overview", Path: "/v1/overview", Summary: "Summarize all jobs, with their load and problems",
 		Extensions: needs(access.Viewer, inAnyNamespace),
 	}, func(ctx context.Context, o observer, in *overviewInput) ([]jobmanager.JobSummary, error) {
+		var err error
+		if in.Job != "" {
+			if in.Job, err = viewOf(ctx, &a.names.jobs).Resolve(ctx, in.Job, ""); err != nil {
+				return nil, err
+			}
+		}
 		all, err := o.Overview(ctx, in.Job)
 		return slices.DeleteFunc(all, func(s jobmanager.JobSummary) bool { return !canView(ctx, s.Namespace) }), err
 	})

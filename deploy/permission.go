@@ -122,13 +122,13 @@ func canView(ctx context.Context, namespace string) bool {
 	return callerOf(ctx).Can(access.Viewer, namespace)
 }
 
-// visible returns the items of a list that the caller may see, never nil.
+// visible returns the items of a list that the caller may see in the request's scope, never nil.
 func visible[V any](list func(context.Context) ([]V, error), namespace func(*V) string) func(context.Context) ([]V, error) {
 	return func(ctx context.Context) ([]V, error) {
 		all, err := list(ctx)
 		items := make([]V, 0, len(all))
 		for i := range all {
-			if canView(ctx, namespace(&all[i])) {
+			if in, scope := namespace(&all[i]), callerOf(ctx).scope; canView(ctx, in) && (scope == "" || scope == in) {
 				items = append(items, all[i])
 			}
 		}

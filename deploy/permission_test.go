@@ -121,7 +121,10 @@ func (d documentedPermission) allows(g access.Grant) bool {
 		slices.Contains(holders[d.Role], g.Role) && (g.Namespace == "*" || d.Scope == "any" || d.Scope != "cluster" && g.Namespace == "default")
 }
 
-func TestEveryRouteRoleAndNamespace(t *testing.T) {
+// The fake clock skips the delay after each unknown token.
+func TestEveryRouteRoleAndNamespace(t *testing.T) { synctest.Test(t, testEveryRouteRoleAndNamespace) }
+
+func testEveryRouteRoleAndNamespace(t *testing.T) {
 	p := newProtectedAPI(t)
 	p.api.EndStreams()
 	var document struct {

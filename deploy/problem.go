@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -24,7 +25,7 @@ func (p problem) ContentType(string) string { return problemType }
 
 const problemType = "application/problem+json"
 
-// answer turns what a controller returned into what the client gets: problems pass through unchanged.
+// answer maps an error to its HTTP status, for every route. A Problem keeps the status that it has.
 func answer(err error) error {
 	p := access.Problem(err)
 	switch {
@@ -32,6 +33,8 @@ func answer(err error) error {
 		return nil
 	case p != nil || errors.As(err, &p):
 		return problem{p}
+	case errors.As(err, new(*names.AmbiguousError)):
+		return newProblem(http.StatusConflict, "ambiguous-name", "the name is ambiguous", err.Error())
 	case errors.Is(err, checkpoint.ErrDamaged):
 		return damaged(err)
 	case errors.Is(err, context.DeadlineExceeded):

@@ -36,7 +36,7 @@ type stopInput struct {
 
 // SavepointPath names a savepoint by its path. It is exported because huma looks past embedded types that are not.
 type SavepointPath struct {
-	Savepoint string `path:"savepoint" maxLength:"250" example:"ad-billing-20261122T091500Z" doc:"Savepoint name."`
+	Savepoint string `path:"savepoint" maxLength:"250" example:"ad-billing-20261122T091500Z" doc:"Savepoint name. Use NAME@NAMESPACE if the caller can see it in several namespaces."`
 }
 
 // registerSavepoints adds what makes savepoints and looks at them.
@@ -45,7 +45,7 @@ func (a *API) registerSavepoints(api huma.API, c savepointStore) {
 		func(ctx context.Context, in *stopInput) (*body[jobmanager.JobView], error) {
 			return bounded(ctx, func(ctx context.Context) (jobmanager.JobView, error) {
 				if in.Savepoint || in.SavepointName != "" {
-					return c.StopWithSavepoint(ctx, in.Job, in.SavepointName)
+					return newSavepoint(ctx, a.names, in.Job, in.SavepointName, c.StopWithSavepoint)
 				}
 				return c.Stop(ctx, in.Job)
 			})
@@ -55,7 +55,7 @@ func (a *API) registerSavepoints(api huma.API, c savepointStore) {
 	create.Errors = append(create.Errors, http.StatusUnprocessableEntity)
 	huma.Register(api, create, func(ctx context.Context, in *savepointInput) (*body[jobmanager.SavepointView], error) {
 		return bounded(ctx, func(ctx context.Context) (jobmanager.SavepointView, error) {
-			return c.CreateSavepoint(ctx, in.Job, in.Body.Name)
+			return newSavepoint(ctx, a.names, in.Job, in.Body.Name, c.CreateSavepoint)
 		})
 	})
 	huma.Register(api, huma.Operation{

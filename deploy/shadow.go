@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -62,12 +63,18 @@ func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[j
 	return withShadows(ctx, a, func(ctx context.Context, s shadower) (jobmanager.ShadowView, error) {
 		job, err := decodeJob(in.ContentType, in.RawBody)
 		if err == nil {
-			err = a.guard.authorizeDeployment(ctx, &deployInput{JobPath: in.JobPath}, job)
+			err = a.guard.authorizeDeployment(ctx, job, "")
 		}
 		if err == nil {
 			err = a.complete(ctx, in.Job, job)
 		}
 		if err != nil {
+			return jobmanager.ShadowView{}, err
+		}
+		if qualified.Is(in.Job) {
+			job.Qualify()
+		}
+		if _, err := a.names.checkNamesakes(ctx, job); err != nil { // the version may be promoted
 			return jobmanager.ShadowView{}, err
 		}
 		return s.StartShadow(ctx, job)

@@ -301,7 +301,7 @@ func (a stateRoutes) keys(ctx context.Context, in *keysInput) (*huma.StreamRespo
 		return nil, err
 	}
 	if page.Body.More {
-		page.Body.Next = in.next(page.Body.Last)
+		page.Body.Next = in.next(callerOf(ctx), page.Body.Last)
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		hc.SetHeader("Content-Type", "application/json")
@@ -310,7 +310,7 @@ func (a stateRoutes) keys(ctx context.Context, in *keysInput) (*huma.StreamRespo
 }
 
 // next is the request for what follows a key.
-func (in *keysInput) next(last string) string {
+func (in *keysInput) next(c *caller, last string) string {
 	query := url.Values{"after": {last}, "limit": {strconv.Itoa(in.Limit)}}
 	if in.Values {
 		query.Set("values", "true")
@@ -319,9 +319,13 @@ func (in *keysInput) next(last string) string {
 		query.Set("prefix", in.Prefix)
 	}
 	if in.At != "" {
-		query.Set("at", in.At)
+		query.Set("at", c.at)
 	}
-	return fmt.Sprintf("/v1/jobs/%s/state/%s/%s?%s", url.PathEscape(in.Job), in.Namespace, in.Function, query.Encode())
+	prefix := "/v1"
+	if c.scope != "" {
+		prefix += "/namespaces/" + c.scope
+	}
+	return fmt.Sprintf("%s/jobs/%s/state/%s/%s?%s", prefix, url.PathEscape(c.job), in.Namespace, in.Function, query.Encode())
 }
 
 // export answers with one JSON object a line, to the end or not at all: after an error the connection is cut, so that nobody takes a part

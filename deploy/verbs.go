@@ -13,11 +13,18 @@ type verbMux struct {
 	verbs map[string]map[string]http.HandlerFunc // pattern without verb -> verb
 }
 
-// HandleFunc registers like ServeMux.HandleFunc.
+// HandleFunc registers like ServeMux.HandleFunc, and also under scopePrefix.
 func (m *verbMux) HandleFunc(pattern string, handler func(http.ResponseWriter, *http.Request)) {
 	if strings.HasSuffix(pattern, keyRoute) {
 		handler = unguardKey(handler)
 	}
+	m.add(pattern, handler)
+	if second, ok := scoped(pattern); ok {
+		m.add(second, handler)
+	}
+}
+
+func (m *verbMux) add(pattern string, handler http.HandlerFunc) {
 	base, verb, ok := strings.Cut(pattern, "}:")
 	if !ok {
 		m.ServeMux.HandleFunc(pattern, handler)

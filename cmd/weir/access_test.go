@@ -180,7 +180,7 @@ func TestNamespacesAreIsolated(t *testing.T) {
 		t.Errorf("the module's owner and another namespace got %v", got)
 	}
 	write(t, s.dir, "shop.yaml", job("billing", "shop", "control.wasm"))
-	s.weir(shop, "deploy shop.yaml", "error.*in use in another namespace")
+	s.weir(shop, "deploy shop.yaml --dry-run", "billing would become version 1")
 	write(t, s.dir, "shop.yaml", job("cart", "shop", "control.wasm"))
 	s.weir(shop, "deploy shop.yaml --savepoint backup", "error: no such savepoint")
 	s.weir(shop, "deploy shop.yaml", "cart")

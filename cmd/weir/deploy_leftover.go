@@ -37,7 +37,7 @@ func planDeployment(ctx context.Context, s *shell, api *apiclient.Client, path s
 	if document == "" {
 		return nil, unusable
 	}
-	switch configured, err := hasSettings(ctx, api, d.job.Name); {
+	switch configured, err := hasSettings(ctx, api, d.job); {
 	case err != nil:
 		return nil, err
 	case configured:
@@ -50,9 +50,9 @@ func planDeployment(ctx context.Context, s *shell, api *apiclient.Client, path s
 }
 
 // hasSettings reports whether a job exists and has settings from a module.yaml.
-func hasSettings(ctx context.Context, api *apiclient.Client, job string) (bool, error) {
+func hasSettings(ctx context.Context, api *apiclient.Client, job *functions.Job) (bool, error) {
 	var versions []jobmanager.VersionView
-	err := api.Call(ctx, http.MethodGet, apiclient.Path("v1", "jobs", job, "versions"), nil, &versions)
+	err := api.CallFor(ctx, http.MethodGet, job, "versions", nil, &versions)
 	if p, ok := errors.AsType[*router.Problem](err); ok && p.Status == http.StatusNotFound {
 		return false, nil
 	}

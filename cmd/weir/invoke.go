@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ is read from standard input. If the job is starting or recovering, the command r
 			function, err := functions.ParseTypeName(name)
 			if err != nil {
 				return usererr.Usagef("%v", err)
+			}
+			if in.Tenant = cmp.Or(in.Tenant, s.login.namespace); s.login.namespace != "" && in.Tenant != s.login.namespace {
+				return usererr.Usagef("--tenant and --namespace name different namespaces; pass only one")
 			}
 			in.Function, in.Handler, in.Key = function, handler, args[1]
 			if _, err := functions.ParseTypeName(in.ValueType); err != nil && in.ValueType != "" {

@@ -23,15 +23,17 @@ const (
 	maxCABytes    = 1 << 20
 )
 
-// loginFlags are the global flags that select credentials.
+// loginFlags are the global flags that select credentials and a namespace.
 type loginFlags struct {
 	context, ca string
+	namespace   string
 	server      *pflag.Flag
 }
 
 func (l *loginFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&l.context, "context", "", "saved server and token to use; see weir login (environment: WEIR_CONTEXT)")
 	flags.StringVar(&l.ca, "server-ca", "", "PEM file of the CA of an https server (environment: WEIR_SERVER_CA)")
+	flags.StringVar(&l.namespace, "namespace", "", "namespace of jobs and savepoints (default: all that the token can see)")
 	l.server = flags.Lookup("server")
 }
 
@@ -61,7 +63,11 @@ func (s *shell) api() (*apiclient.Client, error) {
 	if s.login.context == "" {
 		target.Token = cmp.Or(s.variable("WEIR_TOKEN"), target.Token)
 	}
-	return s.clientWithCA(&target)
+	api, err := s.clientWithCA(&target)
+	if err == nil {
+		api.Namespace = s.login.namespace
+	}
+	return api, err
 }
 
 // clientWithCA applies --server-ca to a context and returns its client.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -101,7 +102,8 @@ func savepointsListCommand(s *shell) *cobra.Command {
 			}
 			listed := []jobmanager.SavepointView{}
 			for i := range all {
-				if len(args) == 0 || all[i].Job == args[0] {
+				job := qualified.Name(all[i].Job)
+				if len(args) == 0 || job == args[0] || qualified.Join(job, all[i].Namespace) == args[0] {
 					listed = append(listed, all[i])
 				}
 			}

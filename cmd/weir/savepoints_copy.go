@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/server"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
@@ -67,6 +70,9 @@ func copySavepoint(ctx context.Context, s *shell, flags *pflag.FlagSet, name, fr
 		defer func() { err = errors.Join(err, closeStorage()) }()
 		storages[i] = storage
 	}
+	if name, err = storedSavepoint(ctx, storages[0], name, s.login.namespace); err != nil {
+		return nil, err
+	}
 	copied, err := checkpoint.CopySavepoint(ctx, storages[0], storages[1], name)
 	switch {
 	case errors.Is(err, checkpoint.ErrExists):
@@ -75,4 +81,30 @@ func copySavepoint(ctx context.Context, s *shell, flags *pflag.FlagSet, name, fr
 		return nil, usererr.New(fmt.Sprintf("%s has no complete savepoint %s", from, name), "weir savepoints list shows the savepoints of a server")
 	}
 	return copied, err
+}
+
+// storedSavepoint returns the ID of the complete savepoint with a plain or qualified name. If there
+// is none, it returns the name.
+func storedSavepoint(ctx context.Context, storage checkpoint.Storage, ref, scope string) (string, error) {
+	name, namespace := qualified.Split(ref)
+	namespace = cmp.Or(namespace, scope)
+	all, err := checkpoint.ListSavepoints(ctx, storage)
+	id := qualified.Join(name, namespace)
+	var choices []string
+	for _, s := range all {
+		plain, owner := qualified.Split(s.Name)
+		if plain != name || s.State != checkpoint.SavepointComplete {
+			continue
+		}
+		if owner != "" && owner == namespace {
+			return s.Name, nil
+		}
+		if owner = cmp.Or(owner, s.Spec().Namespace); namespace == "" || owner == namespace {
+			id, choices = s.Name, append(choices, qualified.Join(name, owner))
+		}
+	}
+	if len(choices) > 1 {
+		return "", usererr.New(fmt.Sprintf("%d savepoints are named %s", len(choices), name), "use one of "+strings.Join(choices, ", "))
+	}
+	return id, err
 }

@@ -34,6 +34,9 @@ type Client struct {
 	base  string
 	http  *http.Client
 	token string
+
+	// Namespace, if set, limits the requests for jobs and savepoints to one namespace.
+	Namespace string
 }
 
 // New returns a client for the server at the URL base.
@@ -99,6 +102,9 @@ func Decode(r io.Reader, into any) error {
 
 // Open sends a request and returns a successful response. The caller must close its body.
 func (c *Client) Open(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
+	if c.Namespace != "" && (strings.HasPrefix(path, "/v1/jobs") || strings.HasPrefix(path, "/v1/savepoints")) {
+		path = Path("v1", "namespaces", c.Namespace) + strings.TrimPrefix(path, "/v1")
+	}
 	request, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
 	if err != nil {
 		return nil, fmt.Errorf("create request: %w", err)

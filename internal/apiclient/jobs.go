@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-run/weir/deploy"
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -25,6 +26,16 @@ func (c *Client) Upload(ctx context.Context, module []byte) (uploaded deploy.Upl
 		err = c.Do(ctx, http.MethodPost, "/v1/modules", http.Header{"Content-Type": {"application/wasm"}}, bytes.NewReader(module), &uploaded)
 	}
 	return uploaded, err
+}
+
+// CallFor is Call for a resource of the job that spec describes. It adds the namespace only if the
+// name is ambiguous, because an older server does not accept qualified names.
+func (c *Client) CallFor(ctx context.Context, method string, spec *functions.Job, resource string, value, into any) error {
+	err := c.Call(ctx, method, Path("v1", "jobs", spec.Name, resource), value, into)
+	if p, ok := errors.AsType[*router.Problem](err); ok && p.Type == "ambiguous-name" {
+		return c.Call(ctx, method, Path("v1", "jobs", qualified.Join(spec.Name, spec.Namespace), resource), value, into)
+	}
+	return err
 }
 
 // WaitForJob polls until a job leaves its transitional states or reports what it is waiting for.

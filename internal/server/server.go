@@ -149,6 +149,7 @@ func (s *Server) openControl() error {
 		s.release.DataPlane = s.dataPlane.Addr().String()
 	}
 	apiConfig := deploy.Config{Modules: s.node.Modules, Release: s.release, Metrics: s.telemetry.MetricsHandler, Access: s.security.access, Log: log}
+	apiConfig.QualifyNames = c.QualifyNames
 	if s.managesJobs() && !s.release.Dev {
 		apiConfig.Reserve = openReserve(c, log)
 	}

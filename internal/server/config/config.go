@@ -38,6 +38,7 @@ type Config struct {
 	Kafka          string `koanf:"kafka"`
 	KafkaRecords   string `koanf:"kafka-records"`
 	KafkaPrefix    string `koanf:"kafka-prefix"`
+	QualifyNames   bool   `koanf:"qualify-names"`
 	Slots          int    `koanf:"slots"`
 	StateMemory    string `koanf:"state-memory"`
 	SecretsDir     string `koanf:"secrets-dir"`
@@ -84,6 +85,7 @@ func configFlags(data, logLevel string) *pflag.FlagSet {
 	flags.String("data", data, "directory for modules, checkpoints and state")
 	flags.String("kafka-records", ownRecords, "Kafka consumer and producer: own (Weir's) or library (franz-go's, slower)")
 	flags.String("kafka-prefix", "", "prefix for the Kafka topics, consumer groups and transactional IDs that Weir names; applies to new jobs and to the leader election")
+	flags.Bool("qualify-names", false, "include the namespace in the ID, default consumer group and dead-letter topic of every new job, and in the ID of every new savepoint")
 	flags.Int("slots", defaultSlots, "maximum number of tasks per TaskManager")
 	flags.String(keyStateMemory, defaultStateMemory, "memory shared by jobs that use the disk state backend and reserve none of their own")
 	flags.String("secrets-dir", "", "directory of the credential files that jobs may read (default: none)")
@@ -298,6 +300,9 @@ func (c *Config) Values() map[string]any {
 	}
 	if c.KafkaPrefix != "" {
 		values["kafka-prefix"] = c.KafkaPrefix
+	}
+	if c.QualifyNames {
+		values["qualify-names"] = true
 	}
 	if c.SecretsDir != "" {
 		values["secrets-dir"] = c.SecretsDir

@@ -17,7 +17,9 @@ export function Files() {
 /** Deploys a version of the given job, or of the job that the selected module.yaml names. */
 export function Deploy({ job }: Partial<JobProps>) {
   const deploy = async (form: FormData) => {
-    const result = await unwrap(api.PUT("/v1/jobs/{job}", await prepareDeployment(selectedFiles(form), job?.name)));
+    // With the namespace, the server refuses a module.yaml that describes a namesake of this job.
+    const name = job && (job.name.includes("@") ? job.name : `${job.name}@${job.namespace}`);
+    const result = await unwrap(api.PUT("/v1/jobs/{job}", await prepareDeployment(selectedFiles(form), name)));
     if (result.unchanged) return `${result.job} is unchanged`;
     return [
       `Deployed ${result.job} version ${result.version}`,

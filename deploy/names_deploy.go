@@ -1,0 +1,145 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
+	"github.com/weir-run/weir/internal/qualified"
+)
+
+// maxJobIDBytes leaves room in a file name for the timestamp of a default savepoint name.
+const maxJobIDBytes = 230
+
+// checkJobName returns an error unless the path of a deployment and its document name the same job.
+func checkJobName(ctx context.Context, ref string, job *functions.Job) error {
+	name, namespace := qualified.Split(ref)
+	if job.Name = cmp.Or(job.Name, name); job.Name != name {
+		return newProblem(http.StatusUnprocessableEntity, "job-name", "job name mismatch",
+			fmt.Sprintf("the name is %q in the path but %q in the document", name, job.Name))
+	}
+	if namespace = cmp.Or(namespace, callerOf(ctx).scope); namespace != "" && job.Namespace != namespace {
+		return newProblem(http.StatusUnprocessableEntity, "job-name", "job namespace mismatch",
+			fmt.Sprintf("the request is for namespace %q, but the job is in %.256q; set namespace in module.yaml", namespace, job.Namespace))
+	}
+	return nil
+}
+
+// assignID replaces the name of a validated job with its ID, which is reserved until release is
+// called. savepoint is the ID of the savepoint that the job starts from, if any.
+func (n *naming) assignID(ctx context.Context, job *functions.Job, savepoint string) (release func(), _ error) {
+	if n.guard.directory == nil { // this Controller has cluster-wide names
+		if n.guard.access != nil {
+			if namespace, exists, _ := n.jobOwner(ctx, job.Name); exists && namespace != job.Namespace {
+				return nil, access.NameTaken(job.Name)
+			}
+		}
+		return func() {}, nil
+	}
+	qualify, err := n.prefersQualified(ctx, job, savepoint)
+	if err != nil {
+		return nil, err
+	}
+	id, release, err := viewOf(ctx, &n.jobs).Claim(ctx, job.Name, job.Namespace, qualify)
+	if len(id) > maxJobIDBytes {
+		release()
+		return nil, newProblem(http.StatusUnprocessableEntity, "job-name", "the job name is too long",
+			fmt.Sprintf("%s has %d bytes, and the limit is %d; choose a shorter name", id, len(id), maxJobIDBytes))
+	}
+	if qualified.Is(id) {
+		job.Qualify()
+	}
+	return release, err
+}
+
+// prefersQualified reports whether a new job gets a qualified ID.
+func (n *naming) prefersQualified(ctx context.Context, job *functions.Job, savepoint string) (bool, error) {
+	owner, exists, err := n.jobOwner(ctx, job.Name)
+	if err == nil && !exists { // a deleted job may have left its consumer group and dead letters
+		owner, err = n.guard.directory.KafkaOwner(ctx, job.Name)
+	}
+	if err != nil || owner != "" && owner != job.Namespace {
+		return true, err
+	}
+	other := *job
+	other.Qualify()
+	if n.violations(other) < n.violations(*job) {
+		return true, nil
+	}
+	if savepoint != "" {
+		// A job that is restored under its name keeps its consumer group and dead letters.
+		s, err := n.guard.controller.Savepoint(ctx, savepoint)
+		if err != nil || s.Namespace == job.Namespace && qualified.Name(s.Job) == job.Name {
+			return qualified.Is(s.Job), err
+		}
+	}
+	return n.qualify, nil
+}
+
+// violations counts the reasons for which its namespace's policy would refuse a new job.
+func (n *naming) violations(job functions.Job) int {
+	x := n.guard.access
+	if x == nil {
+		return 0
+	}
+	job.ApplyKafkaPrefix(cmp.Or(job.KafkaPrefix, x.KafkaPrefix))
+	job.StoreDeadLetters = job.KafkaOptional()
+	switch err := x.Admit(&job, nil).(type) {
+	case nil:
+		return 0
+	case interface{ Unwrap() []error }:
+		return len(err.Unwrap())
+	}
+	return 1
+}
+
+// checkNamesakes compares a job, which has its ID, with the jobs of the same name in other
+// namespaces. It returns notes for the user, who may have meant to upgrade one of those.
+func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job) (notes []string, _ error) {
+	if n.guard.directory == nil || n.violations(*job) > 0 { // the Controller reports violations
+		return nil, nil
+	}
+	name := qualified.Name(job.Name)
+	entries, err := viewOf(ctx, &n.jobs).Named(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.ID == job.Name {
+			continue
+		}
+		if err := n.checkGroup(ctx, job, e.ID); err != nil {
+			return nil, err
+		}
+		if canView(ctx, e.Namespace) {
+			notes = append(notes, "separate from job "+qualified.Join(name, e.Namespace))
+		}
+	}
+	return notes, nil
+}
+
+// checkGroup returns an error if a job and its namesake would both use their name as a consumer
+// group. Job.Qualify cannot prevent that for an ingress that starts from the group's offsets.
+func (n *naming) checkGroup(ctx context.Context, job *functions.Job, namesake string) error {
+	for _, in := range job.Ingresses {
+		if !in.Kafka() || in.Group != qualified.Name(job.Name) {
+			continue
+		}
+		versions, err := n.guard.controller.Versions(ctx, namesake)
+		if err != nil && !hasStatus(err, http.StatusNotFound) {
+			return err
+		}
+		for i := range versions {
+			for _, other := range versions[i].Spec.Ingresses {
+				if versions[i].Current && other.Kafka() && other.Group == in.Group && other.Cluster.Address == in.Cluster.Address {
+					return newProblem(http.StatusConflict, "group-taken", "another job uses the consumer group",
+						fmt.Sprintf("ingress %s would share the offsets of group %s; set another consumerGroupId", in.ID, in.Group))
+				}
+			}
+		}
+	}
+	return nil
+}
