@@ -70,7 +70,6 @@ func TestACrateWithoutTheSDKIsNotRebuilt(t *testing.T) {
 const zoneFunction = `package main
 
 import (
-	"encoding/json"
 	"time"
 
 	weir "github.com/weir-run/weir/sdk/go"
@@ -78,7 +77,7 @@ import (
 
 type Request struct {
 	Zone  string
-	Extra json.RawMessage
+	Extra *struct{}
 }
 
 func init() {
@@ -98,11 +97,11 @@ func TestGoBuildsAddTimeZonesAndPrintNotes(t *testing.T) {
 	a := newApp(t, "go")
 	counter := string(readFile(t, filepath.Join(a.dir, "main.go")))
 	write(t, a.dir, "main.go", zoneFunction)
-	wantParts(t, a.weir(t, "build"), "\nnote ", "has its own marshaler")
+	wantParts(t, a.weir(t, "build"), "\nnote ", "has elements of size 0")
 	a.startDev(t)
 	a.await(t, "note")
 	a.want(t, "01:00 CET", "invoke", "example/app", "k", `{"Zone":"Europe/Berlin"}`)
-	wantParts(t, a.weir(t, "deploy", "app.wasm"), "has its own marshaler")
+	wantParts(t, a.weir(t, "deploy", "app.wasm"), "has elements of size 0")
 	a.dev.end()
 
 	write(t, a.dir, "main.go", counter)

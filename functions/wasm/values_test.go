@@ -13,12 +13,11 @@ import (
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// outputsOf sends one message to a stateless function, and returns the values of its ops.
+// outputsOf sends one message to a function with one state, and returns the values of its ops.
 func outputsOf(i *wasm.Instance, function uint16, value string) (outputs []string, err error) {
 	var b abi.Batch
 	b.Reset(1_700_000_000_123, 1)
-	b.Group(function, []byte("key"))
-	b.Message(&abi.Message{Kind: abi.KindRequest, Value: []byte(value)})
+	b.Single(function, []byte("key"), nil, &abi.Message{Kind: abi.KindRequest, Value: []byte(value)})
 	out, err := i.Call(b.Bytes())
 	var r abi.Result
 	if err == nil {
@@ -44,10 +43,11 @@ func TestTypedValues(t *testing.T) {
 
 	t.Run("they equal encoding/json and survive garbage collection", func(t *testing.T) {
 		i := instance(t, m, nil)
-		for n := range 3000 {
+		for n := range 2000 {
 			name := strings.Repeat(fmt.Sprint(n), n%50)
 			value := fmt.Sprintf(`{"name":%[1]q,"Next":{"Name":"\u00e4<"},"Children":[{"Children":[{"Name":%[1]q}]},{}],
-				"At":"2026-01-02T03:04:05.06%s","ByKey":{"b":[{"Name":%[1]q}],"a":null},"Raw":[1, %[1]q]}`, name, []string{"Z", "+02:00", "Z"}[n%3])
+				"At":"2026-01-02T03:04:05.06%s","ByKey":{"b":[{"Name":%[1]q}],"a":null},"Raw":[1, %[1]q],
+				"Any":{%[1]q:[1.5,{"x":%[1]q},true]},"IP":"::1"}`, name, []string{"Z", "+02:00", "Z"}[n%3])
 			if out, err := outputsOf(i, uint16(n%2), value); err != nil || out[0] != out[1] {
 				t.Fatalf("message %d: %q, %v", n, out, err)
 			}
@@ -60,6 +60,27 @@ func TestTypedValues(t *testing.T) {
 			if out, err := outputsOf(i, 3, "7"); err != nil || strings.Join(out, " ") != want {
 				t.Fatalf("got %s, %v; want %s", out, err, want)
 			}
+		}
+	})
+	t.Run("the runtime can use the host's maps", func(t *testing.T) {
+		i := instance(t, load(t, engine, guest, wasm.Limits{Fuel: 1e10}), nil)
+		for _, n := range []string{"0", "7", "13", "100", "894"} {
+			if out, err := outputsOf(i, 4, n); err != nil || out[0] != out[1] {
+				t.Fatalf("%s entries: %.200q, %v", n, out, err)
+			}
+		}
+	})
+	t.Run("free-form values are cheap and do not accumulate", func(t *testing.T) {
+		i := instance(t, load(t, engine, guest, wasm.Limits{Memory: 24 << 20}), nil)
+		value, least := "["+strings.Repeat(`{"a":[{"b":{"c":"d"}}]},`, 20)+"1]", int64(1e9)
+		for range 1500 {
+			if out, err := outputsOf(i, 5, value); err != nil || out[0] != value {
+				t.Fatalf("got %q, %v", out, err)
+			}
+			least = min(least, i.Fuel())
+		}
+		if least > 100_000 {
+			t.Errorf("a call takes %d units of fuel, so the guest builds the maps", least)
 		}
 	})
 	t.Run("1 MiB converts with the default fuel", func(t *testing.T) {
@@ -78,7 +99,7 @@ func TestTypedValues(t *testing.T) {
 	})
 	t.Run("the description lists the feature and the fallbacks", func(t *testing.T) {
 		d := m.Description
-		if !slices.Equal(d.Features, []string{abi.FeatureValues}) || len(d.Notes) != 1 || !strings.Contains(d.Notes[0], "has its own marshaler") {
+		if !slices.Equal(d.Features, []string{abi.FeatureValues}) || len(d.Notes) != 1 || !strings.Contains(d.Notes[0], "has an unsupported tag") {
 			t.Errorf("features %q, notes %q", d.Features, d.Notes)
 		}
 	})

@@ -21,6 +21,8 @@ const (
 const (
 	// maxDepth limits the host's recursion. The guest converts deeper values itself.
 	maxDepth = 100
+	// longText is the length above which it pays to refill pools before they run out.
+	longText = 1024
 	// maxLayoutBytes limits the layouts of one instance, which take about 30 times as much when
 	// parsed. The guest converts further types itself.
 	maxLayoutBytes = 256 << 10
@@ -45,8 +47,12 @@ type Converter struct {
 	Memory []byte
 	// Fuel is the budget of a call, which subtracts what it spends.
 	Fuel int64
+	// NativeHash replaces the hash function of the guest's maps, for tests in which native code
+	// is the guest.
+	NativeHash func(key []byte, integer bool, seed uint64) uint64
 
-	layouts     map[uint64]*layout // by address
+	layouts     map[uint64]*layout    // by address
+	byGoType    map[uint64]*valueType // roots of layouts, for the values of interfaces
 	layoutBytes uint64
 	layout      *layout // of the current call
 	previous    *layout
@@ -55,7 +61,23 @@ type Converter struct {
 	// measure how much each pool needs.
 	short bool
 
-	scratch [256]byte // for short strings with escapes
+	scratch [256]byte        // for short strings with escapes
+	sink    [stringSize]byte // receives the stores of a call that is short
+	counts  []memberCount
+	sorter  sorter
+	spliced []byte
+	cache   *cache
+}
+
+// maxScratch limits the elements of a buffer that is kept between calls.
+const maxScratch = 16 << 10
+
+// reuse empties a buffer for the next call.
+func reuse[T any](b []T) []T {
+	if cap(b) > maxScratch {
+		return nil
+	}
+	return b[:0]
 }
 
 // Decode parses the size bytes at src into the zeroed value at dst. It returns the number of
@@ -65,29 +87,63 @@ func (c *Converter) Decode(layout, src, size, dst uint64) (result int, err error
 	if !c.begin(layout) {
 		return abi.ValueDeclined, nil
 	}
-	c.readPools()
-	d := decoder{c, c.bytes(src, size)}
-	c.spend(costByte * len(d.src))
-	if end := d.value(&c.layout.types[0], dst, d.src.space(0)); end < 0 || d.src.space(end) != len(d.src) {
-		return c.writePools(abi.ValueDeclined), nil
+	c.readPools(0, len(c.layout.pools))
+	if size > longText && c.layout.extended && c.likelyShort() {
+		return abi.ValueShort, nil
 	}
-	patches := &c.layout.pools[abi.PoolPatches]
-	return c.writePools(int((patches.next - patches.start) / abi.PatchSize)), nil
+	c.spend(costByte * len(c.bytes(src, size)))
+	d := decoder{Converter: c, src: c.Memory[src : src+size : len(c.Memory)], origin: dst}
+	if c.layout.state {
+		d.memo = c.recall(d.src)
+	}
+	result = abi.ValueDeclined
+	if end := d.value(&c.layout.types[0], dst, d.src.space(0)); end >= 0 && d.src.space(end) == len(d.src) {
+		result = c.patchCount()
+	}
+	if d.memo != nil {
+		c.decoded(d.memo, result >= 0)
+	}
+	if len(c.counts) > 0 {
+		c.counts = reuse(c.counts)
+	}
+	return c.writePools(0, len(c.layout.pools), result), nil
+}
+
+// likelyShort reports whether a pool has less left than the previous call needed.
+func (c *Converter) likelyShort() bool {
+	for i, p := range c.layout.pools {
+		if c.word(c.layout.table+uint64(i)*abi.PoolSize+16) > p.end-p.next {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Converter) patchCount() int {
+	p := &c.layout.pools[abi.PoolPatches]
+	return int((p.next - p.start) / abi.PatchSize)
 }
 
 // Encode writes the value at src into the size bytes at out. If entries is not 0, src holds the
-// entries of a map whose type has the index entries-1. Encode returns the length of the text,
-// abi.ValueDeclined, abi.ValueShort or abi.ValueFull. After an error the guest must be discarded.
+// entries of a map whose type has the index entries-1, or the parts for abi.ValueSplice. Encode
+// returns the length of the text, abi.ValueDeclined, abi.ValueShort or abi.ValueFull.
+// After an error the guest must be discarded.
 func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, err error) {
 	defer catch(&err)
 	if !c.begin(layout) {
 		return abi.ValueDeclined, nil
 	}
 	if c.layout.patches {
-		c.readPools()
+		c.readPools(abi.PoolPatches, 1)
 	}
-	e := encoder{Converter: c, out: c.bytes(out, size)}
+	e := encoder{Converter: c, out: c.bytes(out, size), origin: src}
 	switch {
+	case entries == 0 && c.layout.recent.encodes > 0:
+		e.state(src)
+	case int32(entries) == abi.ValueSplice:
+		if e.splice(src); e.failure == 0 && c.layout.recent.unfinished {
+			e.refile()
+		}
 	case entries == 0:
 		e.value(&c.layout.types[0], src, false)
 	case entries <= uint64(len(c.layout.types)):
@@ -97,7 +153,7 @@ func (c *Converter) Encode(layout, entries, src, out, size uint64) (result int, 
 	}
 	c.spend(costByte * e.n)
 	if result = cmp.Or(e.failure, e.n); c.layout.patches {
-		result = c.writePools(result)
+		result = c.writePools(abi.PoolPatches, 1, result)
 	}
 	return result, nil
 }
@@ -127,9 +183,9 @@ func (c *Converter) begin(address uint64) bool {
 	return c.layout != nil
 }
 
-func (c *Converter) readPools() {
-	pools := c.layout.pools
-	table := c.bytes(c.layout.table, uint64(len(pools))*abi.PoolSize)
+func (c *Converter) readPools(first, n int) {
+	pools := c.layout.pools[first:][:n]
+	table := c.bytes(c.layout.table+uint64(first)*abi.PoolSize, uint64(len(pools))*abi.PoolSize)
 	c.spend(len(table))
 	for i := range pools {
 		p, entry := &pools[i], table[i*abi.PoolSize:][:abi.PoolSize]
@@ -138,15 +194,19 @@ func (c *Converter) readPools() {
 }
 
 // writePools reports to the guest how much of each pool is used, and returns the call's result.
-func (c *Converter) writePools(result int) int {
+func (c *Converter) writePools(first, n, result int) int {
 	table := c.Memory[c.layout.table:]
-	for i := range c.layout.pools {
+	for i := first; i < first+n; i++ {
 		p, entry := &c.layout.pools[i], table[i*abi.PoolSize:][:abi.PoolSize]
 		le.PutUint64(entry, min(p.next, p.end))
 		le.PutUint64(entry[16:], p.next-p.start)
 	}
 	if c.short && result >= 0 {
-		return abi.ValueShort
+		result = abi.ValueShort
+	}
+	if p := &c.layout.pools[abi.PoolPatches]; result < 0 && p.start < min(p.next, p.end) {
+		// The guest's garbage collector has not seen these pointers, so they could dangle later.
+		clear(c.bytes(p.start, min(p.next, p.end)-p.start))
 	}
 	return result
 }
@@ -154,17 +214,24 @@ func (c *Converter) writePools(result int) int {
 func (c *Converter) register(address uint64) *layout {
 	format, types, pools, length := c.load(address, 4), c.load(address+4, 4), c.load(address+8, 4), c.load(address+12, 4)
 	size := abi.LayoutHeader + pools*abi.PoolSize + length
-	if format != abi.FormatJSON || types > abi.MaxLayoutTypes || c.layoutBytes+size > maxLayoutBytes {
+	if format > abi.FormatGoJSON || types > abi.MaxLayoutTypes || c.layoutBytes+size > maxLayoutBytes {
 		return nil
 	}
 	if types == 0 || pools <= abi.PoolPatches {
 		panic(fault{errLayout})
 	}
+	require(types <= length)
 	c.spend(costLayoutByte * int(size))
 	l := &layout{types: make([]valueType, types), pools: make([]pool, pools), table: address + abi.LayoutHeader, utc: c.word(address + 16)}
 	l.parse(c.bytes(address+size-length, length))
 	if c.layouts == nil {
-		c.layouts = map[uint64]*layout{}
+		c.layouts, c.byGoType = map[uint64]*layout{}, map[uint64]*valueType{}
+	}
+	if !l.guest {
+		c.byGoType[l.types[0].address] = &l.types[0]
+	}
+	if l.state {
+		c.spend(costValue * l.findShapes())
 	}
 	c.layouts[address], c.layoutBytes = l, c.layoutBytes+size
 	return l
@@ -213,6 +280,14 @@ func (c *Converter) store(at, size, v uint64) {
 	}
 }
 
+// target returns where to store up to 16 bytes.
+func (c *Converter) target(at, size uint64) []byte {
+	if c.short {
+		return c.sink[:size]
+	}
+	return c.bytes(at, size)
+}
+
 func (c *Converter) storeWords(at uint64, words ...uint64) {
 	if !c.short {
 		b := c.bytes(at, 8*uint64(len(words)))
@@ -231,12 +306,8 @@ func (c *Converter) allocate(p *pool, size uint64) uint64 {
 }
 
 // patch asks the guest to convert the value at an address.
-func (c *Converter) patch(t *valueType, addressable bool, at, data, values, n uint64) {
-	head := t.index
-	if addressable {
-		head |= 1 << 32
-	}
-	c.storeWords(c.allocate(&c.layout.pools[abi.PoolPatches], abi.PatchSize), head, at, data, values, n)
+func (c *Converter) patch(t *valueType, flags, at, data, values, n uint64) {
+	c.storeWords(c.allocate(&c.layout.pools[abi.PoolPatches], abi.PatchSize), t.index|flags<<32, at, data, values, n)
 }
 
 // view returns b as a string without copying. The string must not outlive the call.

@@ -2,9 +2,8 @@ package values
 
 import (
 	"encoding/base64"
-	"math"
-	"strconv"
-	"time"
+	"math/bits"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/sdk/abi"
@@ -17,15 +16,19 @@ const stringSize = 16
 // index of its text, and return the index after the text, or declined.
 type decoder struct {
 	*Converter
-	src text
+	src     text   // its capacity extends to the end of memory, so that words can be read past its end
+	counted int    // index in counts of the next collection
+	memo    *memo  // nil inside a collection
+	origin  uint64 // see follow
+	nested  bool   // inside a collection
 }
 
 func (d *decoder) value(t *valueType, at uint64, i int) int {
 	d.spend(costValue)
-	if d.src.at(i) == 'n' && t.kind != abi.ValueOpaque {
+	if d.src.at(i) == 'n' && t.decodeAs != abi.ValueOpaque && t.decodeAs != abi.ValueRaw {
 		return d.src.literal(i, "null")
 	}
-	switch t.kind {
+	switch t.decodeAs {
 	case abi.ValueString:
 		return d.string(at, i)
 	case abi.ValueInt, abi.ValueUint:
@@ -44,6 +47,14 @@ func (d *decoder) value(t *valueType, at uint64, i int) int {
 		return d.time(t, at, i)
 	case abi.ValueOpaque:
 		return d.opaque(t, at, i)
+	case asText:
+		content, end := d.unquote(i)
+		d.patch(t, 1, at, d.keep(content), 0, uint64(len(content)))
+		return end
+	case abi.ValueRaw:
+		return d.raw(at, i)
+	case abi.ValueNumber:
+		return d.numberText(at, i)
 	}
 	if d.depth++; d.depth > maxDepth {
 		return declined
@@ -52,15 +63,17 @@ func (d *decoder) value(t *valueType, at uint64, i int) int {
 	case abi.ValueStruct:
 		i = d.object(t, at, i)
 	case abi.ValuePointer:
-		target := d.allocate(t.pool, t.elem.size)
+		target, origin := d.allocate(t.pool, t.elem.size), d.origin
 		d.store(at, 8, target)
+		d.origin = follow(origin, at, target)
 		i = d.value(t.elem, target, i)
+		d.origin = origin
 	case abi.ValueArray:
 		i = d.array(t, at, i)
-	case abi.ValueSlice:
-		i = d.collection(t, at, i, '[')
-	case abi.ValueMap:
-		i = d.collection(t, at, i, '{')
+	case abi.ValueAny:
+		i = d.any(t.dynamic, at, i)
+	default:
+		i = d.collection(t, at, i)
 	}
 	d.depth--
 	return i
@@ -68,48 +81,89 @@ func (d *decoder) value(t *valueType, at uint64, i int) int {
 
 func (d *decoder) object(t *valueType, at uint64, i int) int {
 	var seen [abi.MaxStructFields / 64]uint64
-	s, expected, more := d.src, 0, false
-	for i, more = s.open(i, '{'); more; i, more = s.next(i, '{') {
+	s, expected, more := d.src, 0, true
+	if s.at(i) == '{' && s.at(i+1) == '"' {
+		i++
+	} else {
+		i, more = s.open(i, '{')
+	}
+	for more {
 		// Producers usually write fields in the order of their declaration.
 		n, start := expected, declined
 		if n < len(t.fields) {
-			if f := &t.fields[n]; len(f.label) > shortBytes || i+shortBytes > len(s) {
+			if f := &t.fields[n]; len(f.label) > shortBytes || i+shortBytes > cap(s) {
 				start = s.literal(i, f.label)
-			} else if b := s[i : i+shortBytes]; le.Uint64(b)&f.mask[0] == f.words[0] && le.Uint64(b[8:])&f.mask[1] == f.words[1] {
+			} else if wordAt(s, i)&f.mask[0] == f.words[0] && wordAt(s, i+8)&f.mask[1] == f.words[1] {
 				start = i + len(f.label)
 			}
-			start = s.space(start)
 		}
 		if start < 0 {
-			if n, start = d.lookup(t, i); n < 0 {
-				i, _ = d.skip(start)
-				continue
+			n, start = d.lookup(t, i)
+		}
+		if start = s.space(start); n < 0 {
+			i = d.skip(start)
+		} else {
+			word, bit := &seen[uint8(n)/64], uint64(1)<<(uint(n)%64)
+			if *word&bit != 0 {
+				return declined // encoding/json merges a repeated field into the earlier value
 			}
+			*word, expected = *word|bit, n+1
+			switch f := &t.fields[n]; { // the most common kinds skip a call (BenchmarkOrders)
+			case f.decodeAs == abi.ValueString && s.at(start) != 'n':
+				i = d.string(at+f.offset, start)
+			case f.decodeAs == abi.ValueInt && s.at(start) != 'n':
+				i = d.integer(f.typ, at+f.offset, start)
+			case f.decodeAs == asSpecialField:
+				i = d.specialField(f, at, start)
+			default:
+				i = d.value(f.typ, at+f.offset, start)
+			}
+			d.Fuel -= costValue
 		}
-		word, bit := &seen[uint(n)/64], uint64(1)<<(uint(n)%64)
-		if *word&bit != 0 {
-			return declined // encoding/json merges a repeated field into the earlier value
-		}
-		*word, expected = *word|bit, n+1
-		switch f := &t.fields[n]; {
-		case s.at(start) == 'n':
-			i = d.value(f.typ, at+f.offset, start)
-		case f.flags&abi.FieldQuoted != 0:
-			i = s.literal(d.value(f.typ, at+f.offset, s.literal(start, `"`)), `"`)
-		case f.typ.kind == abi.ValueString: // the most common kinds skip a call (BenchmarkOrders)
-			i = d.string(at+f.offset, start)
-		case f.typ.kind == abi.ValueInt:
-			i = d.integer(f.typ, at+f.offset, start)
+		switch {
+		case s.tight(i, ','):
+			i++
+		case s.at(i) == '}':
+			return i + 1
 		default:
-			i = d.value(f.typ, at+f.offset, start)
+			i, more = s.next(i, '{')
 		}
-		d.Fuel -= costValue
 	}
 	return i
 }
 
+// specialField decodes a field that is quoted, or promoted through embedded pointers.
+func (d *decoder) specialField(f *field, at uint64, i int) int {
+	if f.flags&abi.FieldEncodeOnly != 0 {
+		return declined
+	}
+	d.spend(costValue * len(f.via))
+	for _, step := range f.via {
+		pointer := d.target(at+step.offset, 8)
+		if at = le.Uint64(pointer); at == 0 || d.short {
+			if at = d.allocate(step.typ.pool, step.typ.elem.size); !d.short {
+				le.PutUint64(pointer, at)
+			}
+		}
+	}
+	if f.flags&abi.FieldQuoted == 0 || d.src.at(i) == 'n' {
+		return d.value(f.typ, at+f.offset, i)
+	}
+	return d.src.literal(d.value(f.typ, at+f.offset, d.src.literal(i, `"`)), `"`)
+}
+
 // lookup reads a member's name. It returns the index of its field, or -1, and that of its value.
 func (d *decoder) lookup(t *valueType, i int) (field, value int) {
+	if end, plain := d.src.string(i); plain && d.src.at(end) == ':' {
+		name := view(d.src[i+1 : end-1])
+		if field = int(*t.bucketOf(name)) - 1; field >= -1 {
+			d.spend(costValue)
+			if field >= 0 && name != t.fields[field].name && !strings.EqualFold(name, t.fields[field].name) {
+				field = -1
+			}
+			return field, end + 1
+		}
+	}
 	name, end := d.unquote(i)
 	d.spend(2*costValue + 2*costByte*len(name))
 	field, ok := t.exact[string(name)]
@@ -122,10 +176,10 @@ func (d *decoder) lookup(t *valueType, i int) (field, value int) {
 	return field, d.src.colon(end)
 }
 
-func (d *decoder) skip(i int) (end int, members uint64) {
-	end, members = d.src.skip(i, d.depth)
+func (d *decoder) skip(i int) int {
+	end, _ := d.src.skip(i, d.depth)
 	d.spend(2 * costByte * max(end-i, 0))
-	return end, members
+	return end
 }
 
 func (d *decoder) array(t *valueType, at uint64, i int) int {
@@ -134,47 +188,9 @@ func (d *decoder) array(t *valueType, at uint64, i int) int {
 		if n < t.count {
 			i = d.value(t.elem, at+n*t.elem.size, i)
 		} else {
-			i, _ = d.skip(i)
+			i = d.skip(i)
 		}
 		n++
-	}
-	return i
-}
-
-// collection decodes a slice, or the keys and values of a map, into consecutive pool memory.
-func (d *decoder) collection(t *valueType, at uint64, i int, bracket byte) int {
-	keys, elements := t.keys.next, t.pool.next
-	reserve := func(n uint64) {
-		if d.allocate(t.pool, n*t.elem.size); bracket == '{' {
-			d.allocate(t.keys, n*stringSize)
-		}
-	}
-	recursive := t.count != 0
-	if recursive { // an element may allocate from the same pool
-		end, n := d.skip(i)
-		if end < 0 {
-			return declined
-		}
-		reserve(n)
-	}
-	n, more := uint64(0), false
-	for i, more = d.src.open(i, bracket); more; i, more = d.src.next(i, bracket) {
-		if !recursive {
-			reserve(1)
-		}
-		if bracket == '{' {
-			i = d.src.colon(d.string(keys+n*stringSize, i))
-		}
-		i = d.value(t.elem, elements+n*t.elem.size, i)
-		n++
-	}
-	if n == 0 {
-		keys, elements = d.layout.table, d.layout.table // any valid address: empty, but not nil
-	}
-	if bracket == '{' {
-		d.patch(t, true, at, keys, elements, n)
-	} else {
-		d.storeWords(at, elements, n, n)
 	}
 	return i
 }
@@ -189,10 +205,15 @@ func (d *decoder) unquote(i int) (content []byte, end int) {
 		return content, end
 	}
 	d.spend(costSlowByte * len(content))
+	return unescape(d.scratch[:0], content), end
+}
+
+// unescape appends the content of a valid JSON string.
+func unescape(b, content []byte) []byte {
 	if !utf8.Valid(content) {
 		content = []byte(string([]rune(view(content)))) // each invalid byte becomes U+FFFD
 	}
-	return appendUnescaped(d.scratch[:0], content), end
+	return appendUnescaped(b, content)
 }
 
 // keep copies b into the guest's byte pool and returns its address.
@@ -208,16 +229,22 @@ func (d *decoder) keep(b []byte) uint64 {
 }
 
 func (d *decoder) string(at uint64, i int) int {
-	// A short ASCII string is copied as a fixed block. The byte pool need not stay zeroed.
-	if s, p := d.src, &d.layout.pools[abi.PoolBytes]; s.at(i) == '"' && i+shortBytes < len(s) && p.next+shortBytes <= p.end && !d.short {
-		block := (*[shortBytes]byte)(s[i+1:])
-		if n := text(block[:]).plain(0); n < shortBytes && block[n] == '"' {
-			*(*[shortBytes]byte)(d.bytes(p.next, shortBytes)) = *block
-			header := d.bytes(at, stringSize)
-			le.PutUint64(header, p.next)
-			le.PutUint64(header[8:], uint64(n))
-			p.next += uint64(n)
-			return i + n + 2
+	// An ASCII string is copied while it is scanned. The byte pool need not stay zeroed.
+	if s, p := d.src, &d.layout.pools[abi.PoolBytes]; s.at(i) == '"' && !d.short && p.next < p.end && p.end <= uint64(len(d.Memory)) {
+		free := d.Memory[p.next:p.end]
+		for n, last := 0, min(len(free)-8, cap(s)-i-9, len(s)-i); n <= last; n += 8 {
+			w := wordAt(s, i+1+n)
+			putWordAt(free, n, w)
+			if m := special(w); m != 0 {
+				if n += bits.TrailingZeros64(m) / 8; s.at(i+1+n) != '"' || n == 0 {
+					break
+				}
+				header := d.bytes(at, stringSize)
+				putWordAt(header, 0, p.next)
+				putWordAt(header, 8, uint64(n))
+				p.next += uint64(n)
+				return i + n + 2
+			}
 		}
 	}
 	content, end := d.unquote(i)
@@ -235,71 +262,18 @@ func (d *decoder) base64(at uint64, i int) int {
 	return end
 }
 
-// integer stops at a fraction or an exponent, which the caller then declines.
-func (d *decoder) integer(t *valueType, at uint64, i int) int {
-	limit := uint64(math.MaxUint64) >> (64 - 8*t.size)
-	negative := false
-	if t.kind == abi.ValueInt {
-		if limit >>= 1; d.src.at(i) == '-' {
-			negative, limit, i = true, limit+1, i+1
-		}
-	}
-	end, n := d.src.digits(i)
-	if end < 0 || n > limit || d.src[i] == '0' && end > i+1 {
-		return declined
-	}
-	if end-i > 19 {
-		if _, err := strconv.ParseUint(view(d.src[i:end]), 10, 64); err != nil {
-			return declined
-		}
-	}
-	if negative {
-		n = -n
-	}
-	d.store(at, t.size, n)
-	return end
-}
-
-func (d *decoder) float(t *valueType, at uint64, i int) int {
-	end := d.src.number(i)
-	if end < 0 {
-		return declined
-	}
-	f, err := strconv.ParseFloat(view(d.src[i:end]), int(8*t.size))
-	if err != nil {
-		return declined
-	}
-	d.spend(costValue)
-	if end-i > 24 || math.Abs(f) < 1e-300 && end-i > 5 {
-		d.spend(100 * costSlowValue) // strconv may need arbitrary precision
-	}
-	if t.size == 4 {
-		d.store(at, 4, uint64(math.Float32bits(float32(f))))
-	} else {
-		d.store(at, 8, math.Float64bits(f))
-	}
-	return end
-}
-
-// time decodes a time in UTC. The guest decodes others, because it has to allocate their zone.
-func (d *decoder) time(t *valueType, at uint64, i int) int {
-	end, _ := d.src.string(i)
-	if end < 0 || d.src[end-2] != 'Z' {
-		return d.opaque(t, at, i)
-	}
-	d.spend(costSlowValue)
-	var parsed time.Time
-	if parsed.UnmarshalJSON(d.src[i:end]) != nil {
-		return declined
-	}
-	d.storeWords(at, uint64(parsed.Nanosecond()), uint64(parsed.Unix()-unixOfYear1))
-	return end
-}
-
 func (d *decoder) opaque(t *valueType, at uint64, i int) int {
-	end, _ := d.skip(i)
+	end := d.skip(i)
 	if end >= 0 {
-		d.patch(t, true, at, d.keep(d.src[i:end]), 0, uint64(end-i))
+		d.patch(t, 1, at, d.keep(d.src[i:end]), 0, uint64(end-i))
+	}
+	return end
+}
+
+func (d *decoder) raw(at uint64, i int) int {
+	end := d.skip(i)
+	if end >= 0 {
+		d.storeWords(at, d.keep(d.src[i:end]), uint64(end-i), uint64(end-i))
 	}
 	return end
 }

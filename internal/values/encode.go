@@ -1,29 +1,36 @@
 package values
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
-	"math"
-	"slices"
+	"math/bits"
 	"strconv"
-	"time"
 
 	"github.com/weir-run/weir/sdk/abi"
-)
-
-// A time.Time counts seconds from year 1, or from 1885 if it has a monotonic clock reading.
-const (
-	unixOfYear1 = -62135596800
-	unixOf1885  = -2682288000
 )
 
 // encoder writes a value in guest memory as JSON.
 type encoder struct {
 	*Converter
 	out     []byte
-	n       int // bytes written
-	failure int // 0, abi.ValueDeclined or abi.ValueFull
+	n       int    // bytes written
+	failure int    // 0, abi.ValueDeclined or abi.ValueFull
+	memo    *memo  // nil inside a collection
+	origin  uint64 // see follow
+	matched int    // bytes of the text that belong to unchanged elements
+	foreign bool   // the current type belongs to another layout
+}
+
+// leave asks the guest to encode a value. label is not 0 if the guest may omit the field.
+func (e *encoder) leave(t *valueType, at uint64, addressable bool, label int) {
+	if e.foreign {
+		e.failure = abi.ValueDeclined
+		return
+	}
+	flags := uint64(label) << abi.PatchLabelShift
+	if addressable {
+		flags |= 1
+	}
+	e.patch(t, flags, at, 0, 0, uint64(e.n))
 }
 
 // room reports whether size more bytes fit.
@@ -63,46 +70,56 @@ func (e *encoder) appended(b []byte) {
 // the guest may call a marshaler that has a pointer receiver.
 func (e *encoder) value(t *valueType, at uint64, addressable bool) {
 	e.spend(costValue)
-	switch t.kind {
+	kind := t.encodeAs
+	if kind == asPointerMethod && !addressable {
+		kind = t.kind
+	}
+	switch kind {
 	case abi.ValueString:
 		e.string(e.content(at))
-	case abi.ValueInt:
-		shift := 64 - 8*t.size
-		e.appended(strconv.AppendInt(e.tail(), int64(e.load(at, t.size)<<shift)>>shift, 10))
-	case abi.ValueUint:
-		e.appended(strconv.AppendUint(e.tail(), e.load(at, t.size), 10))
+	case abi.ValueInt, abi.ValueUint:
+		e.integer(t, at)
+	case abi.ValueNumber:
+		e.numberText(e.content(at))
 	case abi.ValueBool:
 		e.write(strconv.FormatBool(e.load(at, 1) != 0))
 	case abi.ValueFloat:
 		e.float(t, at)
 	case abi.ValueTime:
 		e.time(t, at)
-	case abi.ValueOpaque:
-		e.patch(t, addressable, at, 0, 0, uint64(e.n))
+	case abi.ValueOpaque, asPointerMethod:
+		e.leave(t, at, addressable, 0)
 	default:
 		if e.depth++; e.depth > maxDepth {
 			e.failure = abi.ValueDeclined
-			return
+		} else if kind == abi.ValueStruct {
+			e.object(t, at, addressable)
+		} else {
+			e.composite(t, at, addressable)
 		}
-		e.composite(t, at, addressable)
 		e.depth--
 	}
 }
 
 func (e *encoder) composite(t *valueType, at uint64, addressable bool) {
 	switch {
-	case t.kind == abi.ValueStruct:
-		e.object(t, at, addressable)
 	case t.kind == abi.ValueArray:
 		e.elements(t.elem, at, t.count, addressable)
 	case e.word(at) == 0:
 		e.write("null")
 	case t.kind == abi.ValuePointer:
+		origin := e.origin
+		e.origin = follow(origin, at, e.word(at))
 		e.value(t.elem, e.word(at), true)
-	case t.kind == abi.ValueSlice:
-		e.elements(t.elem, e.word(at), e.word(at+8), true)
+		e.origin = origin
+	case t.kind == abi.ValueSlice, t.kind == abi.ValueGoMap:
+		e.collection(t, at)
+	case t.kind == abi.ValueAny:
+		e.any(t, at)
+	case t.kind == abi.ValueRaw:
+		e.compact(e.content(at))
 	case t.kind == abi.ValueMap:
-		e.patch(t, false, at, 0, 0, uint64(e.n))
+		e.leave(t, at, false, 0)
 	case t.kind == abi.ValueBytes:
 		if b := e.content(at); e.room(base64.StdEncoding.EncodedLen(len(b)) + 2) {
 			e.byte('"')
@@ -117,30 +134,66 @@ func (e *encoder) object(t *valueType, at uint64, addressable bool) {
 	separator := byte('{')
 	for i := 0; i < len(t.fields) && e.failure == 0; i++ {
 		f := &t.fields[i]
+		if f.encodeAs == asSpecialField {
+			if e.specialField(f, at, addressable, separator) {
+				separator = ','
+			}
+			continue
+		}
 		if f.omitSize > 0 && e.omitted(f, at) {
 			continue
 		}
 		if out := e.out[e.n:]; len(f.label) <= shortBytes && len(out) > shortBytes {
 			out[0] = separator
-			le.PutUint64(out[1:], f.words[0])
-			le.PutUint64(out[9:], f.words[1])
+			putWordAt(out, 1, f.words[0])
+			putWordAt(out, 9, f.words[1])
 			e.n += 1 + len(f.label)
 		} else {
 			e.byte(separator)
 			e.write(f.label)
 		}
-		if separator = ','; f.flags&abi.FieldQuoted == 0 {
+		switch separator = ','; f.encodeAs { // the most common kinds skip a call (BenchmarkOrders)
+		case abi.ValueString:
+			e.string(e.content(at + f.offset))
+		case abi.ValueInt:
+			e.integer(f.typ, at+f.offset)
+		default:
 			e.value(f.typ, at+f.offset, addressable)
-			continue
 		}
-		e.byte('"')
-		e.value(f.typ, at+f.offset, addressable)
-		e.byte('"')
 	}
 	if separator == '{' {
 		e.byte('{')
 	}
 	e.byte('}')
+}
+
+// specialField writes a field with any options, and reports false if it is omitted.
+func (e *encoder) specialField(f *field, at uint64, addressable bool, separator byte) bool {
+	e.spend(costValue*len(f.via) + costByte*len(f.zeroMask))
+	for _, step := range f.via {
+		if at, addressable = e.word(at+step.offset), true; at == 0 {
+			return false
+		}
+	}
+	var set byte
+	for i, b := range e.bytes(at+f.offset, uint64(len(f.zeroMask))) {
+		set |= b & f.zeroMask[i]
+	}
+	if f.zeroMask != "" && set == 0 || f.omitSize > 0 && e.omitted(f, at) {
+		return false
+	}
+	e.byte(separator)
+	switch e.write(f.label); {
+	case f.flags&abi.FieldAskZero != 0:
+		e.leave(f.typ, at+f.offset, addressable, len(f.label))
+	case f.flags&abi.FieldQuoted == 0, f.typ.kind == abi.ValuePointer && e.word(at+f.offset) == 0:
+		e.value(f.typ, at+f.offset, addressable)
+	default:
+		e.byte('"')
+		e.value(f.typ, at+f.offset, addressable)
+		e.byte('"')
+	}
+	return true
 }
 
 func (e *encoder) omitted(f *field, at uint64) bool {
@@ -167,41 +220,33 @@ func (e *encoder) elements(t *valueType, at, n uint64, addressable bool) {
 	e.byte(']')
 }
 
-// entries writes a map, sorted by key, from the addresses of its keys and values and their number.
-func (e *encoder) entries(t *valueType, at uint64) {
-	keys, values, n := e.word(at), e.word(at+8), e.load(at+16, 4)
-	e.bytes(keys, n*stringSize) // bounds n
-	e.spend(costValue * int(n))
-	order := make([]uint32, n)
-	for i := range order {
-		order[i] = uint32(i)
-	}
-	key := func(i uint32) []byte { return e.content(keys + uint64(i)*stringSize) }
-	slices.SortFunc(order, func(a, b uint32) int {
-		e.spend(costValue + len(key(a))/4)
-		return bytes.Compare(key(a), key(b))
-	})
-	e.byte('{')
-	for i := 0; i < len(order) && e.failure == 0; i++ {
-		if i > 0 {
-			e.byte(',')
-		}
-		e.string(key(order[i]))
-		e.byte(':')
-		e.value(t.elem, values+uint64(order[i])*t.elem.size, false)
-	}
-	e.byte('}')
-}
-
-// content returns the bytes of the string or byte slice at an address.
-func (e *encoder) content(at uint64) []byte {
-	header := e.bytes(at, stringSize)
-	return e.bytes(le.Uint64(header), le.Uint64(header[8:]))
+// content returns the bytes of the string or byte slice at an address. Their capacity extends to
+// the end of memory, so that they can be read as words.
+func (c *Converter) content(at uint64) []byte {
+	header := c.bytes(at, stringSize)
+	from, size := wordAt(header, 0), wordAt(header, 8)
+	c.bytes(from, size)
+	return c.Memory[from : from+size : len(c.Memory)]
 }
 
 func (e *encoder) string(s []byte) {
 	if !e.room(len(s) + 2) {
 		return
+	}
+	if out := e.out[e.n:]; len(s) > 0 && len(s)+8 <= cap(s) && len(s)+9 <= len(out) {
+		for i := 0; ; i += 8 {
+			w := wordAt(s, i)
+			putWordAt(out, 1+i, w)
+			m := special(w) | ((w|2*ones)^'>'*ones-ones)&highs | (w^'&'*ones-ones)&highs // and <, >, &
+			if i+bits.TrailingZeros64(m)/8 >= len(s) {
+				out[0], out[1+len(s)] = '"', '"'
+				e.n += len(s) + 2
+				return
+			}
+			if m != 0 {
+				break
+			}
+		}
 	}
 	out := e.out[e.n+1:][:len(s)]
 	for i, c := range s {
@@ -217,54 +262,4 @@ func (e *encoder) string(s []byte) {
 	}
 	e.out[e.n], e.out[e.n+len(s)+1] = '"', '"'
 	e.n += len(s) + 2
-}
-
-// marshal leaves a float with an exponent to the host's encoding/json.
-func (e *encoder) marshal(v any) {
-	e.spend(costSlowValue)
-	b, err := json.Marshal(v)
-	if e.write(view(b)); err != nil {
-		e.failure = abi.ValueDeclined
-	}
-}
-
-func (e *encoder) float(t *valueType, at uint64) {
-	raw := e.load(at, t.size)
-	f := math.Float64frombits(raw)
-	if t.size == 4 {
-		f = float64(math.Float32frombits(uint32(raw)))
-	}
-	switch abs := math.Abs(f); {
-	case abs == 0 || abs > 1e-5 && abs < 1e20: // written without an exponent
-		e.spend(4 * costValue)
-		e.appended(strconv.AppendFloat(e.tail(), f, 'f', -1, int(8*t.size)))
-	case t.size == 4:
-		e.marshal(float32(f))
-	default:
-		e.marshal(f)
-	}
-}
-
-// instant reads a time.Time without its zone.
-func (e *encoder) instant(at uint64) time.Time {
-	const nanoBits = 30
-	wall, seconds := e.word(at), int64(e.word(at+8))+unixOfYear1
-	if wall>>63 != 0 {
-		seconds = int64(wall<<1>>(nanoBits+1)) + unixOf1885
-	}
-	return time.Unix(seconds, int64(wall&(1<<nanoBits-1))).UTC()
-}
-
-func (e *encoder) time(t *valueType, at uint64) {
-	if zone := e.word(at + 16); zone != 0 && zone != e.layout.utc {
-		e.patch(t, true, at, 0, 0, uint64(e.n))
-		return
-	}
-	e.spend(costSlowValue)
-	e.byte('"')
-	b, err := e.instant(at).AppendText(e.tail())
-	e.appended(b)
-	if e.byte('"'); err != nil {
-		e.failure = abi.ValueDeclined
-	}
 }

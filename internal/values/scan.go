@@ -3,6 +3,7 @@ package values
 import (
 	"math/bits"
 	"strings"
+	"unsafe"
 )
 
 // text is JSON input. Its methods take the index of a token and return the index after it, or
@@ -34,13 +35,29 @@ func (s text) literal(i int, want string) int {
 	return declined
 }
 
+const ones, highs = 0x0101010101010101, 0x8080808080808080
+
+// wordAt reads 8 bytes. The caller has checked that they are within the capacity of b.
+func wordAt(b []byte, i int) uint64 {
+	return le.Uint64((*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(b)), i))[:])
+}
+
+// putWordAt writes 8 bytes. The caller has checked that they are within b.
+func putWordAt(b []byte, i int, w uint64) {
+	le.PutUint64((*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(b)), i))[:], w)
+}
+
+// special sets the high bit of the first byte of w that is a quote, a backslash, a control
+// character or not ASCII. Higher bits are undefined.
+func special(w uint64) uint64 {
+	return (w | (w ^ 2*ones - '!'*ones) | (w ^ '\\'*ones - ones)) & highs
+}
+
 // plain skips printable ASCII other than quotes and backslashes, eight bytes at a time.
 func (s text) plain(i int) int {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
-	for ; i+8 <= len(s); i += 8 {
-		w := le.Uint64(s[i:])
-		if special := (w | (w - ' '*ones) | (w ^ '"'*ones - ones) | (w ^ '\\'*ones - ones)) & highs; special != 0 {
-			return i + bits.TrailingZeros64(special)/8
+	for ; i >= 0 && i+8 <= len(s); i += 8 {
+		if m := special(wordAt(s, i)); m != 0 {
+			return i + bits.TrailingZeros64(m)/8
 		}
 	}
 	for i < len(s) && s[i] >= ' ' && s[i] < 0x80 && s[i] != '"' && s[i] != '\\' {
@@ -54,7 +71,15 @@ func (s text) string(i int) (end int, plain bool) {
 	if s.at(i) != '"' {
 		return declined, false
 	}
-	if i = s.plain(i + 1); s.at(i) == '"' {
+	for i++; i+8 <= len(s); i += 8 { // as in plain, which is too large to be inlined
+		if m := special(wordAt(s, i)); m != 0 {
+			if i += bits.TrailingZeros64(m) / 8; s[i] == '"' {
+				return i + 1, true
+			}
+			break
+		}
+	}
+	if i = s.plain(i); s.at(i) == '"' {
 		return i + 1, true
 	}
 	for ; s.at(i) >= ' '; i = s.plain(i + 1) {
@@ -62,6 +87,9 @@ func (s text) string(i int) (end int, plain bool) {
 		case s[i] == '"':
 			return i + 1, false
 		case s[i] != '\\':
+			for s.at(i+1) >= 0x80 {
+				i++
+			}
 		case s.at(i+1) == 'u' && i+6 <= len(s) && strings.Trim(view(s[i+2:i+6]), "0123456789abcdefABCDEF") == "":
 			i += 5
 		case strings.IndexByte(escapeLetters, s.at(i+1)) >= 0:
@@ -128,6 +156,10 @@ func (s text) next(i int, bracket byte) (next int, more bool) {
 	return declined, false
 }
 
+// tight reports whether there is a separator at i with no space after it. Unlike next and colon,
+// it is inlined.
+func (s text) tight(i int, separator byte) bool { return s.at(i) == separator && s.at(i+1) > ' ' }
+
 // colon moves from the end of a name to its value.
 func (s text) colon(i int) int {
 	if i = s.space(i); s.at(i) != ':' {
@@ -152,12 +184,19 @@ func (s text) skip(i, depth int) (end int, members uint64) {
 			return declined, 0
 		}
 		more := false
-		for i, more = s.open(i, first); more; i, more = s.next(i, first) {
+		for i, more = s.open(i, first); more; {
 			if members++; first == '{' {
-				i, _ = s.string(i)
-				i = s.colon(i)
+				if i, _ = s.string(i); s.tight(i, ':') {
+					i++
+				} else {
+					i = s.colon(i)
+				}
 			}
-			i, _ = s.skip(i, depth+1)
+			if i, _ = s.skip(i, depth+1); s.tight(i, ',') {
+				i++
+			} else {
+				i, more = s.next(i, first)
+			}
 		}
 	default:
 		i = s.number(i)

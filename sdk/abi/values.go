@@ -53,3 +53,61 @@ const (
 	MaxLayoutTypes  = 4096
 	MaxStructFields = 256
 )
+
+// FormatGoJSON is FormatJSON for a layout whose extension the host must understand.
+const FormatGoJSON = 1
+
+// Kinds that need FormatGoJSON.
+const (
+	ValueAny    = ValueTime + 1 + iota // Go's empty interface
+	ValueGoMap                         // a map of Go 1.26, which the host builds and reads in place
+	ValueRaw                           // json.RawMessage
+	ValueNumber                        // json.Number
+)
+
+// LayoutState is the flag of a layout whose values are repeatedly decoded, changed and encoded.
+const LayoutState = 1
+
+// Flags of a type in a layout's extension.
+const (
+	TypeUnmarshalJSON  = 1 << iota // decoded by a patch with its text
+	TypeUnmarshalText              // decoded by a patch with the content of a string
+	TypeMarshal                    // encoded by a patch
+	TypeMarshalPointer             // encoded by a patch if it is addressable
+	TypePointerShaped              // an interface holds the value itself, not its address
+	TypeQuotedKeys                 // the keys of a ValueMap are decoded as their JSON text
+)
+
+// Flags of a struct field that need FormatGoJSON.
+const (
+	FieldAskZero    = FieldZeroTime << (1 + iota) // encoded by a patch, which may omit the field
+	FieldEncodeOnly                               // input that has the field is declined
+)
+
+// Offsets in the runtime block, which describes the guest's Go runtime.
+const (
+	RuntimeSeed    = 0  // for new maps
+	RuntimeHashKey = 8  // 3 words
+	RuntimeLocal   = 32 // address of the variable time.Local
+	RuntimeZones   = 40 // addresses of time zones, or 0, for offsets from -MaxZone to MaxZone steps
+)
+
+// The zones of the runtime block.
+const (
+	ZoneStep = 15 * 60 // seconds
+	MaxZone  = 14 * 4
+)
+
+// ValueSplice, as the entries of value_encode, inserts the parts that the guest has encoded.
+const ValueSplice = -1
+
+// Forms of a part for ValueSplice. The form replaces the low byte of a patch's flags.
+const (
+	PartVerbatim = iota
+	PartJSON     // to be validated and compacted
+	PartText     // to be quoted
+	PartOmitted  // the field's name is removed
+)
+
+// PatchLabelShift locates, in the flags of a patch for FieldAskZero, the length of `"name":`.
+const PatchLabelShift = 8

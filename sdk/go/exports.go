@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/sdk/go/internal/hostjson"
 )
 
 // module is the guest behind the exports, and description what it last told of itself, kept in reach of the collector.
@@ -52,6 +53,9 @@ func weirIn(size int32) int32 { return address(module.In(int(size))) }
 func weirOut(size int32) int32 { return address(module.Out(int(size))) }
 
 //go:wasmexport weir_batch
-func weirBatch(size int32) int32 { return int32(module.Batch(int(size))) }
+func weirBatch(size int32) int32 {
+	hostjson.BeginBatch()
+	return int32(module.Batch(int(size)))
+}
 
 func address(b []byte) int32 { return int32(uintptr(unsafe.Pointer(unsafe.SliceData(b)))) }

@@ -24,7 +24,7 @@ type jsonCodec[T any] struct{ host *hostjson.Codec }
 // A preparer is a codec with set-up that would keep its constructor from being inlined.
 type preparer interface{ prepare() any }
 
-func (jsonCodec[T]) prepare() any { return &jsonCodec[T]{hostCodec[T]()} }
+func (jsonCodec[T]) prepare() any { return &jsonCodec[T]{hostCodec[T]().ForState()} }
 
 func (jsonCodec[T]) Name() string { return "json" }
 
@@ -32,7 +32,7 @@ func (j jsonCodec[T]) Append(b []byte, v T) ([]byte, error) {
 	if n := j.host.Direct().Encode(b[len(b):], unsafe.Pointer(&v)); n >= 0 {
 		return b[:len(b)+int(n)], nil
 	}
-	return hostjson.Append(b, v)
+	return hostjson.Marshal(j.host, b, v)
 }
 
 func (j jsonCodec[T]) Parse(b []byte) (v T, err error) {
@@ -64,7 +64,7 @@ func (fn jsonHandler[T]) adapt() func(*Call, []byte) error {
 
 // json encodes v, or fails the invocation. The text is valid until the next call.
 func (c *Call) json(v any) ([]byte, bool) {
-	direct, p := hostjson.Recent(v)
+	direct, p := hostjson.Recent(&v)
 	if n := direct.Encode(c.text, p); n >= 0 {
 		return c.text[:n], true
 	}

@@ -46,7 +46,7 @@ func Bytes(name string) *Value[[]byte] { return State[[]byte](name, bytesCodec{}
 
 // JSON declares a state that stores a T as JSON.
 func JSON[T any](name string) *Value[T] {
-	host := hostCodec[T]()
+	host := hostCodec[T]().ForState()
 	v := State[T](name, &jsonCodec[T]{host})
 	v.direct = host.Direct()
 	return v

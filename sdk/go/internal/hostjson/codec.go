@@ -5,17 +5,12 @@ package hostjson
 import (
 	"encoding/json"
 	"reflect"
+	"runtime"
 	"slices"
 	"time"
 	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
-)
-
-// A pool's chunks double from minChunk to maxChunk bytes. Each refill repeats one conversion.
-const (
-	minChunk = 512
-	maxChunk = 32 << 10
 )
 
 // Codec converts values of one type. A nil Codec uses encoding/json.
@@ -29,103 +24,100 @@ type Codec struct {
 	pointer bool           // an interface holds the value itself, not its address
 }
 
-// pool is the part of a chunk that is still free, and how much the last call needed.
-type pool struct{ next, end, need uint64 }
-
-type chunk struct {
-	slice reflect.Type
-	base  unsafe.Pointer
-	size  uint64
-}
-
 // A module is single-threaded, and elsewhere these stay empty.
 var (
-	codecs map[reflect.Type]described
-	recent [16]struct { // spares Append a map lookup (BenchmarkOrders)
-		typ    unsafe.Pointer
-		codec  *Codec
-		direct Direct
+	codecs map[reflect.Type]*described
+	recent [64]struct { // spares Append a map lookup (BenchmarkOrders)
+		typ     unsafe.Pointer
+		codec   *Codec
+		direct  Direct
+		pointer bool
 	}
 )
 
 type described struct {
-	codec     *Codec
-	fallbacks []string
+	*describer
+	codec  *Codec
+	states []*Codec
 }
 
 // For returns the Codec of T, and the parts of T that the host cannot convert, with the reasons.
 func For[T any]() (codec *Codec, fallbacks []string) {
+	if !Available() {
+		return nil, nil
+	}
 	d := codecOf(reflect.TypeFor[T]())
 	return d.codec, d.fallbacks
 }
 
-func codecOf(t reflect.Type) described {
-	if _, known := codecs[t]; !known && Available() {
-		if codecs == nil {
-			codecs = map[reflect.Type]described{}
-		}
-		d := describe(t)
-		codecs[t] = described{newCodec(t, d), d.fallbacks}
+// ForState returns a Codec for one state. The host compares each value that it encodes with the one
+// that it decoded last, so states share a Codec only if their type has very many.
+func (c *Codec) ForState() *Codec {
+	const maxStates = 8
+	if c == nil || !slices.ContainsFunc(c.nodes, func(n node) bool { return n.kind == abi.ValueSlice || n.kind == abi.ValueGoMap }) {
+		return c
 	}
-	return codecs[t]
+	d := codecOf(c.nodes[0].typ)
+	if len(d.states) < maxStates {
+		d.states = append(d.states, newCodec(d.describer, abi.LayoutState))
+	}
+	return d.states[len(d.states)-1]
 }
 
-func newCodec(t reflect.Type, d *describer) *Codec {
+func codecOf(t reflect.Type) *described {
+	d := codecs[t]
+	if d == nil {
+		if codecs == nil {
+			codecs = map[reflect.Type]*described{}
+		}
+		d = &described{describer: describe(t)}
+		d.codec, codecs[t] = newCodec(d.describer, 0), d
+	}
+	return d
+}
+
+func newCodec(d *describer, flags int) *Codec {
 	if d.whole {
 		return nil
 	}
-	c := &Codec{nodes: d.nodes, pointer: pointerShaped(t)}
-	for _, n := range d.nodes {
-		c.patches = c.patches || n.kind == abi.ValueOpaque || n.kind == abi.ValueMap
+	c := &Codec{nodes: d.nodes, pointer: d.nodes[0].flags&abi.TypePointerShaped != 0}
+	format := uint64(abi.FormatJSON) // which older hosts know too
+	for i := range d.nodes {
+		n := &d.nodes[i]
+		if c.patches = c.patches || n.patched(); n.extended() {
+			format = abi.FormatGoJSON
+		}
 		if n.kind == abi.ValueTime {
 			c.utc = localIfUTC()
 		}
 	}
 	for _, element := range d.pools {
-		c.chunks = append(c.chunks, chunk{slice: reflect.SliceOf(element)})
+		c.chunks = append(c.chunks, chunk{element: element})
 	}
-	description, head := d.encode(), abi.LayoutHeader+len(d.pools)*abi.PoolSize
+	description, head := d.extend(d.encode(), flags), abi.LayoutHeader+len(d.pools)*abi.PoolSize
 	words := make([]uint64, (head+len(description)+7)/8)
-	words[0] = abi.FormatJSON | uint64(len(d.nodes))<<32
+	words[0] = format | uint64(len(d.nodes))<<32
 	words[1] = uint64(len(d.pools)) | uint64(len(description))<<32
 	words[2] = uint64(uintptr(unsafe.Pointer(c.utc)))
 	c.layout = unsafe.Pointer(&words[0])
 	c.pools = unsafe.Slice((*pool)(unsafe.Add(c.layout, abi.LayoutHeader)), len(d.pools))
 	copy(unsafe.Slice((*byte)(c.layout), 8*len(words))[head:], description)
+	allCodecs = append(allCodecs, c)
 	return c
 }
 
-// begin gives the host room for patches. It has none in calls of Direct, because a patch must never
-// point into a stack.
-func (c *Codec) begin() {
-	ch := &c.chunks[abi.PoolPatches]
-	c.pools[abi.PoolPatches].end = uint64(uintptr(ch.base)) + ch.size
-}
-
-// end undoes begin, and prepares a repeat if the call's result asks for one.
-func (c *Codec) end(result int32) int32 {
-	if result == abi.ValueShort {
-		c.refill()
-	}
-	p := &c.pools[abi.PoolPatches]
-	p.end = p.next
-	return result
-}
-
-func (c *Codec) decode(text []byte, p unsafe.Pointer) int32 {
-	c.begin()
-	return c.end(hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), p))
-}
-
-// refill replaces every chunk that has too little left for a repeat of the last call.
-func (c *Codec) refill() {
-	for i := range c.pools {
-		if p, ch := &c.pools[i], &c.chunks[i]; p.need > p.end-p.next {
-			element := uint64(ch.slice.Elem().Size())
-			n := max(p.need, min(2*ch.size, maxChunk), minChunk) / element
-			ch.base, ch.size = reflect.MakeSlice(ch.slice, int(n), int(n)).UnsafePointer(), n*element
-			p.next = uint64(uintptr(ch.base))
-			p.end = p.next + ch.size
+// unmarshal decodes text into the zero value at p, which is on the heap. If it reports false, the
+// value is zero again.
+func (c *Codec) unmarshal(text []byte, p unsafe.Pointer) bool {
+	for {
+		c.begin()
+		c.refill(0, len(c.pools))
+		result := hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), p)
+		if c.end(); result == 0 || result > 0 && c.completeValue() {
+			return true
+		}
+		if reflect.NewAt(c.nodes[0].typ, p).Elem().SetZero(); result != abi.ValueShort {
+			return false
 		}
 	}
 }
@@ -164,68 +156,86 @@ func (d Direct) Encode(b []byte, p unsafe.Pointer) int32 {
 //
 //go:noinline
 func Unmarshal[T any](c *Codec, text []byte) (*T, error) {
-	if c != nil {
-		p := new(T)
-		result := c.decode(text, unsafe.Pointer(p))
-		if result == abi.ValueShort {
-			p = new(T)
-			result = c.decode(text, unsafe.Pointer(p))
-		}
-		if result == 0 || result > 0 && c.completeValue() {
-			return p, nil
-		}
-	}
 	p := new(T)
+	if c != nil && c.unmarshal(text, unsafe.Pointer(p)) {
+		return p, nil
+	}
 	return p, json.Unmarshal(slices.Clone(text), p) // an unmarshaler may change or keep its input
 }
 
-// Recent returns the fast path for v, if Append has recently seen its type, and v's address.
-func Recent(v any) (d Direct, p unsafe.Pointer) {
-	i := unpack(&v)
+// Marshal appends json.Marshal(v) to b. c is a Codec of T. It is never inlined, so that only its own
+// copy of v moves to the heap.
+//
+//go:noinline
+func Marshal[T any](c *Codec, b []byte, v T) ([]byte, error) {
+	if c != nil {
+		if out, ok := c.encode(b, 0, unsafe.Pointer(&v), 0); ok {
+			return out, nil
+		}
+	}
+	return Append(b, v)
+}
+
+// Recent returns the fast path for *v, if Append has recently seen its type, and its address.
+func Recent(v *any) (d Direct, p unsafe.Pointer) {
+	i := (*iface)(unsafe.Pointer(v))
 	if cached := &recent[uintptr(i.typ)>>5%uintptr(len(recent))]; cached.typ == i.typ {
-		d = cached.direct
+		if d = cached.direct; cached.pointer {
+			return d, unsafe.Pointer(&i.data)
+		}
 	}
 	return d, i.data
 }
 
 // Append appends json.Marshal(v) to b.
 func Append(b []byte, v any) ([]byte, error) {
-	if v != nil && Available() {
-		typ, data := unpack(&v).typ, unpack(&v).data
-		cached := &recent[uintptr(typ)>>5%uintptr(len(recent))]
-		if cached.typ != typ {
-			cached.typ, cached.codec, cached.direct = typ, codecOf(reflect.TypeOf(v)).codec, Direct{}
-			if c := cached.codec; c != nil && !c.pointer {
-				cached.direct = c.Direct()
-			}
-		}
-		if c := cached.codec; c != nil {
-			if c.pointer {
-				word := data
-				data = unsafe.Pointer(&word)
-			}
-			if out, ok := c.encode(b, 0, data, 0); ok {
-				return out, nil
-			}
-		}
+	if out, ok := appendValue(b, v, 0); ok {
+		return out, nil
 	}
 	text, err := json.Marshal(v)
 	return append(b, text...), err
 }
 
-// encode appends the value at p. entries is as in value_encode, and depth counts enclosing maps.
-func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) ([]byte, bool) {
+// appendValue is Append without the fallback. depth counts the enclosing patches.
+func appendValue(b []byte, v any, depth int) ([]byte, bool) {
+	if v == nil || !Available() {
+		return nil, false
+	}
+	typ, data := unpack(&v).typ, unpack(&v).data
+	cached := &recent[uintptr(typ)>>5%uintptr(len(recent))]
+	if cached.typ != typ {
+		c := codecOf(reflect.TypeOf(v)).codec
+		cached.typ, cached.codec, cached.direct, cached.pointer = typ, c, c.Direct(), c != nil && c.pointer
+	}
+	c := cached.codec
+	if c == nil {
+		return nil, false
+	}
+	if c.pointer {
+		word := data
+		data = unsafe.Pointer(&word)
+	}
+	return c.encode(b, 0, data, depth)
+}
+
+// encode appends the value at p. entries is as in value_encode.
+func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) (_ []byte, ok bool) {
 	if never {
 		onHeap = p
 	}
 	for {
 		free := b[len(b):cap(b)]
 		c.begin()
-		switch n := int(c.end(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free))))); {
+		c.refill(abi.PoolPatches, 1)
+		c.pools[abi.PoolPatches].need = 0 // the host sets it only for types that can have patches
+		n := int(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free))))
+		switch c.end(); {
 		case n >= 0 && c.pools[abi.PoolPatches].need == 0:
 			return b[:len(b)+n], true
 		case n >= 0:
-			return c.completeText(b, slices.Clone(free[:n]), depth)
+			b, ok = c.completeText(b, n, depth)
+			runtime.KeepAlive(p) // the garbage collector may not have seen the patches
+			return b, ok
 		case n == abi.ValueFull:
 			b = slices.Grow(b, max(2*len(free), minChunk))
 		case n != abi.ValueShort:

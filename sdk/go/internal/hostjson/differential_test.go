@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -77,6 +78,51 @@ type special struct {
 	Raw   json.RawMessage `json:",omitempty"`
 }
 
+// level is an enum with text methods.
+type level uint8
+
+func (l level) MarshalText() ([]byte, error) { return []byte(strings.Repeat("<", int(l))), nil }
+func (l *level) UnmarshalText(b []byte) error {
+	if *l = level(len(b)); len(b) == 13 {
+		return errors.New("unlucky")
+	}
+	return nil
+}
+
+// cents and lenient have a method for only one direction.
+type (
+	cents   float64
+	lenient int
+)
+
+func (c cents) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, " %.2f\n", float64(c)), nil }
+func (l *lenient) UnmarshalJSON(b []byte) error {
+	*l = lenient(len(b))
+	return nil
+}
+
+type odd struct{ N int }
+
+func (o odd) IsZero() bool { return o.N%2 == 1 }
+
+type Inner struct {
+	A int
+	*Innermost
+}
+type Innermost struct{ Deep []string }
+
+type optional struct {
+	First  odd  `json:",omitzero"`
+	Second *odd `json:",omitzero"`
+	*Inner
+	Plain  scalars    `json:",omitzero"`
+	Large  [99]int    `json:",omitzero"`
+	When   *time.Time `json:",omitzero"`
+	Cents  cents      `json:",omitempty"`
+	Quoted *int       `json:",string,omitempty"`
+	Last   odd        `json:",omitzero"`
+}
+
 func sameEncoding(t *testing.T, v any) {
 	t.Helper()
 	want, wantErr := json.Marshal(v)
@@ -117,6 +163,18 @@ var ordinary = []struct {
 	{same[[][]float64], `[[0.000001,1e21,123456789012345678901234567890,5e-324],[]]`},
 	{same[struct{ P **string }], "{\"P\":\"\xff\"}"},
 	{same[[3]byte], `[1,2]`},
+	{same[any], ` {"a":[1, -0.5,"x",true,null,[],{},[[2],{"b":{"c":false}}]], "":"", "\u00e4\"":1e-7,"a]":{"x":[1],"x":2}}`},
+	{same[map[string]any], `{"1":1,"2":2,"3":3,"4":4,"5":5,"6":6,"7":7,"a long prefix 2":8,"a long prefix 1":9,"a long prefix":10}`},
+	{same[map[int16]struct{}], `{"-1":{},"300":{"a":1},"4":null}`},
+	{same[map[level][]level], `{"a":["\n",null],"abc":[]}`},
+	{same[map[time.Time]lenient], `{"2026-01-02T03:04:05Z":"x"}`},
+	{same[map[netip.Addr]*cents], `{"::1":1.005,"10.0.0.1":null}`},
+	{same[[]time.Time], `["2026-01-02T03:04:05+01:00","0000-01-01T00:04:05.5+01:00","2026-01-02T03:04:05-03:30","2026-01-02T03:04:05+00:00","2026-01-02T03:04:05+00:07"]`},
+	{same[[]json.RawMessage], "[null, { \"a b\\\"\" : [1 , \"<\u2028&\"]},\"\"]"},
+	{same[[]json.Number], `[1e999,"-0.10",null]`},
+	{same[[]int64], `[0,9,12345678,123456789,100000000,999999999999999,1234567890123456,12345678901234567,-10]`},
+	{same[[]optional], `[{"First":{"N":1},"Second":{"N":3},"Last":{"N":1}},{"First":{"N":1},"Second":{},"A":null,"Cents":-0,"Plain":{"s":"","f":-0}},
+		{"Deep":["x"],"A":1,"Large":[1],"Plain":{"raw":""},"When":"2026-01-02T03:04:05Z","Quoted":"5","Last":{"N":1}}]`},
 }
 
 func TestTheHostConvertsOrdinaryInput(t *testing.T) {
@@ -145,17 +203,44 @@ func FuzzResultsEqualEncodingJSON(f *testing.F) {
 		same[struct{ At struct{ time.Time } }](t, text)
 		same[struct{ *left }](t, text)
 		sameEncoding(t, map[string]string{string(text): string(text)})
+		sameEncoding(t, json.RawMessage(text))
+		sameEncoding(t, json.Number(text))
 	})
 }
 
 func TestValuesThatNoInputProducesEncodeAlike(t *testing.T) {
 	loop, mapLoop := &tree{}, tree{ByID: map[int8]tree{}}
 	loop.Next, mapLoop.ByID[0] = loop, mapLoop
+	anyLoop := map[string]any{"a": level(1)}
+	anyLoop["b"] = []map[string]any{anyLoop}
+	lmt := time.Unix(0, 0).In(time.FixedZone("LMT", 3208))
 	for _, v := range []any{
+		anyLoop, lmt, lmt.In(time.FixedZone("", 24*3600)), cents(math.NaN()), struct{ *left }{&left{Left: 1}},
+		[]any{1, uint8(2), []string{"a"}, &left{}, map[int]any{1: lmt}, []any{level(1), &shout{"a"}}, struct{ P *int }{}, struct{}{}},
+		[]fmt.Stringer{nil, time.Second, lmt}, []json.Marshaler{nil, cents(1)}, []any{func() {}},
 		nil, (*tree)(nil), math.NaN(), float32(math.Inf(1)), loop, mapLoop, make(chan int), struct{}{}, []struct{}{{}},
 		time.Now(), time.Now().UTC(), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), special{At: time.Time{}.Local()},
 		special{Any: shout{"a"}}, &special{Any: (*int)(nil)}, strings.Repeat("<", 5000), make([]byte, 5000),
 	} {
 		sameEncoding(t, v)
+		sameEncoding(t, v) // now the host knows the dynamic types
+	}
+}
+
+func TestNumbersConvertAsWithEncodingJSON(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	for range 100 {
+		var integers []int64
+		var floats []float64
+		for range 200 {
+			n := int64(r.Uint64()) >> r.IntN(64)
+			f := float64(n) / math.Pow10(r.IntN(10))
+			integers, floats = append(integers, n), append(floats, f, math.Nextafter(f, 0), math.Pow10(r.IntN(60)-30))
+		}
+		text, _ := json.Marshal(integers)
+		same[[]int64](t, text)
+		text, _ = json.Marshal(floats)
+		same[[]float64](t, text)
+		same[[]float32](t, text)
 	}
 }

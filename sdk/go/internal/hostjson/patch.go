@@ -5,19 +5,22 @@ package hostjson
 import (
 	"encoding/json"
 	"reflect"
-	"strconv"
+	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
 
-// maxMapDepth stops at a cycle through maps, which encoding/json then reports.
-const maxMapDepth = 16
+// maxPatchDepth stops at a cycle through patches, which encoding/json then reports.
+const maxPatchDepth = 16
 
 // patch is a part of a value that the host leaves to the guest.
 type patch struct {
-	node, addressable uint32
-	at                unsafe.Pointer
+	// The low bit of flags marks an addressable value. For abi.ValueSplice, the guest replaces node
+	// with the length of the part, and that bit with its form.
+	node, flags uint32
+	at          unsafe.Pointer
 	// In decoding: the text and its length, or the keys and values of a map and their number.
 	// In encoding, only n is set: the place of the part in the text.
 	entries
@@ -34,127 +37,107 @@ func (c *Codec) lastPatches() []patch {
 	return unsafe.Slice((*patch)(unsafe.Add(base, p.next-p.need-uint64(uintptr(base)))), p.need/abi.PatchSize)
 }
 
+// release clears patches, which would keep their value alive. It reuses their memory unless a
+// marshaler has used the Codec in the meantime.
+func (c *Codec) release(patches []patch) {
+	clear(patches)
+	p, first := &c.pools[abi.PoolPatches], uint64(uintptr(unsafe.Pointer(&patches[0])))
+	if p.next == first+uint64(len(patches))*abi.PatchSize && first >= uint64(uintptr(c.chunks[abi.PoolPatches].base)) {
+		p.next, p.end = first, first
+	}
+}
+
 // completeValue applies the patches of a decoded value. Inner values come before outer ones.
 func (c *Codec) completeValue() (ok bool) {
 	patches := c.lastPatches()
-	ok = true
-	for i := 0; i < len(patches) && ok; i++ {
+	defer c.release(patches)
+	for i := range patches {
 		p := &patches[i]
-		n := &c.nodes[p.node]
-		if n.kind == abi.ValueMap {
-			ok = buildMap(n.typ, p)
-			continue
+		n, text := &c.nodes[p.node], unsafe.Slice((*byte)(p.data), p.n)
+		switch {
+		case n.methods.unmarshals():
+			if ok = n.methods.unmarshal(p.at, text) == nil; ok && n.kind == abi.ValueTime {
+				shareZone((*time.Time)(p.at), c.utc)
+			}
+		case n.kind == abi.ValueMap:
+			ok = buildMap(n, p)
+		default:
+			ok = json.Unmarshal(text, reflect.NewAt(n.typ, p.at).Interface()) == nil
 		}
-		target, text := reflect.NewAt(n.typ, p.at).Interface(), unsafe.Slice((*byte)(p.data), p.n)
-		if u, is := target.(json.Unmarshaler); is {
-			ok = u.UnmarshalJSON(text) == nil
-		} else {
-			ok = json.Unmarshal(text, target) == nil
-		}
-	}
-	clear(patches) // or the pool would keep the value alive
-	return ok
-}
-
-// completeText appends text to b, with the patches of an encoded value inserted.
-func (c *Codec) completeText(b, text []byte, depth int) (_ []byte, ok bool) {
-	patches, done := c.lastPatches(), 0
-	ok = depth < maxMapDepth
-	for i := 0; i < len(patches) && ok; i++ {
-		p := &patches[i]
-		n := &c.nodes[p.node]
-		b, done = append(b, text[done:p.n]...), p.n
-		if n.kind == abi.ValueMap {
-			b, ok = c.encode(b, int32(p.node)+1, unsafe.Pointer(c.listMap(n, p.at)), depth+1)
-			continue
-		}
-		v := reflect.NewAt(n.typ, p.at)
-		if p.addressable == 0 && n.typ.Kind() != reflect.Interface {
-			v = v.Elem()
-		}
-		part, err := json.Marshal(v.Interface())
-		b, ok = append(b, part...), err == nil
-	}
-	clear(patches)
-	return append(b, text[done:]...), ok
-}
-
-// buildMap makes the map of a patch. The most common types avoid reflection.
-func buildMap(t reflect.Type, p *patch) bool {
-	switch t {
-	case reflect.TypeFor[map[string]string]():
-		return buildTyped[string](p)
-	case reflect.TypeFor[map[string]int64]():
-		return buildTyped[int64](p)
-	case reflect.TypeFor[map[string]int]():
-		return buildTyped[int](p)
-	}
-	m, key, elem := reflect.MakeMapWithSize(t, p.n), reflect.New(t.Key()).Elem(), t.Elem()
-	for i, text := range unsafe.Slice((*string)(p.data), p.n) {
-		if parseKey(key, text) != nil {
+		if !ok {
 			return false
 		}
-		m.SetMapIndex(key, reflect.NewAt(elem, unsafe.Add(p.values, uintptr(i)*elem.Size())).Elem())
 	}
-	*(*unsafe.Pointer)(p.at) = m.UnsafePointer()
 	return true
 }
 
-func buildTyped[V any](p *patch) bool {
-	m, values := make(map[string]V, p.n), unsafe.Slice((*V)(p.values), p.n)
-	for i, key := range unsafe.Slice((*string)(p.data), p.n) {
-		m[key] = values[i]
+// completeText extends b by the length bytes after it, with their patches inserted.
+func (c *Codec) completeText(b []byte, length, depth int) (_ []byte, ok bool) {
+	patches, start := c.lastPatches(), len(b)
+	defer c.release(patches)
+	if depth >= maxPatchDepth {
+		return nil, false
 	}
-	*(*map[string]V)(p.at) = m
-	return true
-}
-
-func parseKey(key reflect.Value, text string) error {
-	switch {
-	case key.CanInt():
-		n, err := strconv.ParseInt(text, 10, key.Type().Bits())
-		key.SetInt(n)
-		return err
-	case key.CanUint():
-		n, err := strconv.ParseUint(text, 10, key.Type().Bits())
-		key.SetUint(n)
-		return err
-	}
-	key.SetString(text)
-	return nil
-}
-
-// listMap copies the keys and values of a map into arrays that the host can read.
-func (c *Codec) listMap(n *node, at unsafe.Pointer) *entries {
-	switch n.typ {
-	case reflect.TypeFor[map[string]string]():
-		return listTyped[string](at)
-	case reflect.TypeFor[map[string]int64]():
-		return listTyped[int64](at)
-	case reflect.TypeFor[map[string]int]():
-		return listTyped[int](at)
-	}
-	m, key := reflect.NewAt(n.typ, at).Elem(), reflect.New(n.typ.Key()).Elem()
-	keys, values := make([]string, m.Len()), reflect.MakeSlice(c.chunks[n.pool].slice, m.Len(), m.Len())
-	for i, it := 0, m.MapRange(); it.Next(); i++ {
-		values.Index(i).SetIterValue(it)
-		switch key.SetIterKey(it); {
-		case key.CanInt():
-			keys[i] = strconv.FormatInt(key.Int(), 10)
-		case key.CanUint():
-			keys[i] = strconv.FormatUint(key.Uint(), 10)
-		default:
-			keys[i] = key.String()
+	b = b[:start+length]
+	for i := range patches {
+		p, before := &patches[i], len(b)
+		var form uint32
+		if b, form, ok = c.appendPart(b, p, depth+1); !ok {
+			return nil, false
 		}
+		p.node, p.flags = uint32(len(b)-before), p.flags&^1|form
 	}
-	return &entries{unsafe.Pointer(unsafe.SliceData(keys)), values.UnsafePointer(), len(keys)}
+	parts := struct {
+		patches              *patch
+		count, length, total int
+	}{&patches[0], len(patches), length, len(b) - start}
+	for {
+		switch n := int(hostEncode(c.layout, abi.ValueSplice, unsafe.Pointer(&parts), unsafe.SliceData(b[start:]), int32(cap(b)-start))); {
+		case n >= 0:
+			return b[:start+n], true
+		case n != abi.ValueFull:
+			return nil, false
+		}
+		b = slices.Grow(b, max(cap(b), minChunk))
+	}
 }
 
-func listTyped[V any](at unsafe.Pointer) *entries {
-	m := *(*map[string]V)(at)
-	keys, values := make([]string, 0, len(m)), make([]V, 0, len(m))
-	for key, value := range m {
-		keys, values = append(keys, key), append(values, value)
+// appendPart appends what a patch stands for, in one of the forms of abi.ValueSplice.
+func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32, ok bool) {
+	n, addressable, optional := &c.nodes[p.node], p.flags&1 != 0, p.flags>>abi.PatchLabelShift != 0
+	if optional && isZero(reflect.NewAt(n.typ, p.at)) {
+		return b, abi.PartOmitted, true
 	}
-	return &entries{unsafe.Pointer(unsafe.SliceData(keys)), unsafe.Pointer(unsafe.SliceData(values)), len(keys)}
+	if part, form, err := n.methods.marshal(p.at, addressable); form != abi.PartVerbatim {
+		return append(b, part...), form, err == nil
+	}
+	if n.kind == abi.ValueMap && !optional {
+		if list := c.listMap(n, p.at); list != nil {
+			b, ok = c.encode(b, int32(p.node)+1, unsafe.Pointer(list), depth)
+		}
+		return b, abi.PartVerbatim, ok
+	}
+	v := reflect.NewAt(n.typ, p.at)
+	dynamic := n.kind == abi.ValueAny || n.typ.Kind() == reflect.Interface && !marshals(n.typ)
+	if dynamic || !addressable && n.typ.Kind() != reflect.Interface {
+		v = v.Elem()
+	}
+	value := v.Interface()
+	if value != nil && (dynamic || n.kind != abi.ValueOpaque) && codecOf(reflect.TypeOf(value)).codec != nil {
+		b, ok = appendValue(b, value, depth)
+		return b, abi.PartVerbatim, ok
+	}
+	part, err := json.Marshal(value)
+	return append(b, part...), abi.PartVerbatim, err == nil
+}
+
+// isZero applies the option omitzero to the target of a pointer.
+func isZero(pointer reflect.Value) bool {
+	if pointer.Elem().Kind() == reflect.Pointer {
+		pointer = pointer.Elem()
+	}
+	if z, ok := pointer.Interface().(zeroer); ok {
+		return z.IsZero()
+	}
+	return pointer.Elem().IsZero()
 }

@@ -23,7 +23,7 @@ type Direct struct{}
 func (*Codec) Direct() Direct                      { return Direct{} }
 func (Direct) Decode([]byte, unsafe.Pointer) bool  { return false }
 func (Direct) Encode([]byte, unsafe.Pointer) int32 { return -1 }
-func Recent(any) (Direct, unsafe.Pointer)          { return Direct{}, nil }
+func Recent(*any) (Direct, unsafe.Pointer)         { return Direct{}, nil }
 
 // Unmarshal is json.Unmarshal into a new T.
 func Unmarshal[T any](_ *Codec, text []byte) (*T, error) {
@@ -36,3 +36,12 @@ func Append(b []byte, v any) ([]byte, error) {
 	text, err := json.Marshal(v)
 	return append(b, text...), err
 }
+
+// Marshal is Append.
+func Marshal[T any](_ *Codec, b []byte, v T) ([]byte, error) { return Append(b, v) }
+
+// ForState returns c.
+func (c *Codec) ForState() *Codec { return c }
+
+// BeginBatch does nothing, because there are no pools.
+func BeginBatch() {}
