@@ -6,7 +6,7 @@ import (
 )
 
 // A map state is entries of the state in the key group of their address: each entry under MapEntries and the state's number, with the key that
-// AppendMapEntry makes, and under the number and address alone a list of the map's keys in order, which is there while the map has any.
+// AppendMapEntry makes, and under the number and address alone the root of its key index (runtime/internal/mapindex).
 //
 // Its type is map[KEY]VALUE, with KEY string or int64 and VALUE as of a state.
 //
@@ -19,9 +19,9 @@ const MapEntries = 1 << 15
 const (
 	// MaxMapKey bounds a key of a map in bytes: it is a name, and stands in the state beside the key of its address.
 	MaxMapKey = 255
-	// MaxMapIndex bounds the list of a map's keys, with the length of each, in bytes: it is written with each key that comes or goes.
+	// MaxMapIndex limits the bytes of a map's keys while the job runs under a JobManager without paged maps.
 	MaxMapIndex = 1 << 20
-	// MaxList bounds the entries of a list, so that a function can take all away within the time that it has by default.
+	// MaxList is the length at which earlier releases refuse to append to a list.
 	MaxList = 1 << 16
 )
 

@@ -95,11 +95,14 @@ func TestAListKeepsWhatCallsThatSucceededHaveAppended(t *testing.T) {
 	c.Stop()
 }
 
-func TestAFullListTakesNoMore(t *testing.T) {
+func TestAListIsLimitedOnlyByTheWritesOfOneCall(t *testing.T) {
 	c := start(t, lines)
 	c.Deploy(c.Job("job", "v1", 1))
-	if got, want := string(c.Call("t/line", "ann", "fill - fill").Body), fmt.Sprint(functions.MaxList, abi.MapFull, " ", 1, abi.MapFull); got != want {
-		t.Errorf("%s, want %s", got, want)
+	for range 2 {
+		var appended, refused int
+		if _, err := fmt.Sscan(string(c.Call("t/line", "ann", "fill").Body), &appended, &refused); err != nil || appended < 3*functions.MaxList || refused != abi.MapFull {
+			t.Errorf("appended %d entries before result %d, error %v", appended, refused, err)
+		}
 	}
 	c.Stop()
 }

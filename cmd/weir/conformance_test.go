@@ -55,14 +55,16 @@ func (a *app) conformCollections(t *testing.T) {
 	a.script(t, "c", "rank 256 c; rank -1 a; rank 2 b; ranks", "-1=a 2=b 256=c")
 	a.script(t, "c", "pop; push a; push b; push c; queue", "3 a b c")
 	a.script(t, "c", "pop; at 1; at 2; queue", "[c] [] 2 b c")
+	a.script(t, "c", "push d; push e; pair 1; pair 3; pair 4; drop 0; drop 3; queue; drop 9; queue", "c d e 1 e 0")
 	var commands, entries []string
-	for i := range 400 { // several pages of map_next
+	for i := range 600 { // several pages of map_next
 		commands, entries = append(commands, fmt.Sprintf("put k%03d %[1]d", i)), append(entries, fmt.Sprintf("k%03d=%[1]d", i))
 	}
 	large := strings.Repeat("x", 10_000) // more than one page
 	a.script(t, "c", "clear; push "+large+"; "+strings.Join(commands, "; "), "")
+	a.script(t, "c", "size; put z 1; put k000 0; size; remove z; size", "600 601 600")
 	a.script(t, "c", "cart; queue; at 0; clear", strings.Join(entries, " ")+" 1 "+large+" ["+large+"]")
-	a.script(t, "c", "cart; queue", "0")
+	a.script(t, "c", "cart; queue; size", "0 0")
 }
 
 func (a *app) conformRecords(t *testing.T) {

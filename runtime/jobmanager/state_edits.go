@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
@@ -222,9 +223,13 @@ func (m *Manager) DropState(ctx context.Context, name string, function functions
 	err = askOwners(ctx, h, erasing, func(ctx context.Context, ask func(*wire.Query)) error {
 		return c.Blocks(ctx, func(block []byte) (more bool, err error) {
 			for values := range slices.Chunk(left(block, freed.IDs, &err), erasedTogether) {
-				dropped.Values += len(values)
+				for _, v := range values {
+					if v.State != mapindex.State {
+						dropped.Values++
+					}
+				}
 				address := values[0].Key
-				if values[0].State&functions.MapEntries != 0 {
+				if values[0].State&functions.MapEntries != 0 || values[0].State == mapindex.State {
 					address, _, _ = functions.SplitMapEntry(address)
 				}
 				ask(&wire.Query{Function: anybody, Key: address, Erase: values})
@@ -245,7 +250,11 @@ func left(block []byte, ids []uint16, err *error) (values []wire.Erased) {
 			*err = broken
 			return nil
 		}
-		if e.State < functions.DelayedState && slices.Contains(ids, e.State&^functions.MapEntries) {
+		id := e.State &^ functions.MapEntries
+		if e.State == mapindex.State {
+			id, _, _ = mapindex.Owner(e.Key)
+		}
+		if e.State < functions.DelayedState && slices.Contains(ids, id) {
 			values = append(values, wire.Erased{State: e.State, Key: slices.Clone(e.Key)})
 		}
 	}

@@ -103,7 +103,7 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 				entries[0].State = function.States[0]
 				err = task.state.Read(task.scope.Now, entries)
 			} else {
-				entries, err = task.state.MapEntries(key, function.Maps[0])
+				entries, err = task.state.MapEntries(key, function.Maps[0], 1<<20)
 			}
 			if err != nil || len(entries) == 0 {
 				t.Fatalf("%s: %s has %d entries, error %v", kind, key, len(entries), err)
@@ -115,5 +115,36 @@ func TestAModuleHasMapsListsAndSums(t *testing.T) {
 		if sum != want {
 			t.Errorf("%s: the entries count %d, want %d", kind, sum, want)
 		}
+	}
+}
+
+// BenchmarkCollections measures everyday uses of small maps and lists by a Go guest.
+func BenchmarkCollections(b *testing.B) {
+	module := loadGuest(b, guesttest.Build(b, "./testdata/kinds"))
+	for _, kind := range []string{"map", "list", "list-scan", "dedupe", "scan-50", "scan-500"} {
+		b.Run(kind, func(b *testing.B) {
+			const keys = 64
+			t := kindOf(b, module, kind, keys)
+			epoch := func() {
+				err := t.turn()
+				for err == nil && t.queue.Bytes() > 0 {
+					err = t.process()
+				}
+				if failures := t.scope.Stats.Failures.Load(); err != nil || failures > 0 {
+					b.Fatalf("%d failures, error %v", failures, err)
+				}
+				t.runCommands()
+				t.output.Seal()
+				t.state.Seal().Release()
+			}
+			for range 500 * keys / ingress.PollRecords {
+				epoch()
+			}
+			began := processor.Time()
+			for b.Loop() {
+				epoch()
+			}
+			b.ReportMetric(float64(processor.Time()-began)/float64(b.N*ingress.PollRecords), "cpu-ns/record")
+		})
 	}
 }

@@ -67,6 +67,7 @@ func (t *task) seal(barrier wire.Barrier) {
 		Unresolved: t.ingress.Unresolved(),
 		Progress:   t.clock.Seal(positions, t.ingress.Done()),
 		Totals:     t.scope.SealTotals(),
+		PagedMaps:  t.scope.PagedMaps,
 		Quiet:      t.quiet(),
 		Delta:      t.state.Seal(),
 		Mailbox:    t.queue.Capture(),

@@ -150,6 +150,7 @@ func made(t *testing.T, give func(*testTask, *ingress.Source) error) map[string]
 		{Type: functions.TypeName{Namespace: "bench", Name: "x"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 		{Type: functions.TypeName{Namespace: "bench", Name: "y"}, States: []functions.StateSpec{{Name: "a"}, entries}},
 	}})
+	task.scope.FlatMaps.Store(true) // so that a full map refuses some groups
 	task.scope.Tasks = 2
 	*task.exchange = *exchange.New(exchange.Config{Tasks: 2, Groups: task.scope.Groups, Queue: task.queue, Store: task.spill}) // without credit
 	task.scope.Now, task.scope.Plan.Clusters[0].Egress = 1e6, &shortKeys{}

@@ -237,6 +237,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 		Scope: t.scope, State: t.state, Timers: t.timers, Queue: t.queue, Output: t.output,
 		Account: t.account, Meter: t.meter, Send: s.config.CallService, Wake: wake,
 	})
+	t.scope.FlatMaps.Store(!s.deploy.PagedMaps)
 	t.executor = executor.New(executor.Config{
 		Scope: t.scope, State: t.state, Broadcast: t.broadcast, Queue: t.queue, Exchange: t.exchange,
 		Timers: t.timers, Output: t.output, Calls: t.calls, Account: t.account, Meter: t.meter, Tracer: t.tracer,

@@ -2,6 +2,7 @@ package taskmanager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -32,6 +33,11 @@ func (w *worker) steady() bool {
 func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 	if c.Number < w.epochs.Last.Number {
 		return fmt.Errorf("checkpoint %d was committed, but the latest in storage is %d; the checkpoint storage was rolled back", w.epochs.Last.Number, c.Number)
+	}
+	for _, t := range w.tasks {
+		if !t.scope.FlatMaps.Swap(!c.PagedMaps) && !c.PagedMaps { // it would commit a tree without recording that
+			return errors.New("the new JobManager runs an older release, without paged maps; restarting from the last checkpoint")
+		}
 	}
 	w.term.Store(c.Term)
 	for _, e := range w.epochs.Live() {

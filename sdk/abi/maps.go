@@ -21,13 +21,18 @@ type Maps interface {
 // MaxMapKey is the maximum length of a map key in bytes. It matches functions.MaxMapKey.
 const MaxMapKey = 255
 
+// MapWhole, added to an index, addresses a collection as a whole. MapNext then copies one entry whose
+// value is a map's length as an int64. MapDelete clears a map, or drops as many entries of a list as
+// its int64 key says. If the host returns MapUnknown, the guest must work entry by entry.
+const MapWhole = 1 << 16
+
 // Error codes that the methods of Maps return instead of a length.
 const (
 	MapAbsent  = -1 // there is no such entry
 	MapUnknown = -2 // there is no such group or map in the batch
 	MapKey     = -3 // the key exceeds 255 bytes, or a list write has a key
 	MapValue   = -4 // the value exceeds 16 MiB, or an aggregate's is not an int64
-	MapFull    = -5 // the batch's writes exceed 32 MiB (counting 128 extra bytes each), or a list is full
+	MapFull    = -5 // the batch's writes exceed 32 MiB (counting 128 extra bytes each)
 	MapShared  = -6 // a broadcast state would exceed 1 MiB
 	MapShort   = -8 // this value and lower ones: see MapNext
 )

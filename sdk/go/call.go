@@ -28,6 +28,7 @@ type Call struct {
 	number   [8]byte  // the key of an entry of a map
 	value    [8]byte  // the value of one, when it is a number that is set
 	entries  []byte   // any other value of one
+	pages    [][]byte // unused buffers of scans
 	text     []byte   // buffer of json
 	copied   uint64   // turn that copies belong to
 	copies   []byte   // of values that the invocation has read

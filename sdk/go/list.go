@@ -3,6 +3,7 @@ package weir
 import (
 	"encoding/binary"
 	"iter"
+	"math"
 )
 
 // ListState is a per-key list. Entries are appended at the end and dropped from the front. Only the
@@ -50,13 +51,19 @@ func (l *ListState[T]) Get(c *Call, i int) T { return l.entries.Get(c, int64(i))
 
 // All iterates over the list from the front. Entries appended during iteration may be included.
 // Calling Drop during iteration makes it skip entries.
-func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] {
+func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] { return l.Range(c, 0, math.MaxInt) }
+
+// Range is like All for the indexes i with from <= i < to.
+func (l *ListState[T]) Range(c *Call, from, to int) iter.Seq2[int, T] {
 	return func(yield func(int, T) bool) {
-		for i, v := range l.entries.All(c) {
-			if !yield(int(i), v) {
-				return
+		s := c.openScan(c.mapped(l.entries.slot), mapKey(&c.number, int64(max(from, 0))), nil)
+		for s.next(c) {
+			i := int(binary.BigEndian.Uint64(s.key) ^ 1<<63)
+			if i >= to || !yield(i, l.entries.parse(s.value)) {
+				break
 			}
 		}
+		s.close(c)
 	}
 }
 
@@ -64,6 +71,9 @@ func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] {
 // renumbered from 0.
 func (l *ListState[T]) Drop(c *Call, n int) {
 	index := c.mapped(l.entries.slot)
+	if n <= 0 || c.deleteWhole(index, mapKey(&c.number, int64(n))) {
+		return
+	}
 	for range min(n, l.Len(c)) {
 		c.deleteEntry(index, nil)
 	}

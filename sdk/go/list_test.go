@@ -39,6 +39,12 @@ func diary(c *weir.Call, text string) error {
 			found = append(found, steps.Len(c))
 		case "get":
 			found = append(found, steps.Get(c, n))
+		case "pairs": // nested scans must not share a page
+			for i, v := range steps.Range(c, n, n+2) {
+				for _, next := range steps.Range(c, i+1, i+2) {
+					found = append(found, fmt.Sprint(v, ">", next))
+				}
+			}
 		case "all":
 			for i, v := range steps.All(c) {
 				found = append(found, fmt.Sprint(i, "=", v))
@@ -58,6 +64,7 @@ func TestAListHasWhatWasAppendedInOrder(t *testing.T) {
 		{"append:9 drop:2 fail", ""},
 		{"len all", "3 0=7 1=8 2=7"},
 		{"drop:1 append:9 all get:0 get:2", "0=8 1=7 2=9 8 9"},
+		{"pairs:-1 pairs:0 pairs:3", "8>7 8>7 7>9"},
 		{"note:1 note:2", "1 2"},
 		{"drop:5 all append:1 all clear len append:2 all", "0=1 0 0=2"},
 	} {

@@ -96,10 +96,6 @@ func (m *MapState[K, V]) get(c *Call, key K) (v V) {
 	if !ok {
 		return v
 	}
-	if m.numbers && len(b) == 8 {
-		*word(&v) = binary.LittleEndian.Uint64(b)
-		return v
-	}
 	return m.parse(b)
 }
 
@@ -109,7 +105,11 @@ func (m *MapState[K, V]) Exists(c *Call, key K) bool {
 	return ok
 }
 
-func (m *MapState[K, V]) parse(b []byte) V {
+func (m *MapState[K, V]) parse(b []byte) (v V) {
+	if m.numbers && len(b) == 8 {
+		*word(&v) = *word(&b[0])
+		return v
+	}
 	if _, views := any(m.codec).(bytesCodec); views {
 		b = bytes.Clone(b)
 	}
@@ -158,11 +158,14 @@ func (m *MapState[K, V]) Delete(c *Call, key K) {
 
 // Clear removes all entries if the invocation succeeds.
 func (m *MapState[K, V]) Clear(c *Call) {
-	index := c.mapped(m.slot)
-	for key := range c.scan(index, nil, nil) {
-		c.deleteEntry(index, key)
+	if index := c.mapped(m.slot); !c.deleteWhole(index, nil) {
+		c.deleteRange(index, nil, nil)
 	}
 }
+
+// Len returns the number of entries that [MapState.All] would yield. It takes constant time unless
+// the map has a TTL; then the host counts the entries, without renewing them.
+func (m *MapState[K, V]) Len(c *Call) int { return c.countEntries(c.mapped(m.slot)) }
 
 // All iterates over the map in key order. Changes made during iteration may or may not be seen.
 func (m *MapState[K, V]) All(c *Call) iter.Seq2[K, V] { return m.walk(c, nil, nil) }
@@ -179,10 +182,7 @@ func Prefix[V any](c *Call, m *MapState[string, V], prefix string) iter.Seq2[str
 
 // DeletePrefix removes all entries whose keys start with the prefix, if the invocation succeeds.
 func DeletePrefix[V any](c *Call, m *MapState[string, V], prefix string) {
-	index := c.mapped(m.slot)
-	for key := range c.scan(index, []byte(prefix), behindPrefix(prefix)) {
-		c.deleteEntry(index, key)
-	}
+	c.deleteRange(c.mapped(m.slot), []byte(prefix), behindPrefix(prefix))
 }
 
 // behindPrefix is the first key behind all that begin with a prefix; nil when there is none.
@@ -201,14 +201,16 @@ func behindPrefix(prefix string) []byte {
 func (m *MapState[K, V]) walk(c *Call, from, to []byte) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		index, idle := c.mapped(m.slot), registered.states[m.slot-1].expires == "use"
-		for key, value := range c.scan(index, from, to) {
+		s := c.openScan(index, from, to)
+		for s.next(c) {
 			if idle { // the host does not know how far a page is looked at
-				c.entry(index, key)
+				c.entry(index, s.key)
 			}
-			if !yield(parseMapKey[K](key), m.parse(value)) {
-				return
+			if !yield(parseMapKey[K](s.key), m.parse(s.value)) {
+				break
 			}
 		}
+		s.close(c)
 	}
 }
 
@@ -249,13 +251,10 @@ func parseMapKey[K MapKey](b []byte) (key K) {
 	return key
 }
 
-// mapPage is how many bytes of entries are asked for at once.
-const mapPage = 4 << 10
-
 var (
 	errMapKey   = errors.New("a map key is limited to 255 bytes")
 	errMapValue = errors.New("a map or list value is limited to 16 MiB")
-	errMapFull  = errors.New("a map or a list is too large: the limits are 1 MiB of keys per map, 65536 entries per list (fewer with a long key), and 32 MiB of writes per batch, counting 128 extra bytes per entry")
+	errMapFull  = errors.New("too many writes to maps and lists: the limit is 32 MiB per invocation, counting 128 extra bytes per entry")
 )
 
 // mapped is the index of a map among those of the function at hand. It panics when the function does not name it.
@@ -291,32 +290,6 @@ func (c *Call) deleteEntry(index int, key []byte) {
 	group, message := c.pass.Place()
 	c.flush()
 	c.checkMap(c.hostMaps().MapDelete(group, message, index, key))
-}
-
-// scan walks entries in bytes, as views, from a key on and below another; nil is no bound.
-func (c *Call) scan(index int, from, to []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func(key, value []byte) bool) {
-		page, behind := make([]byte, mapPage), false
-		for {
-			n, _ := c.hostMaps().MapNext(c.reader(), index, from, behind, page)
-			if n <= abi.MapShort {
-				page = make([]byte, abi.MapShort-n)
-				continue
-			}
-			if n == 0 || !c.checkMap(n) {
-				return
-			}
-			var last []byte
-			for rest := page[:n]; len(rest) > 0; {
-				key, value, more, ok := abi.NextEntry(rest)
-				if !ok || to != nil && bytes.Compare(key, to) >= 0 || !yield(key, value) {
-					return
-				}
-				last, rest = key, more
-			}
-			from, behind = bytes.Clone(last), true
-		}
-	}
 }
 
 // checkMap makes the invocation fail when the host refuses what it asks for.

@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// ManifestVersion is the latest Format. holdsManifest is written when a manifest holds small files itself, segmentsManifest
+	// ManifestVersion is the latest Format without PagedMaps. holdsManifest is written when a manifest holds small files itself, segmentsManifest
 	// when it names segments: a reader that does not know them would lose their messages. Otherwise the format is
 	// plainManifest. So an earlier release reads what it can.
 	ManifestVersion  = holdsManifest
+	pagedManifest    = 4 // holdsManifest with PagedMaps, and possibly without files
 	holdsManifest    = 3
 	segmentsManifest = 2
 	plainManifest    = 1
@@ -43,7 +44,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 
 // DecodeManifest reads what EncodeManifest writes: ErrDamaged for anything else, ErrNewer for a later format.
 func DecodeManifest(b []byte) (*Manifest, error) {
-	text, format, err := OpenText(manifestWord, ManifestVersion, b)
+	text, format, err := OpenText(manifestWord, pagedManifest, b)
 	if err != nil {
 		return nil, err
 	}
@@ -53,13 +54,16 @@ func DecodeManifest(b []byte) (*Manifest, error) {
 		if m.Inline, err = ReadFiles(bytes.TrimSuffix(text[line:], []byte("\n"))); err != nil {
 			return nil, err
 		}
-		if m.Inline == nil {
+		if m.Inline == nil && format == holdsManifest {
 			return nil, fmt.Errorf("%w: format %d requires inline files", ErrDamaged, format)
 		}
 		text = text[:line]
 	}
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
+	}
+	if format == pagedManifest && !m.PagedMaps {
+		return nil, fmt.Errorf("%w: format %d without paged maps", ErrNewer, format)
 	}
 	if m.Format != format {
 		return nil, fmt.Errorf("%w: format %d, but the trailer has %d", ErrDamaged, m.Format, format)
@@ -100,6 +104,8 @@ func (m *Manifest) refs(yield func(FileRef) bool) {
 // format is the version that holds what m says.
 func (m *Manifest) format() int {
 	switch {
+	case m.PagedMaps:
+		return pagedManifest
 	case len(m.Inline) > 0:
 		return holdsManifest
 	case len(m.Segments) > 0:

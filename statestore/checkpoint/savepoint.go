@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// SavepointVersion is what this package writes, and the only version so far.
+	// SavepointVersion is what this package writes, unless the state has paged maps.
 	SavepointVersion = 1
+	pagedSavepoint   = 2
 
 	savepointPrefix = "savepoints/"
 	savepointWord   = "weir-savepoint" // of SealText
@@ -77,6 +78,7 @@ type Savepoint struct {
 	Letters     []LetterCount        `json:"letters,omitempty"`
 	EventTime   *EventTime           `json:"eventTime,omitempty"`
 	Totals      *Totals              `json:"totals,omitempty"`
+	PagedMaps   bool                 `json:"pagedMaps,omitempty"`
 	Periods     []Period             `json:"periods,omitempty"` // of the job and of those that it continues
 }
 
@@ -107,7 +109,7 @@ func (s *Savepoint) create(ctx context.Context, storage Storage, file string) er
 		return fmt.Errorf("encode savepoint %s: %w", s.Name, err)
 	}
 	err = storage.Create(ctx, s.Directory()+file, func(w io.Writer) error {
-		_, err := w.Write(SealText(savepointWord, SavepointVersion, append(text, '\n')))
+		_, err := w.Write(SealText(savepointWord, max(s.Format, SavepointVersion), append(text, '\n')))
 		return err
 	})
 	if err != nil {
@@ -149,6 +151,9 @@ func (s *Savepoint) heading(failed string) *Savepoint {
 func (s *Savepoint) Write(ctx context.Context, storage Storage, m *Manifest, keep func(*Section) bool) error {
 	s.Checkpoint, s.KeyGroups, s.Parallelism = m.Number, m.KeyGroups, m.Parallelism
 	s.Letters = m.Letters
+	if s.PagedMaps = m.PagedMaps; s.PagedMaps {
+		s.Format = pagedSavepoint
+	}
 	s.EventTime, s.Totals = m.EventTime, m.Totals
 	to := &summed{Storage: m.Over(storage), sums: map[string]string{}}
 	base, err := joinFiles(ctx, to, s.file(stateFile), KindBase, m.Bases, m.Deltas, 0, functions.KeyGroup(m.KeyGroups), 0, foldAt(0, nil))
@@ -320,7 +325,7 @@ func (s *Savepoint) Manifest() *Manifest {
 	}
 	m := &Manifest{
 		Number: s.Checkpoint, KeyGroups: s.KeyGroups, Parallelism: s.Parallelism, Time: s.Time, EventTime: s.EventTime, Letters: s.Letters, Totals: s.Totals,
-		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)},
+		Bases: []FileRef{absolute(s.Base)}, Snapshots: []FileRef{absolute(s.Tasks)}, PagedMaps: s.PagedMaps,
 	}
 	for _, ref := range s.Segments {
 		m.Segments = append(m.Segments, absolute(ref))
@@ -383,7 +388,7 @@ func readDescription(ctx context.Context, storage Storage, name, file string) (*
 }
 
 func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
-	text, _, err := OpenText(savepointWord, SavepointVersion, b)
+	text, format, err := OpenText(savepointWord, pagedSavepoint, b)
 	if err != nil {
 		return nil, err
 	}
@@ -392,6 +397,8 @@ func decodeSavepoint(b []byte, described bool) (*Savepoint, error) {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	switch {
+	case format == pagedSavepoint && !s.PagedMaps:
+		return nil, fmt.Errorf("%w: format %d without paged maps", ErrNewer, format)
 	case s.Failed != "":
 		s.State = SavepointFailed
 	case described:

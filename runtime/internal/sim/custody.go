@@ -102,7 +102,7 @@ func (c *custody) commits(m *checkpoint.Manifest, values map[stateKey][]byte) {
 		return
 	}
 	for k := range values {
-		if k.state < functions.MapEntries && k.state != deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), keyGroups) {
+		if k.state < deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), keyGroups) {
 			c.world.violate("owners", "manifest %d has key %s in key group %d", m.Number, k.key, k.group)
 		}
 	}

@@ -51,6 +51,8 @@ type (
 		Warm uint64 `json:"warm,omitempty"`
 		// WideSessions says that the JobManager keeps the job off TaskManagers without that feature.
 		WideSessions bool `json:"wideSessions,omitempty"`
+		// PagedMaps says that the JobManager records Acknowledge.PagedMaps in the manifest.
+		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}
 	// Start lets the tasks run: every TaskManager of the attempt has answered Deployed.
 	Start struct{ Attempt }
@@ -121,6 +123,7 @@ type (
 		EventTime *checkpoint.EventTime `json:"eventTime,omitempty"` // of the manifest
 		// LettersFull means that the stored dead letters are at their limit.
 		LettersFull bool `json:"lettersFull,omitempty"`
+		PagedMaps   bool `json:"pagedMaps,omitempty"` // as in Deploy
 	}
 	// Free answers Leave when no job has tasks there, or is about to have.
 	Free struct{}
@@ -254,6 +257,8 @@ type (
 		Progress *Progress `json:"progress,omitempty"`
 		// Totals counts the records since the last commit. Earlier releases send none.
 		Totals *checkpoint.Totals `json:"totals,omitempty"`
+		// PagedMaps says that a task has written a map index that older releases would misread.
+		PagedMaps bool `json:"pagedMaps,omitempty"`
 	}
 	Published struct {
 		Attempt

@@ -215,6 +215,9 @@ func (m *maps) put(entries map[string][]byte, key string, value []byte) {
 }
 
 func (m *maps) MapDelete(_, _, index int, key []byte) int {
+	if index&abi.MapWhole != 0 {
+		return abi.MapUnknown // the SDK deletes entry by entry
+	}
 	entries := m.of(index)
 	switch at := m.at[index]; {
 	case at.aggregate():
@@ -235,6 +238,9 @@ func (m *maps) MapDelete(_, _, index int, key []byte) int {
 }
 
 func (m *maps) MapNext(_, index int, from []byte, behind bool, out []byte) (n int, work int64) {
+	if index&abi.MapWhole != 0 {
+		return abi.PutEntry(out, nil, binary.LittleEndian.AppendUint64(nil, uint64(len(m.of(index&^abi.MapWhole))))), 0
+	}
 	entries := m.of(index)
 	if m.at[index].list() {
 		entries = places(entries)

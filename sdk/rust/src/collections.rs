@@ -1,6 +1,6 @@
 //! Map and list state. Their entries stay in the host until they are accessed.
 
-use crate::host::Entry;
+use crate::host::{Entry, WHOLE};
 use crate::state::{Kind, Spec};
 use crate::{Codec, Context, Result, State};
 use std::{marker::PhantomData, ops::Range, time::Duration};
@@ -82,7 +82,22 @@ impl<K: MapKey, C: Codec> MapState<K, C> {
     /// Removes all entries.
     pub fn clear(&self, ctx: &Context) -> Result<()> {
         let map = ctx.function.index(&self.0)?;
-        scan(ctx, &self.0, Vec::new()).try_for_each(|entry| ctx.host.delete(map, &entry?.0))
+        ctx.host.delete(map | WHOLE, &[]).or_else(|_| {
+            scan(ctx, &self.0, Vec::new()).try_for_each(|entry| ctx.host.delete(map, &entry?.0))
+        })
+    }
+
+    /// Returns the number of entries, in constant time unless the map has a TTL.
+    pub fn len(&self, ctx: &Context) -> Result<usize> {
+        match ctx.host.page(ctx.function.index(&self.0)? | WHOLE, &[], false).as_deref() {
+            Ok([(_, length)]) => Ok(i64::load(length)? as usize),
+            _ => scan(ctx, &self.0, Vec::new()).try_fold(0, |n, entry| entry.map(|_| n + 1)),
+        }
+    }
+
+    /// Reports whether the map has no entries.
+    pub fn is_empty(&self, ctx: &Context) -> Result<bool> {
+        Ok(scan(ctx, &self.0, Vec::new()).next().transpose()?.is_none())
     }
 
     /// Iterates in key order. Changes made during iteration may or may not be seen.
@@ -162,14 +177,31 @@ impl<C: Codec> ListState<C> {
 
     /// Removes all entries.
     pub fn clear(&self, ctx: &Context) -> Result<()> {
+        self.remove_front(ctx, usize::MAX)
+    }
+
+    /// Removes the first `count` entries, or all if there are fewer.
+    pub fn remove_front(&self, ctx: &Context, count: usize) -> Result<()> {
         let list = ctx.function.index(&self.0)?;
-        (0..self.len(ctx)?).try_for_each(|_| ctx.host.delete(list, &[]))
+        ctx.host.delete(list | WHOLE, &index_key(count)).or_else(|_| {
+            (0..count.min(self.len(ctx)?)).try_for_each(|_| ctx.host.delete(list, &[]))
+        })
     }
 
     /// Iterates from the front. Removing entries during iteration makes it skip others.
     pub fn iter(&self, ctx: &Context) -> impl Iterator<Item = Result<C::Value>> {
         scan(ctx, &self.0, Vec::new()).map(|entry| self.0.load::<C>(&entry?.1))
     }
+
+    /// Like [`iter`](Self::iter), for the indices in a range.
+    pub fn range(&self, ctx: &Context, at: Range<usize>) -> impl Iterator<Item = Result<C::Value>> {
+        let entries = scan(ctx, &self.0, index_key(at.start));
+        entries.take(at.len()).map(|entry| self.0.load::<C>(&entry?.1))
+    }
+}
+
+pub(crate) fn index_key(index: usize) -> Vec<u8> {
+    i64::to_key(&index.try_into().unwrap_or(i64::MAX)).as_ref().to_vec()
 }
 
 fn get<C: Codec>(ctx: &Context, spec: &Spec, key: &[u8]) -> Result<Option<C::Value>> {

@@ -2,9 +2,13 @@
 
 use crate::{Error, Level, Result};
 
+pub const UNKNOWN: i32 = -2;
 pub const KEY_TOO_LONG: i32 = -3;
 pub const VALUE_TOO_LONG: i32 = -4;
 pub const FULL: i32 = -5;
+
+/// Added to a map's index, addresses it as a whole. If the host refuses, work entry by entry.
+pub const WHOLE: usize = 1 << 16;
 
 /// A key and its value.
 pub type Entry = (Vec<u8>, Vec<u8>);
@@ -22,11 +26,12 @@ pub trait Host {
 /// Explains an error code of a map call.
 pub fn error(code: i32) -> Error {
     match code {
+        UNKNOWN => Error::new("the host does not know this map"),
         KEY_TOO_LONG => Error::new("a map key is limited to 255 bytes"),
         VALUE_TOO_LONG => Error::new("a map or list value is limited to 16 MiB"),
         FULL => Error::new(
-            "a map or a list is too large: the limits are 1 MiB of keys per map, \
-             65536 entries per list, and 32 MiB of writes per batch",
+            "too many writes to maps and lists: the limit is 32 MiB per invocation, \
+             counting 128 extra bytes per entry",
         ),
         _ => Error::new(format_args!("the host rejected a map call with code {code}")),
     }

@@ -24,6 +24,8 @@ fn state_is_kept_and_a_failure_is_rolled_back() {
     assert!(records(h.advance(Duration::from_secs(1))).is_empty());
     assert_eq!(script(h, "count; cart; queue; at 0; clear"), "3 a=1 c=3 1 y [y]");
     assert_eq!(script(h, "count; cart; queue; rank 2 b; rank -1 a; ranks"), "0 0 -1=a 2=b");
+    script(h, "put a 1; put b 2; push v; push w; push x; push y");
+    assert_eq!(script(h, "size; pair 1; drop 3; queue; drop 9; queue"), "2 w x 1 y 0");
 }
 
 #[test]

@@ -64,6 +64,9 @@ export enum Effect {
 /** The slot under which mapGet reads the job's settings. */
 export const configMap = 0xffff;
 
+/** Added to a slot, addresses a map or list as a whole. If the host throws, work entry by entry. */
+export const wholeMap = 0x10000;
+
 /** The rarely used parts of an effect. Header names and values alternate. */
 export type Details = [
   topicOrToken: string,

@@ -1,7 +1,7 @@
 import type { Codec } from "./codec.ts";
 import type { Context } from "./context.ts";
 import { duration } from "./duration.ts";
-import { type EntryKey, Format, type Windows } from "./host.ts";
+import { type EntryKey, Format, wholeMap, type Windows } from "./host.ts";
 
 /** When a value, or each entry of a map, expires. Set at most one option. */
 export interface Expiry {
@@ -55,6 +55,16 @@ function load<T>(codec: Codec<T>, stored: unknown): T {
 
 function store<T>(codec: Codec<T>, value: T): unknown {
   return codec.store ? codec.store(value) : value;
+}
+
+/** Clears a map or drops count entries of a list, and reports whether the host can do that in one call. */
+function deleteWhole(ctx: Context, slot: number, count: number | ""): boolean {
+  try {
+    ctx.host.mapDelete(slot | wholeMap, count);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Yields the entries of a map or list, reading a page at a time. */
@@ -141,7 +151,18 @@ export class MapState<K extends string | number, V> extends State {
 
   clear(ctx: Context): void {
     const slot = this.slot(ctx);
+    if (deleteWhole(ctx, slot, "")) return;
     for (const { key } of scan(ctx, slot, Format.Bytes, Format.Bytes)) ctx.host.mapDelete(slot, key);
+  }
+
+  /** Returns the number of entries, in constant time unless the map has a TTL. */
+  size(ctx: Context): number {
+    const slot = this.slot(ctx);
+    try {
+      return ctx.host.mapPage(slot | wholeMap, "", false, undefined, Format.Bytes, Format.Int)[1] as number;
+    } catch {
+      return Array.from(scan(ctx, slot, Format.Bytes, Format.Bytes), () => 0).length;
+    }
   }
 
   /** Iterates in numeric or UTF-8 key order. Changes made meanwhile may or may not be seen. */
@@ -187,6 +208,7 @@ export class ListState<T> extends State {
   /** Removes the first count entries, or all if there are fewer. */
   drop(ctx: Context, count: number): void {
     const slot = this.slot(ctx);
+    if (!(count >= 1) || deleteWhole(ctx, slot, Math.min(Math.floor(count), Number.MAX_SAFE_INTEGER))) return;
     for (let n = Math.min(count, this.length(ctx)); n >= 1; n--) ctx.host.mapDelete(slot, "");
   }
 
@@ -194,9 +216,10 @@ export class ListState<T> extends State {
     this.drop(ctx, Infinity);
   }
 
-  /** Iterates from the oldest entry. Calling drop meanwhile may skip entries. */
-  *values(ctx: Context): Generator<T, void> {
-    for (const { stored } of scan(ctx, this.slot(ctx), Format.IntKey, this.codec.format)) {
+  /** Iterates over the indexes from <= i < to, by default all. Calling drop meanwhile may skip entries. */
+  *values(ctx: Context, { from = 0, to }: { from?: number; to?: number } = {}): Generator<T, void> {
+    const end = to === undefined || to === Infinity ? undefined : +to;
+    for (const { stored } of scan(ctx, this.slot(ctx), Format.IntKey, this.codec.format, Math.max(from, 0), end)) {
       yield load(this.codec, stored);
     }
   }

@@ -94,3 +94,19 @@ test("overlapping calls are refused", async () => {
   const f = register();
   await assert.rejects(Promise.all([h.invoke(f, "k", ""), h.invoke(f, "k", "")]), /await it first/);
 });
+
+test("maps are counted and cleared, and lists are read by range", async () => {
+  const f = register((ctx) => {
+    for (const name of "abcde") {
+      names.set(ctx, name, 1);
+      recent.push(ctx, name);
+    }
+    const size = names.size(ctx);
+    names.clear(ctx);
+    recent.drop(ctx, 1);
+    ctx.emit("out", "", [size, names.size(ctx), ...recent.values(ctx, { from: 1, to: 3 })].join());
+  });
+  const h = new Harness();
+  await h.invoke(f, "k", "");
+  assert.deepEqual(output(h), ["5,0,c,d"]);
+});

@@ -70,6 +70,7 @@ fn write(ctx: &Context, op: &str, a: &str, b: &str) -> Result<()> {
         "rank" => RANKS.insert(ctx, &a.parse()?, b)?,
         "push" => QUEUE.push(ctx, a)?,
         "pop" => _ = QUEUE.pop_front(ctx)?,
+        "drop" => QUEUE.remove_front(ctx, a.parse()?)?,
         "clear" => {
             COUNT.clear(ctx)?;
             TEXT.clear(ctx)?;
@@ -106,6 +107,11 @@ fn read(ctx: &Context, op: &str, a: &str, mut out: impl FnMut(String)) -> Result
         "queue" => {
             out(QUEUE.len(ctx)?.to_string());
             QUEUE.iter(ctx).try_for_each(|entry| entry.map(&mut out))?;
+        }
+        "size" => out(CART.len(ctx)?.to_string()),
+        "pair" => {
+            let from = a.parse()?;
+            QUEUE.range(ctx, from..from + 2).try_for_each(|entry| entry.map(&mut out))?;
         }
         "at" => out(format!("[{}]", QUEUE.get(ctx, a.parse()?)?.unwrap_or_default())),
         "recall" => {

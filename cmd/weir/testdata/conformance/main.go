@@ -86,6 +86,8 @@ func write(c *weir.Call, op, a, b string) {
 		queue.Append(c, a)
 	case "pop":
 		queue.Drop(c, 1)
+	case "drop":
+		queue.Drop(c, int(number(a)))
 	case "clear":
 		count.Delete(c)
 		text.Delete(c)
@@ -128,6 +130,12 @@ func read(c *weir.Call, op, a string) (outputs []string) {
 	case "queue":
 		out("%d", queue.Len(c))
 		for _, v := range queue.All(c) {
+			out("%s", v)
+		}
+	case "size":
+		out("%d", cart.Len(c))
+	case "pair":
+		for _, v := range queue.Range(c, int(number(a)), int(number(a))+2) {
 			out("%s", v)
 		}
 	case "at":

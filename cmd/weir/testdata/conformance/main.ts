@@ -22,6 +22,7 @@ const operations: Record<string, (ctx: weir.Context, a: string, b: string) => un
   rank: (ctx, a, b) => ranks.set(ctx, +a, b),
   push: (ctx, a) => queue.push(ctx, a),
   pop: (ctx) => queue.drop(ctx, 1),
+  drop: (ctx, a) => queue.drop(ctx, +a),
   clear: (ctx) => [count, text, cart, queue].forEach((state) => state.clear(ctx)),
   remember(ctx, a) {
     brief.set(ctx, a);
@@ -40,6 +41,8 @@ const operations: Record<string, (ctx: weir.Context, a: string, b: string) => un
   cart: (ctx) => Array.from(cart.entries(ctx), (entry) => entry.join("=")),
   ranks: (ctx) => Array.from(ranks.entries(ctx), (entry) => entry.join("=")),
   queue: (ctx) => [queue.length(ctx), ...queue.values(ctx)],
+  size: (ctx) => [cart.size(ctx)],
+  pair: (ctx, a) => [...queue.values(ctx, { from: +a, to: +a + 2 })],
   at: (ctx, a) => [`[${queue.get(ctx, +a) ?? ""}]`],
   recall: (ctx, a) => [brief.get(ctx) !== undefined, briefMap.has(ctx, a), briefList.length(ctx)],
   sender: ({ sender }) => sender && [`${sender.type}/${sender.key}`],

@@ -46,6 +46,7 @@ func Next(m *checkpoint.Manifest, e *coordinator.Epoch, compacted []*compaction,
 	for _, worker := range slices.Sorted(maps.Keys(e.Acks)) {
 		ack := e.Acks[worker]
 		inline = append(inline, ack.Inline)
+		next.PagedMaps = next.PagedMaps || ack.PagedMaps
 		next.Letters = deadletter.Merge(next.Letters, ack.Letters)
 		file, delta := ack.File, ack.Delta
 		file.Number, delta.Number = next.Number, next.Number

@@ -90,7 +90,7 @@ func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 		t.env.Endpoint.Send(worker, &wire.Deploy{
 			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
 			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting,
-			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true,
+			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true, PagedMaps: true,
 		})
 		orphans = nil
 	}
@@ -103,7 +103,7 @@ func (t *taskSet) adopt(places []wire.Place, trigger uint64) {
 	t.slotsOf = s.attempt
 	t.holdSlots()
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
-		t.env.Endpoint.Send(worker, &wire.Adopt{Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
+		t.env.Endpoint.Send(worker, &wire.Adopt{PagedMaps: true, Attempt: s.attempt, Term: s.term, Number: s.manifest.LastEpoch(), Trigger: trigger, EventTime: s.manifest.EventTime,
 			LettersFull: s.lettersFull() != ""})
 	}
 }

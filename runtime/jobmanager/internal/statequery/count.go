@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -32,6 +33,11 @@ func (c *Snapshot) Count(ctx context.Context) (StateCounts, error) {
 				return false, err
 			}
 			id := int(e.State &^ functions.MapEntries)
+			if e.State == mapindex.State {
+				if owner, _, ok := mapindex.Owner(e.Key); ok && int(owner) < len(of) {
+					counts.Functions[of[owner]].Bytes += int64(len(e.Key) + len(e.Value))
+				}
+			}
 			if e.State >= functions.DelayedState || id >= len(of) {
 				continue
 			}

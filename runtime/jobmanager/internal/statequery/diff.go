@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -53,6 +54,8 @@ func Diff(ctx context.Context, from, to *Snapshot, types map[functions.StateKey]
 		switch {
 		case id == deadletter.State:
 			s.State = "dead letters"
+		case id == mapindex.State:
+			s.State = "map indexes"
 		case id == functions.DelayedState:
 			s.State = "delayed messages"
 		case int(id&^functions.MapEntries) < len(states) && id&functions.MapEntries != 0 && id != functions.AnswersState:

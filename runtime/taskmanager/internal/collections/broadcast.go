@@ -53,12 +53,3 @@ func (m *Maps) writeBroadcast(group, message int, state uint16, key, value []byt
 	m.shared.changes = append(m.shared.changes, broadcastChange{group, message, keyed.AppendChange(nil, state, key, value, present)})
 	return 0
 }
-
-// Commit submits the broadcast changes of a group's first done messages.
-func (m *Buffer) Commit(to *keyed.Broadcaster, group, done int) {
-	for _, c := range m.shared.changes {
-		if c.group == group && c.message < done {
-			to.Submit(c.value)
-		}
-	}
-}

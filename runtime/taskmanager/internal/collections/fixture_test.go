@@ -9,6 +9,8 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
 	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/disk"
+	"github.com/weir-run/weir/statestore/memory"
 )
 
 // fixture drives a Buffer as the executor does.
@@ -51,4 +53,29 @@ func (x *fixture) commit(done ...int) {
 	if err := errors.Join(x.Err(), x.state.Write(x.output)); err != nil {
 		x.t.Fatal(err)
 	}
+}
+
+func newBackend(t testing.TB, kind string) statestore.Backend {
+	if kind == "disk" {
+		space, err := disk.Open(t.TempDir(), disk.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return space.New(0, functions.DefaultKeyGroups)
+	}
+	backend := memory.New(memory.Config{To: functions.DefaultKeyGroups})
+	if kind == "remote" {
+		return tasktest.NewRemote(backend)
+	}
+	return backend
+}
+
+// checkpoint ends an epoch and returns the size of its delta.
+func (x *fixture) checkpoint() (size int) {
+	sealed := x.state.Seal()
+	defer sealed.Release()
+	for _, b := range sealed.Blocks {
+		size += len(b.Bytes)
+	}
+	return size
 }

@@ -1,171 +1,188 @@
 package collections
 
 import (
-	"encoding/binary"
 	"sort"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/sdk/abi"
+	"github.com/weir-run/weir/statestore"
 )
 
-// A list is stored as a map with consecutive numbers as keys. Instead of an index, it has a span
-// entry with the first number and the length.
+// listRoom is the overhead of an appended entry, in addition to its address and value.
+const listRoom = writeRoom + 10
 
-// listRoom bounds the overhead of each of the two writes that change a list, so that both fit or
-// neither.
-const listRoom = writeRoom + 32
-
-// listLimit returns the maximum length of a list, chosen so that one call can remove all entries.
-func listLimit(address []byte) int64 {
-	return min(functions.MaxList, maxMapWrites/int64(len(address)+listRoom)-2)
+// list is a list as the running call sees it.
+//
+// A list is stored like a map with consecutive numbers as keys. Its root has the first number and the
+// length. Within a call numbers only grow, so the changes are the new bounds and the appended values.
+type list struct {
+	span
+	root     statestore.Entry
+	stored   span
+	appended []listEntry // numbered from stored.end
+	history  []span      // the result of each message that changed the list
 }
 
-// living caches the first unexpired number of one list for the duration of a batch.
-type living struct {
-	group int
-	state uint16
-	from  int64
+// span is the range of a list's unexpired entries.
+type span struct {
+	first, end int64
+	expires    int64 // of the last entry; no entry expires before its predecessors
+	message    int
 }
 
-// home returns the address under which a group's list is stored, and its hash.
-func (m *Maps) home(group int, s *plan.Collection) (address []byte, hash uint64) {
-	if address, hash = m.address(group), m.batch.Groups[group].Hash; m.scope.Plan.Shared(s.State) {
-		address = m.state.Home(address, s.State)
-		hash = functions.Hash(address)
-	}
-	return address, hash
+type listEntry struct {
+	value   []byte
+	expires int64
 }
 
-// span returns the unexpired range of a list as the running message sees it.
-func (m *Maps) span(group int, s *plan.Collection) (first, length int64) {
-	address, hash := m.home(group, s)
-	value, _ := m.look(group, s.State, hash, address)
-	first, length = functions.ParseSpan(value)
-	if s.Millis == 0 || length == 0 {
-		return first, length
+// list returns a group's list, whose root it reads on first use.
+func (m *Maps) list(group int, s *plan.Collection) *list {
+	g := m.open(group)
+	for i := range g.lists {
+		if g.lists[i].root.State == s.State {
+			return &g.lists[i]
+		}
 	}
-	if a := m.alive; a.group == group && a.state == s.State && first >= a.from {
-		return first, length
-	}
-	// Entries expire in order, and the span entry expires with the last.
-	gone := func(n int) bool {
+	l := scratch.Extend(&g.lists)
+	m.readRoot(&l.root, group, s.State)
+	first, length := functions.ParseSpan(l.root.Value)
+	l.span = span{first: first, end: first + length, expires: l.root.Expires}
+	alive := func(n int) bool {
 		number := functions.MapNumber(first + int64(n))
 		_, present := m.get(group, s.State, number[:])
-		return !present
+		return present
 	}
-	n := 0
-	if gone(0) {
-		n = sort.Search(int(length), func(n int) bool { return !gone(n) })
+	if s.Millis != 0 && length > 0 && !alive(0) {
+		l.first += int64(sort.Search(int(length), alive))
 	}
-	m.alive = living{group: group, state: s.State, from: first + int64(n)}
-	return first + int64(n), length - int64(n)
-}
-
-// listExpires returns the expiry time of a list's last entry. An appended entry never expires
-// before its predecessors, even if their TTL was longer.
-func (m *Maps) listExpires(group int, s *plan.Collection, appends bool) int64 {
-	if s.Millis == 0 {
-		return 0
-	}
-	address, hash := m.home(group, s)
-	expires := int64(0)
-	if w := m.written(s.State, hash, address); w != nil {
-		expires = w.expires
-	} else if _, present := m.read(group, s.State, hash, address); present {
-		expires = m.reads[group].Expires
-	}
-	if appends {
-		expires = max(expires, s.Expiry(m.scope.Now))
-	}
-	return expires
+	l.stored, l.appended, l.history = l.span, l.appended[:0], l.history[:0]
+	return l
 }
 
 // getListed returns the entry at a position, or the list's length if key is empty.
 func (m *Maps) getListed(group int, s *plan.Collection, key []byte) (value []byte, present bool) {
-	first, length := m.span(group, s)
+	l := m.list(group, s)
 	if len(key) == 0 {
-		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(length))
-		return m.measure, true
+		return m.number(l.end - l.first), true
 	}
 	at, ok := functions.ParseMapNumber(key)
-	if !ok || at < 0 || at >= length {
+	if !ok || at < 0 || at >= l.end-l.first {
 		return nil, false
 	}
-	number := functions.MapNumber(first + at)
+	if at += l.first; at >= l.stored.end {
+		return l.appended[at-l.stored.end].value, true
+	}
+	number := functions.MapNumber(at)
 	return m.get(group, s.State, number[:])
 }
 
 // writeList appends an entry or removes the first one.
 func (m *Maps) writeList(group, message int, s *plan.Collection, key, value []byte, appends bool) int {
-	address, hash := m.home(group, s)
-	first, length := m.span(group, s)
-	number := functions.MapNumber(first)
+	l := m.list(group, s)
+	size := len(value) + len(l.root.Key) + listRoom
 	switch {
 	case len(key) > 0:
 		return abi.MapKey
-	case appends && length >= listLimit(address):
-		return abi.MapFull
-	case m.size+len(value)+2*(len(address)+listRoom) > maxMapWrites:
-		return m.overflow()
-	case appends:
-		number = functions.MapNumber(first + length)
-		length++
-	case length == 0:
+	case !appends:
+		m.drop(l, message, 1)
 		return 0
-	default:
-		first, length = first+1, length-1
+	case len(value) > statestore.MaxValueBytes:
+		return abi.MapValue
+	case m.size+size > maxMapWrites:
+		return m.overflow()
 	}
-	expires := m.listExpires(group, s, appends)
-	m.name = functions.AppendMapEntry(m.name[:0], address, number[:])
-	result := m.put(&mapWrite{group: group, message: message, state: s.State | functions.MapEntries, present: appends, expires: expires,
-		hash: functions.Hash(m.name), name: m.name, value: value})
-	if result != 0 {
-		return result
-	}
-	m.measure = m.measure[:0]
-	if length > 0 {
-		m.measure = functions.AppendSpan(m.measure, first, length)
-	}
-	return m.put(&mapWrite{group: group, message: message, state: s.State, present: length > 0, expires: expires,
-		hash: hash, name: address, value: m.measure})
+	m.size, l.end, l.expires = m.size+size, l.end+1, max(l.expires, s.Expiry(m.scope.Now))
+	l.appended = append(l.appended, listEntry{m.memory.Keep(value), l.expires})
+	m.record(l, message)
+	return 0
 }
 
-// nextListed is MapNext for lists.
-func (m *Maps) nextListed(group int, s *plan.Collection, from []byte, behind bool, out []byte) (n int, work int64) {
-	first, length := m.span(group, s)
+// drop removes up to n entries from the front of a list.
+func (m *Maps) drop(l *list, message int, n int64) {
+	if n = min(n, l.end-l.first); n <= 0 {
+		return
+	}
+	if l.first += n; l.first == l.end {
+		l.expires = 0
+	}
+	m.bulk = m.bulk || l.first-l.stored.first > keyed.ScanEntries
+	m.record(l, message)
+}
+
+// record attributes a list's current span to a message, or to a later one that has changed the list.
+func (m *Maps) record(l *list, message int) {
+	if len(l.history) == 0 || message > l.message {
+		l.message, l.history = message, append(l.history, span{})
+	}
+	l.history[len(l.history)-1], m.changed = l.span, true
+}
+
+// stageList stages the changes of the first done messages.
+func (m *Maps) stageList(l *list, done int) {
+	n := len(l.history)
+	for n > 0 && l.history[n-1].message >= done {
+		n--
+	}
+	if n == 0 {
+		return
+	}
+	final := &l.history[n-1]
+	if from, to := l.stored.first, min(final.first, l.stored.end); to-from > keyed.ScanEntries {
+		m.purges = append(m.purges, func() error { return keyed.ScanList(&l.root, from, to, m.state.Write) })
+	} else {
+		for n := from; n < to; n++ {
+			l.locate(m.staged, n, (*[]byte)(&m.memory))
+		}
+	}
+	for n := max(final.first, l.stored.end); n < final.end; n++ {
+		e, added := l.locate(m.staged, n, (*[]byte)(&m.memory)), &l.appended[n-l.stored.end]
+		e.Value, e.Present, e.Expires = added.value, true, added.expires
+	}
+	root, at := scratch.Extend(m.staged), len(m.memory)
+	*root = l.root
+	if root.Present = final.first < final.end; root.Present {
+		m.memory = functions.AppendSpan(m.memory, final.first, final.end-final.first)
+	}
+	root.Value, root.Expires = m.memory[at:], final.expires
+}
+
+// locate appends an absent entry for a number of the list to entries.
+func (l *list) locate(entries *[]statestore.Entry, n int64, memory *[]byte) *statestore.Entry {
+	e, number := scratch.Extend(entries), functions.MapNumber(n)
+	keyed.Locate(e, &l.root, number[:], memory)
+	return e
+}
+
+// scanList copies a list's entries to p, from a position on.
+func (m *Maps) scanList(p *page, l *list, from []byte, behind bool) {
 	at, ok := functions.ParseMapNumber(from)
 	if ok && behind {
 		at++
 	}
-	for ; at >= 0 && at < length; at++ {
-		if m.remote != nil && !m.lookAhead(group, s.State, int(length-at), numbersFrom(first+at), &work) {
-			break
-		}
-		work += listedWrite
-		number, place := functions.MapNumber(first+at), functions.MapNumber(at)
-		value, present := m.get(group, s.State, number[:])
-		if !present { // possible after the clock was set back
-			continue
-		}
-		size := abi.PutEntry(out[n:], place[:], value)
-		if size == 0 && n == 0 {
-			return abi.MapShort - abi.EntryHeader - len(place) - len(value), work
-		}
-		if size == 0 {
-			break
-		}
-		n += size
+	if at < 0 || at >= l.end-l.first {
+		return
 	}
-	return n, work
-}
-
-// numbersFrom returns a function that yields the key of the nth entry after first. Each key is
-// valid until the next call.
-func numbersFrom(first int64) func(int) []byte {
-	var key [8]byte
-	return func(n int) []byte {
-		key = functions.MapNumber(first + int64(n))
-		return key[:]
+	var read []statestore.Entry
+	for n := l.first + at; n < l.end; n++ {
+		value, present := []byte(nil), true
+		if n >= l.stored.end {
+			value = l.appended[n-l.stored.end].value
+		} else {
+			if len(read) == 0 {
+				for i := range min(int64(m.beginAhead(p, &l.root)), l.stored.end-n) {
+					l.locate(&m.ahead, n+i, &m.aheadKeys)
+				}
+				if read = m.readAhead(); len(read) == 0 {
+					return
+				}
+			}
+			value, present, read = read[0].Value, read[0].Present, read[1:]
+		}
+		if place := functions.MapNumber(n - l.first); !p.add(place[:], value, present) {
+			return
+		}
 	}
 }

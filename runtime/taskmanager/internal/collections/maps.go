@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -49,13 +50,15 @@ func (m *Buffer) Err() error { return m.err }
 func (m *Buffer) Full() bool { return m.full }
 
 // NeedsStage reports whether there are writes for Stage.
-func (m *Buffer) NeedsStage() bool { return len(m.writes) > 0 }
+func (m *Buffer) NeedsStage() bool { return len(m.writes) > 0 || m.changed }
 
 // NeedsCommit reports whether there are changes for Commit.
-func (m *Buffer) NeedsCommit() bool { return len(m.shared.changes) > 0 }
+func (m *Buffer) NeedsCommit() bool { return len(m.shared.changes) > 0 || m.bulk }
 
 // Modified reports whether the call changed a collection. Writes that may be renewals do not count.
-func (m *Buffer) Modified() bool { return m.NeedsStage() && m.used == 0 || m.NeedsCommit() }
+func (m *Buffer) Modified() bool {
+	return len(m.writes) > 0 && m.used == 0 || m.changed || m.NeedsCommit()
+}
 
 // Shrink frees all buffers.
 func (m *Buffer) Shrink() { m.shrink() }
@@ -81,19 +84,43 @@ type Maps struct {
 
 	reads   []statestore.Entry // each group's last read, which its next write usually targets
 	readers uint64             // a bit for each valid element of reads
-	keys    mapKeys
-	alive   living
+	cursor  cursor
+
+	groups  []openGroup
+	opened  uint64         // a bit for each valid element of groups
+	changed bool           // a list was written or a map cleared
+	bulk    bool           // Stage may add to purges
+	purges  []func() error // see Commit
 
 	remote   statestore.Remote // nil for a local backend
 	prefetch prefetchState
 
 	// Scratch buffers.
-	name    []byte
-	measure []byte // an aggregate, or a list's length or span
-	unknown []statestore.Entry
-	finals  []statestore.Entry
-	existed []bool // parallel to finals
-	changes keyed.Indexer
+	name      []byte
+	measure   []byte // an aggregate, or a length
+	unknown   []statestore.Entry
+	changes   []mapindex.Change
+	indexer   keyed.Indexer
+	ahead     []statestore.Entry // see beginAhead
+	aheadKeys []byte
+	entrySize int // see page
+}
+
+// openGroup has the collections of a group for which the call needs more than its writes.
+type openGroup struct {
+	lists []list
+	maps  []wholeMap
+}
+
+func (m *Maps) open(group int) *openGroup {
+	if m.groups == nil {
+		m.groups = make([]openGroup, batch.MaxMessages)
+	}
+	g := &m.groups[group]
+	if m.opened&(1<<group) == 0 {
+		m.opened, g.lists, g.maps = m.opened|1<<group, g.lists[:0], g.maps[:0]
+	}
+	return g
 }
 
 func (m *Maps) shrink() { *m = Maps{scope: m.scope, state: m.state, seed: m.seed, staged: m.staged} }
@@ -108,6 +135,7 @@ type mapWrite struct {
 	before         int32 // previous write in the same bucket, as in latest
 	hash           uint64
 	expires        int64 // as in statestore.Entry
+	oldExpires     int64 // if it existed
 	name, value    []byte
 }
 
@@ -116,17 +144,17 @@ type mapping interface{ ServeMaps(*Maps) }
 
 // Begin discards the buffered writes, because the guest starts the batch from its beginning.
 func (m *Maps) Begin() {
-	if m.size > keptWrites {
+	if max(m.size, len(m.memory)) > keptWrites {
 		*m.staged = nil // it refers to the buffers
 		old := *m
 		m.shrink()
 		m.batch, m.remote, m.err = old.batch, old.remote, old.err
 		m.prefetch = prefetchState{scouting: old.prefetch.scouting, missed: old.prefetch.missed, missedBytes: old.prefetch.missedBytes}
 	}
-	m.writes, m.memory, m.size, m.settled, m.keys.valid = m.writes[:0], m.memory[:0], 0, 0, false
+	m.writes, m.memory, m.size, m.settled, m.cursor.valid = m.writes[:0], m.memory[:0], 0, 0, false
 	m.rehash(usualBits)
 	m.full, m.used, m.shared = false, 0, broadcastWrites{}
-	m.alive = living{group: -1}
+	m.opened, m.changed, m.bulk, m.purges = 0, false, false, nil
 	for ; m.readers != 0; m.readers &= m.readers - 1 {
 		m.reads[bits.TrailingZeros64(m.readers)].Value = nil
 	}
@@ -134,7 +162,7 @@ func (m *Maps) Begin() {
 
 // Serve connects a guest to the collections of a batch.
 func (m *Buffer) Serve(b *batch.Batch, invoker plan.Invoker) {
-	m.batch, m.prefetch.reads, m.prefetch.trips, m.prefetch.evicted = b, 0, 0, false
+	m.batch, m.prefetch.reads, m.prefetch.trips = b, 0, 0
 	m.remote, _ = m.state.Backend.(statestore.Remote)
 	m.Begin()
 	if guest, ok := invoker.(mapping); ok {
@@ -180,6 +208,9 @@ func (m *Maps) rehash(bits uint8) {
 func (m *Maps) written(state uint16, hash uint64, name []byte) *mapWrite {
 	for at := *m.bucket(hash); at > 0; at = m.writes[at-1].before {
 		if w := &m.writes[at-1]; w.hash == hash && w.state == state && bytes.Equal(w.name, name) {
+			if from, _ := m.cleared(w.group, state); int(at) <= from {
+				return nil
+			}
 			return w
 		}
 	}
@@ -197,7 +228,28 @@ func (m *Maps) look(group int, state uint16, hash uint64, name []byte) (value []
 	if w := m.written(state, hash, name); w != nil {
 		return w.value, w.present
 	}
+	if _, cleared := m.cleared(group, state); cleared {
+		return nil, false
+	}
 	return m.read(group, state, hash, name)
+}
+
+// readRoot reads the stored index of a map, or span of a list.
+func (m *Maps) readRoot(root *statestore.Entry, group int, state uint16) {
+	address, hash := m.address(group), m.batch.Groups[group].Hash
+	if m.scope.Plan.Shared(state) {
+		address = m.state.Home(address, state)
+		hash = functions.Hash(address)
+	}
+	m.read(group, state, hash, address)
+	*root = m.reads[group]
+	root.Key = address
+}
+
+// number encodes an int64 value, which is valid until the next call.
+func (m *Maps) number(n int64) []byte {
+	m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(n))
+	return m.measure
 }
 
 // read reads an entry from the backend, ignoring buffered writes.
@@ -285,12 +337,21 @@ func (m *Maps) MapSet(group, message, index int, key, value []byte) int {
 
 // MapDelete deletes an entry.
 func (m *Maps) MapDelete(group, message, index int, key []byte) int {
+	if index&abi.MapWhole != 0 {
+		return m.deleteWhole(group, message, index&^abi.MapWhole, key)
+	}
 	return m.write(group, message, index, key, nil, false)
 }
 
+// writable is find for a write, which must name a message and must not follow one of a later group.
+func (m *Maps) writable(group, message, index int) (s *plan.Collection, ok bool) {
+	s, ok = m.find(group, index)
+	return s, ok && message >= 0 && message < int(m.batch.Groups[group].Count) && (len(m.writes) == 0 || group >= m.writes[len(m.writes)-1].group)
+}
+
 func (m *Maps) write(group, message, index int, key, value []byte, present bool) int {
-	s, ok := m.find(group, index)
-	if !ok || message < 0 || message >= int(m.batch.Groups[group].Count) || len(m.writes) > 0 && group < m.writes[len(m.writes)-1].group {
+	s, ok := m.writable(group, message, index)
+	if !ok {
 		return abi.MapUnknown
 	}
 	if len(key) > functions.MaxMapKey {
@@ -309,7 +370,16 @@ func (m *Maps) write(group, message, index int, key, value []byte, present bool)
 	w.group, w.message, w.state, w.listed = group, message, s.State|functions.MapEntries, true
 	w.present, w.expires, w.value = present, s.Expiry(m.scope.Now), value
 	w.name, w.hash = m.nameOf(group, w.state, key)
-	return m.put(&w)
+	whole := m.whole(group, s.State)
+	if whole == nil {
+		return m.put(&w)
+	}
+	_, existed := m.look(group, w.state, w.hash, w.name)
+	result := m.put(&w)
+	if result == 0 {
+		whole.length += growth(existed, present)
+	}
+	return result
 }
 
 // writeAggregate adds a number to an aggregate, or deletes the aggregate.
@@ -321,9 +391,8 @@ func (m *Maps) writeAggregate(group, message int, s *plan.Collection, value []by
 		}
 		n := int64(binary.LittleEndian.Uint64(value))
 		old, _ := m.look(group, s.State, w.hash, w.name)
-		m.measure = binary.LittleEndian.AppendUint64(m.measure[:0], uint64(abi.Aggregate(s.Aggregate, old, n)))
 		function := &m.scope.Plan.Functions[m.batch.Groups[group].Target]
-		w.value, w.expires = m.measure, function.Lifetimes.Expiry(function.Inline+s.At, m.scope.Now)
+		w.value, w.expires = m.number(abi.Aggregate(s.Aggregate, old, n)), function.Lifetimes.Expiry(function.Inline+s.At, m.scope.Now)
 	}
 	return m.put(&w)
 }
@@ -359,21 +428,21 @@ func (m *Maps) put(w *mapWrite) int {
 	}
 	if again {
 		last.value, last.present, last.expires = m.memory.Keep(w.value), w.present, w.expires
-		m.keys.add(last)
+		m.cursor.add(last)
 		return 0
 	}
 	if e := m.lastRead(w.group, w.state); e != nil && e.Hash == w.hash && bytes.Equal(e.Key, w.name) {
-		w.known, w.existed = true, e.Present
+		w.known, w.existed, w.oldExpires = true, e.Present, e.Expires
 	}
 	bucket := m.bucket(w.hash)
 	to := scratch.Extend(&m.writes) // field by field, as in Batch.Add
 	to.group, to.message, to.state, to.listed, to.present, to.known, to.existed = w.group, w.message, w.state, w.listed, w.present, w.known, w.existed
 	to.before, to.hash, to.expires, to.name, to.value = *bucket, w.hash, w.expires, m.memory.Keep(w.name), m.memory.Keep(w.value)
-	*bucket = int32(len(m.writes))
+	to.oldExpires, *bucket = w.oldExpires, int32(len(m.writes))
 	if 2*len(m.writes) > len(m.latest) {
 		m.rehash(64 - m.shift + 2)
 	}
-	m.keys.add(to)
+	m.cursor.add(to)
 	return 0
 }
 

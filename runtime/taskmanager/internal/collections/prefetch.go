@@ -6,6 +6,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
+	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -61,32 +62,42 @@ func (m *Maps) fetch() {
 	m.prefetch.missed, m.prefetch.missedBytes = m.prefetch.missed[:0], 0
 }
 
-// lookAhead loads the next entries of an iteration together if the first is uncached, and adds the
-// cost to work. key returns the nth remaining key. It returns false to stop a scout, which would
-// otherwise skip every entry as absent.
-func (m *Maps) lookAhead(group int, state uint16, left int, key func(int) []byte, work *int64) bool {
-	address := m.state.Home(m.address(group), state)
-	var e statestore.Entry
-	lacks := func(i int) bool {
-		m.name = functions.AppendMapEntry(m.name[:0], address, key(i))
-		e = statestore.Entry{Group: m.keyGroup(group), State: state | functions.MapEntries, Hash: functions.Hash(m.name), Key: m.name}
-		return m.written(e.State, e.Hash, e.Key) == nil && !m.remote.Cached(&e)
+// beginAhead empties m.ahead, and returns how many entries a scan should put there to read together.
+func (m *Maps) beginAhead(p *page, root *statestore.Entry) int {
+	m.ahead, m.aheadKeys = m.ahead[:0], m.aheadKeys[:0]
+	n, state := batch.MaxMessages, root.State|functions.MapEntries
+	if m.remote != nil {
+		kept := m.state.State(state)
+		n = min(n, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1)), keyed.MaxPrefetchBytes/(1+len(root.Key)+m.remote.Largest(state)))
+	} else if !p.counts {
+		n = min(n, 1+(len(p.out)-p.n)/max(p.entrySize, abi.EntryHeader))
 	}
-	if m.prefetch.evicted || !lacks(0) {
-		return true
-	}
-	kept := m.state.State(e.State)
-	for i := range min(left, batch.MaxMessages, 1+int(aheadBytes*kept.Keys/max(kept.Bytes, 1))) {
-		if *work += listedWrite; lacks(i) {
-			m.miss(&e)
+	return max(n, 1)
+}
+
+// readAhead reads and returns the leading entries of m.ahead. It makes a round trip only if the first
+// needs one. It returns none on a failure, and to stop a scout, which would skip every entry as absent.
+func (m *Maps) readAhead() []statestore.Entry {
+	entries := m.ahead
+	if m.remote != nil {
+		cached := 0
+		for cached < len(entries) && m.remote.Cached(&entries[cached]) {
+			cached++
 		}
+		if cached > 0 {
+			entries = entries[:cached]
+		} else if m.prefetch.scouting {
+			for i := range entries {
+				m.miss(&entries[i])
+			}
+			return nil
+		}
+		m.prefetch.reads += len(entries)
 	}
-	if m.prefetch.scouting {
-		return false
+	if !m.readAll(entries) {
+		return nil
 	}
-	m.fetch()
-	m.prefetch.evicted = lacks(0)
-	return true
+	return entries
 }
 
 // fetchIndexes loads all indexes that stage will read, in one round trip.
@@ -102,7 +113,6 @@ func (m *Maps) fetchIndexes() {
 // prefetchState tracks one call's reads from a remote backend.
 type prefetchState struct {
 	scouting    bool               // the guest is a scout
-	evicted     bool               // the cache did not keep what lookAhead loaded, so it stops for this call
 	missed      []statestore.Entry // entries for the next fetch
 	missedBytes int                // upper bound on their size
 	reads       int                // entries that the guest read

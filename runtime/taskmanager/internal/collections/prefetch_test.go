@@ -8,13 +8,12 @@ import (
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/tasktest"
-	"github.com/weir-run/weir/statestore/memory"
 )
 
 func TestIterationReadsAheadFromARemoteBackend(t *testing.T) {
 	for _, kind := range []string{"map[string]bytes", "list[bytes]"} {
 		t.Run(kind, func(t *testing.T) {
-			x := newFixture(t, memory.New(memory.Config{To: functions.DefaultKeyGroups}), functions.StateSpec{Name: "a", Type: kind})
+			x := newFixture(t, newBackend(t, "memory"), functions.StateSpec{Name: "a", Type: kind})
 			x.begin(1, "ann")
 			for i := range 100 {
 				key := fmt.Appendf(nil, "%08d", i)

@@ -2,8 +2,11 @@ package collections
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"slices"
 
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scratch"
 	"github.com/weir-run/weir/statestore"
@@ -11,7 +14,13 @@ import (
 
 // Resolve finds out which written entries are new, in bulk, before Stage needs to know.
 func (m *Buffer) Resolve() {
-	for writes := m.writes; len(writes) > 0; {
+	if m.resolve(m.writes); m.remote != nil {
+		m.fetchIndexes()
+	}
+}
+
+func (m *Maps) resolve(writes []mapWrite) {
+	for len(writes) > 0 {
 		some := writes[:min(len(writes), keyed.ScanEntries)]
 		m.unknown, writes = m.unknown[:0], writes[len(some):]
 		for i := range some {
@@ -25,12 +34,10 @@ func (m *Buffer) Resolve() {
 		found := m.unknown
 		for i := range some {
 			if w := &some[i]; w.listed && !w.known {
-				w.existed, found[0].Value, found = found[0].Present, nil, found[1:]
+				w.known, w.existed, w.oldExpires = true, found[0].Present, found[0].Expires
+				found[0].Value, found = nil, found[1:]
 			}
 		}
-	}
-	if m.remote != nil {
-		m.fetchIndexes()
 	}
 }
 
@@ -44,33 +51,73 @@ func (m *Buffer) Stage(group, done int) error {
 	if m.used&(1<<group) != 0 && done > 0 && done < int(m.batch.Groups[group].Count) {
 		return errRenewal
 	}
-	m.finals, m.existed = m.finals[:0], m.existed[:0]
 	before := len(*m.staged)
+	m.changes, m.purges = m.changes[:0], m.purges[:0]
+	if m.opened&(1<<group) != 0 {
+		g := &m.groups[group]
+		for i := range g.lists {
+			m.stageList(&g.lists[i], done)
+		}
+		for i := range g.maps {
+			m.err = cmp.Or(m.err, m.stageClear(group, &g.maps[i], done))
+		}
+	}
 	for i := from; i < m.settled; i++ {
 		w := &m.writes[i]
-		if w.group != group || w.message >= done || !m.last(i, done) {
+		at, cleared := m.cleared(group, w.state)
+		if w.group != group || w.message >= done || i < at || !m.last(i, done) {
 			continue
 		}
-		if !w.listed || w.present && w.existed && w.expires == 0 { // the index does not change
+		if !w.listed || w.present && w.existed && w.expires == 0 && !cleared { // the index does not change
 			m.fill(scratch.Extend(m.staged), w)
 			continue
 		}
-		m.fill(scratch.Extend(&m.finals), w)
-		m.existed = append(m.existed, w.existed)
+		c := scratch.Extend(&m.changes)
+		m.fill(&c.Entry, w)
+		c.Existed, c.OldExpires = w.existed && !cleared, w.oldExpires
 	}
-	if len(m.finals) == 0 {
+	if len(m.changes) == 0 {
 		return nil
 	}
-	writes, err := m.changes.Update(m.state, m.address(group), m.finals, m.existed, (*[]byte)(&m.memory))
-	if err != nil && !errors.Is(err, keyed.ErrIndexFull) {
-		m.err = err
-	}
+	err := m.stageChanges(group)
 	if err != nil {
-		*m.staged = (*m.staged)[:before]
-		return err
+		if *m.staged = (*m.staged)[:before]; !errors.Is(err, keyed.ErrIndexFull) {
+			m.err = err
+		}
 	}
-	*m.staged = append(*m.staged, writes...)
+	return err
+}
+
+// stageChanges stages the writes that affect an index, map by map.
+func (m *Maps) stageChanges(group int) error {
+	slices.SortFunc(m.changes, func(a, b mapindex.Change) int { return int(a.State) - int(b.State) })
+	for rest := m.changes; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].State == rest[0].State {
+			n++
+		}
+		_, cleared := m.cleared(group, rest[0].State)
+		staged, err := m.indexer.Update(m.state, *m.staged, m.address(group), rest[:n], cleared, (*[]byte)(&m.memory))
+		if err != nil {
+			return err
+		}
+		*m.staged, rest = staged, rest[n:]
+	}
 	return nil
+}
+
+// Commit carries out what cannot be undone, for the group that was staged last: it submits the
+// broadcast changes of the first done messages, and makes the deletions that are too many to stage.
+func (m *Buffer) Commit(to *keyed.Broadcaster, group, done int) {
+	for _, c := range m.shared.changes {
+		if c.group == group && c.message < done {
+			to.Submit(c.value)
+		}
+	}
+	for _, purge := range m.purges {
+		m.err = cmp.Or(m.err, purge())
+	}
+	m.purges = nil
 }
 
 // last reports whether no later successful message overwrote a write.

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -45,6 +46,7 @@ func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.Stat
 		return s.editTimer(m, values[0].Timer)
 	}
 	var writes []statestore.Entry
+	var cleared []plan.Collection
 	for _, v := range values {
 		at := stateIndex(specs, v.Name)
 		if at >= 0 && v.Type != specs[at].Type {
@@ -56,11 +58,7 @@ func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.Stat
 				Detail: fmt.Sprintf("the running version has no state %q in this function; nothing was changed", v.Name)}, nil
 		}
 		if at >= len(places) { // the JobManager allows only deletion of maps
-			cleared, err := s.state.ClearMap(m.Key, s.scope.Plan.Functions[m.Target].Maps[at-len(places)])
-			if err != nil {
-				return nil, err
-			}
-			writes = append(writes, cleared...)
+			cleared = append(cleared, s.scope.Plan.Functions[m.Target].Maps[at-len(places)])
 			continue
 		}
 		write := places[at]
@@ -68,6 +66,11 @@ func (s *Server) edit(m *functions.Message, edits []byte, specs []functions.Stat
 		writes = append(writes, write)
 	}
 	s.scope.Changed()
+	for _, c := range cleared {
+		if err := s.state.ClearMap(m.Key, c, s.state.Write); err != nil {
+			return nil, err
+		}
+	}
 	return nil, s.state.Write(writes)
 }
 

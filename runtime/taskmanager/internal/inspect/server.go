@@ -81,7 +81,7 @@ func (s *Server) serveState(m *functions.Message) error {
 		return s.answerRead(m, places, values)
 	}
 	for _, id := range function.Maps {
-		items, err := s.state.MapEntries(s.state.Home(m.Key, id.State), id)
+		items, err := s.state.MapEntries(s.state.Home(m.Key, id.State), id, MaxBytes)
 		if err != nil {
 			return err
 		}

@@ -2,24 +2,27 @@ package keyed
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/statestore"
 )
 
-// ErrIndexFull fails a message that adds too many keys to a map.
-var ErrIndexFull = fmt.Errorf("the keys of a map exceed %d bytes in total; split the map across several function keys", functions.MaxMapIndex)
+// flatBytes is the size above which a flat index becomes a tree.
+const flatBytes = 2 << 10
 
-// Indexer maintains the index of each map: one entry with the sorted list of the map's keys.
+// ErrIndexFull fails a message that adds too many keys to a map whose index must stay flat.
+var ErrIndexFull = fmt.Errorf("the keys of a map exceed %d bytes in total; upgrade the JobManager to lift this limit", functions.MaxMapIndex)
+
+// Indexer maintains the index of each map; see mapindex.Index. It rewrites a flat index itself.
 type Indexer struct {
-	writes, moved []statestore.Entry
-	index         [1]statestore.Entry
-	full          fullMap // the last full map that was scanned for expired keys
-	left          int     // size of its index after that scan
+	tree  mapindex.Index
+	index [1]statestore.Entry
+	full  fullMap // the last full map that was scanned for expired keys
+	left  int     // size of its index after that scan
 }
 
 // fullMap identifies a full map during one second, to limit futile scans for expired keys.
@@ -29,68 +32,58 @@ type fullMap struct {
 	second int64
 }
 
-// Update returns the writes for changes to an address's maps, including the affected indexes. Each
-// entry appears in changes once, and existed says whether it is already stored. The result is valid
-// until the next call. New indexes are appended to memory.
-func (c *Indexer) Update(st *Store, address []byte, changes []statestore.Entry, existed []bool, memory *[]byte) ([]statestore.Entry, error) {
-	c.writes, c.moved = c.writes[:0], c.moved[:0]
-	var read uint16 // entry state of the index that was read last
-	var stays int64 // expiry time of that index
+// Update appends the writes for changes to one map and its index. Each entry appears in changes once.
+// If cleared is true, the stored index is ignored. New bytes are appended to memory.
+func (c *Indexer) Update(st *Store, writes []statestore.Entry, address []byte, changes []mapindex.Change, cleared bool, memory *[]byte) ([]statestore.Entry, error) {
+	moves, latest := false, int64(0)
 	for i := range changes {
-		if changes[i].Present || existed[i] {
-			c.writes = append(c.writes, changes[i])
-		}
-		moves := changes[i].Present != existed[i]
-		if !moves && changes[i].Expires != 0 { // the index must outlive the entry
-			if read != changes[i].State {
-				if err := c.readIndex(st, address, &changes[i]); err != nil {
-					return nil, err
-				}
-				read, stays = changes[i].State, c.index[0].Expires
-			}
-			moves = changes[i].Expires > stays
-		}
-		if moves {
-			c.moved = append(c.moved, changes[i])
+		if e := &changes[i]; e.Present || e.Existed {
+			writes, moves, latest = append(writes, e.Entry), moves || e.Present != e.Existed, max(latest, e.Expires)
 		}
 	}
-	if len(c.moved) == 0 {
-		return c.writes, nil
+	if !moves && latest == 0 {
+		return writes, nil
 	}
-	slices.SortFunc(c.moved, func(a, b statestore.Entry) int {
-		return cmp.Or(int(a.State)-int(b.State), bytes.Compare(a.Key, b.Key))
-	})
-	for moved := c.moved; len(moved) > 0; {
-		n := 1
-		for n < len(moved) && moved[n].State == moved[0].State {
-			n++
-		}
-		if err := c.rebuild(st, address, moved[:n], memory); err != nil {
+	index := &c.index[0]
+	if *index = st.root(address, changes[0].State&^functions.MapEntries); !cleared {
+		if err := st.Read(st.scope.Now, c.index[:]); err != nil {
 			return nil, err
 		}
-		c.writes, moved = append(c.writes, c.index[0]), moved[n:]
 	}
-	return c.writes, nil
+	slices.SortFunc(changes, func(a, b mapindex.Change) int { return bytes.Compare(a.Key, b.Key) })
+	if mapindex.Paged(index.Value) || moves && !st.scope.FlatMaps.Load() && outgrows(index.Value, changes) {
+		st.scope.PagedMaps = true
+		c.tree.Open(st.Backend, st.scope.Now, index)
+		writes = c.tree.Update(writes, changes, memory)
+		return writes, c.tree.Err()
+	}
+	if !moves && latest <= index.Expires { // the index outlives the entries
+		return writes, nil
+	}
+	err := c.rebuild(st, changes, latest, memory)
+	return append(writes, *index), err
 }
 
-// readIndex reads the index of the map that contains an entry.
-func (c *Indexer) readIndex(st *Store, address []byte, of *statestore.Entry) error {
-	c.index[0] = statestore.Entry{Group: of.Group, State: of.State &^ functions.MapEntries, Hash: functions.Hash(address), Key: address}
-	return st.Read(st.scope.Now, c.index[:])
+// outgrows reports whether a flat index is too large after changes.
+func outgrows(index []byte, changes []mapindex.Change) bool {
+	size := len(index)
+	for i := range changes {
+		if _, key, _ := functions.SplitMapEntry(changes[i].Key); changes[i].Present && !changes[i].Existed {
+			size += 1 + len(key)
+		}
+	}
+	return size > flatBytes
 }
 
-// rebuild computes a map's index after the entries in moved were added or removed.
-func (c *Indexer) rebuild(st *Store, address []byte, moved []statestore.Entry, memory *[]byte) error {
-	if err := c.readIndex(st, address, &moved[0]); err != nil {
-		return err
-	}
-	index, at, latest := &c.index[0], len(*memory), latestOf(moved)
+// rebuild applies sorted changes to the flat index. latest is their latest expiry time, or 0.
+func (c *Indexer) rebuild(st *Store, changes []mapindex.Change, latest int64, memory *[]byte) error {
+	index, at := &c.index[0], len(*memory)
 	fits := func() bool {
-		*memory = appendIndex((*memory)[:at], index.Value, moved)
+		*memory = appendIndex((*memory)[:at], index.Value, changes)
 		return len(*memory)-at <= functions.MaxMapIndex
 	}
 	if latest > index.Expires {
-		if err := st.renewIndex(index, latest, st.scope.Now-clockGrace); err != nil {
+		if err := st.renewIndex(index, latest, st.scope.Now-mapindex.ClockGrace); err != nil {
 			return err
 		}
 	}
@@ -115,34 +108,31 @@ func (c *Indexer) rebuild(st *Store, address []byte, moved []statestore.Entry, m
 	return nil
 }
 
-// appendIndex merges the sorted additions and removals in moved into index, appending to b.
-func appendIndex(b, index []byte, moved []statestore.Entry) []byte {
-	key, rest, more := functions.NextPart(index)
-	for i := range moved {
-		_, name, _ := functions.SplitMapEntry(moved[i].Key)
+// appendIndex merges sorted changes into a flat index, appending to b.
+func appendIndex(b, index []byte, changes []mapindex.Change) []byte {
+	for i := range changes {
+		if !changes[i].Present && !changes[i].Existed {
+			continue
+		}
+		_, name, _ := functions.SplitMapEntry(changes[i].Key)
+		tail := index
+		key, rest, more := functions.NextPart(tail)
 		for more && bytes.Compare(key, name) < 0 {
-			b = functions.AppendPart(b, key)
-			key, rest, more = functions.NextPart(rest)
+			tail = rest
+			key, rest, more = functions.NextPart(tail)
 		}
-		if more && bytes.Equal(key, name) {
-			key, rest, more = functions.NextPart(rest)
+		if b, index = append(b, index[:len(index)-len(tail)]...), tail; more && bytes.Equal(key, name) {
+			index = rest
 		}
-		if moved[i].Present {
+		if changes[i].Present {
 			b = functions.AppendPart(b, name)
 		}
 	}
-	if more {
-		b = append(functions.AppendPart(b, key), rest...)
-	}
-	return b
+	return append(b, index...)
 }
 
 // ScanEntries is the number of map entries read at once, enough to amortize a remote round trip.
 const ScanEntries = 1024
-
-// clockGrace is how many milliseconds an expired key stays in the index. The entry can reappear if
-// the clock is set back or the next host's clock is behind.
-const clockGrace = 60_000
 
 // latestOf returns the latest expiry time among entries, or 0.
 func latestOf(entries []statestore.Entry) (latest int64) {
@@ -153,7 +143,7 @@ func latestOf(entries []statestore.Entry) (latest int64) {
 }
 
 // indexSlack returns how long an index outlives an entry with the given TTL.
-func indexSlack(millis int64) int64 { return max(millis/plan.SlackDivisor, clockGrace) }
+func indexSlack(millis int64) int64 { return max(millis/plan.SlackDivisor, mapindex.ClockGrace) }
 
 // renewIndex removes the keys that had expired at time at, and extends the index beyond all its
 // entries and latest. The added slack keeps such scans rare.
@@ -186,44 +176,4 @@ func (st *Store) renewIndex(index *statestore.Entry, latest, at int64) error {
 	index.Value = left
 	index.Expires += indexSlack(latest - st.scope.Now)
 	return nil
-}
-
-// MapEntries returns the live entries of an address's map or list, in order.
-func (st *Store) MapEntries(address []byte, m plan.Collection) ([]statestore.Entry, error) {
-	hash := functions.Hash(address)
-	group := functions.GroupOf(hash, st.scope.Groups)
-	index := []statestore.Entry{{Group: group, State: m.State, Hash: hash, Key: address}}
-	if err := st.Read(st.scope.Now, index); err != nil {
-		return nil, err
-	}
-	var entries []statestore.Entry
-	add := func(key []byte) {
-		name := functions.AppendMapEntry(nil, address, key)
-		entries = append(entries, statestore.Entry{Group: group, State: m.State | functions.MapEntries, Hash: functions.Hash(name), Key: name})
-	}
-	if m.List {
-		first, length := functions.ParseSpan(index[0].Value)
-		for n := range length {
-			key := functions.MapNumber(first + n)
-			add(key[:])
-		}
-	} else {
-		for key, rest, more := functions.NextPart(index[0].Value); more; key, rest, more = functions.NextPart(rest) {
-			add(key)
-		}
-	}
-	err := st.Read(st.scope.Now, entries)
-	return slices.DeleteFunc(entries, func(e statestore.Entry) bool { return !e.Present }), err
-}
-
-// ClearMap returns the writes that empty an address's map or list.
-func (st *Store) ClearMap(address []byte, m plan.Collection) ([]statestore.Entry, error) {
-	entries, err := st.MapEntries(address, m)
-	if err != nil || len(entries) == 0 {
-		return nil, err
-	}
-	for i := range entries {
-		entries[i].Present, entries[i].Value = false, nil
-	}
-	return append(entries, statestore.Entry{Group: entries[0].Group, State: m.State, Hash: functions.Hash(address), Key: address}), nil
 }

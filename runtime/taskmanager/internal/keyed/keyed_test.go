@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/scope"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/memory"
@@ -15,7 +16,7 @@ func TestAKeyStaysInTheListOfItsMapForAWhileAfterItsEntry(t *testing.T) {
 	const now = 1_000_000
 	to := New(&scope.Scope{Now: now}, memory.New(memory.Config{From: 0, To: 1}))
 	var keys []byte
-	for key, expires := range map[string]int64{"alive": now + 1, "just gone": now - clockGrace/2, "long gone": now - 2*clockGrace} {
+	for key, expires := range map[string]int64{"alive": now + 1, "just gone": now - mapindex.ClockGrace/2, "long gone": now - 2*mapindex.ClockGrace} {
 		keys = functions.AppendPart(keys, []byte(key))
 		name := functions.AppendMapEntry(nil, []byte("ann"), []byte(key))
 		entry := statestore.Entry{State: functions.MapEntries, Hash: functions.Hash(name), Key: name, Value: []byte("x"), Present: true, Expires: expires}
@@ -24,14 +25,14 @@ func TestAKeyStaysInTheListOfItsMapForAWhileAfterItsEntry(t *testing.T) {
 		}
 	}
 	index := statestore.Entry{Key: []byte("ann"), Value: keys}
-	if err := to.renewIndex(&index, now+16*clockGrace, now-clockGrace); err != nil {
+	if err := to.renewIndex(&index, now+16*mapindex.ClockGrace, now-mapindex.ClockGrace); err != nil {
 		t.Fatal(err)
 	}
 	left := map[string]bool{}
 	for key, rest, more := functions.NextPart(index.Value); more; key, rest, more = functions.NextPart(rest) {
 		left[string(key)] = true
 	}
-	if len(left) != 2 || !left["alive"] || !left["just gone"] || index.Expires != now+17*clockGrace {
+	if len(left) != 2 || !left["alive"] || !left["just gone"] || index.Expires != now+17*mapindex.ClockGrace {
 		t.Errorf("left are %v, until %d", left, index.Expires)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/mapindex"
 	"github.com/weir-run/weir/statestore"
 )
 
@@ -51,24 +52,18 @@ func (st *Store) changeOne(address []byte, entries []statestore.Entry) error {
 	if err := st.Read(st.scope.Now, before); err != nil {
 		return err
 	}
-	existed := make([]bool, len(before))
-	for i := range before {
-		existed[i] = before[i].Present
+	changes := make([]mapindex.Change, len(entries))
+	for i := range entries {
+		changes[i] = mapindex.Change{Entry: entries[i], Existed: before[i].Present}
 	}
 	var made Indexer
-	writes, err := made.Update(st, address, entries, existed, new([]byte))
+	writes, err := made.Update(st, nil, address, changes, false, new([]byte))
 	if errors.Is(err, ErrIndexFull) { // concurrent changes filled it; all replicas drop the same keys
+		changes = slices.DeleteFunc(changes, func(c mapindex.Change) bool { return !c.Existed })
 		if entries[0].Group == 0 {
-			st.scope.Log.Warn("broadcast state is full; dropping new keys", "keys", len(made.moved))
+			st.scope.Log.Warn("broadcast state is full; dropping new keys", "keys", len(entries)-len(changes))
 		}
-		known := entries[:0]
-		for i := range entries {
-			if existed[i] {
-				known = append(known, entries[i])
-			}
-		}
-		existed = slices.DeleteFunc(existed, func(existed bool) bool { return !existed })
-		writes, err = made.Update(st, address, known, existed, new([]byte))
+		writes, err = made.Update(st, nil, address, changes, false, new([]byte))
 	}
 	if err != nil {
 		return err

@@ -38,6 +38,7 @@ type Snapshot struct {
 	Sealing    time.Duration     // duration of the seal
 	Progress   *wire.Progress    // nil in a job without event time
 	Totals     checkpoint.Totals // since the previous seal
+	PagedMaps  bool              // see wire.Acknowledge
 }
 
 // idle reports whether the task has no input left and no pending message.

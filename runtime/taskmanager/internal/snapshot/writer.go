@@ -61,6 +61,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	ack.Totals = &checkpoint.Totals{}
 	for s := range e.All {
 		ack.Totals.Add(&s.Totals)
+		ack.PagedMaps = ack.PagedMaps || s.PagedMaps
 	}
 	ack.Write = time.Since(started)
 	endSpan()

@@ -64,4 +64,47 @@ func init() {
 	}, summed)
 }
 
+// These functions are for BenchmarkCollections.
+func init() {
+	weir.Handle("kinds/list-scan", func(c *weir.Call, _ []byte) error {
+		listed.Append(c, 1)
+		listed.Drop(c, listed.Len(c)-entries)
+		var sum int64
+		for _, n := range listed.All(c) {
+			sum += n
+		}
+		c.Egress("out").Put(c.Key(), sum)
+		return nil
+	}, listed)
+	weir.Handle("kinds/scan-50", scanMap(50), value, mapped)
+	weir.Handle("kinds/scan-500", scanMap(500), value, mapped)
+	weir.Handle("kinds/dedupe", func(c *weir.Call, _ []byte) error {
+		c.Egress("out").Put(c.Key(), remember(c, 500))
+		return nil
+	}, value, mapped)
+}
+
+// remember adds a random key to the map, and keeps the last size keys.
+func remember(c *weir.Call, size int64) int64 {
+	const scatter = 0x1e3779b97f4a7c15
+	n := value.Get(c) + 1
+	value.Set(c, n)
+	if !mapped.Exists(c, n*scatter) {
+		mapped.Set(c, n*scatter, 1)
+		mapped.Delete(c, (n-size)*scatter)
+	}
+	return n
+}
+
+func scanMap(size int64) func(*weir.Call, []byte) error {
+	return func(c *weir.Call, _ []byte) error {
+		sum := remember(c, size)
+		for _, n := range mapped.All(c) {
+			sum += n
+		}
+		c.Egress("out").Put(c.Key(), sum)
+		return nil
+	}
+}
+
 func main() {}

@@ -1,8 +1,9 @@
 //! A simple model of the server's state backend.
 
+use crate::collections::index_key;
 use crate::host::{self, Entry, Host};
 use crate::state::{Kind, Slot, Spec};
-use crate::{Function, Level, MapKey, Result};
+use crate::{Function, Level, Result};
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -99,12 +100,8 @@ impl<'a> Transaction<'a> {
         if key.len() > MAX_KEY_BYTES {
             return Err(host::error(host::KEY_TOO_LONG));
         }
-        Ok(self.function.maps[map])
+        self.function.maps.get(map).copied().ok_or_else(|| host::error(host::UNKNOWN))
     }
-}
-
-fn index_key(index: usize) -> Vec<u8> {
-    i64::to_key(&(index as i64)).as_ref().to_vec()
 }
 
 fn renumber(list: &mut Entries) {
@@ -145,8 +142,8 @@ impl Host for Transaction<'_> {
     }
 
     fn delete(&self, map: usize, key: &[u8]) -> Result<()> {
-        self.store.borrow_mut().written = true;
         let spec = self.map(map, key)?;
+        self.store.borrow_mut().written = true;
         let mut entries = self.entries(spec);
         if spec.kind == Kind::List {
             entries.pop_first();

@@ -1,4 +1,4 @@
-import { configMap, Effect } from "../host.ts";
+import { configMap, Effect, wholeMap } from "../host.ts";
 import type { Address, Details, EntryKey, Format, Header, Host, Key, Payload, Source } from "../host.ts";
 import type { Window } from "../window.ts";
 import { decode, encode, encodeKey, encodePayload } from "./formats.ts";
@@ -109,12 +109,14 @@ export class Invocation implements Host {
   }
 
   mapDelete(slot: number, key: EntryKey) {
+    if (slot & wholeMap) throw new Error("the harness deletes entry by entry");
     this.wrote = true;
     this.collections[slot]!.delete(key);
   }
 
   // Everything fits on one page, so the SDK never asks for the page after a key.
   mapPage(slot: number, from: EntryKey, _after: boolean, to: EntryKey | undefined, keyFormat: Format, format: Format) {
+    if (slot & wholeMap) throw new Error("the harness counts entry by entry");
     return this.collections[slot]!.sorted()
       .filter(({ key }) => entryId(key) >= entryId(from) && (to === undefined || entryId(key) < entryId(to)))
       .flatMap(({ key, value }) => [decode(keyFormat, key), decode(format, value)]);

@@ -1,0 +1,26 @@
+package checkpoint_test
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+func TestAManifestWithPagedMapsHasFormat4(t *testing.T) {
+	for name, m := range map[string]*checkpoint.Manifest{"manifest-v4": full(1), "manifest-v4-inline": inlined(t, 1)} {
+		log, _ := begin(t, &checkpoint.MemoryStorage{})
+		m.PagedMaps = true
+		if err := log.Append(t.Context(), m); err != nil || m.Format != 4 {
+			t.Fatalf("format %d, error %v", m.Format, err)
+		}
+		b, err := checkpoint.EncodeManifest(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		golden(t, name, b)
+		if got, err := checkpoint.DecodeManifest(b); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("%s: decoded %+v, error %v", name, got, err)
+		}
+	}
+}
