@@ -19,7 +19,10 @@ func buildCommand(s *shell) *cobra.Command {
 		Short: "Compile functions to a WASM module",
 		Long: `Builds the modules listed in the module.yaml of FOLDER (default: the current folder). Without a
 module.yaml, compiles the project in FOLDER to FOLDER.wasm. The language is Go if there is a main.go,
-Rust if there is a Cargo.toml, and TypeScript if there is a main.ts.`,
+Rust if there is a Cargo.toml, and TypeScript if there is a main.ts.
+
+Go modules get a standard library that is faster in the sandbox. Set WEIR_GO_STDLIB=stock to build
+with the unchanged library.`,
 		Example: `  weir build
   weir build ./counter --file /tmp/counter.wasm`,
 		Args: arguments(0, 1),
@@ -33,11 +36,7 @@ Rust if there is a Cargo.toml, and TypeScript if there is a main.ts.`,
 			}
 			plan := project.LoadForBuild(s.env(), folder, file)
 			s.warn(plan.Warnings...)
-			var all []project.Built
-			err := s.withProgress("compiling "+filepath.Base(folder), func() (err error) {
-				all, err = plan.Build(cmd.Context(), s.environ)
-				return err
-			})
+			all, err := s.buildPlan(cmd.Context(), "compiling "+filepath.Base(folder), plan)
 			for _, b := range all {
 				err = errors.Join(err, showBuilt(cmd.Context(), s, b))
 			}
@@ -46,6 +45,17 @@ Rust if there is a Cargo.toml, and TypeScript if there is a main.ts.`,
 	}
 	cmd.Flags().StringVar(&file, "file", "", "compile the project to this file, ignoring module.yaml")
 	return cmd
+}
+
+// buildPlan compiles the modules of a plan, and prints their warnings.
+func (s *shell) buildPlan(ctx context.Context, progress string, plan *project.Plan) (all []project.Built, err error) {
+	err = s.withProgress(progress, func() error { all, err = plan.Build(ctx, s.environ); return err })
+	for _, b := range all {
+		if b.Warning != "" {
+			s.warn(filepath.Base(b.File) + ": " + b.Warning)
+		}
+	}
+	return all, err
 }
 
 func showBuilt(ctx context.Context, s *shell, b project.Built) (err error) {

@@ -80,7 +80,7 @@ checkpoint and keeps its state.`,
 				return err
 			}
 			s.warn(plan.Warnings...)
-			if err := s.withProgress("compiling", func() error { _, err := plan.Build(ctx, s.environ); return err }); err != nil {
+			if _, err := s.buildPlan(ctx, "compiling", plan); err != nil {
 				return err
 			}
 			if shadow {

@@ -13,6 +13,7 @@ import (
 	"github.com/tetratelabs/wazero/api"
 	"github.com/tetratelabs/wazero/experimental"
 
+	"github.com/weir-run/weir/internal/stdhost"
 	"github.com/weir-run/weir/internal/values"
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -109,6 +110,7 @@ type Instance struct {
 	log      logBook
 	maps     Maps
 	values   values.Converter
+	stdlib   stdhost.Host
 	in, out  buffer
 	stack    [1]uint64
 	dead     error

@@ -102,7 +102,7 @@ var wasiFuncs = []hostFunc{
 	{"path_unlink_file", signature{i32 + i32 + i32, i32}, nil},
 	{"sock_accept", signature{i32 + i32 + i32, i32}, nil},
 	{"sock_recv", signature{i32 + i32 + i32 + i32 + i32 + i32, i32}, nil},
-	{"sock_send", signature{i32 + i32 + i32 + i32 + i32, i32}, nil},
+	{stdlibName, signature{i32 + i32 + i32 + i32 + i32, i32}, (*Instance).stdlibCall},
 	{"sock_shutdown", signature{i32 + i32, i32}, nil},
 }
 
@@ -153,7 +153,7 @@ func (f hostFunc) bind() api.GoModuleFunction {
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { ctx.(*guestContext).instance.yield(stack) })
 	}
 	run := f.run
-	if strings.HasPrefix(f.name, "map_") || strings.HasPrefix(f.name, "value_") { // see chargeMap
+	if strings.HasPrefix(f.name, "map_") || strings.HasPrefix(f.name, "value_") || f.name == stdlibName { // see chargeMap
 		return api.GoModuleFunc(func(ctx context.Context, _ api.Module, stack []uint64) { run(ctx.(*guestContext).instance, stack) })
 	}
 	if run == nil {

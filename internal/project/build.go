@@ -28,43 +28,45 @@ type Built struct {
 	Bytes  int64    `json:"bytes"`
 	Millis float64  `json:"millis"`
 	Notes  []string `json:"notes,omitempty"` // set by the caller; see Notes
+	// Warning says why the module is slower than it could be with another toolchain.
+	Warning string `json:"warning,omitempty"`
 }
 
 // compile runs command in folder or, if command is empty, the compiler of the folder's language.
-func compile(ctx context.Context, environ []string, folder, file, command string) (Built, error) {
+func compile(ctx context.Context, environ []string, folder, file, command string) (_ Built, err error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
-	started := time.Now()
+	started, warning := time.Now(), ""
 	if command != "" {
 		shell := exec.CommandContext(ctx, "sh", "-c", command)
 		shell.Dir, shell.Env = folder, environ
 		if err := runCompiler(ctx, shell, "the build command in module.yaml needs a shell"); err != nil {
 			return Built{}, err
 		}
-	} else if err := compileSource(ctx, environ, folder, file); err != nil {
+	} else if warning, err = compileSource(ctx, environ, folder, file); err != nil {
 		return Built{}, err
 	}
 	stat, err := os.Stat(file)
 	if err != nil {
 		return Built{}, usererr.New("the build did not create "+file, "the build command must write the file that module.yaml lists")
 	}
-	return Built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond)}, nil
+	return Built{File: file, Bytes: stat.Size(), Millis: float64(time.Since(started)) / float64(time.Millisecond), Warning: warning}, nil
 }
 
-func compileSource(ctx context.Context, environ []string, folder, file string) error {
+func compileSource(ctx context.Context, environ []string, folder, file string) (warning string, err error) {
 	l := detect(folder)
 	if l == nil {
-		return usererr.New("there is no "+markers()+" in "+folder, "pass the folder of a function: weir build FOLDER")
+		return "", usererr.New("there is no "+markers()+" in "+folder, "pass the folder of a function: weir build FOLDER")
 	}
 	_ = os.MkdirAll(filepath.Dir(file), 0o755) // a failure is reported below
-	err := l.build(ctx, environ, folder, file)
+	warning, err = l.build(ctx, environ, folder, file)
 	if err != nil {
 		if err := writable(filepath.Dir(file)); err != nil {
-			return usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
+			return "", usererr.New(fmt.Sprintf("cannot write %s: %v", file, err),
 				"make the folder writable, or choose another file with weir build --file FILE")
 		}
 	}
-	return err
+	return warning, err
 }
 
 // runCompiler runs a compiler and explains its failure. install is the advice if it is missing.

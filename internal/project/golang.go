@@ -4,10 +4,9 @@ import (
 	"bytes"
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 
+	"github.com/weir-run/weir/internal/stdpatch"
 	"github.com/weir-run/weir/sdk"
 )
 
@@ -23,12 +22,12 @@ func copyGoSDK(folder string) error {
 // buildGo adds the time zone database (400 KB) only to modules that can load a zone. Only the
 // linker knows which those are, so buildGo guesses from the previous module and builds again if it
 // was wrong.
-func buildGo(ctx context.Context, environ []string, folder, file string) error {
-	zones := loadsZones(file)
-	if err := runGoBuild(ctx, environ, folder, file, zones); err != nil || loadsZones(file) == zones {
-		return err
+func buildGo(ctx context.Context, environ []string, folder, file string) (warning string, err error) {
+	builder, zones := stdpatch.New(ctx, environ, folder), loadsZones(file)
+	if err := runGoBuild(ctx, builder, file, zones); err != nil || loadsZones(file) == zones {
+		return builder.Note, err
 	}
-	return runGoBuild(ctx, environ, folder, file, !zones)
+	return builder.Note, runGoBuild(ctx, builder, file, !zones)
 }
 
 // loadsZones looks for time.LoadLocation in a module's table of function names.
@@ -41,24 +40,18 @@ func loadsZones(file string) bool {
 }
 
 // runGoBuild builds reproducibly, so that the server can recognize an unchanged deployment.
-func runGoBuild(ctx context.Context, environ []string, folder, file string, zones bool) error {
-	args := []string{"build", "-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-o", file}
+func runGoBuild(ctx context.Context, builder *stdpatch.Builder, file string, zones bool) error {
+	args := []string{"-trimpath", "-buildvcs=false", "-o", file}
 	if zones {
-		args = append(args, "-tags="+goTags(ctx, environ, folder)+"timetzdata")
+		args = append(args, "-tags="+goTags(ctx, builder)+"timetzdata")
 	}
-	return runCompiler(ctx, goCommand(ctx, environ, folder, append(args, ".")...),
+	return runCompiler(ctx, builder.Build(ctx, append(args, ".")...),
 		"install Go 1.26 or later from https://go.dev/dl, or deploy a prebuilt .wasm file")
 }
 
 // goTags returns the build tags from GOFLAGS, which -tags would override, each followed by a comma.
-func goTags(ctx context.Context, environ []string, folder string) string {
+func goTags(ctx context.Context, builder *stdpatch.Builder) string {
 	const format = "{{range context.BuildTags}}{{.}},{{end}}"
-	tags, _ := goCommand(ctx, environ, folder, "list", "-f", format, "unsafe").Output() // the build reports errors
+	tags, _ := builder.Go(ctx, "list", "-f", format, "unsafe").Output() // the build reports errors
 	return string(bytes.TrimSpace(tags))
-}
-
-func goCommand(ctx context.Context, environ []string, folder string, args ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, "go", args...)
-	command.Dir, command.Env = folder, append(slices.Clip(environ), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
-	return command
 }

@@ -21,7 +21,14 @@ type language struct {
 	// copySDK writes the SDK into a folder that does not exist yet.
 	copySDK func(folder string) error
 	// build compiles the project in folder to file. Both paths are absolute.
-	build func(ctx context.Context, environ []string, folder, file string) error
+	build func(ctx context.Context, environ []string, folder, file string) (warning string, err error)
+}
+
+// withoutWarning adapts a build function that has no warnings.
+func withoutWarning(build func(context.Context, []string, string, string) error) func(context.Context, []string, string, string) (string, error) {
+	return func(ctx context.Context, environ []string, folder, file string) (string, error) {
+		return "", build(ctx, environ, folder, file)
+	}
 }
 
 // languages are in order of precedence, for a folder with several markers.

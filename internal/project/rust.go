@@ -23,7 +23,7 @@ const (
 var rust = language{
 	name: "rust", marker: "Cargo.toml", sdkName: "weir-sdk", generated: "target",
 	copySDK: func(folder string) error { return os.CopyFS(folder, rustsdk.Source()) },
-	build:   buildRust,
+	build:   withoutWarning(buildRust),
 }
 
 func buildRust(ctx context.Context, environ []string, folder, file string) error {

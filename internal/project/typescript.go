@@ -11,7 +11,7 @@ import (
 
 var typescript = language{
 	name: "typescript", marker: tsbuild.Entry, sdkName: "@weir/sdk", generated: "node_modules",
-	copySDK: copyTypeScriptSDK, build: buildTypeScript, importsSDK: tsbuild.UsesSDK,
+	copySDK: copyTypeScriptSDK, build: withoutWarning(buildTypeScript), importsSDK: tsbuild.UsesSDK,
 }
 
 func copyTypeScriptSDK(folder string) error {

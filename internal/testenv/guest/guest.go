@@ -1,7 +1,7 @@
 // Package guest builds guest modules from Go source, for tests and for the programs that measure and prove.
 //
 // It hides how Go's own toolchain is told to make a module. Its invariant: a module is built by the toolchain that builds the
-// caller, for the platform that Weir runs. It does not know what a user's `weir build` adds, which has no place in a figure.
+// caller, for the platform that Weir runs. It has the same standard library as with `weir build`.
 package guest
 
 import (
@@ -9,15 +9,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
+
+	"github.com/weir-run/weir/internal/stdpatch"
 )
 
 // Command is the build of the package in directory source into a file, to be run where the caller sets its Dir, or here. What
 // the caller appends to its Env counts. flags are those of go build.
 func Command(ctx context.Context, into, source string, flags ...string) *exec.Cmd {
-	args := append([]string{"build", "-buildmode=c-shared", "-o", into}, flags...)
-	cmd := exec.CommandContext(ctx, "go", append(args, source)...)
-	cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
-	return cmd
+	return stdpatch.New(ctx, os.Environ(), "").Build(ctx, slices.Concat([]string{"-o", into}, flags, []string{source})...)
 }
 
 // Build runs Command here.

@@ -19,7 +19,7 @@ type row struct {
 // table is the drawing in ARCHITECTURE.md. Its order does not matter.
 var table = []row{
 	{"functions", []string{"internal/regexcost", "sdk/abi", "sdk/zoneinfo", "internal/yamlfile"}},
-	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/values"}},
+	{"functions/wasm", []string{"functions", "sdk/abi", "internal/cgroup", "internal/stdhost", "internal/values"}},
 
 	{"router", []string{"functions", "internal/short"}},
 	{"router/routertest", []string{"router", "functions"}},
@@ -74,7 +74,7 @@ var table = []row{
 		"internal/certs", "internal/kubeapi", "internal/statefun/...", "internal/modulecache", "internal/stacktrace", "internal/telemetry", "internal/usererr", "internal/yamlfile"}},
 	{"internal/modulecache", []string{"deploy", "runtime/taskmanager", "statestore/checkpoint", "router", "functions/...", "internal/stacktrace"}},
 	{"internal/apiclient", []string{"internal/hostenv", "deploy", "runtime/jobmanager", "router", "functions", "internal/usererr"}},
-	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
+	{"internal/project", []string{"router/format", "deploy", "functions/...", "sdk/...", "internal/hostenv", "internal/stdpatch", "internal/tsbuild", "internal/usererr", "internal/yamlfile"}},
 	{"docs", nil}, // the pages, for weir help
 
 	{"sdk", nil},
@@ -108,7 +108,9 @@ var table = []row{
 	{"internal/stacktrace", nil},
 	{"internal/usererr", nil},
 	{"internal/yamlfile", nil},
-	{"internal/testenv/guest", nil},
+	{"internal/stdhost", nil},
+	{"internal/stdpatch", nil},
+	{"internal/testenv/guest", []string{"internal/stdpatch"}},
 	{"internal/testenv/guest/guesttest", []string{"internal/testenv/guest", "functions/wasm"}},
 	// Test servers and tools may use everything. No row of the product lists them.
 	{"internal/testenv", everything},

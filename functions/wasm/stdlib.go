@@ -1,0 +1,28 @@
+package wasm
+
+import (
+	"fmt"
+
+	"github.com/weir-run/weir/internal/stdhost"
+)
+
+// stdlibName is the import through which a patched Go standard library calls the host. Every release
+// accepts this import, so such a module needs no ABI feature.
+const stdlibName = "sock_send"
+
+// stdlibCall returns the complement of the result, which no WASI error number can be mistaken for.
+func (i *Instance) stdlibCall(stack []uint64) {
+	if uint32(stack[0]) != stdhost.Descriptor {
+		i.charge(costHostCall)
+		stack[0] = errnoBadF
+		return
+	}
+	budget := i.rest + sliceFuel // at least the remaining fuel, so charge fails if this is exceeded
+	i.stdlib.Fuel = budget
+	result, err := i.stdlib.Call(i.linear.reserved[:i.linear.usable], uint32(stack[1]), int32(stack[2]), uint32(stack[3]), uint32(stack[4]))
+	if err != nil {
+		panic(fmt.Errorf("%w: %w", ErrTrap, err))
+	}
+	i.charge(costHostCall + budget - i.stdlib.Fuel)
+	stack[0] = uint64(^uint32(result))
+}

@@ -1,0 +1,127 @@
+package stdpatch_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"flag"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/weir-run/weir/functions/wasm"
+	"github.com/weir-run/weir/internal/stdhost"
+	"github.com/weir-run/weir/internal/stdpatch/testdata/cases"
+	"github.com/weir-run/weir/internal/testenv/guest/guesttest"
+	"github.com/weir-run/weir/internal/testenv/processor"
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+func TestMain(m *testing.M) { guesttest.Main(m) }
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func start(t testing.TB, module []byte) *wasm.Instance {
+	engine, err := wasm.New(wasm.Config{CacheDir: filepath.Join(guesttest.Scratch(t), "cache"), CompileTimeout: 10 * time.Minute})
+	check(t, err)
+	t.Cleanup(func() { check(t, engine.Close()) })
+	m, err := engine.Load(t.Context(), wasm.Digest(module), func() ([]byte, error) { return module, nil }, wasm.Limits{Fuel: wasm.FuelFor(time.Minute)})
+	check(t, err)
+	t.Cleanup(func() { check(t, m.Close()) })
+	i, err := m.NewInstance(t.Context(), nil, func(_ int, line []byte) { t.Logf("%s", line) })
+	check(t, err)
+	t.Cleanup(i.Close)
+	return i
+}
+
+// run runs a case n times in one batch, and returns the first result.
+func run(t testing.TB, i *wasm.Instance, name, in string, n int) string {
+	var b abi.Batch
+	b.Reset(1_700_000_000_000, 1)
+	b.Group(0, []byte(name))
+	for range n {
+		b.Message(&abi.Message{Kind: abi.KindRequest, Value: []byte(in)})
+	}
+	out, err := i.Call(b.Bytes())
+	check(t, err)
+	var r abi.Result
+	check(t, r.Open(out, 1, b.Counts()))
+	r.Next()
+	if _, text, failed := r.Failure(); failed {
+		t.Fatalf("%s: %s", name, text)
+	}
+	var op abi.Op
+	r.NextOp(&op)
+	return string(op.Value)
+}
+
+var rounds = flag.Int("rounds", 1, "multiplies the number of seeds")
+
+func TestGuestEqualsNative(t *testing.T) {
+	module := guesttest.Build(t, "./testdata/guest")
+	// With another descriptor, the host responds like a release without package stdhost.
+	encode := binary.LittleEndian.AppendUint32
+	alone := start(t, bytes.ReplaceAll(module, encode(nil, stdhost.Descriptor), encode(nil, stdhost.Descriptor+1)))
+	helped := start(t, module)
+	compare := func(t *testing.T, i *wasm.Instance, name, in string) (fuel int64) {
+		if got, want := run(t, i, name, in, 1), string(cases.Run(name, []byte(in))); got != want {
+			t.Fatalf("input %s\n guest: %q\nnative: %q", in, got, want)
+		}
+		return i.Fuel()
+	}
+	redirected := []string{"text", "redact", "hmac", "base64", "gzip", "gunzip", "gcm", "ed25519", "ecdsa", "rsa"}
+	for name := range cases.Everyday {
+		t.Run(name, func(t *testing.T) {
+			least := func(i *wasm.Instance) int64 { // a call may include set-up or a collection
+				fuel := compare(t, i, name, cases.Event)
+				for range 4 {
+					fuel = min(fuel, compare(t, i, name, cases.Event))
+				}
+				return fuel
+			}
+			if with, without := least(helped), least(alone); slices.Contains(redirected, name) && 3*with > 2*without {
+				t.Errorf("%d units of fuel with the host, and %d without", with, without)
+			}
+		})
+	}
+	for name, c := range cases.Random {
+		t.Run(name, func(t *testing.T) {
+			for seed := range c.Seeds * *rounds {
+				if compare(t, helped, name, strconv.Itoa(seed)); seed%10 == 9 {
+					compare(t, alone, name, strconv.Itoa(seed))
+				}
+			}
+		})
+	}
+}
+
+// BenchmarkEveryday measures each case in a guest and natively. Set WEIR_GO_STDLIB=stock for the
+// unpatched library.
+func BenchmarkEveryday(b *testing.B) {
+	const batch = 32
+	i := start(b, guesttest.Build(b, "./testdata/guest"))
+	for _, name := range slices.Sorted(maps.Keys(cases.Everyday)) {
+		b.Run(name, func(b *testing.B) {
+			run(b, i, name, cases.Event, 1)
+			began, fuel := processor.Time(), int64(0)
+			for b.Loop() {
+				run(b, i, name, cases.Event, batch)
+				fuel += i.Fuel()
+			}
+			ended, calls, in := processor.Time(), float64(b.N*batch), []byte(cases.Event)
+			for range b.N * batch {
+				cases.Run(name, in)
+			}
+			b.ReportMetric(float64(ended-began)/calls, "cpu-ns/call")
+			b.ReportMetric(float64(processor.Time()-ended)/calls, "native-ns/call")
+			b.ReportMetric(float64(fuel)/calls, "units/call")
+		})
+	}
+}

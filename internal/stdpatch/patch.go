@@ -1,0 +1,147 @@
+package stdpatch
+
+import (
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"go/types"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+//go:embed patches
+var added embed.FS
+
+// A patch changes one package of the standard library, completely or not at all.
+//
+// It adds one file from the folder patches. If that file declares a function that the package
+// already has, the original gets the prefix "std_". No change moves a line, so stack traces still
+// match the installed source.
+type patch struct {
+	pkg     string
+	source  string // in the folder patches, without the extension; its package clause is added
+	files   string // the package's files that the patch changes or relies on, separated by spaces
+	assumes string // declarations that it relies on, in addition to the functions that it replaces
+	edits   []edit
+	// digest identifies the code of the replaced and assumed declarations, and of assembly files.
+	// Review the patch against the new source before you update it.
+	digest string
+}
+
+// An edit replaces text that occurs exactly once in the files of its patch.
+type edit struct{ old, new string }
+
+// patchAll returns the overlay for a source tree by path, and the packages that it had to skip.
+func patchAll(src fs.FS) (files map[string]string, skipped []string) {
+	host := addedFile("weirhost", "weirhost") // twice, because the FIPS packages cannot import from internal
+	files = map[string]string{"internal/weirhost/weir.go": host, "crypto/internal/fips140deps/weirhost/weir.go": host}
+	for _, p := range patches {
+		patched, err := p.apply(src)
+		if err != nil {
+			skipped = append(skipped, p.pkg)
+		}
+		maps.Copy(files, patched)
+	}
+	return files, skipped
+}
+
+func addedFile(pkg, source string) string {
+	text, _ := added.ReadFile("patches/" + source + ".go.txt") // a patch may have only edits
+	return "package " + path.Base(pkg) + "; " + string(text)
+}
+
+func (p *patch) apply(src fs.FS) (map[string]string, error) {
+	source := addedFile(p.pkg, p.source)
+	replacements, err := declarations(source)
+	if err != nil {
+		return nil, err
+	}
+	files, digest, missing := map[string]string{}, sha256.New(), strings.Fields(p.assumes)
+	for name := range strings.FieldsSeq(p.files) {
+		name = path.Join(p.pkg, name)
+		b, err := fs.ReadFile(src, name)
+		if err != nil {
+			return nil, err
+		}
+		text := string(b)
+		var originals []declaration
+		if path.Ext(name) == ".s" {
+			writeTokens(digest, text)
+		} else if originals, err = declarations(text); err != nil {
+			return nil, err
+		}
+		for _, d := range slices.Backward(originals) {
+			if i := slices.Index(missing, d.name); i >= 0 {
+				missing = slices.Delete(missing, i, i+1)
+				writeTokens(digest, d.code)
+			} else if slices.ContainsFunc(replacements, func(r declaration) bool { return r.name == d.name }) {
+				text = text[:d.nameAt] + "std_" + text[d.nameAt:]
+				writeTokens(digest, d.code)
+			}
+		}
+		files[name] = text
+	}
+	if got := fmt.Sprintf("%.6x", digest.Sum(nil)); got != p.digest || len(missing) > 0 {
+		return nil, fmt.Errorf("the digest is %s, not %s; missing declarations: %q", got, p.digest, missing)
+	}
+	for _, e := range p.edits {
+		found := 0
+		for name, text := range files {
+			found += strings.Count(text, e.old)
+			files[name] = strings.Replace(text, e.old, e.new, 1)
+		}
+		if found != 1 {
+			return nil, fmt.Errorf("%q occurs %d times", e.old, found)
+		}
+	}
+	files[path.Join(p.pkg, "weir.go")] = source
+	return files, nil
+}
+
+// declaration is a function, a type, or a method with a name like Type.Method.
+type declaration struct {
+	name, code string
+	nameAt     int
+}
+
+func declarations(text string) (all []declaration, err error) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	add := func(prefix string, name *ast.Ident, n ast.Node) {
+		all = append(all, declaration{prefix + name.Name, text[n.Pos()-file.FileStart : n.End()-file.FileStart], int(name.Pos() - file.FileStart)})
+	}
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.TypeSpec:
+			add("", n.Name, n)
+		case *ast.FuncDecl:
+			receiver := ""
+			if n.Recv.NumFields() > 0 {
+				receiver = strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*") + "."
+			}
+			add(receiver, n.Name, n)
+			return false
+		}
+		return true
+	})
+	return all, nil
+}
+
+// writeTokens writes code without its comments and indentation.
+func writeTokens(w io.Writer, code string) {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(code)), []byte(code), nil, 0)
+	for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
+		fmt.Fprintln(w, kind, text)
+	}
+}

@@ -1,0 +1,88 @@
+package stdpatch
+
+import (
+	"fmt"
+	"strings"
+)
+
+const fips = "crypto/internal/fips140/"
+
+// patches lists the changes to the standard library. BenchmarkEveryday measures them.
+var patches = []patch{
+	{
+		pkg: "runtime", digest: "e30ec2d549b9", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mheap.go",
+		assumes: "mallocgcTiny mallocgcSmallNoscan mallocgcSmallScanNoHeader nextFreeFast mcache.nextFree mcache.refill mcache.releaseAll " +
+			"mspan mspan.nextFreeIndex mspan.writeHeapBitsSmall spanHeapBitsRange makeSpanClass",
+	},
+	{
+		pkg: "internal/runtime/atomic", digest: "e3b0c44298fc", files: "atomic_wasm.go",
+		edits: allowInlining("Load Loadp LoadAcq Load8 Load64 Loaduintptr Loadint32 Loadint64 Xadd Xadd64 Xadduintptr Xaddint32 Xaddint64 " +
+			"And8 Or8 Cas Cas64 Store Store8 Store64 Storeuintptr"),
+	},
+	{
+		pkg: "internal/bytealg", digest: "26af41f2415a", source: "bytealg", files: "count_generic.go equal_wasm.s compare_wasm.s",
+		edits: []edit{
+			{"loop:", skipEqualWords("I64", "I32WrapI64;") + "loop:"},
+			{"TEXT memcmp<>(SB), NOSPLIT, $0-0", "TEXT memcmp<>(SB), NOSPLIT, $0-0;" + skipEqualWords("I32", "")},
+		},
+	},
+	{pkg: "sync", digest: "381af9dad0ce", source: "pool", files: "pool.go", assumes: "Pool Pool.pin poolLocalInternal"},
+	{pkg: "fmt", digest: "52b177ad9333", source: "fmt", files: "print.go"},
+	{pkg: "strconv", digest: "dec420cdc1b3", source: "strconv", files: "number.go"},
+	{pkg: "strings", digest: "3245bc217266", source: "strings", files: "strings.go"},
+	{
+		pkg: "regexp", digest: "d090cfdd3908", source: "regexp", files: "regexp.go exec.go", assumes: "Regexp",
+		edits: []edit{{"type Regexp struct {", "type Regexp struct { weir []byte;"}},
+	},
+	{
+		pkg: "encoding/json", digest: "50ff5f729a9f", source: "json", files: "decode.go encode.go scanner.go stream.go",
+		assumes: "Decoder.Decode Decoder.readValue Encoder.Encode decodeState",
+		edits: []edit{
+			{"dec.d.unmarshal(v)", "dec.d.weirUnmarshal(v)"},
+			{"e.marshal(v, encOpts{escapeHTML: enc.", "e.weirMarshal(v, encOpts{escapeHTML: enc."},
+			{"for scanp >= 0 {", "for scanp >= 0 { if n := dec.weirScan(scanp); n > 0 { return n, nil }"},
+		},
+	},
+	{pkg: "encoding/base64", digest: "fa24557085df", source: "base64", files: "base64.go", assumes: "Encoding"},
+	{pkg: "encoding/hex", digest: "25c1a8eb5ce7", source: "hex", files: "hex.go"},
+	{
+		pkg: "compress/flate", digest: "a5c1c3aecfcf", source: "flate", files: "deflate.go inflate.go dict_decoder.go",
+		assumes: "Writer NewWriterDict compressor.close decompressor decompressor.Read decompressor.Reset dictDecoder.init",
+		edits: []edit{
+			{"d    compressor", "d *compressor; weir weirPending"},
+			{"var dw Writer", "dw := Writer{d: new(compressor)}"},
+			{":= NewWriter(", ":= std_NewWriter("},
+		},
+	},
+	{pkg: "hash/crc32", digest: "4ba56247c849", source: "crc32", files: "crc32.go"},
+	{pkg: "crypto/md5", digest: "1851709a70c1", source: "md5", files: "md5.go md5block_generic.go", assumes: "digest"},
+	{pkg: "crypto/sha1", digest: "518e935afdad", source: "sha1", files: "sha1.go sha1block_generic.go", assumes: "digest"},
+	{pkg: "crypto/sha256", digest: "8e4b1f7f66dd", source: "sum256", files: "sha256.go"},
+	{pkg: fips + "sha256", digest: "8665a106c2ec", source: "sha256", files: "sha256.go sha256block_noasm.go", assumes: "Digest"},
+	{pkg: fips + "sha512", digest: "97431534394a", source: "sha512", files: "sha512.go sha512block_noasm.go", assumes: "Digest"},
+	{
+		pkg: fips + "aes/gcm", digest: "fda392a9b9bd", source: "gcm", files: "gcm.go gcm_noasm.go ../aes.go ../aes_noasm.go ../aes_generic.go",
+		assumes: "GCM Block block blockExpanded expandKeyGeneric",
+	},
+	{pkg: fips + "ed25519", digest: "c46f0e642d36", source: "ed25519", files: "ed25519.go", assumes: "PrivateKey PublicKey"},
+	{pkg: fips + "ecdsa", digest: "aaad6d7a79b8", source: "ecdsa", files: "ecdsa.go ecdsa_noasm.go", assumes: "PublicKey Signature"},
+	{pkg: fips + "bigmod", digest: "986774575070", source: "bigmod", files: "nat.go", assumes: "Nat Modulus"},
+}
+
+// allowInlining removes the noinline directives of functions. With one thread and no signals, an
+// atomic operation needs no compiler barrier.
+func allowInlining(functions string) (edits []edit) {
+	for name := range strings.FieldsSeq(functions) {
+		edits = append(edits, edit{"//go:noinline\nfunc " + name + "(", "//\nfunc " + name + "("})
+	}
+	return edits
+}
+
+// skipEqualWords returns assembly that advances the addresses R0 and R1 past equal 8-byte words,
+// and reduces the length R2. The original code then compares the rest one byte at a time.
+func skipEqualWords(registerType, toAddress string) string {
+	return fmt.Sprintf("Block; Loop; Get R2; %[1]sConst $8; %[1]sLtU; BrIf $1;"+
+		"Get R0; %[2]s I64Load $0; Get R1; %[2]s I64Load $0; I64Ne; BrIf $1;"+
+		"Get R0; %[1]sConst $8; %[1]sAdd; Set R0; Get R1; %[1]sConst $8; %[1]sAdd; Set R1;"+
+		"Get R2; %[1]sConst $8; %[1]sSub; Set R2; Br $0; End; End;", registerType, toAddress)
+}
