@@ -26,6 +26,9 @@ func RegisterConnectorKind(k *ConnectorKind) {
 	connectorKinds = append(connectorKinds, k)
 }
 
+// BuiltIn reports whether the kind has typed fields in Job instead of ConnectorSettings.
+func (k *ConnectorKind) BuiltIn() bool { return !k.registered }
+
 func (k *ConnectorKind) readFields(p *parsing, o *object) {
 	s := &ConnectorSettings{Kind: k.Name, ID: o.id("name the " + string(k.Role) + ", such as orders"), Values: map[string]string{}}
 	for i := range k.Fields {
@@ -39,7 +42,7 @@ func (k *ConnectorKind) readFields(p *parsing, o *object) {
 		p.addIngress(o, in)
 		return
 	}
-	delivery := o.field("delivery").doc("Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce))
+	delivery := o.field("delivery").doc("The guarantee. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce))
 	out := Egress{ID: s.ID, Cluster: Cluster{Settings: s}, Delivery: Delivery(delivery.text(""))}
 	if o.done(); out.Connector().Validate() == nil {
 		out.Cluster.Address = k.Destination(s)

@@ -195,13 +195,13 @@ func placed(job *functions.Job, err error) error {
 	mentions := func(topic string) bool { return strings.HasPrefix(p.Detail, fmt.Sprintf("topic %q ", topic)) }
 	for i := range job.Ingresses {
 		for t := range job.Ingresses[i].Topics {
-			if topic := &job.Ingresses[i].Topics[t]; topic.Create == 0 && mentions(topic.Topic) {
+			if topic := &job.Ingresses[i].Topics[t]; job.Ingresses[i].Kafka() && topic.Create == 0 && mentions(topic.Topic) {
 				return at(job.Place(fmt.Sprintf("ingresses[%d].topics[%d].topic", i, t)), p)
 			}
 		}
 	}
 	for i := range job.Egresses {
-		if e := &job.Egresses[i]; e.Create == 0 && !e.AnyTopic && slices.ContainsFunc(e.Topics, mentions) {
+		if e := &job.Egresses[i]; e.Cluster.Kafka() && e.Create == 0 && !e.AnyTopic && slices.ContainsFunc(e.Topics, mentions) {
 			return at(job.Place(fmt.Sprintf("egresses[%d]", i)), p)
 		}
 	}

@@ -291,6 +291,8 @@ func flow(job *functions.Job) string {
 				from = append(from, "file "+filepath.Base(in.File.Path))
 			case in.Redis != nil:
 				from = append(from, "stream "+t.Topic)
+			case !in.Kafka():
+				from = append(from, "ingress "+in.ID)
 			default:
 				from = append(from, "topic "+t.Topic+t.Pattern)
 			}
@@ -304,6 +306,10 @@ func flow(job *functions.Job) string {
 	}
 	from = append(from, "http")
 	for _, out := range job.Egresses {
+		if !out.Cluster.Kafka() {
+			to = append(to, "egress "+out.ID)
+			continue
+		}
 		for _, topic := range out.Topics {
 			to = append(to, "topic "+topic)
 		}

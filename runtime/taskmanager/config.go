@@ -11,6 +11,7 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
+	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -32,10 +33,10 @@ type Config struct {
 	Encoder func(context.Context, *functions.Job, *functions.Egress) (router.Encoder, error)
 	// Endpoint opens a connection pool for one task. It is required for jobs with remote functions.
 	Endpoint func(namespace string, e *functions.Endpoint) (EndpointClient, error)
-	// Reach waits until a Kafka cluster responds. If ctx ends first, it returns the cause. If Reach
-	// is nil, every cluster counts as reachable.
+	// Reach waits until a destination responds. If ctx ends first, it returns the cause. If Reach
+	// is nil, every destination counts as reachable.
 	Reach func(ctx context.Context, cluster functions.Cluster) error
-	// Watch probes a Kafka cluster until ctx ends and passes each result to tell: nil if a broker
+	// Watch probes a destination until ctx ends and passes each result to tell: nil if it
 	// responded, otherwise the cause. It may return early if there is nothing to watch.
 	Watch func(ctx context.Context, cluster functions.Cluster, tell func(error))
 	Log   *slog.Logger
@@ -126,7 +127,10 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 	c := p.Clusters[cluster]
 	r := &EgressRequest{
 		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
-		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true,
+		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true, DeadLetterTopic: p.DefaultDeadLetter(),
+		DeadLetter: func(r *router.EgressRecord, cause error) router.EgressRecord {
+			return output.RefusedLetter(p, r, cause)
+		},
 	}
 	for i := range p.Job.Egresses {
 		e := &p.Job.Egresses[i]

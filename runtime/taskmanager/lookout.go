@@ -18,7 +18,7 @@ const (
 	healedAfter = 30 * time.Second
 )
 
-// lookout watches one Kafka cluster for all tasks here (decision 073). Its fields are of the Manager's goroutine.
+// lookout watches one destination for all tasks here (decision 073). Its fields are of the Manager's goroutine.
 type lookout struct {
 	key     string
 	cluster functions.Cluster
@@ -97,13 +97,16 @@ func (m *Manager) unreached(within time.Duration) (keys []string) {
 }
 
 func (m *Manager) noAnswer(c functions.Cluster, cause error) error {
-	return fmt.Errorf("kafka at %s does not answer %s: %w", addressOf(c), m.endpoint.Name(), cause)
+	return fmt.Errorf("%s does not answer %s: %w", destinationName(c), m.endpoint.Name(), cause)
 }
 
-// addressOf is that of a cluster as its user knows it.
-func addressOf(c functions.Cluster) string {
-	if c.Address == functions.EmbeddedCluster {
-		return "the address that weir was started with (--kafka)"
+// destinationName names a destination for users. The JobManager classifies outages by its first word.
+func destinationName(c functions.Cluster) string {
+	switch {
+	case !c.Kafka():
+		return "egress " + c.Settings.ID + " at " + c.Address
+	case c.Address == functions.EmbeddedCluster:
+		return "kafka at the address that weir was started with (--kafka)"
 	}
-	return c.Address
+	return "kafka at " + c.Address
 }

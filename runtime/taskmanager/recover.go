@@ -74,18 +74,18 @@ const waitNotice = 5 * time.Second
 
 // recoverLanes recovers the lanes and returns the number of outboxes that were pending.
 func (s *startup) recoverLanes(ctx context.Context) (int, error) {
-	notice := time.AfterFunc(waitNotice, func() { s.worker.send(&wire.Waiting{Attempt: s.worker.attempt, For: s.brokers()}) })
+	notice := time.AfterFunc(waitNotice, func() { s.worker.send(&wire.Waiting{Attempt: s.worker.attempt, For: s.destinations()}) })
 	defer notice.Stop()
 	return s.worker.lanes.Recover(ctx, s.plan, s.deploy)
 }
 
-// brokers describes what lane recovery is waiting for.
-func (s *startup) brokers() string {
+// destinations describes what lane recovery is waiting for.
+func (s *startup) destinations() string {
 	var addresses []string
 	for _, c := range s.plan.Clusters {
-		addresses = append(addresses, addressOf(c.Spec))
+		addresses = append(addresses, destinationName(c.Spec))
 	}
-	text := "kafka at " + strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
+	text := strings.Join(addresses, " and ") + ", to recover its exactly-once lanes"
 	for _, c := range s.plan.Clusters {
 		if cause := delayOf(c.Egress); cause != "" {
 			return text + ": " + cause
@@ -126,7 +126,7 @@ func (s *startup) restoreUnsent(files snapshot.Files) error {
 		}
 		cluster := slices.IndexFunc(s.plan.Clusters, func(c *plan.Cluster) bool { return c.Key == key })
 		if cluster < 0 {
-			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a Kafka cluster that version %d no longer names; roll back, wait until it is sent, and deploy again",
+			return plan.Fatal(fmt.Errorf("task %d has unsent at-least-once output for a destination that version %d no longer names; roll back, wait until it is sent, and deploy again",
 				t.scope.ID, s.plan.Version))
 		}
 		return t.output.Resend(cluster, records)

@@ -4,11 +4,13 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/weir-run/weir/router"
 )
 
 // delayOf returns why an ingress or egress is currently slow, or "" if it is not or cannot tell.
 func delayOf(connector any) string {
-	if d, ok := connector.(interface{ Delay() string }); ok {
+	if d, ok := connector.(router.Delayer); ok {
 		return d.Delay()
 	}
 	return ""

@@ -44,8 +44,8 @@ func Tenant(job *functions.Job) string {
 	return job.Namespace
 }
 
-// Fork returns a copy of job that reads only Kafka, and has no setting that changes anything outside
-// Weir. Its tasks replace the egresses.
+// Fork returns a copy of job that has only replayable ingresses, and no setting that changes anything
+// outside Weir. Its tasks replace the egresses.
 func Fork(job *functions.Job, suffix string, parallelism int) *functions.Job {
 	fork := *job
 	fork.Name, fork.Parallelism = job.Name+suffix, parallelism
@@ -68,7 +68,7 @@ func Fork(job *functions.Job, suffix string, parallelism int) *functions.Job {
 		}
 	}
 	for _, in := range job.Ingresses {
-		if in.Kafka() {
+		if in.Replayable() {
 			fork.Ingresses = append(fork.Ingresses, forkIngress(in))
 		}
 	}
@@ -88,7 +88,7 @@ func forkIngress(in functions.Ingress) functions.Ingress {
 
 // Check returns an error if next cannot run as a shadow of live.
 func Check(live, next *functions.Job) error {
-	before, after := kafkaInputs(live), kafkaInputs(next)
+	before, after := replayableInputs(live), replayableInputs(next)
 	switch {
 	case len(live.Endpoints())+len(next.Endpoints()) > 0:
 		return errors.New("the job has remote functions, and calling them could have outside effects")
@@ -103,11 +103,15 @@ func Check(live, next *functions.Job) error {
 	return nil
 }
 
-func kafkaInputs(job *functions.Job) (inputs []string) {
+func replayableInputs(job *functions.Job) (inputs []string) {
 	for _, in := range job.Ingresses {
+		place := in.Cluster.Address
+		if s := in.Settings; s != nil {
+			place = fmt.Sprint(s.Kind, " ", s.Values)
+		}
 		for _, t := range in.Topics {
-			if in.Kafka() {
-				inputs = append(inputs, fmt.Sprintf("%s%s at %s by ingress %s", t.Topic, t.Pattern, in.Cluster.Address, in.ID))
+			if in.Replayable() {
+				inputs = append(inputs, fmt.Sprintf("%s%s at %s by ingress %s", t.Topic, t.Pattern, place, in.ID))
 			}
 		}
 	}
@@ -119,7 +123,7 @@ func kafkaInputs(job *functions.Job) (inputs []string) {
 func Omitted(job *functions.Job) []string {
 	omitted := []string{"HTTP invocations"}
 	for _, in := range job.Ingresses {
-		if !in.Kafka() {
+		if !in.Replayable() {
 			omitted = append(omitted, "ingress "+in.ID)
 		}
 	}

@@ -9,8 +9,13 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-// ClusterKey names a Kafka cluster in lanes and manifests: equal fields, equal key.
+// ClusterKey identifies a destination in lane IDs and manifests. Every field of a Kafka cluster
+// counts. Another egress keeps its key if its credentials or options change, so that a deployment
+// can fix them while output is pending.
 func ClusterKey(c functions.Cluster) string {
+	if s := c.Settings; s != nil {
+		c.Settings = &functions.ConnectorSettings{Kind: s.Kind, ID: s.ID}
+	}
 	b, err := json.Marshal(c)
 	if err != nil {
 		panic(fmt.Sprintf("wire: encode cluster: %v", err))
@@ -19,14 +24,14 @@ func ClusterKey(c functions.Cluster) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Clusters are those that a job reads or writes, by their keys.
+// Clusters returns a job's Kafka clusters and other destinations, by key.
 func Clusters(job *functions.Job) map[string]functions.Cluster {
 	clusters := map[string]functions.Cluster{}
-	if !job.UsesKafka() {
-		return clusters
-	}
 	for i := range job.Egresses {
 		clusters[ClusterKey(job.Egresses[i].Cluster)] = job.Egresses[i].Cluster
+	}
+	if !job.UsesKafka() {
+		return clusters
 	}
 	for i := range job.Ingresses {
 		clusters[ClusterKey(job.Ingresses[i].Cluster)] = job.Ingresses[i].Cluster

@@ -5,19 +5,33 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+// namedFeatures returns features, and one for each connector kind that is not built in.
+func namedFeatures() []feature {
+	all := slices.Clip(features)
+	for _, kind := range functions.ConnectorKinds() {
+		if !kind.BuiltIn() {
+			all = append(all, feature{name: kind.Name, used: func(v *Version) bool {
+				return slices.ContainsFunc(v.Job.Connectors(), func(c functions.Connector) bool { return c.Kind == kind.Name })
+			}})
+		}
+	}
+	return all
+}
+
 // SupportedFeatures returns the names of this release's features, except those of level 1.
 func SupportedFeatures() (names []string) {
-	for _, f := range features {
+	for _, f := range namedFeatures() {
 		names = append(names, f.name)
 	}
 	return names
 }
 
 // Features returns the names of the features that the version uses, except those of level 1.
-func (v *Version) Features() []string { return required(features, v, nil) }
+func (v *Version) Features() []string { return required(namedFeatures(), v, nil) }
 
 // NeedsLevelOne reports whether the version uses a feature of level 1.
 func (v *Version) NeedsLevelOne() bool { return len(required(levelOne, v, nil)) > 0 }
@@ -34,7 +48,7 @@ func required(list []feature, v *Version, m *checkpoint.Manifest) (names []strin
 
 // cannotRun returns why the peer cannot run v from m, or "".
 func (p *Peer) cannotRun(v *Version, m *checkpoint.Manifest) string {
-	missing := slices.DeleteFunc(required(features, v, m), func(name string) bool { return slices.Contains(p.Features, name) })
+	missing := slices.DeleteFunc(required(namedFeatures(), v, m), func(name string) bool { return slices.Contains(p.Features, name) })
 	if p.Level < 1 {
 		missing = append(missing, required(levelOne, v, m)...)
 	}

@@ -1,7 +1,7 @@
-// Package publisher writes committed outboxes to Kafka exactly once.
+// Package publisher writes committed outboxes to their destinations exactly once.
 //
-// A lane is the transactional producer of one task for one cluster. Each lane has a Publisher with
-// its own goroutine, and a Set manages all lanes of a worker.
+// A lane is the transactional writer of one task for one destination. Each lane has a Publisher
+// with its own goroutine, and a Set manages all lanes of a worker.
 package publisher
 
 import (

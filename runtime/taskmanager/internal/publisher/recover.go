@@ -117,7 +117,7 @@ func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
 			}
 		}
 		if !found && len(orphan.Outboxes) > 0 {
-			return nil, plan.Fatal(fmt.Errorf("lane %s has %d unpublished outboxes for a Kafka cluster that version %d no longer names; roll back, wait until they are published, and deploy again",
+			return nil, plan.Fatal(fmt.Errorf("lane %s has %d unpublished outboxes for a destination that version %d no longer names; roll back, wait until they are published, and deploy again",
 				orphan.ID, len(orphan.Outboxes), d.Version.Number))
 		}
 	}

@@ -23,7 +23,7 @@ type Egress struct {
 	deadLetters map[string]bool
 }
 
-// Cluster is a Kafka cluster that a job writes to.
+// Cluster is a destination: a Kafka cluster, which egresses share, or the target of another egress.
 type Cluster struct {
 	Key    string
 	Spec   functions.Cluster
@@ -32,7 +32,7 @@ type Cluster struct {
 	lanePrefix string
 }
 
-// LaneID returns the transactional ID and marker key of a task's lane. It contains the job's UID,
+// LaneID returns the ID, and so the marker key, of a task's lane. It contains the job's UID,
 // so a job that is recreated under the same name never sees its predecessor's markers.
 func (c *Cluster) LaneID(task int) string { return c.lanePrefix + strconv.Itoa(task) }
 
@@ -46,20 +46,24 @@ func (p *Plan) linkEgresses(job *functions.Job) {
 			target.topics[topic] = true
 		}
 		target.anyTopic, target.deadLetters = e.AnyTopic, p.deadLetterTopics(target.Cluster)
+		if !e.Cluster.Kafka() {
+			// Without an encoder, tasks assume that Check depends only on the size of a record.
+			target.Encoder = func(*router.EgressRecord) error { return nil }
+		}
 		p.Egresses[e.ID] = target
 	}
 	for i := range job.Ingresses {
 		p.ClusterIndex(job.Ingresses[i].Cluster)
 	}
-	if len(p.Clusters) > 0 {
-		p.DeadLetterCluster = 0
+	if cluster, ok := job.DeadLetterCluster(); ok {
+		p.DeadLetterCluster = p.ClusterIndex(cluster)
 	}
 }
 
-// ClusterIndex returns the position in Clusters of a cluster that the job names, or -1 if the job
-// does not use Kafka.
+// ClusterIndex returns the position in Clusters of a destination. It returns -1 for a Kafka
+// cluster if the job does not use Kafka.
 func (p *Plan) ClusterIndex(spec functions.Cluster) int {
-	if !p.Job.UsesKafka() {
+	if spec.Kafka() && !p.Job.UsesKafka() {
 		return -1
 	}
 	key := wire.ClusterKey(spec)
