@@ -1,9 +1,7 @@
-// Package routertest is the conformance suite of router.Ingress and router.Egress: what any implementation over any log
-// must do.
+// Package routertest has the conformance suites of router.Ingress and router.Egress. Every connector
+// runs TestSource or TestSink. TestIngress and TestEgress add what Kafka clients must do.
 //
-// It hides how the contracts are exercised; an implementation brings constructors and a World, by which the suite reaches
-// the log from outside. Its invariant: it asserts outcomes only - records, positions, named errors - never calls or
-// times. It is not a benchmark, and what only one protocol can do is tested beside that protocol.
+// The suites assert records, positions and named errors, but never calls or times.
 package routertest
 
 import (
