@@ -48,12 +48,8 @@ const (
 	webhookRole  ConnectorRole = "webhook"
 )
 
-// connectorKinds changes only during initialization.
-var connectorKinds []*ConnectorKind
-
-func init() {
-	connectorKinds = []*ConnectorKind{ScheduleKind, KafkaIngressKind, KafkaEgressKind, FileKind, RedisKind, WebhookKind}
-}
+// connectorKinds changes only at the start of the program.
+var connectorKinds = []*ConnectorKind{ScheduleKind, KafkaIngressKind, KafkaEgressKind, FileKind, RedisKind, WebhookKind}
 
 // ConnectorKinds returns the built-in and the registered kinds.
 func ConnectorKinds() []*ConnectorKind { return slices.Clone(connectorKinds) }

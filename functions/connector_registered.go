@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// RegisterConnectorKind adds a kind to module.yaml. It must be called during initialization, which
-// connector.Register does. It panics if the declaration is incomplete or its name is taken.
+// RegisterConnectorKind adds a kind to module.yaml. connector.Register calls it, before any job is
+// read. It panics if the declaration is incomplete or its name is taken.
 //
 // Besides its Fields, an egress has id and delivery. An ingress has id, targets and the other
 // fields that all ingresses share. Both have one topic, which is named after the ID.

@@ -51,10 +51,10 @@ type Connector struct {
 // Waker waits until an ingress of a sleeping job has a record after the positions.
 type Waker func(context.Context, *functions.Job, *functions.Ingress, []router.Position) error
 
-// registered changes only during initialization.
+// registered changes only at the start of the program.
 var registered []*Connector
 
-// Register adds connectors and their kinds to the program. It must be called during initialization,
+// Register adds connectors and their kinds to the program. It must be called before any job is read,
 // and panics if a connector is incomplete or a kind is taken.
 func Register(connectors ...*Connector) {
 	for _, c := range connectors {

@@ -34,6 +34,7 @@ type Set struct {
 }
 
 func (a *Set) env() connector.Env {
+	RegisterConnectors()
 	return connector.Env{Log: a.Log, Secret: a.JobSecrets, AllowFile: a.allowFile, Kafka: connector.Kafka{
 		Default: a.Broker, Embedded: a.Embedded, Secret: a.Secrets,
 		Library: a.Config.KafkaRecords == config.LibraryRecords, OwnTopics: a.Config.OwnTopics(),

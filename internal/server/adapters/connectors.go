@@ -1,6 +1,8 @@
 package adapters
 
 import (
+	"sync"
+
 	"github.com/weir-run/weir/router/connector"
 	"github.com/weir-run/weir/router/cronio"
 	"github.com/weir-run/weir/router/fileio"
@@ -9,8 +11,8 @@ import (
 	"github.com/weir-run/weir/router/webhook"
 )
 
-// This is the list of Weir's connectors.
-func init() {
+// RegisterConnectors registers Weir's connectors. A program must call it before it reads any job.
+var RegisterConnectors = sync.OnceFunc(func() {
 	connector.Register(
 		cronio.Connector,
 		fileio.Connector,
@@ -18,4 +20,4 @@ func init() {
 		redisio.Connector,
 		webhook.Connector,
 	)
-}
+})

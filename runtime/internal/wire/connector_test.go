@@ -8,10 +8,11 @@ import (
 	"github.com/weir-run/weir/functions"
 )
 
-func init() {
+func TestMain(m *testing.M) {
 	functions.RegisterConnectorKind(&functions.ConnectorKind{
 		Name: "weir.test/feed", Role: functions.IngressRole, Uses: func(functions.Connector, *functions.Dependencies) {},
 	})
+	m.Run()
 }
 
 func TestRegisteredKindIsAFeature(t *testing.T) {
