@@ -35,6 +35,8 @@ type Cluster struct {
 	Backend string            // that a Job names for its state; Configure has to bring one that is not memory
 	// Configure, when it is set before Start, changes what the TaskManager is made of.
 	Configure func(*taskmanager.Config)
+	// ConfigureJobs does the same for the JobManager.
+	ConfigureJobs func(*jobmanager.Config)
 	// Join, when it is set before Start, makes the roles' endpoints; nil joins a network in memory of their own.
 	Join func(name string) *wire.Endpoint
 	// Processes, when it is above 1, is how many TaskManagers there are, each with a connection of its own to the others.
@@ -136,17 +138,10 @@ func (c *Cluster) Start() {
 			}
 			return nil, nil
 		},
-		Letters: func(_ context.Context, _ *functions.Job, which jobmanager.Selection) ([]jobmanager.Letter, error) {
-			letters := slices.Clone(c.Letters)
-			for i := range letters {
-				if which.Bare {
-					letters[i].Value = nil
-				}
-			}
-			return slices.DeleteFunc(letters, func(l jobmanager.Letter) bool {
-				return len(which.IDs) > 0 && !slices.Contains(which.IDs, l.ID) || l.Job != "" && which.Keep != nil && !which.Keep(&l)
-			}), nil
-		},
+		Letters: c.letters,
+	}
+	if c.ConfigureJobs != nil {
+		c.ConfigureJobs(&jobs)
 	}
 	ctx, kill := context.WithCancel(context.Background())
 	c.kill = kill
@@ -166,6 +161,18 @@ func (c *Cluster) Start() {
 	c.done.Go(func() { c.report(resources.Run(ctx)) })
 	c.done.Go(func() { c.report(c.Jobs.Run(ctx)) })
 	c.t.Cleanup(c.Crash)
+}
+
+func (c *Cluster) letters(_ context.Context, _ *functions.Job, which jobmanager.Selection) ([]jobmanager.Letter, error) {
+	letters := slices.Clone(c.Letters)
+	for i := range letters {
+		if which.Bare {
+			letters[i].Value = nil
+		}
+	}
+	return slices.DeleteFunc(letters, func(l jobmanager.Letter) bool {
+		return len(which.IDs) > 0 && !slices.Contains(which.IDs, l.ID) || l.Job != "" && which.Keep != nil && !which.Keep(&l)
+	}), nil
 }
 
 func (c *Cluster) report(err error) {

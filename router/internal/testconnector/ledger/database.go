@@ -1,0 +1,60 @@
+package ledger
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-run/weir/router"
+)
+
+var databases sync.Map // *Database by URL
+
+// Database simulates a server with one table. Holding its lock stands for a transaction.
+type Database struct {
+	Down atomic.Bool
+	// LoseAcks is the number of further commits that succeed but return an error.
+	LoseAcks atomic.Int64
+
+	password string
+
+	mu            sync.Mutex
+	rows, letters []byte // encoded records
+	markers       map[string]marker
+}
+
+type marker struct{ fence, number uint64 }
+
+// Serve replaces the database at a URL with an empty one.
+func Serve(url, password string) *Database {
+	db := &Database{password: password, markers: map[string]marker{}}
+	databases.Store(url, db)
+	return db
+}
+
+// Rows returns the committed rows in order.
+func (db *Database) Rows() []router.EgressRecord { return db.read(&db.rows) }
+
+func (db *Database) read(table *[]byte) (records []router.EgressRecord) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	for r := range router.EgressRecords(*table) {
+		records = append(records, *r)
+	}
+	return records
+}
+
+// transact waits until the database is available.
+func (db *Database) transact(ctx context.Context, do func() error) error {
+	for db.Down.Load() {
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	return do()
+}
