@@ -134,8 +134,8 @@ docs: build ## run every command of the README and of docs, and compare what it 
 	go test -count=1 -tags docs -timeout 9m ./internal/tools/repo/transcript
 
 .PHONY: reference
-reference: metrics ## regenerate the CLI, configuration and metrics pages; `make test` compares them
-	go test -count=1 ./cmd/weir -run TestReferencePagesAreCurrent -rewrite
+reference: metrics ## regenerate the reference pages and the schema of module.yaml; `make test` compares them
+	go test -count=1 ./cmd/weir -run 'TestReferencePagesAreCurrent|TestConnectorReferenceIsCurrent' -rewrite
 
 .PHONY: metrics
 metrics: ## write docs/metrics.md from the declarations in the code; `make test` compares it

@@ -9,7 +9,8 @@ import (
 // FileKind declares weir.v1/file.
 var FileKind = &ConnectorKind{
 	Name: kindFile, Role: IngressRole, Bounded: true, read: (*parsing).fileIngress, check: checkFile,
-	Doc:  "Reads [files](sources.md#files) of JSON lines, CSV or text, and then ends.",
+	Doc: "Reads [files](sources.md#files) of JSON lines, CSV or text, and then ends. " +
+		"The default `format` follows the extension. The fields for Avro and Protobuf do not apply.",
 	Uses: func(c Connector, d *Dependencies) { d.Add(UsesFile, c.Ingress.File.Path) },
 }
 
@@ -48,7 +49,7 @@ func (p *parsing) fileIngress(o *object) {
 	in.File = &FileSource{
 		Path: o.required("path", "name a file or a pattern, such as data/*.csv").
 			doc("A file or pattern, relative to module.yaml. Files may be gzipped.").text(""),
-		Encoding:  o.field("encoding").doc("Default: the byte order mark, else UTF-8, else Windows-1252.").text(""),
+		Encoding:  o.field("encoding").doc("The character set. Default: the byte order mark, else UTF-8, else Windows-1252.").text(""),
 		Delimiter: o.field("delimiter").doc("The CSV delimiter. Default: detected.").text(""),
 		Decimal:   o.field("decimal").doc("The CSV decimal separator. Default: detected.", ".", ",").text(""),
 	}

@@ -183,7 +183,7 @@ func (p *parsing) kafkaEgress(o *object) {
 	fallback(&properties.compression, defaultCompression)
 	semantic := o.field("deliverySemantic").doc("The delivery guarantee.").object()
 	kind := semantic.field("type").
-		doc("Default: the job's `delivery`. `none` means at-least-once, with a warning.", string(ExactlyOnce), string(AtLeastOnce), "none")
+		doc("`none` means at-least-once, with a warning. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce), "none")
 	out.Delivery = Delivery(kind.text(""))
 	if out.Delivery == "none" {
 		out.Delivery = AtLeastOnce
@@ -194,7 +194,7 @@ func (p *parsing) kafkaEgress(o *object) {
 		doc("1s to 15m. Also limits how long a dead server blocks consumers. Recovery extends it for large output.").duration(time.Duration(millis) * time.Millisecond)
 	semantic.done()
 	out.Encoding = p.encoding(o)
-	out.Topic = o.field("topic").doc("The default topic. If unset, the first of `topics`, or `id` without its namespace.").text("")
+	out.Topic = o.field("topic").doc("The default topic. Default: the first of `topics`, or `id` without its namespace.").text("")
 	out.Topics = o.field("topics").doc("The allowed topics. A write to another fails the invocation.").texts()
 	out.Create = partitions(o.field("create"))
 	out.Compression = o.field("compression").doc("The codec of record batches.", compressions...).text(properties.compression)

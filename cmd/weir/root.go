@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/weir-run/weir/internal/server/adapters"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -19,6 +20,7 @@ const (
 )
 
 func rootCommand(s *shell) *cobra.Command {
+	adapters.RegisterConnectors()
 	root := parentCommand("weir", "Run stateful functions with exactly-once results", `Weir runs stateful functions: WASM modules that receive messages from Kafka, HTTP and each other,
 and keep state per key. Their effects are applied exactly once.
 
@@ -37,7 +39,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 	addGroup(root, "Servers and clusters", serverCommand(s), jobManagerCommand(s), taskManagerCommand(s),
 		resourceManagerCommand(s), taskManagersCommand(s), quotaCommand(s))
 	addGroup(root, "Access control", loginCommand(s), contextCommand(s), whoamiCommand(s), tokenCommand(s), policyCommand(s), auditCommand(s))
-	addGroup(root, "Other", versionCommand(s), completionCommand(s))
+	addGroup(root, "Other", versionCommand(s), completionCommand(s), schemaCommand())
 	root.SetHelpCommand(helpCommand(s))
 	root.SetHelpCommandGroupID("Other")
 	root.SilenceErrors, root.SilenceUsage = true, true

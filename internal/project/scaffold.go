@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/usererr"
 )
 
@@ -77,6 +78,9 @@ func (p *Scaffold) fill(folder string) error {
 		if err := p.expand("scaffold/"+templates, folder); err != nil {
 			return err
 		}
+	}
+	if err := os.WriteFile(filepath.Join(folder, "module.schema.json"), functions.JSONSchema(), 0o644); err != nil {
+		return err
 	}
 	if p.language.copySDK == nil {
 		return nil

@@ -30,7 +30,7 @@ func (c *Config) grantedTo(v *wire.Version) *Config {
 
 		Egress: func(*EgressRequest) (router.Egress, error) { return dryrun.Egress{}, nil },
 		Ingress: func(r *IngressRequest) (router.Ingress, error) {
-			if !r.Spec.Kafka() || r.Spec.Group != "" { // other sources may acknowledge what they read
+			if !r.Spec.Replayable() || r.Spec.Group != "" { // other sources may acknowledge what they read
 				return nil, errShadow
 			}
 			return c.Ingress(r)

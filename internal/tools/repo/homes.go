@@ -58,6 +58,7 @@ var libraries = []home{
 	{"github.com/coreos/go-oidc/v3", []string{"internal/access"}, true},
 	{"golang.org/x/term", []string{"cmd/weir"}, false},
 	{"github.com/alicebob/miniredis/v2", nil, true},
+	{"github.com/santhosh-tekuri/jsonschema/v6", nil, true},
 	{"pgregory.net/rapid", nil, true},
 	{"github.com/anishathalye/porcupine", nil, true}, // is a history linearizable?
 	{"github.com/cespare/xxhash/v2", nil, true},
