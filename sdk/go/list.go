@@ -57,9 +57,19 @@ func (l *ListState[T]) All(c *Call) iter.Seq2[int, T] { return l.Range(c, 0, mat
 func (l *ListState[T]) Range(c *Call, from, to int) iter.Seq2[int, T] {
 	return func(yield func(int, T) bool) {
 		s := c.openScan(c.mapped(l.entries.slot), mapKey(&c.number, int64(max(from, 0))), nil)
-		for s.next(c) {
-			i := int(binary.BigEndian.Uint64(s.key) ^ 1<<63)
-			if i >= to || !yield(i, l.entries.parse(s.value)) {
+		for s.at < s.end || s.load(c) {
+			key, value := s.next()
+			i := int(keyNumber(key))
+			if i >= to {
+				break
+			}
+			var v T
+			if l.entries.numbers && len(value) == 8 {
+				*word(&v) = *word(&value[0])
+			} else {
+				v = l.entries.parse(value)
+			}
+			if !yield(i, v) {
 				break
 			}
 		}

@@ -96,6 +96,10 @@ func (m *MapState[K, V]) get(c *Call, key K) (v V) {
 	if !ok {
 		return v
 	}
+	if m.numbers && len(b) == 8 {
+		*word(&v) = binary.LittleEndian.Uint64(b)
+		return v
+	}
 	return m.parse(b)
 }
 
@@ -105,11 +109,7 @@ func (m *MapState[K, V]) Exists(c *Call, key K) bool {
 	return ok
 }
 
-func (m *MapState[K, V]) parse(b []byte) (v V) {
-	if m.numbers && len(b) == 8 {
-		*word(&v) = *word(&b[0])
-		return v
-	}
+func (m *MapState[K, V]) parse(b []byte) V {
 	if _, views := any(m.codec).(bytesCodec); views {
 		b = bytes.Clone(b)
 	}
@@ -202,11 +202,24 @@ func (m *MapState[K, V]) walk(c *Call, from, to []byte) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		index, idle := c.mapped(m.slot), registered.states[m.slot-1].expires == "use"
 		s := c.openScan(index, from, to)
-		for s.next(c) {
+		for s.at < s.end || s.load(c) {
+			key, value := s.next()
 			if idle { // the host does not know how far a page is looked at
-				c.entry(index, s.key)
+				c.entry(index, key)
 			}
-			if !yield(parseMapKey[K](s.key), m.parse(s.value)) {
+			var k K
+			if _, text := any(k).(string); text {
+				*(*string)(unsafe.Pointer(&k)) = string(key)
+			} else if len(key) == 8 {
+				*word(&k) = keyNumber(key)
+			}
+			var v V
+			if m.numbers && len(value) == 8 {
+				*word(&v) = *word(&value[0])
+			} else {
+				v = m.parse(value)
+			}
+			if !yield(k, v) {
 				break
 			}
 		}
@@ -236,6 +249,9 @@ func mapKey[K MapKey](room *[8]byte, key K) []byte {
 // numberKey is the word whose bytes are those of a number as a key.
 func numberKey(n uint64) uint64 { return bits.ReverseBytes64(n ^ 1<<63) }
 
+// keyNumber decodes a key of 8 bytes.
+func keyNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key) ^ 1<<63 }
+
 // word is what has 8 bytes as a number: machines are little-endian, as package abi has it.
 func word[T any](p *T) *uint64 { return (*uint64)(unsafe.Pointer(p)) }
 
@@ -243,7 +259,7 @@ func parseMapKey[K MapKey](b []byte) (key K) {
 	switch key := any(&key).(type) {
 	case *int64:
 		if len(b) == 8 {
-			*key = int64(binary.BigEndian.Uint64(b) ^ 1<<63)
+			*key = int64(keyNumber(b))
 		}
 	case *string:
 		*key = string(b)
