@@ -57,6 +57,11 @@ require (
 )
 
 require (
+	github.com/google/pprof v0.0.0-20261207092506-5fc685c84086
+	github.com/ianlancetaylor/demangle v0.0.0-20260724033716-83e58baca724
+)
+
+require (
 	cel.dev/cel-go v0.33.5
 	cel.dev/expr v0.25.2 // indirect
 	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect

@@ -133,6 +133,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	registerQuotas(api, c)
 	registerTaskManagers(api, c.TaskManagers)
 	viewRoutes{a, c}.register(api)
+	registerProfile(api, extension[profiler](c))
 	registerGraph(api, extension[grapher](c))
 	dashboardRoutes{a, extension[observer](c)}.register(api)
 	stateRoutes{a, c}.register(api)

@@ -26,6 +26,7 @@ func testConformance(t *testing.T, language, source string) {
 	t.Run("collections", a.conformCollections)
 	t.Run("records", a.conformRecords)
 	t.Run("messages", a.conformMessages)
+	t.Run("profile", a.conformProfile)
 	t.Run("failures", a.conformFailures)
 }
 

@@ -114,6 +114,7 @@ type Instance struct {
 	in, out  buffer
 	stack    [1]uint64
 	dead     error
+	sampler  sampler
 
 	superseded *atomic.Bool // of interpreted code; nil otherwise
 	// onReadArgs is called when the guest first reads its arguments or environment. The Go runtime
@@ -311,6 +312,9 @@ func (i *Instance) begin() {
 	first := min(i.limits.Fuel, sliceFuel)
 	i.rest = i.limits.Fuel - first
 	i.fuel.Set(uint64(first))
+	if i.sampler.profile != nil {
+		i.setSlice(i.sampler.due)
+	}
 }
 
 func (i *Instance) finish() {

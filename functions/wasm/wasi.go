@@ -130,9 +130,9 @@ func instantiateHost(ctx context.Context, rt wazero.Runtime) error {
 	for _, name := range []string{hostModule, wasiModule} {
 		b := rt.NewHostModuleBuilder(name)
 		for _, f := range hostFuncs(name) {
-			b.NewFunctionBuilder().WithGoModuleFunction(f.bind(), valueTypes(f.typ.params), valueTypes(f.typ.results)).Export(f.name)
+			b.NewFunctionBuilder().WithGoModuleFunction(timed(f.name, f.bind()), valueTypes(f.typ.params), valueTypes(f.typ.results)).Export(f.name)
 		}
-		if _, err := b.Instantiate(ctx); err != nil {
+		if _, err := b.Instantiate(withYieldListener(ctx)); err != nil {
 			return fmt.Errorf("instantiate host module %s: %w", name, err)
 		}
 	}

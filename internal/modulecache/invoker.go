@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/stacktrace"
@@ -13,20 +14,21 @@ import (
 
 // usedModule is a module in the hands of one attempt.
 type usedModule struct {
-	cache  *Cache
-	loaded *loadedModule
-	memory *wasm.Allowance
+	cache   *Cache
+	loaded  *loadedModule
+	memory  *wasm.Allowance
+	profile atomic.Pointer[wasm.Profile] // nil unless the job is being profiled
 }
 
 func (u *usedModule) NewInvoker(log func(level int, text []byte)) (taskmanager.Invoker, error) {
 	if u.loaded.interpreted != nil {
-		return u.cache.tieredInvoker(u.loaded, u.memory, log)
+		return u.cache.tieredInvoker(u, log)
 	}
 	instance, err := u.loaded.compiled.Load().NewInstance(context.Background(), u.memory, log)
 	if err != nil {
 		return nil, err
 	}
-	return &invoker{instance: instance}, nil
+	return &invoker{instance: instance, profile: &u.profile}, nil
 }
 
 func (u *usedModule) Close() { u.cache.release(u.loaded) }
@@ -34,6 +36,7 @@ func (u *usedModule) Close() { u.cache.release(u.loaded) }
 // invoker is an instance as tasks call it.
 type invoker struct {
 	instance *wasm.Instance
+	profile  *atomic.Pointer[wasm.Profile]
 	maps     *taskmanager.Maps
 }
 
@@ -45,7 +48,7 @@ func (i *invoker) Call(in []byte, now int64, seed uint64) ([]byte, error) {
 	if i.maps != nil {
 		i.instance.ServeMaps(i.maps)
 	}
-	out, err := i.instance.Call(in)
+	out, err := i.call(in)
 	if failure, ok := errors.AsType[*wasm.Failure](err); ok {
 		// A guest that cannot unwind explains its trap on standard error.
 		if errors.Is(err, wasm.ErrTrap) && strings.HasPrefix(failure.Stderr, "panic: ") {

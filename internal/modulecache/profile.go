@@ -23,13 +23,15 @@ func profiled(load func(context.Context, *functions.Module) (taskmanager.Module,
 		}
 		// A call runs a batch of messages for any function of its module.
 		within := labels.WithLabels(ctx, labels.Labels("function", strings.Join(names, ",")))
-		return &profiledModule{Module: module, outside: context.WithoutCancel(ctx), within: context.WithoutCancel(within)}, nil
+		sampled, _ := module.(sampler)
+		return &profiledModule{Module: module, sampler: sampled, outside: context.WithoutCancel(ctx), within: context.WithoutCancel(within)}, nil
 	}
 }
 
 // profiledModule holds contexts for their labels alone, which is the form that runtime/pprof takes them in.
 type profiledModule struct {
 	taskmanager.Module
+	sampler
 	outside, within context.Context
 }
 

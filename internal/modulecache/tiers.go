@@ -189,8 +189,9 @@ type tieredInvoker struct {
 }
 
 // tieredInvoker makes an instance of what there is.
-func (c *Cache) tieredInvoker(l *loadedModule, memory *wasm.Allowance, log func(level int, text []byte)) (taskmanager.Invoker, error) {
-	i := &tieredInvoker{cache: c, loaded: l, memory: memory, log: log}
+func (c *Cache) tieredInvoker(u *usedModule, log func(level int, text []byte)) (taskmanager.Invoker, error) {
+	l, memory := u.loaded, u.memory
+	i := &tieredInvoker{invoker: invoker{profile: &u.profile}, cache: c, loaded: l, memory: memory, log: log}
 	c.mu.Lock()
 	code := l.interpreted.module
 	i.interpreted = l.compiled.Load() == nil

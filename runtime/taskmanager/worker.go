@@ -52,6 +52,7 @@ type worker struct {
 	writer   snapshot.Writer
 	lanes    *publisher.Set
 	latency  latency
+	sampling profileSession
 	phase    phase
 	finished bool // Finished has been sent
 	closing  bool // events must only release their resources
@@ -170,7 +171,11 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 	case *wire.Fold:
 		group.Go(func() error { w.fold(ctx, c); return nil })
 	case *wire.Query:
-		w.query(c)
+		if c.Profile != nil {
+			w.profile(group, c)
+		} else {
+			w.query(c)
+		}
 	default:
 		return fmt.Errorf("unexpected control message %T", m)
 	}

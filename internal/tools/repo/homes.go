@@ -23,6 +23,8 @@ var libraries = []home{
 	{"github.com/valyala/fasthttp", []string{"router/httpio", "internal/statefun/transport"}, false},
 	{"github.com/danielgtaylor/huma/v2", []string{"deploy"}, false},
 	{"github.com/spf13/cobra", []string{"cmd/weir"}, false},
+	{"github.com/google/pprof", []string{"cmd/weir"}, false},
+	{"github.com/ianlancetaylor/demangle", []string{"cmd/weir"}, false},
 	{"github.com/spf13/pflag", []string{"cmd/weir", "internal/flagfile", "internal/server/config"}, false},
 	{"github.com/knadh/koanf", []string{"internal/server/config"}, false},
 	{"github.com/fsnotify/fsnotify", []string{"internal/project/watch"}, false},

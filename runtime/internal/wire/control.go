@@ -157,6 +157,7 @@ type (
 		LogsFrom uint64             `json:"logsFrom,omitempty"` // sequence number of the first line wanted, from 1
 		Watch    *Watch             `json:"watch,omitempty"`
 		Heat     bool               `json:"heat,omitempty"`
+		Profile  *ProfileQuery      `json:"profile,omitempty"`
 	}
 )
 
@@ -301,6 +302,7 @@ type (
 		Watching bool       `json:"watching,omitempty"` // confirms Query.Watch
 		Captured []Captured `json:"captured,omitempty"`
 		Heat     []Heat     `json:"heat,omitempty"`
+		Profile  *Profile   `json:"profile,omitempty"`
 		// TaskManager is who sent it, as its receiver knows.
 		TaskManager string `json:"-"`
 	}

@@ -29,6 +29,7 @@ static JSValue bridge; // globalThis.__weir
 #include "message.h"
 #include "effects.h"
 #include "maps.h"
+#include "profile.h"
 
 IMPORT(log) void weir_log(int level, const u8 *text, u32 length);
 
