@@ -24,11 +24,11 @@ const (
 
 // requestCheckpoint tells the JobManager whenever the open epoch's urgency rises.
 func (t *task) requestCheckpoint() {
-	level := unchanged
+	level, canWait := unchanged, t.outputCanWait()
 	switch {
 	case (t.output.HasReplies() || t.calls.AwaitsCommit()) && t.worker.lanes.PacesEpochs(t.scope.Plan.Job):
 		level = callerWaits
-	case t.output.AwaitsCommit() || t.calls.AwaitsCommit():
+	case t.output.AwaitsCommit() && !canWait || t.calls.AwaitsCommit():
 		level = outputWaits
 	case t.scope.Dirty && t.clock.Enabled(): // timers may be waiting for the watermark
 		level = outputWaits

@@ -73,7 +73,8 @@ type task struct {
 type epochState struct {
 	sealed    *snapshot.Snapshot // waits for the other tasks' barriers
 	requested urgency            // of the checkpoint requested for the open epoch
-	stopped   bool               // the final barrier has passed
+	catchUp   catchUp
+	stopped   bool // the final barrier has passed
 
 	letterChanges []*letterChange // to apply in the open epoch
 }
@@ -139,6 +140,7 @@ func (t *task) run(ctx context.Context) error {
 		case <-timer.C:
 		case <-ctx.Done():
 		}
+		t.catchUp.idle += time.Since(now)
 		t.scope.Load.Clock.Resume()
 		t.yielder.resume(0)
 	}

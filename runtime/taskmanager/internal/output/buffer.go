@@ -59,7 +59,10 @@ func (o *Buffer) Bytes() int { return o.RecordBytes() + o.replyBytes }
 func (o *Buffer) HasReplies() bool { return len(o.replies) > 0 }
 
 // AwaitsCommit reports whether any record, dead letter or reply waits for the open epoch to commit.
-func (o *Buffer) AwaitsCommit() bool { return o.outboxBytes > 0 || o.HasReplies() || o.Letters.changed }
+func (o *Buffer) AwaitsCommit() bool { return o.outboxBytes > 0 || o.ClientWaits() }
+
+// ClientWaits reports whether a reply or a change to the stored dead letters waits for that commit.
+func (o *Buffer) ClientWaits() bool { return o.HasReplies() || o.Letters.changed }
 
 // Emit copies a record into the buffer.
 func (o *Buffer) Emit(cluster int, delivery functions.Delivery, record *router.EgressRecord) {
