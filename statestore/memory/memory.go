@@ -120,6 +120,9 @@ func (b *Backend) Read(now int64, entries []statestore.Entry) error {
 			}
 			t.read(c.entry, now, e)
 		}
+		if len(entries[0].Value) > 8 { // look has fetched enough for numbers
+			prefetchValues(entries[:n])
+		}
 		entries = entries[n:]
 	}
 	return nil
