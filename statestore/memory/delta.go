@@ -15,7 +15,7 @@ const (
 	// maxBase is where marks start again: every entry is visited once per 2 GiB of deltas.
 	maxBase = math.MaxUint32 - maxDeltaBytes
 	// minVoidBytes keeps small deltas from being rewritten, which would save little.
-	minVoidBytes = 64 << 10
+	minVoidBytes = 4 << 10
 	// aheadBytes is how far behind its end a block is fetched, for the changes of later batches: a processor follows a few streams by itself, and not one
 	// for each key group. BenchmarkEngine of runtime/taskmanager takes 2 % less than when the end itself is fetched.
 	aheadBytes = 96
@@ -63,8 +63,12 @@ func (t *table) record(p []byte, e *statestore.Entry) error {
 			statestore.PutEntry(old, e)
 			return nil
 		}
-		statestore.VoidEntry(old)
-		t.void += n
+		if int(mark-t.base)+n == t.written { // the last record can change its size
+			t.written -= n
+		} else {
+			statestore.VoidEntry(old)
+			t.void += n
+		}
 		t.count--
 	}
 	if t.written+size > len(t.block) {
@@ -120,15 +124,16 @@ func (t *table) restartMarks() {
 
 // extend makes room for size more bytes: it leaves void records out if they are many, else it doubles the block.
 func (t *table) extend(size int) error {
-	keep := t.written + size
+	keep, room := t.written+size, 2*t.written
 	rewrite := t.void > minVoidBytes && 2*t.void > t.written
 	if rewrite {
 		keep -= t.void
+		room = 2 * keep
 	}
 	if keep > maxDeltaBytes {
 		return fmt.Errorf("%w: changes of key group %d in one epoch exceed %d bytes", statestore.ErrFull, t.group, maxDeltaBytes)
 	}
-	block, err := t.arena.take(max(keep, min(2*t.written, maxDeltaBytes)))
+	block, err := t.arena.take(max(keep, min(room, maxDeltaBytes)))
 	if err != nil {
 		return err
 	}
