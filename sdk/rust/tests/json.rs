@@ -137,3 +137,18 @@ fn ordinary_input_is_parsed_only_once() {
     Json::<Counted>::load(input).unwrap();
     assert_eq!(PARSES.load(Relaxed), 1);
 }
+
+#[test]
+fn integers_of_every_length() {
+    let edges = (0..20).flat_map(|power| [10u64.pow(power) - 1, 10u64.pow(power)]);
+    let prefixes = (0..20).map(|power| 12_345_678_909_876_543_210 / 10u64.pow(power));
+    for n in edges.chain(prefixes) {
+        for after in ["", " ", ".0", "e1", "E1", ":", "/", "\0", "ä"] {
+            assert_eq!(compare::<u64>(format!("{n}{after}").as_bytes()), after.trim().is_empty());
+        }
+        assert!(!compare::<u64>(format!("0{n}").as_bytes()));
+    }
+    for n in (0..10_000).flat_map(|half| [half, half * 10_000, half * 10_000 + 9999]) {
+        assert!(compare::<u32>(n.to_string().as_bytes()));
+    }
+}

@@ -1,6 +1,7 @@
+use super::cursor::{Cursor, Document};
 use serde::de::{self, Deserialize, DeserializeSeed, Deserializer, IgnoredAny, Visitor};
 use serde_json::de::SliceRead;
-use std::{cell::Cell, fmt};
+use std::{cell::Cell, fmt, mem::replace};
 
 /// Deeper input is left to serde_json, which has its own limit.
 const MAX_DEPTH: u32 = 32;
@@ -9,9 +10,10 @@ const MAX_DEPTH: u32 = 32;
 #[inline]
 pub fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> serde_json::Result<T> {
     let errors = ERRORS.get();
-    let mut parser = Parser { rest: bytes, depth: 0 };
+    let document = Document::new(bytes);
+    let mut parser = Parser { cursor: document.start(), depth: 0 };
     match T::deserialize(&mut parser) {
-        Ok(value) if ERRORS.get() == errors && parser.peek().is_none() => Ok(value),
+        Ok(value) if ERRORS.get() == errors && parser.at_end() => Ok(value),
         _ => parse_again(bytes),
     }
 }
@@ -51,103 +53,77 @@ impl de::Error for Failed {
     }
 }
 
-struct Parser<'a> {
-    rest: &'a [u8],
+struct Parser<'d, 'a> {
+    cursor: Cursor<'d, 'a>,
     depth: u32,
 }
 
-impl<'a> Parser<'a> {
-    /// Skips white space and returns the next byte.
+type Json<'a> = serde_json::Deserializer<SliceRead<'a>>;
+
+impl<'a> Parser<'_, 'a> {
     #[inline(always)]
-    fn peek(&mut self) -> Option<u8> {
-        loop {
-            match *self.rest {
-                [byte @ b'!'..=0xff, ..] => return Some(byte),
-                [b' ' | b'\n' | b'\r' | b'\t', ref rest @ ..] => self.rest = rest,
-                _ => return self.rest.first().copied(),
-            }
-        }
+    fn at_end(&mut self) -> bool {
+        self.cursor.rest().is_empty() || self.cursor.peek() == 0 && self.cursor.rest().is_empty()
     }
 
     #[inline(always)]
-    fn eat(&mut self, byte: u8) -> bool {
-        let found = self.rest.first() == Some(&byte) || self.peek() == Some(byte);
-        if found {
-            self.rest = &self.rest[1..];
-        }
-        found
+    fn string(&mut self) -> Option<&'a str> {
+        self.cursor.plain(b"\"", b"\"")
     }
 
-    #[inline(always)]
-    fn expect(&mut self, byte: u8) -> Result<(), Failed> {
-        if self.eat(byte) { Ok(()) } else { Err(failed()) }
-    }
-
-    #[inline(always)]
-    fn plain_string(&mut self) -> Option<&'a str> {
-        self.peek();
-        let [b'"', inside @ ..] = self.rest else { return None };
-        let (text, [b'"', rest @ ..]) = inside.split_at_checked(super::plain_prefix(inside))?
-        else {
-            return None;
-        };
-        self.rest = rest;
-        // SAFETY: plain bytes are ASCII.
-        Some(unsafe { std::str::from_utf8_unchecked(text) })
-    }
-
-    /// Reads an integer without a sign, if it has few enough digits to fit.
     #[inline(always)]
     fn unsigned(&mut self) -> Option<u64> {
-        let first = self.peek()?;
-        let (mut n, mut rest) = (0u64, self.rest);
-        while let [digit @ b'0'..=b'9', after @ ..] = rest {
-            (n, rest) = (n.wrapping_mul(10).wrapping_add((digit - b'0').into()), after);
-        }
-        let longest = if first == b'0' { 1 } else { 19 };
-        if !(1..=longest).contains(&(self.rest.len() - rest.len()))
-            || matches!(rest, [b'.' | b'e' | b'E', ..])
-        {
-            return None;
-        }
-        self.rest = rest;
-        Some(n)
+        self.cursor.unsigned()
     }
 
-    /// Visits the items of an array or object whose opening bracket has been read.
+    /// Checks that an array or object starts here. `Items` reads the bracket.
     #[inline(always)]
-    fn nested<T>(
-        &mut self,
-        close: u8,
-        visit: impl FnOnce(Items<'_, 'a>) -> Result<T, Failed>,
-    ) -> Result<T, Failed> {
-        if self.depth == MAX_DEPTH {
-            return Err(failed());
-        }
+    fn enter(&mut self, bracket: u8) -> Result<(), Failed> {
         self.depth += 1;
-        let value = visit(Items { parser: self, first: true })?;
+        require(self.depth <= MAX_DEPTH && self.cursor.peek() == bracket)
+    }
+
+    #[inline(always)]
+    fn leave(&mut self, bracket: u8) -> Result<(), Failed> {
         self.depth -= 1;
-        self.expect(close).map(|()| value)
+        require(self.cursor.eat(bracket))
+    }
+
+    /// Runs a slow path on a copy of the parser, so that the original can stay in registers.
+    #[inline(always)]
+    fn out_of_line<T>(&mut self, slow_path: impl FnOnce(&mut Self) -> T) -> T {
+        #[cold]
+        #[inline(never)]
+        fn call<P, T>(parser: &mut P, slow_path: impl FnOnce(&mut P) -> T) -> T {
+            slow_path(parser)
+        }
+        let mut copy = Self { ..*self };
+        let result = call(&mut copy, slow_path);
+        self.cursor = self.cursor.skip(self.cursor.distance(copy.cursor));
+        result
     }
 
     /// Lets serde_json read the next value.
-    #[cold]
-    #[inline(never)]
     fn delegate<T>(
         &mut self,
-        read: impl FnOnce(&mut serde_json::Deserializer<SliceRead<'a>>) -> serde_json::Result<T>,
+        read: impl FnOnce(&mut Json<'a>) -> serde_json::Result<T>,
     ) -> Result<T, Failed> {
-        let mut json = serde_json::Deserializer::from_slice(self.rest);
+        let mut json = Json::from_slice(self.cursor.rest());
         let value = read(&mut json).map_err(|_| failed())?;
-        self.rest = &self.rest[json.into_iter::<IgnoredAny>().byte_offset()..];
+        self.cursor = self.cursor.skip(json.into_iter::<IgnoredAny>().byte_offset());
         Ok(value)
     }
+}
+
+#[inline(always)]
+fn require(condition: bool) -> Result<(), Failed> {
+    if condition { Ok(()) } else { Err(failed()) }
 }
 
 macro_rules! delegated {
     ($($method:ident($($argument:ident: $type:ty),*))+) => {$(
         fn $method<V: Visitor<'a>>(self, $($argument: $type,)* v: V) -> Result<V::Value, Failed> {
-            self.delegate(|json| json.$method($($argument,)* v))
+            self.out_of_line(|parser| parser.delegate(|json| json.$method($($argument,)* v)))
         }
     )+};
 }
@@ -158,16 +134,22 @@ macro_rules! scalars {
         fn $method<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failed> {
             match self.$read() {
                 Some(value) => visitor.$visit(value),
-                None => self.delegate(|json| json.$method(visitor)),
+                None => self.out_of_line(|parser| {
+                    parser.cursor.peek();
+                    match parser.$read() {
+                        Some(value) => visitor.$visit(value),
+                        None => parser.delegate(|json| json.$method(visitor)),
+                    }
+                }),
             }
         }
     )+};
 }
 
-impl<'a> Deserializer<'a> for &mut Parser<'a> {
+impl<'a> Deserializer<'a> for &mut Parser<'_, 'a> {
     type Error = Failed;
 
-    scalars!(plain_string => visit_borrowed_str: deserialize_str deserialize_string);
+    scalars!(string => visit_borrowed_str: deserialize_str deserialize_string);
     scalars!(unsigned => visit_u64: deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64);
     scalars!(unsigned => visit_u64: deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64);
 
@@ -182,26 +164,25 @@ impl<'a> Deserializer<'a> for &mut Parser<'a> {
 
     #[inline(always)]
     fn deserialize_bool<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failed> {
-        let value = self.peek() == Some(b't');
-        let rest =
-            if value { self.rest.strip_prefix(b"true") } else { self.rest.strip_prefix(b"false") };
-        self.rest = rest.ok_or_else(failed)?;
+        let value = self.cursor.peek() == b't';
+        require(self.cursor.literal(b"true") || self.cursor.literal(b"false"))?;
         visitor.visit_bool(value)
     }
 
     #[inline(always)]
     fn deserialize_option<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failed> {
-        if self.peek() != Some(b'n') {
+        if self.cursor.peek() != b'n' {
             return visitor.visit_some(self);
         }
-        self.rest = self.rest.strip_prefix(b"null").ok_or_else(failed)?;
+        require(self.cursor.literal(b"null"))?;
         visitor.visit_none()
     }
 
     #[inline]
     fn deserialize_seq<V: Visitor<'a>>(self, visitor: V) -> Result<V::Value, Failed> {
-        self.expect(b'[')?;
-        self.nested(b']', |items| visitor.visit_seq(items))
+        self.enter(b'[')?;
+        let value = visitor.visit_seq(Items { parser: self, separator: b'[' })?;
+        self.leave(b']').map(|()| value)
     }
 
     #[inline]
@@ -211,29 +192,33 @@ impl<'a> Deserializer<'a> for &mut Parser<'a> {
         _: &[&str],
         visitor: V,
     ) -> Result<V::Value, Failed> {
-        self.expect(b'{')?;
-        self.nested(b'}', |items| visitor.visit_map(items))
+        self.enter(b'{')?;
+        let value = visitor.visit_map(Items { parser: self, separator: b'{' })?;
+        self.leave(b'}').map(|()| value)
     }
 }
 
-struct Items<'p, 'a> {
-    parser: &'p mut Parser<'a>,
-    first: bool,
+struct Items<'p, 'd, 'a> {
+    parser: &'p mut Parser<'d, 'a>,
+    /// Precedes the next item: the opening bracket, and then a comma.
+    separator: u8,
 }
 
-impl Items<'_, '_> {
-    /// Moves to the next item, and reports whether there is one.
+impl Items<'_, '_, '_> {
+    /// Reads a colon, and the one space that many encoders put after it.
     #[inline(always)]
-    fn advance(&mut self, close: u8) -> bool {
-        if std::mem::take(&mut self.first) {
-            self.parser.peek() != Some(close)
-        } else {
-            self.parser.eat(b',')
-        }
+    fn colon(&mut self) -> Result<(), Failed> {
+        require(self.parser.cursor.literal(b": ") || self.parser.cursor.eat(b':'))
     }
 }
 
-impl<'a> de::SeqAccess<'a> for Items<'_, 'a> {
+/// Moves to the next item, and reports whether there is one.
+#[inline(always)]
+fn advance(cursor: &mut Cursor, separator: u8, close: u8) -> bool {
+    cursor.eat(separator) && (separator == b',' || cursor.peek() != close)
+}
+
+impl<'a> de::SeqAccess<'a> for Items<'_, '_, 'a> {
     type Error = Failed;
 
     #[inline(always)]
@@ -241,11 +226,14 @@ impl<'a> de::SeqAccess<'a> for Items<'_, 'a> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, Failed> {
-        if self.advance(b']') { seed.deserialize(&mut *self.parser).map(Some) } else { Ok(None) }
+        if !advance(&mut self.parser.cursor, replace(&mut self.separator, b','), b']') {
+            return Ok(None);
+        }
+        seed.deserialize(&mut *self.parser).map(Some)
     }
 }
 
-impl<'a> de::MapAccess<'a> for Items<'_, 'a> {
+impl<'a> de::MapAccess<'a> for Items<'_, '_, 'a> {
     type Error = Failed;
 
     #[inline(always)]
@@ -253,16 +241,35 @@ impl<'a> de::MapAccess<'a> for Items<'_, 'a> {
         &mut self,
         seed: S,
     ) -> Result<Option<S::Value>, Failed> {
-        if !self.advance(b'}') {
-            return Ok(None);
-        }
-        let name = self.parser.plain_string().ok_or_else(failed)?;
+        let separator = replace(&mut self.separator, b',');
+        let name = match self.parser.cursor.plain(&[separator, b'"'], b"\"") {
+            Some(name) => name,
+            None if self.parser.cursor.byte() == b'}' => return Ok(None),
+            None => match self.parser.out_of_line(move |parser| spaced_key(parser, separator))? {
+                Some(name) => name,
+                None => return Ok(None),
+            },
+        };
         seed.deserialize(de::value::BorrowedStrDeserializer::new(name)).map(Some)
     }
 
     #[inline(always)]
     fn next_value_seed<S: DeserializeSeed<'a>>(&mut self, seed: S) -> Result<S::Value, Failed> {
-        self.parser.expect(b':')?;
+        self.colon()?;
         seed.deserialize(&mut *self.parser)
     }
+
+    #[inline(always)]
+    fn next_value<V: Deserialize<'a>>(&mut self) -> Result<V, Failed> {
+        self.colon()?;
+        V::deserialize(&mut *self.parser)
+    }
+}
+
+fn spaced_key<'a>(parser: &mut Parser<'_, 'a>, separator: u8) -> Result<Option<&'a str>, Failed> {
+    if !advance(&mut parser.cursor, separator, b'}') {
+        return Ok(None);
+    }
+    parser.cursor.peek();
+    parser.string().map(Some).ok_or_else(failed)
 }

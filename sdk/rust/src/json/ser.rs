@@ -64,7 +64,11 @@ macro_rules! integers {
     ($($method:ident($type:ty))+) => {$(
         #[inline]
         fn $method(self, n: $type) -> Result<()> {
-            self.put(b"", itoa::Buffer::new().format(n).as_bytes(), b"")
+            match u32::try_from(n) {
+                Ok(n @ ..100_000_000) => push_digits(&mut self.out.borrow_mut(), n),
+                _ => push_integer(&mut self.out.borrow_mut(), n),
+            }
+            Ok(())
         }
     )+};
 }
@@ -107,7 +111,7 @@ impl<'w, 'a> Serializer for Writer<'w, 'a> {
 
     #[inline]
     fn serialize_str(self, text: &str) -> Result<()> {
-        if super::plain_prefix(text.as_bytes()) < text.len() {
+        if !all_plain(text.as_bytes()) {
             return escape(self.json, text);
         }
         self.put(b"\"", text.as_bytes(), b"\"")
@@ -129,6 +133,47 @@ impl<'w, 'a> Serializer for Writer<'w, 'a> {
             [b'$', ..] => self.json.serialize_struct(name, n).map(Fields::Special),
             _ => Ok(Fields::Plain(Items { writer: self, separator: b'{' })),
         }
+    }
+}
+
+/// Appends a number of at most 8 digits.
+#[inline(always)]
+fn push_digits(out: &mut Vec<u8>, n: u32) {
+    // Split the number into 2, 4 and then 8 parts, dividing all parts with one multiplication.
+    let n = u64::from(n);
+    let high = (n * 109_951_163) >> 40;
+    let n = high | (n - high * 10_000) << 32;
+    let high = ((n * 10_486) >> 20) & 0x0000_007f_0000_007f;
+    let n = high | (n - high * 100) << 16;
+    let high = ((n * 103) >> 10) & 0x000f_000f_000f_000f;
+    let digits = high | (n - high * 10) << 8;
+    let zeros = (digits | 1 << 56).trailing_zeros() as usize / 8;
+    out.extend_from_slice(&((digits | (super::ONES * b'0' as u64)) >> (8 * zeros)).to_le_bytes());
+    out.truncate(out.len() - zeros);
+}
+
+#[inline(never)]
+fn push_integer(out: &mut Vec<u8>, n: impl itoa::Integer) {
+    crate::wire::push(out, b"", itoa::Buffer::new().format(n).as_bytes(), b"");
+}
+
+/// Reports whether all bytes are plain. It checks short text from both ends, without a loop.
+#[inline(always)]
+fn all_plain(text: &[u8]) -> bool {
+    #[inline(always)]
+    fn both_ends<const N: usize>(text: &[u8]) -> bool {
+        let special = |part: &[u8]| {
+            let mut word = [b' '; 8];
+            word[..N].copy_from_slice(part);
+            super::special_bytes(u64::from_le_bytes(word))
+        };
+        special(&text[..N]) | special(&text[text.len() - N..]) == 0
+    }
+    match text.len() {
+        8..=16 => both_ends::<8>(text),
+        4..8 => both_ends::<4>(text),
+        2..4 => both_ends::<2>(text),
+        length => super::plain_prefix(text) == length,
     }
 }
 
