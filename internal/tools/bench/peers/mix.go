@@ -107,8 +107,8 @@ func (b *mixBench) run(ctx context.Context, kafka string, publish bool) error {
 	switch {
 	case err != nil:
 		return err
-	case b.rounds < 1 || b.records < payments.Block:
-		return fmt.Errorf("-mix needs at least -rounds 1 and -records %d", payments.Block)
+	case b.rounds < 1 || b.warmUp < time.Second || b.records < payments.Block:
+		return fmt.Errorf("-mix needs at least -rounds 1, -warm-up 1s and -records %d", payments.Block)
 	case publish && (b.warmUp < mixWarmUp || b.rounds < mixRounds):
 		return errors.New("a shortened run understates Flink and cannot be published; add -write=false")
 	}
