@@ -37,7 +37,7 @@ const (
 	maxChoices                     = 256 << 10
 	maxVisitedWords                = 512 << 10
 
-	costSearch, costStep, costLoopByte, costSkippedByte, costRanges = 100, 20, 10, 3, 80
+	costSearch, costStep, costLoopByte, costSkippedByte, costRanges = 100, 24, 14, 3, 80
 )
 
 // matcher runs a regular expression that the guest has compiled. It backtracks, but visits each
@@ -112,10 +112,16 @@ func (m *matcher) search(pos int, prefix []byte) {
 		m.try(header.next(), pos)
 		return
 	}
+	// After a failed attempt, a pattern like \w+@ need not be tried again within the same word.
+	loop := m.at(m.leadingClass(header.next()).next())
+	tried := func(pos int) bool {
+		bit := uint((pos+1-m.base)*m.splits) + uint(loop.b())
+		return bit/64 < uint(len(m.visited)) && m.visited[bit/64]>>(bit%64)&1 != 0 && loop.kind() == kindSplit
+	}
 	for width := 1; width > 0 && len(m.best) == 0 && !m.stopped(); pos += width {
 		from := pos
 		if len(prefix) == 0 {
-			for pos < len(text) && text[pos] < utf8.RuneSelf && !header.has(text[pos]) {
+			for pos < len(text) && text[pos] < utf8.RuneSelf && (!header.has(text[pos]) || tried(pos)) {
 				pos++
 			}
 		} else if pos += bytes.Index(text[pos:], prefix); pos < from {
@@ -136,6 +142,9 @@ func (m *matcher) try(entry uint32, pos int) {
 	m.choices = append(m.choices[:0], choice{entry, int32(pos), int32(pos)})
 	for len(m.choices) > 0 && !m.stopped() {
 		top := &m.choices[len(m.choices)-1]
+		if top.first != restore && top.first < top.last {
+			m.skipMismatches(top)
+		}
 		c := *top
 		if top.last--; c.first == restore || c.first == c.last {
 			m.choices = m.choices[:len(m.choices)-1]
@@ -150,6 +159,28 @@ func (m *matcher) try(entry uint32, pos int) {
 			}
 		}
 	}
+}
+
+// leadingClass returns the class at pc or after a capture there, or else the failing instruction.
+func (m *matcher) leadingClass(pc uint32) *instruction {
+	inst := m.at(pc)
+	if inst.kind() == kindCapture {
+		inst = m.at(inst.next())
+	}
+	if inst.kind() != kindClass {
+		return &failing
+	}
+	return inst
+}
+
+// skipMismatches drops the positions of a choice at which its first character does not match.
+// The loop that made the choice has paid for them.
+func (m *matcher) skipMismatches(c *choice) {
+	class, text, last := m.leadingClass(c.pc), m.text, int(c.last)
+	for class != &failing && last > int(c.first) && last < len(text) && text[last] < utf8.RuneSelf && !class.has(text[last]) {
+		last--
+	}
+	c.last = int32(last)
 }
 
 // follow runs one path and records its alternatives. It returns the end of the match, or -1.
