@@ -2,6 +2,7 @@ package wasm
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/weir-run/weir/internal/stdhost"
 )
@@ -17,6 +18,11 @@ func (i *Instance) stdlibCall(stack []uint64) {
 		stack[0] = errnoBadF
 		return
 	}
+	if uint32(stack[1]) == stdhost.HeapRoom {
+		i.charge(costHostCall)
+		stack[0] = uint64(^uint32(i.heapRoom()))
+		return
+	}
 	budget := i.rest + sliceFuel // at least the remaining fuel, so charge fails if this is exceeded
 	i.stdlib.Fuel = budget
 	result, err := i.stdlib.Call(i.linear.reserved[:i.linear.usable], uint32(stack[1]), int32(stack[2]), uint32(stack[3]), uint32(stack[4]))
@@ -25,4 +31,16 @@ func (i *Instance) stdlibCall(stack []uint64) {
 	}
 	i.charge(costHostCall + budget - i.stdlib.Fuel)
 	stack[0] = uint64(^uint32(result))
+}
+
+// heapRoom returns the size up to which a Go guest may delay garbage collection, or 0. The stock
+// runtime waits for 4 MiB. Only instances with memory and fuel to spare get more.
+func (i *Instance) heapRoom() int {
+	const room, defaultTime = 8 << 20, 50 * time.Millisecond
+	job := i.linear.within
+	if i.limits.Memory < defaultMemory || i.limits.Fuel < FuelFor(defaultTime) ||
+		int64(i.linear.usable) > i.limits.Memory/2 || job.used.Load() > job.limit/2 {
+		return 0
+	}
+	return room
 }

@@ -17,6 +17,9 @@ const Descriptor = 0x57454952
 // Declined is the result of an operation that the host does not know, or not for these arguments.
 const Declined = -1
 
+// HeapRoom is the operation with which the Go runtime asks for its heap goal. The sandbox serves it.
+const HeapRoom = 19
+
 // ErrBounds reports arguments that are not in the guest's memory.
 var ErrBounds = errors.New("a standard library call passed a buffer outside of the memory")
 
@@ -30,7 +33,7 @@ type operation struct {
 
 type buffers [5][]byte
 
-// operations is part of the ABI: built modules contain the indices.
+// operations is part of the ABI: built modules contain the indices. HeapRoom takes one too.
 var operations = [...]operation{
 	0:  {4, (*Host).regexp},
 	1:  {2, md5Blocks.run},

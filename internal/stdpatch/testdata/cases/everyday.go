@@ -85,6 +85,7 @@ var Everyday = map[string]func(in []byte) []byte{
 		}
 		return []byte(head.text)
 	},
+	"garbage": func(in []byte) []byte { return bytes.Repeat(in, 24)[:8] },
 	"words": func(in []byte) []byte {
 		counts := map[string]int{}
 		for _, word := range strings.Split(strings.ToLower(string(in)), " ") {
