@@ -198,11 +198,7 @@ func (d *developer) refresh(ctx context.Context, w *watch.Watcher) error {
 	if len(p.Modules) > 0 {
 		name = p.Modules[0].Name()
 	}
-	var all []project.Built
-	err = d.withProgress("compiling "+name, func() error {
-		all, err = p.Build(ctx, d.environ)
-		return err
-	})
+	all, err := d.buildPlan(ctx, "compiling "+name, p)
 	if err != nil {
 		return err
 	}

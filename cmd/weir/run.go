@@ -108,7 +108,8 @@ func (r *runner) build(ctx context.Context, path string) (err error) {
 			e.Create = 1 // the broker is new, and one partition keeps the output in order
 		}
 	}
-	return r.withProgress("compiling", func() error { _, err := r.plan.Build(ctx, r.environ); return err })
+	_, err = r.buildPlan(ctx, "compiling", r.plan)
+	return err
 }
 
 // serve runs the server for as long as the job needs it.

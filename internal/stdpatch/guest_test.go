@@ -28,11 +28,12 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func start(t testing.TB, module []byte) *wasm.Instance {
+func start(t testing.TB, module []byte, memory int64) *wasm.Instance {
 	engine, err := wasm.New(wasm.Config{CacheDir: filepath.Join(guesttest.Scratch(t), "cache"), CompileTimeout: 10 * time.Minute})
 	check(t, err)
 	t.Cleanup(func() { check(t, engine.Close()) })
-	m, err := engine.Load(t.Context(), wasm.Digest(module), func() ([]byte, error) { return module, nil }, wasm.Limits{Fuel: wasm.FuelFor(time.Minute)})
+	limits := wasm.Limits{Memory: memory, Fuel: wasm.FuelFor(time.Minute)}
+	m, err := engine.Load(t.Context(), wasm.Digest(module), func() ([]byte, error) { return module, nil }, limits)
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
 	i, err := m.NewInstance(t.Context(), nil, func(_ int, line []byte) { t.Logf("%s", line) })
@@ -68,29 +69,37 @@ func TestGuestEqualsNative(t *testing.T) {
 	module := guesttest.Build(t, "./testdata/guest")
 	// With another descriptor, the host responds like a release without package stdhost.
 	encode := binary.LittleEndian.AppendUint32
-	alone := start(t, bytes.ReplaceAll(module, encode(nil, stdhost.Descriptor), encode(nil, stdhost.Descriptor+1)))
-	helped := start(t, module)
+	alone := start(t, bytes.ReplaceAll(module, encode(nil, stdhost.Descriptor), encode(nil, stdhost.Descriptor+1)), 0)
+	helped := start(t, module, 0)
 	compare := func(t *testing.T, i *wasm.Instance, name, in string) (fuel int64) {
 		if got, want := run(t, i, name, in, 1), string(cases.Run(name, []byte(in))); got != want {
 			t.Fatalf("input %s\n guest: %q\nnative: %q", in, got, want)
 		}
 		return i.Fuel()
 	}
+	leastFuel := func(t *testing.T, i *wasm.Instance, name string) int64 { // a call may include set-up or a collection
+		fuel := compare(t, i, name, cases.Event)
+		for range 4 {
+			fuel = min(fuel, compare(t, i, name, cases.Event))
+		}
+		return fuel
+	}
 	redirected := []string{"text", "redact", "hmac", "base64", "gzip", "gunzip", "gcm", "ed25519", "ecdsa", "rsa"}
-	for name := range cases.Everyday {
+	for _, name := range slices.Sorted(maps.Keys(cases.Everyday)) {
 		t.Run(name, func(t *testing.T) {
-			least := func(i *wasm.Instance) int64 { // a call may include set-up or a collection
-				fuel := compare(t, i, name, cases.Event)
-				for range 4 {
-					fuel = min(fuel, compare(t, i, name, cases.Event))
-				}
-				return fuel
-			}
-			if with, without := least(helped), least(alone); slices.Contains(redirected, name) && 3*with > 2*without {
+			if with, without := leastFuel(t, helped, name), leastFuel(t, alone, name); slices.Contains(redirected, name) && 3*with > 2*without {
 				t.Errorf("%d units of fuel with the host, and %d without", with, without)
 			}
 		})
 	}
+	t.Run("encoding/json uses the SDK's codecs", func(t *testing.T) {
+		const stock = 80_000
+		for _, name := range []string{"json", "stream"} {
+			if fuel := leastFuel(t, helped, name); fuel > stock/2 {
+				t.Errorf("%s takes %d units of fuel", name, fuel)
+			}
+		}
+	})
 	for name, c := range cases.Random {
 		t.Run(name, func(t *testing.T) {
 			for seed := range c.Seeds * *rounds {
@@ -102,11 +111,19 @@ func TestGuestEqualsNative(t *testing.T) {
 	}
 }
 
+func TestHeapGoalFollowsTheMemoryLimit(t *testing.T) {
+	for memory, want := range map[int64]string{32 << 20: "4", 64 << 20: "8"} {
+		if got := run(t, start(t, guesttest.Build(t, "./testdata/guest"), memory), "heap goal", "", 1); got != want {
+			t.Errorf("with %d bytes, the goal is %s MiB, want %s", memory, got, want)
+		}
+	}
+}
+
 // BenchmarkEveryday measures each case in a guest and natively. Set WEIR_GO_STDLIB=stock for the
 // unpatched library.
 func BenchmarkEveryday(b *testing.B) {
 	const batch = 32
-	i := start(b, guesttest.Build(b, "./testdata/guest"))
+	i := start(b, guesttest.Build(b, "./testdata/guest"), 0)
 	for _, name := range slices.Sorted(maps.Keys(cases.Everyday)) {
 		b.Run(name, func(b *testing.B) {
 			run(b, i, name, cases.Event, 1)
