@@ -298,6 +298,7 @@ func (i *Instance) Close() {
 	if i.dead == nil {
 		i.dead = errors.New("it was closed")
 	}
+	i.values.Close()
 	if err := i.guest.Close(i.ctx); err != nil {
 		panic(fmt.Sprintf("wasm: close an instance: %v", err)) // no file, no socket: nothing in it can fail
 	}

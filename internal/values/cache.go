@@ -8,7 +8,7 @@ import (
 
 const (
 	// Texts outside these lengths are not memoized.
-	minMemoText = 384
+	minMemoText = 768
 	maxMemoText = 1 << 20
 	// The memos of one instance, and of all instances, take about this many bytes at most.
 	maxCacheBytes   = 24 << 20
@@ -68,6 +68,15 @@ func newCache() *cache {
 	return c
 }
 
+// Close returns the cache's share of the process's limit, which otherwise waits for the garbage
+// collector.
+func (c *Converter) Close() {
+	if c.cache != nil {
+		processBytes.Add(-c.cache.bytes.Swap(0))
+	}
+	*c = Converter{}
+}
+
 func (c *cache) full() bool {
 	return c.bytes.Load() > maxCacheBytes || processBytes.Load() > maxProcessBytes
 }
@@ -98,7 +107,10 @@ func (c *cache) evict() {
 	}
 }
 
-func (c *Converter) hashOf(s []byte) uint64 { return maphash.Bytes(c.cache.seed, s) ^ c.layout.table }
+// hashOf avoids maphash.Bytes, which hashes long input in small pieces (BenchmarkMix).
+func (c *Converter) hashOf(s []byte) uint64 {
+	return maphash.Comparable(c.cache.seed, view(s)) ^ c.layout.table
+}
 
 // recall returns the memo with which to decode a state, or nil.
 func (c *Converter) recall(s text) *memo {

@@ -17,7 +17,10 @@ func (d *decoder) count(i int) (n uint64, ok bool) {
 		}
 	}
 	d.counts, d.counted = d.counts[:0], 0
-	if d.countFrom(i, d.depth) < 0 {
+	if i < d.countedTo { // the guest has placed a pool over the text
+		return 0, false
+	}
+	if d.countedTo = d.countFrom(i, d.depth); d.countedTo < 0 {
 		return 0, false
 	}
 	return uint64(d.counts[0].n), true

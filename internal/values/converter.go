@@ -23,6 +23,8 @@ const (
 	maxDepth = 100
 	// longText is the length above which it pays to refill pools before they run out.
 	longText = 1024
+	// maxForecast limits what the guest allocates in advance.
+	maxForecast = 1 << 20
 	// maxLayoutBytes limits the layouts of one instance, which take about 30 times as much when
 	// parsed. The guest converts further types itself.
 	maxLayoutBytes = 256 << 10
@@ -195,14 +197,18 @@ func (c *Converter) readPools(first, n int) {
 
 // writePools reports to the guest how much of each pool is used, and returns the call's result.
 func (c *Converter) writePools(first, n, result int) int {
+	if c.short && result >= 0 {
+		result = abi.ValueShort
+	}
 	table := c.Memory[c.layout.table:]
 	for i := first; i < first+n; i++ {
 		p, entry := &c.layout.pools[i], table[i*abi.PoolSize:][:abi.PoolSize]
 		le.PutUint64(entry, min(p.next, p.end))
-		le.PutUint64(entry[16:], p.next-p.start)
-	}
-	if c.short && result >= 0 {
-		result = abi.ValueShort
+		need := p.next - p.start
+		if result == abi.ValueDeclined || need > maxForecast && result >= 0 && i != abi.PoolPatches {
+			need = 0 // or the guest would provide as much for its next call
+		}
+		le.PutUint64(entry[16:], need)
 	}
 	if p := &c.layout.pools[abi.PoolPatches]; result < 0 && p.start < min(p.next, p.end) {
 		// The guest's garbage collector has not seen these pointers, so they could dangle later.
@@ -231,7 +237,9 @@ func (c *Converter) register(address uint64) *layout {
 		c.byGoType[l.types[0].address] = &l.types[0]
 	}
 	if l.state {
-		c.spend(costValue * l.findShapes())
+		steps := l.findShapes()
+		c.spend(costValue * steps)
+		size += uint64(steps) / 2
 	}
 	c.layouts[address], c.layoutBytes = l, c.layoutBytes+size
 	return l

@@ -16,11 +16,12 @@ const stringSize = 16
 // index of its text, and return the index after the text, or declined.
 type decoder struct {
 	*Converter
-	src     text   // its capacity extends to the end of memory, so that words can be read past its end
-	counted int    // index in counts of the next collection
-	memo    *memo  // nil inside a collection
-	origin  uint64 // see follow
-	nested  bool   // inside a collection
+	src       text   // its capacity extends to the end of memory, so that words can be read past its end
+	counted   int    // index in counts of the next collection
+	countedTo int    // index in src up to which counts is complete
+	memo      *memo  // nil inside a collection
+	origin    uint64 // see follow
+	nested    bool   // inside a collection
 }
 
 func (d *decoder) value(t *valueType, at uint64, i int) int {
@@ -139,17 +140,24 @@ func (d *decoder) specialField(f *field, at uint64, i int) int {
 	}
 	d.spend(costValue * len(f.via))
 	for _, step := range f.via {
-		pointer := d.target(at+step.offset, 8)
-		if at = le.Uint64(pointer); at == 0 || d.short {
-			if at = d.allocate(step.typ.pool, step.typ.elem.size); !d.short {
-				le.PutUint64(pointer, at)
-			}
-		}
+		at = d.embedded(step.typ, at+step.offset)
 	}
 	if f.flags&abi.FieldQuoted == 0 || d.src.at(i) == 'n' {
 		return d.value(f.typ, at+f.offset, i)
 	}
 	return d.src.literal(d.value(f.typ, at+f.offset, d.src.literal(i, `"`)), `"`)
+}
+
+// embedded returns the target of an embedded pointer, which it allocates for the first field.
+func (d *decoder) embedded(t *valueType, at uint64) uint64 {
+	if !d.short && d.word(at) != 0 {
+		return d.word(at)
+	}
+	if !d.short || t.last.at != at {
+		t.last.at, t.last.target = at, d.allocate(t.pool, t.elem.size)
+		d.store(at, 8, t.last.target)
+	}
+	return t.last.target
 }
 
 // lookup reads a member's name. It returns the index of its field, or -1, and that of its value.

@@ -254,7 +254,9 @@ func (e *encoder) listGroups(m *mapType, at, n uint64, old *image) {
 			number := g*groupSlots + uint64(bits.TrailingZeros64(used)/8)
 			offset := m.slot(number)
 			slot := groups[offset:][:m.slotSize]
-			e.spend(costSort + costByte*len(e.keyOf(m, slot)))
+			if e.spend(costSort); m.key.kind == abi.ValueString {
+				e.spend(costByte * int(le.Uint32(slot[8:])))
+			}
 			if known != nil && known[number] > 0 && old.unchanged(e.Converter, int(known[number]-1), slot) {
 				e.cache.kept[known[number]-1] = at + offset
 			} else {

@@ -53,6 +53,8 @@ type valueType struct {
 	goMap              *mapType
 	dynamic            *anyTypes
 	shape              *shape // of a collection that can be memoized
+	// The last embedded pointer of this type, which a call that is short cannot store.
+	last struct{ at, target uint64 }
 }
 
 // Values of decodeAs and encodeAs that are not kinds.

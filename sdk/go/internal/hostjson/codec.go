@@ -87,7 +87,7 @@ func newCodec(d *describer, flags int) *Codec {
 		if c.patches = c.patches || n.patched(); n.extended() {
 			format = abi.FormatGoJSON
 		}
-		if n.kind == abi.ValueTime {
+		if n.kind == abi.ValueTime || n.kind == abi.ValueAny {
 			c.utc = localIfUTC()
 		}
 	}

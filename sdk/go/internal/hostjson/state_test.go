@@ -135,18 +135,18 @@ func evolve[T any](t *testing.T, r *rand.Rand, initial int) {
 }
 
 func FuzzStatesEqualEncodingJSON(f *testing.F) {
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		forget = true
-		evolve[[]event](t, r, 200)
-		evolve[[]int](t, r, 900)
+		evolve[[]event](t, r, 300)
+		evolve[[]int](t, r, 1600)
 		evolve[*account](t, r, 300)
 		evolve[map[string]any](t, r, 200)
 		evolve[map[string]event](t, r, 100)
-		evolve[map[string]int](t, r, pick(r, 150, 150, 150, 4000))
+		evolve[map[string]int](t, r, pick(r, 300, 300, 300, 6000))
 	})
 }
 
