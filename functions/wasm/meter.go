@@ -261,7 +261,9 @@ func (w *planner) index(op byte, at int, m *module) (misc uint32) {
 			w.c.fail(Malformed, "a type index is out of range")
 		}
 	case opBr:
-		w.spend(1, at)
+		if !w.optimized() { // goopt adds blocks that only jump
+			w.spend(1, at)
+		}
 		w.jump(at)
 	case opBrIf:
 		w.spend(1, at)

@@ -95,21 +95,19 @@ func (w *metered) function(out []byte, i int, p *plan) []byte {
 	if !p.calls {
 		return w.instructions(w.charge(out, p.pieces[0], locals), b.code, p, locals)
 	}
-	// The calls of yield follow the code, so that the normal path has no taken branch.
 	frame, entry := w.m.frame(i, p), p.pieces[0]
 	if entry.checked { // together with the depth
 		entry = piece{cost: max(entry.cost, 1)}
 	}
 	out = w.charge(out, entry, locals)
-	out = append(w.addDepth(out, -frame), opLoop, blockEmpty, opBlock, blockEmpty)
+	out = w.addDepth(out, -frame)
 	out = append(appendIndexed(out, opGlobalGet, uint64(w.depth)), opI64ExtendS)
-	out = append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Or, opI64Const, 0, opI64LtS, opBrIf, 0)
+	out = w.check(append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Or), locals.long)
 	out = w.blockType(append(out, opBlock), t.results)
 	out = w.blockType(append(out, opBlock), t.results)
 	out = w.addDepth(w.instructions(out, b.code, p, locals), frame)
 	out = append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Const, 0, opI64LtS, opBrIf, 0, opReturn, opEnd)
-	out = append(appendIndexed(out, opCall, uint64(w.yield)), opReturn, opEnd)
-	return append(appendIndexed(out, opCall, uint64(w.yield)), opBr, 0, opEnd, opUnreachable, opEnd)
+	return append(appendIndexed(out, opCall, uint64(w.yield)), opEnd)
 }
 
 func (w *metered) blockType(out, results []byte) []byte {
@@ -184,11 +182,11 @@ func (w *metered) settle(out []byte, locals scratchLocals) []byte {
 }
 
 // check yields if the number on top of the stack is below zero. It does not use an if, after which
-// wazero would repeat its bounds checks.
+// wazero would repeat its bounds checks. With the inner block, it fuses the comparison and the branch.
 func (w *metered) check(out []byte, scratch uint64) []byte {
-	out = append(appendIndexed(out, opLocalSet, scratch), opBlock, blockEmpty)
+	out = append(appendIndexed(out, opLocalSet, scratch), opBlock, blockEmpty, opBlock, blockEmpty)
 	out = append(appendIndexed(out, opLocalGet, scratch), opI64Const, 0, opI64GeS, opBrIf, 0)
-	return append(appendIndexed(out, opCall, uint64(w.yield)), opEnd)
+	return append(appendIndexed(out, opCall, uint64(w.yield)), opBr, 1, opEnd, opEnd)
 }
 
 // chargeCount charges the instruction that follows by the count on top of the stack, which it leaves there.

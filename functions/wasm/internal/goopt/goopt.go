@@ -55,6 +55,7 @@ func Optimize(functions []Function, memory int64) [][]byte {
 			for _, b := range g.blocks {
 				simplify(b, addedAfter(f.Locals), memory)
 			}
+			g.splitEdges()
 			out[i] = emit(g, addedAfter(f.Locals))
 		} else if hasPrefix(code, reloadSP...) {
 			out[i] = guardStack(code, addedAfter(f.Locals))

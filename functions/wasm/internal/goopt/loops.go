@@ -27,6 +27,25 @@ func (b *block) successors() iter.Seq[int64] {
 	}
 }
 
+// splitEdges gives each conditional jump to a merge a block of its own. wazero would add that block
+// too, but would then not fuse the comparison with the branch.
+func (g *graph) splitEdges() {
+	predecessors := make([]int, len(g.blocks))
+	for _, b := range g.blocks {
+		for next := range b.successors() {
+			predecessors[next]++
+		}
+	}
+	for _, b := range g.blocks {
+		for i, in := range b.code {
+			if in.op == opJumpIf && predecessors[in.arg] > 1 && !g.blocks[in.arg].cold {
+				b.code[i].arg = int64(len(g.blocks))
+				g.blocks = append(g.blocks, &block{code: []instr{{opJump, in.arg}}})
+			}
+		}
+	}
+}
+
 // nest returns the tree of loops, whose root is the function, and the leaf of each reachable block.
 func nest(g *graph) (root *node, leaves []*node) {
 	n := nester{g: g, leaves: make([]*node, len(g.blocks))}

@@ -19,9 +19,9 @@ type simplifier struct {
 
 func simplify(b *block, locals added, memory int64) {
 	s := simplifier{out: make([]instr, 0, len(b.code)), known: map[int64]instr{}, locals: locals, memory: memory}
-	for _, in := range b.code {
-		if !s.fold(in) {
-			s.add(in)
+	for code := b.code; len(code) > 0; code = code[1:] {
+		if code = s.keptCondition(code); !s.fold(code[0]) {
+			s.add(code[0])
 		}
 	}
 	b.code, b.extent = slices.DeleteFunc(s.out, func(in instr) bool { return in.op == opNop }), s.extent
@@ -116,6 +116,36 @@ func (s *simplifier) fold(in instr) bool {
 		return false
 	}
 	return true
+}
+
+// keptCondition handles a comparison that is stored in a local on its way to a jump. The jump gets
+// the comparison itself, and wazero drops the local if nothing else reads it. It returns the code
+// that remains.
+func (s *simplifier) keptCondition(code []instr) []instr {
+	if code[0].op != opExtend || !s.operand(0).op.within(opI64Eq, opI64GeU) {
+		return code
+	}
+	rest, negated := code[2:], false
+	if code[1].op == opLocalSet && rest[0] == (instr{opLocalGet, code[1].arg}) {
+		rest = rest[1:]
+	} else if code[1].op != opLocalTee {
+		return code
+	}
+	for ; slices.Contains([]opcode{opI32Eqz, opI64Eqz, opWrap, opExtend}, rest[0].op); rest = rest[1:] {
+		negated = negated != (rest[0].op == opI32Eqz || rest[0].op == opI64Eqz)
+	}
+	if rest[0].op != opJumpIf {
+		return code
+	}
+	if negated {
+		s.fold(instr{op: opI32Eqz})
+	}
+	if s.add(instr{opLocalTee, s.locals.source}); negated {
+		s.add(instr{op: opI32Eqz})
+	}
+	delete(s.known, code[1].arg)
+	s.add(instr{op: opExtend}, instr{opLocalSet, code[1].arg}, instr{opLocalGet, s.locals.source})
+	return rest
 }
 
 // input returns the instruction before the producer of the top operand. If it pushes a value, that
