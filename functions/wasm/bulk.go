@@ -23,7 +23,7 @@ const (
 	bulkCount
 	bulkTargetTail
 	bulkSourceTail
-	bulkScratch // i64
+	bulkFuel // i64
 )
 
 const (
@@ -67,15 +67,13 @@ func (w *metered) helperIndex(helper uint32) uint64 {
 
 // helper appends the body of a helper.
 func (w *metered) helper(out []byte, helper uint32) []byte {
-	out = append(out, 2, 2, typeI32, 1, typeI64)
+	out = w.loadFuel(append(out, 2, 2, typeI32, 1, typeI64), bulkFuel)
 	arguments := []byte{opLocalGet, bulkTarget, opLocalGet, bulkSource, opLocalGet, bulkCount}
 	if helper >= helperLongCopy {
-		out = append(w.check(appendIndexed(out, opGlobalGet, uint64(w.fuel)), bulkScratch), arguments...)
+		out = append(w.check(out, bulkFuel), arguments...)
 		return append(append(out, [...]string{memoryCopy, memoryFill}[helper-helperLongCopy]...), opEnd)
 	}
-	out = appendIndexed(out, opGlobalGet, uint64(w.fuel))
-	out = append(out, opLocalGet, bulkCount, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub)
-	out = appendIndexed(out, opGlobalSet, uint64(w.fuel))
+	out = w.storeFuel(chargeCount(out, bulkCount, bulkFuel), bulkFuel)
 	limit := [...]int64{maxHelperCopy, maxHelperFill}[helper]
 	// A count of 0 takes the long way, which checks the addresses.
 	out = append(out, opBlock, blockEmpty, opLocalGet, bulkCount, opI32Const, 1, opI32Sub, opI32Const)

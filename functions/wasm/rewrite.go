@@ -81,32 +81,32 @@ func (w *metered) typeOf(params, results []byte) uint32 {
 }
 
 // scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, and the first of those that are narrowed.
-type scratchLocals struct{ long, short, target, narrowed uint64 }
+type scratchLocals struct{ fuel, short, target, narrowed uint64 }
 
-// function appends the rewritten body of function i: locals, entry charge, depth, the code in a block of its own when
-// depth is counted, so that every way out of the code ends behind that block, where the depth is given back.
+// function appends the rewritten body of function i. The code is wrapped in a block, after which
+// every return stores the fuel and restores the depth.
 func (w *metered) function(out []byte, i int, p *plan) []byte {
 	b, t := &w.m.bodies[i], w.m.types[w.m.funcs[i]]
 	first := uint64(len(t.params)) + b.localCount
-	locals := scratchLocals{long: first, short: first + 1, target: first + 2, narrowed: first + 3}
+	locals := scratchLocals{fuel: first, short: first + 1, target: first + 2, narrowed: first + 3}
 	out = appendUint(out, uint64(b.localGroups)+2)
 	out = append(out, b.locals...)
 	out = append(out, 1, typeI64, byte(2+len(p.narrowed)), typeI32)
-	if !p.calls {
-		return w.instructions(w.charge(out, p.pieces[0], locals), b.code, p, locals)
-	}
+	out = w.loadFuel(out, locals.fuel)
 	frame, entry := w.m.frame(i, p), p.pieces[0]
+	if !p.calls {
+		out = w.blockType(append(w.charge(out, entry, locals.fuel), opBlock), t.results)
+		return append(w.storeFuel(w.instructions(out, b.code, p, locals), locals.fuel), opEnd)
+	}
 	if entry.checked { // together with the depth
 		entry = piece{cost: max(entry.cost, 1)}
 	}
-	out = w.charge(out, entry, locals)
-	out = w.addDepth(out, -frame)
-	out = append(appendIndexed(out, opGlobalGet, uint64(w.depth)), opI64ExtendS)
-	out = w.check(append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Or), locals.long)
+	out = w.addDepth(w.charge(out, entry, locals.fuel), -frame)
+	out = w.check(out, locals.fuel, append(appendIndexed(nil, opGlobalGet, uint64(w.depth)), opI64ExtendS, opI64Or)...)
 	out = w.blockType(append(out, opBlock), t.results)
 	out = w.blockType(append(out, opBlock), t.results)
-	out = w.addDepth(w.instructions(out, b.code, p, locals), frame)
-	out = append(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opI64Const, 0, opI64LtS, opBrIf, 0, opReturn, opEnd)
+	out = w.storeFuel(w.addDepth(w.instructions(out, b.code, p, locals), frame), locals.fuel)
+	out = append(appendIndexed(out, opLocalGet, locals.fuel), opI64Const, 0, opI64LtS, opBrIf, 0, opReturn, opEnd)
 	return append(appendIndexed(out, opCall, uint64(w.yield)), opEnd)
 }
 
@@ -128,18 +128,14 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 		from = e.at + e.drop
 		switch e.kind {
 		case editCharge:
-			out = w.charge(out, p.pieces[e.arg], locals)
-		case editReturn:
-			if p.calls {
-				out = appendIndexed(out, opBr, uint64(e.arg))
-			} else {
-				out = append(out, opReturn)
-			}
+			out = w.charge(out, p.pieces[e.arg], locals.fuel)
 		case editCall:
-			out = appendIndexed(out, opCall, uint64(w.index(e.arg)))
+			out = w.call(out, uint64(w.index(e.arg)), locals.fuel)
+		case editCallIndirect:
+			out = w.loadFuel(append(w.storeFuel(out, locals.fuel), code[e.at:from]...), locals.fuel)
 		case editRef:
 			out = appendIndexed(out, opRefFunc, uint64(w.index(e.arg)))
-		case editBranch:
+		case editBranch, editReturn:
 			out = appendIndexed(out, opBr, uint64(e.arg))
 		case editEntry:
 			out = appendIndexed(append(out, opI32Eqz, opBrIf, 0), opLocalGet, uint64(e.arg))
@@ -152,51 +148,53 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 		case editCopy, editClear:
 			out = appendShortCopy(out, e, locals)
 		case editHelper:
-			out = appendIndexed(out, opCall, w.helperIndex(e.arg))
+			out = w.call(out, w.helperIndex(e.arg), locals.fuel)
 		case editBulk:
-			out = w.chargeCount(out, locals)
+			out = w.check(chargeCount(appendIndexed(out, opLocalTee, locals.short), locals.short, locals.fuel), locals.fuel)
 		}
 	}
 	return append(out, code[from:]...)
 }
 
+// loadFuel and storeFuel move the fuel between the global and a local. A function counts in the
+// local, which can stay in a register, and updates the global when it calls or returns.
+func (w *metered) loadFuel(out []byte, fuel uint64) []byte {
+	return appendIndexed(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opLocalSet, fuel)
+}
+
+func (w *metered) storeFuel(out []byte, fuel uint64) []byte {
+	return appendIndexed(appendIndexed(out, opLocalGet, fuel), opGlobalSet, uint64(w.fuel))
+}
+
+func (w *metered) call(out []byte, function, fuel uint64) []byte {
+	return w.loadFuel(appendIndexed(w.storeFuel(out, fuel), opCall, function), fuel)
+}
+
 // charge takes a piece's cost from the fuel, and yields below zero when the piece is checked.
-func (w *metered) charge(out []byte, p piece, locals scratchLocals) []byte {
+func (w *metered) charge(out []byte, p piece, fuel uint64) []byte {
 	if p.cost == 0 && !p.checked {
 		return out
 	}
-	out = appendIndexed(out, opGlobalGet, uint64(w.fuel))
-	out = appendSigned(append(out, opI64Const), int64(max(p.cost, 1)))
-	out = append(out, opI64Sub)
-	if !p.checked {
-		return appendIndexed(out, opGlobalSet, uint64(w.fuel))
+	out = appendSigned(append(appendIndexed(out, opLocalGet, fuel), opI64Const), int64(max(p.cost, 1)))
+	if out = appendIndexed(append(out, opI64Sub), opLocalSet, fuel); p.checked {
+		return w.check(out, fuel)
 	}
-	return w.settle(out, locals)
+	return out
 }
 
-// settle stores the fuel on top of the stack, and yields when it is below zero.
-func (w *metered) settle(out []byte, locals scratchLocals) []byte {
-	out = appendIndexed(out, opLocalTee, locals.long)
-	out = appendIndexed(out, opGlobalSet, uint64(w.fuel))
-	return w.check(appendIndexed(out, opLocalGet, locals.long), locals.long)
+// check yields if the fuel, changed by the instructions in combine, is below zero. It does not use
+// an if, after which wazero would repeat its bounds checks. The inner block lets wazero fuse the
+// comparison with the branch.
+func (w *metered) check(out []byte, fuel uint64, combine ...byte) []byte {
+	out = appendIndexed(append(out, opBlock, blockEmpty, opBlock, blockEmpty), opLocalGet, fuel)
+	out = append(append(out, combine...), opI64Const, 0, opI64GeS, opBrIf, 0)
+	return append(w.call(out, uint64(w.yield), fuel), opBr, 1, opEnd, opEnd)
 }
 
-// check yields if the number on top of the stack is below zero. It does not use an if, after which
-// wazero would repeat its bounds checks. With the inner block, it fuses the comparison and the branch.
-func (w *metered) check(out []byte, scratch uint64) []byte {
-	out = append(appendIndexed(out, opLocalSet, scratch), opBlock, blockEmpty, opBlock, blockEmpty)
-	out = append(appendIndexed(out, opLocalGet, scratch), opI64Const, 0, opI64GeS, opBrIf, 0)
-	return append(appendIndexed(out, opCall, uint64(w.yield)), opBr, 1, opEnd, opEnd)
-}
-
-// chargeCount charges the instruction that follows by the count on top of the stack, which it leaves there.
-func (w *metered) chargeCount(out []byte, locals scratchLocals) []byte {
-	out = appendIndexed(out, opLocalSet, locals.short)
-	out = appendIndexed(out, opGlobalGet, uint64(w.fuel))
-	out = appendIndexed(out, opLocalGet, locals.short)
-	out = append(out, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub)
-	out = w.settle(out, locals)
-	return appendIndexed(out, opLocalGet, locals.short)
+// chargeCount charges a bulk instruction whose count is in a local.
+func chargeCount(out []byte, count, fuel uint64) []byte {
+	out = appendIndexed(appendIndexed(out, opLocalGet, fuel), opLocalGet, count)
+	return appendIndexed(append(out, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub), opLocalSet, fuel)
 }
 
 // addDepth adds to the remaining call depth. If it is below zero at a yield, the host ends the call.
