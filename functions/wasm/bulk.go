@@ -73,7 +73,7 @@ func (w *metered) helper(out []byte, helper uint32) []byte {
 		out = append(w.check(out, bulkFuel), arguments...)
 		return append(append(out, [...]string{memoryCopy, memoryFill}[helper-helperLongCopy]...), opEnd)
 	}
-	out = w.storeFuel(chargeCount(out, bulkCount, bulkFuel), bulkFuel)
+	out = w.chargeCount(out, bulkCount, bulkFuel)
 	limit := [...]int64{maxHelperCopy, maxHelperFill}[helper]
 	// A count of 0 takes the long way, which checks the addresses.
 	out = append(out, opBlock, blockEmpty, opLocalGet, bulkCount, opI32Const, 1, opI32Sub, opI32Const)

@@ -236,7 +236,7 @@ func TestAnotherRewriterHasAnotherVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[int]string{10: "sha256:8267e514834b14c23498b59772a2422eded8211e2982862601b6c61243d0d29d"}
+	want := map[int]string{11: "sha256:f676638d5e55597fbb5283cef909dd510142d1f87173d5112bbcf126b9061272"}
 	if got := Digest(out); want[rewriterVersion] != got {
 		t.Errorf("version %d writes %s: give it a new version, and put this digest here", rewriterVersion, got)
 	}

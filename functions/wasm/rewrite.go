@@ -6,7 +6,7 @@ import (
 )
 
 // rewriterVersion is part of every cache key: change it whenever rewritten code or images change.
-const rewriterVersion = 10
+const rewriterVersion = 11
 
 // Names that the rewriter exports to the host.
 const (
@@ -83,8 +83,8 @@ func (w *metered) typeOf(params, results []byte) uint32 {
 // scratchLocals are the locals that are added to a function: for metering one i64 and one i32, the target of a short copy, and the first of those that are narrowed.
 type scratchLocals struct{ fuel, short, target, narrowed uint64 }
 
-// function appends the rewritten body of function i. The code is wrapped in a block, after which
-// every return stores the fuel and restores the depth.
+// function appends the rewritten body of function i. If it calls, its code is wrapped in a block,
+// after which every return restores the depth.
 func (w *metered) function(out []byte, i int, p *plan) []byte {
 	b, t := &w.m.bodies[i], w.m.types[w.m.funcs[i]]
 	first := uint64(len(t.params)) + b.localCount
@@ -95,8 +95,7 @@ func (w *metered) function(out []byte, i int, p *plan) []byte {
 	out = w.loadFuel(out, locals.fuel)
 	frame, entry := w.m.frame(i, p), p.pieces[0]
 	if !p.calls {
-		out = w.blockType(append(w.charge(out, entry, locals.fuel), opBlock), t.results)
-		return append(w.storeFuel(w.instructions(out, b.code, p, locals), locals.fuel), opEnd)
+		return w.instructions(w.charge(out, entry, locals.fuel), b.code, p, locals)
 	}
 	if entry.checked { // together with the depth
 		entry = piece{cost: max(entry.cost, 1)}
@@ -105,7 +104,7 @@ func (w *metered) function(out []byte, i int, p *plan) []byte {
 	out = w.check(out, locals.fuel, append(appendIndexed(nil, opGlobalGet, uint64(w.depth)), opI64ExtendS, opI64Or)...)
 	out = w.blockType(append(out, opBlock), t.results)
 	out = w.blockType(append(out, opBlock), t.results)
-	out = w.storeFuel(w.addDepth(w.instructions(out, b.code, p, locals), frame), locals.fuel)
+	out = w.addDepth(w.instructions(out, b.code, p, locals), frame)
 	out = append(appendIndexed(out, opLocalGet, locals.fuel), opI64Const, 0, opI64LtS, opBrIf, 0, opReturn, opEnd)
 	return append(appendIndexed(out, opCall, uint64(w.yield)), opEnd)
 }
@@ -132,7 +131,7 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 		case editCall:
 			out = w.call(out, uint64(w.index(e.arg)), locals.fuel)
 		case editCallIndirect:
-			out = w.loadFuel(append(w.storeFuel(out, locals.fuel), code[e.at:from]...), locals.fuel)
+			out = w.loadFuel(append(out, code[e.at:from]...), locals.fuel)
 		case editRef:
 			out = appendIndexed(out, opRefFunc, uint64(w.index(e.arg)))
 		case editBranch, editReturn:
@@ -150,24 +149,24 @@ func (w *metered) instructions(out, code []byte, p *plan, locals scratchLocals) 
 		case editHelper:
 			out = w.call(out, w.helperIndex(e.arg), locals.fuel)
 		case editBulk:
-			out = w.check(chargeCount(appendIndexed(out, opLocalTee, locals.short), locals.short, locals.fuel), locals.fuel)
+			out = w.check(w.chargeCount(appendIndexed(out, opLocalTee, locals.short), locals.short, locals.fuel), locals.fuel)
 		}
 	}
 	return append(out, code[from:]...)
 }
 
-// loadFuel and storeFuel move the fuel between the global and a local. A function counts in the
-// local, which can stay in a register, and updates the global when it calls or returns.
+// loadFuel copies the fuel to a local, so that charges between two calls need no load.
 func (w *metered) loadFuel(out []byte, fuel uint64) []byte {
 	return appendIndexed(appendIndexed(out, opGlobalGet, uint64(w.fuel)), opLocalSet, fuel)
 }
 
+// storeFuel pops the new fuel. The global is always current, because any instruction may trap.
 func (w *metered) storeFuel(out []byte, fuel uint64) []byte {
-	return appendIndexed(appendIndexed(out, opLocalGet, fuel), opGlobalSet, uint64(w.fuel))
+	return appendIndexed(appendIndexed(out, opLocalTee, fuel), opGlobalSet, uint64(w.fuel))
 }
 
 func (w *metered) call(out []byte, function, fuel uint64) []byte {
-	return w.loadFuel(appendIndexed(w.storeFuel(out, fuel), opCall, function), fuel)
+	return w.loadFuel(appendIndexed(out, opCall, function), fuel)
 }
 
 // charge takes a piece's cost from the fuel, and yields below zero when the piece is checked.
@@ -176,7 +175,7 @@ func (w *metered) charge(out []byte, p piece, fuel uint64) []byte {
 		return out
 	}
 	out = appendSigned(append(appendIndexed(out, opLocalGet, fuel), opI64Const), int64(max(p.cost, 1)))
-	if out = appendIndexed(append(out, opI64Sub), opLocalSet, fuel); p.checked {
+	if out = w.storeFuel(append(out, opI64Sub), fuel); p.checked {
 		return w.check(out, fuel)
 	}
 	return out
@@ -192,9 +191,9 @@ func (w *metered) check(out []byte, fuel uint64, combine ...byte) []byte {
 }
 
 // chargeCount charges a bulk instruction whose count is in a local.
-func chargeCount(out []byte, count, fuel uint64) []byte {
+func (w *metered) chargeCount(out []byte, count, fuel uint64) []byte {
 	out = appendIndexed(appendIndexed(out, opLocalGet, fuel), opLocalGet, count)
-	return appendIndexed(append(out, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub), opLocalSet, fuel)
+	return w.storeFuel(append(out, opI64ExtendU, opI64Const, bulkShift, opI64ShrU, opI64Sub), fuel)
 }
 
 // addDepth adds to the remaining call depth. If it is below zero at a yield, the host ends the call.
