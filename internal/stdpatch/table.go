@@ -1,9 +1,6 @@
 package stdpatch
 
-import (
-	"fmt"
-	"strings"
-)
+import "strings"
 
 const fips = "crypto/internal/fips140/"
 
@@ -20,10 +17,14 @@ var patches = []patch{
 			"And8 Or8 Cas Cas64 Store Store8 Store64 Storeuintptr"),
 	},
 	{
-		pkg: "internal/bytealg", digest: "26af41f2415a", source: "bytealg", files: "count_generic.go equal_wasm.s compare_wasm.s",
+		pkg: "internal/bytealg", digest: "c4115ba91bcc", source: "bytealg",
+		files: "count_generic.go equal_native.go equal_wasm.s compare_native.go compare_wasm.s indexbyte_native.go indexbyte_wasm.s",
 		edits: []edit{
-			{"loop:", skipEqualWords("I64", "I32WrapI64;") + "loop:"},
-			{"TEXT memcmp<>(SB), NOSPLIT, $0-0", "TEXT memcmp<>(SB), NOSPLIT, $0-0;" + skipEqualWords("I32", "")},
+			{"TEXT runtime·memequal(", "TEXT ·std_abigen_runtime_memequal("},
+			{"TEXT runtime·cmpstring(", "TEXT ·std_abigen_runtime_cmpstring("},
+			{"TEXT ·Compare(", "TEXT ·std_Compare("},
+			{"TEXT ·IndexByte(", "TEXT ·std_IndexByte("},
+			{"TEXT ·IndexByteString(", "TEXT ·std_IndexByteString("},
 		},
 	},
 	{pkg: "sync", digest: "381af9dad0ce", source: "pool", files: "pool.go", assumes: "Pool Pool.pin poolLocalInternal"},
@@ -76,13 +77,4 @@ func allowInlining(functions string) (edits []edit) {
 		edits = append(edits, edit{"//go:noinline\nfunc " + name + "(", "//\nfunc " + name + "("})
 	}
 	return edits
-}
-
-// skipEqualWords returns assembly that advances the addresses R0 and R1 past equal 8-byte words,
-// and reduces the length R2. The original code then compares the rest one byte at a time.
-func skipEqualWords(registerType, toAddress string) string {
-	return fmt.Sprintf("Block; Loop; Get R2; %[1]sConst $8; %[1]sLtU; BrIf $1;"+
-		"Get R0; %[2]s I64Load $0; Get R1; %[2]s I64Load $0; I64Ne; BrIf $1;"+
-		"Get R0; %[1]sConst $8; %[1]sAdd; Set R0; Get R1; %[1]sConst $8; %[1]sAdd; Set R1;"+
-		"Get R2; %[1]sConst $8; %[1]sSub; Set R2; Br $0; End; End;", registerType, toAddress)
 }

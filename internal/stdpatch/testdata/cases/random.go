@@ -130,6 +130,8 @@ func texts(t *trial) {
 	a := t.text(40, "@", "A", "Z", "[", "`", "a", "z", "{", "\x00", "\x7f") + t.text(1, "Äö", "\xc1")
 	b := string(t.damage([]byte(a))) + t.text(1, "a")
 	t.note(a == b, a < b, bytes.Compare([]byte(b), []byte(a)), strings.Count(a, "A"), bytes.Count([]byte(b), []byte{0}))
+	tail := a[t.IntN(len(a)+1):]
+	t.note(strings.IndexByte(tail, 'Z'), bytes.IndexByte([]byte(tail), 0), strings.Compare(tail, b), strings.HasSuffix(b, tail), strings.Count(tail, "a"))
 	t.note(strings.ToLower(b), strings.ToUpper(b))
 }
 
