@@ -36,6 +36,8 @@ type directory interface {
 	KafkaOwner(ctx context.Context, job string) (namespace string, _ error)
 	JobIDs(ctx context.Context) ([]string, error)
 	SavepointIDs(ctx context.Context) ([]string, error)
+	IsLegacyJob(ctx context.Context, job string) (bool, error)
+	IsLegacySavepoint(ctx context.Context, savepoint string) (bool, error)
 }
 
 func (g *guard) lookUpNamespace(ctx context.Context, job string) (string, error) {

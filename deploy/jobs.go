@@ -120,7 +120,7 @@ func (a jobRoutes) deploy(ctx context.Context, in *deployInput) (none jobmanager
 		return none, err
 	}
 	defer release()
-	notes, err := a.names.checkNamesakes(ctx, job)
+	notes, err := a.names.checkNamesakes(ctx, job, in.Savepoint)
 	if err != nil {
 		return none, err
 	}

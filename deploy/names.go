@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/weir-run/weir/deploy/internal/names"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
@@ -33,6 +34,7 @@ func newNaming(g *guard, qualify bool) *naming {
 	n.savepoints.Kind, n.savepoints.Owner = "savepoint", n.savepointOwner
 	if g.directory != nil {
 		n.jobs.IDs, n.savepoints.IDs = g.directory.JobIDs, g.directory.SavepointIDs
+		n.jobs.Legacy, n.savepoints.Legacy = g.directory.IsLegacyJob, g.directory.IsLegacySavepoint
 	}
 	return n
 }
@@ -155,7 +157,8 @@ func (n *naming) display(hc huma.Context, _ string, response any) (any, error) {
 	name := func(id *string) { *id = jobs.Display(ctx, *id, "") }
 	job := func(v *jobmanager.JobView) {
 		v.Name, v.Savepoint = jobs.Display(ctx, v.Name, v.Namespace), savepoints.Display(ctx, v.Savepoint, v.Namespace)
-		if from, namespace := qualified.Split(v.From); namespace == v.Namespace { // describing a job must not need the storage
+		// Describing a job must not need the storage, so the ID stays if a namesake could be visible.
+		if from, namespace := qualified.Split(v.From); namespace == v.Namespace && confinedTo(ctx, namespace) {
 			v.From = from
 		}
 	}
@@ -202,6 +205,12 @@ func (n *naming) display(hc huma.Context, _ string, response any) (any, error) {
 		return v, nil
 	}
 	return response, nil
+}
+
+// confinedTo reports whether all plain names of the request are in one namespace.
+func confinedTo(ctx context.Context, namespace string) bool {
+	c := callerOf(ctx)
+	return c.scope == namespace || slices.Equal(c.Namespaces(access.Viewer), []string{namespace})
 }
 
 // editAll returns an edited copy of items.

@@ -5,14 +5,20 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
+	"github.com/weir-run/weir/deploy/internal/names"
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
 // maxJobIDBytes leaves room in a file name for the timestamp of a default savepoint name.
 const maxJobIDBytes = 230
+
+// groupOffsets is the startup position that reads a consumer group.
+const groupOffsets = "group-offsets"
 
 // checkJobName returns an error unless the path of a deployment and its document name the same job.
 func checkJobName(ctx context.Context, ref string, job *functions.Job) error {
@@ -98,7 +104,7 @@ func (n *naming) violations(job functions.Job) int {
 
 // checkNamesakes compares a job, which has its ID, with the jobs of the same name in other
 // namespaces. It returns notes for the user, who may have meant to upgrade one of those.
-func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job) (notes []string, _ error) {
+func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job, savepoint string) (notes []string, _ error) {
 	if n.guard.directory == nil || n.violations(*job) > 0 { // the Controller reports violations
 		return nil, nil
 	}
@@ -107,39 +113,69 @@ func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job) (notes 
 	if err != nil {
 		return nil, err
 	}
+	entries = slices.DeleteFunc(entries, func(e names.Entry) bool { return e.ID == job.Name })
 	for _, e := range entries {
-		if e.ID == job.Name {
-			continue
-		}
-		if err := n.checkGroup(ctx, job, e.ID); err != nil {
-			return nil, err
-		}
 		if canView(ctx, e.Namespace) {
 			notes = append(notes, "separate from job "+qualified.Join(name, e.Namespace))
 		}
 	}
-	return notes, nil
+	return notes, n.checkGroup(ctx, job, entries, savepoint)
 }
 
-// checkGroup returns an error if a job and its namesake would both use their name as a consumer
-// group. Job.Qualify cannot prevent that for an ingress that starts from the group's offsets.
-func (n *naming) checkGroup(ctx context.Context, job *functions.Job, namesake string) error {
-	for _, in := range job.Ingresses {
-		if !in.Kafka() || in.Group != qualified.Name(job.Name) {
+// checkGroup returns an error if a job would start to use its plain name as a consumer group, and
+// that group belongs to another namespace. Job.Qualify cannot prevent this for an ingress that starts
+// from the group's offsets. Broker addresses are not compared, because a cluster has many.
+func (n *naming) checkGroup(ctx context.Context, job *functions.Job, namesakes []names.Entry, savepoint string) error {
+	for _, in := range withPlainGroup(job) {
+		if len(namesakes) == 0 && in.Start.Type != groupOffsets {
 			continue
 		}
-		versions, err := n.guard.controller.Versions(ctx, namesake)
-		if err != nil && !hasStatus(err, http.StatusNotFound) {
+		if uses, err := n.usesPlainGroup(ctx, job.Name); uses || err != nil {
 			return err
 		}
-		for i := range versions {
-			for _, other := range versions[i].Spec.Ingresses {
-				if versions[i].Current && other.Kafka() && other.Group == in.Group && other.Cluster.Address == in.Cluster.Address {
-					return newProblem(http.StatusConflict, "group-taken", "another job uses the consumer group",
-						fmt.Sprintf("ingress %s would share the offsets of group %s; set another consumerGroupId", in.ID, in.Group))
-				}
+		taken := newProblem(http.StatusConflict, "group-taken", "the consumer group belongs to another namespace", fmt.Sprintf(
+			"ingress %s would share the offsets of group %s with a current or deleted job of the same name; set another consumerGroupId", in.ID, in.Group))
+		for _, e := range namesakes {
+			if uses, err := n.usesPlainGroup(ctx, e.ID); uses || err != nil {
+				return cmp.Or(err, error(taken))
+			}
+		}
+		if in.Start.Type == groupOffsets {
+			if inherits, err := n.inheritsGroup(ctx, job, savepoint); inherits || err != nil {
+				return cmp.Or(err, error(taken))
 			}
 		}
 	}
 	return nil
+}
+
+// inheritsGroup reports whether another namespace may have left offsets under a job's plain name.
+// A job that starts from a savepoint of that name continues them on purpose.
+func (n *naming) inheritsGroup(ctx context.Context, job *functions.Job, savepoint string) (bool, error) {
+	name := qualified.Name(job.Name)
+	owner, err := n.guard.directory.KafkaOwner(ctx, name)
+	if err != nil || owner == "" || owner == job.Namespace {
+		return false, err
+	}
+	if savepoint == "" {
+		return true, nil
+	}
+	s, err := n.guard.controller.Savepoint(ctx, savepoint)
+	return qualified.Name(s.Job) != name, err
+}
+
+// usesPlainGroup checks all versions of a job, because a rollback can return to any of them.
+func (n *naming) usesPlainGroup(ctx context.Context, id string) (bool, error) {
+	versions, err := n.guard.controller.Versions(ctx, id)
+	if hasStatus(err, http.StatusNotFound) {
+		return false, nil
+	}
+	return slices.ContainsFunc(versions, func(v jobmanager.VersionView) bool { return len(withPlainGroup(&v.Spec)) > 0 }), err
+}
+
+// withPlainGroup returns the Kafka ingresses whose consumer group is the job's plain name.
+func withPlainGroup(job *functions.Job) []functions.Ingress {
+	return slices.DeleteFunc(slices.Clone(job.Ingresses), func(in functions.Ingress) bool {
+		return !in.Kafka() || in.Group != qualified.Name(job.Name)
+	})
 }

@@ -74,7 +74,7 @@ func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[j
 		if qualified.Is(in.Job) {
 			job.Qualify()
 		}
-		if _, err := a.names.checkNamesakes(ctx, job); err != nil { // the version may be promoted
+		if _, err := a.names.checkNamesakes(ctx, job, ""); err != nil { // the version may be promoted
 			return jobmanager.ShadowView{}, err
 		}
 		return s.StartShadow(ctx, job)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,16 +12,24 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
+const fromGroup = ", startupPosition: {type: group-offsets}"
+
 // startWithKafka starts a server on a new broker, and returns a function that restarts the server.
-func (s *secured) startWithKafka() (restart func(flags string)) {
+// That calls whileStopped before each start.
+func (s *secured) startWithKafka(whileStopped ...func()) (restart func(flags string)) {
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "in"))
 	s.check(err)
 	s.t.Cleanup(broker.Close)
 	kill := func() {}
 	restart = func(flags string) {
 		kill()
+		for _, do := range whileStopped {
+			do()
+		}
 		s.url, _, kill = s.start("server --admin-token-file=admin-token --data=data --kafka=" + broker.ListenAddrs()[0] + flags)
 		s.await("", "GET", s.url+"/readyz")
 	}
@@ -88,6 +97,7 @@ func TestTwoNamespacesUseTheSameNames(t *testing.T) {
 	s.weir(firstToken, "jobs --namespace blue", `RESTARTS\norders [^\n]*\n$`)
 	s.weir(firstToken, "cancel orders", "error.*ambiguous.*orders@blue, orders@red")
 	s.weir(firstToken, "savepoints delete nightly", "error.*nightly@blue, nightly@red")
+	s.weir(firstToken, "savepoints list orders", "error.*ambiguous")
 	s.weir(firstToken, "cancel orders@red --namespace blue", "error.*two namespaces")
 	s.weir(firstToken, "deploy red.yaml --namespace blue", "error.*namespace mismatch")
 	s.weir(firstToken, "deploy blue.yaml --shadow", "of orders@blue version 1")
@@ -119,9 +129,10 @@ func TestNewJobsGetTheirOwnKafkaNames(t *testing.T) {
 	s.expectGroup("orders@pay", `pay-orders-\w{8}`)
 
 	deploy("red", "", "orders@red version 1")
-	deploy("blue", ", startupPosition: {type: group-offsets}", "error.*share the offsets of group orders")
+	deploy("blue", fromGroup, "error.*share the offsets of group orders")
 	s.weir(firstToken, "stop orders@red", "orders")
 	s.weir(firstToken, "delete orders@red", "orders")
+	deploy("blue", fromGroup, "error.*share the offsets of group orders")
 	deploy("blue", "", "orders@blue version 1")
 	s.expectGroup("orders@blue", `blue-orders-\w{8}`)
 	deploy("red", "", "orders@red version 1")
@@ -157,4 +168,68 @@ func TestForeignNamesLookAbsent(t *testing.T) {
 	}
 	s.weir(ads, "deploy ads.yaml", "error.*never finishes")
 	s.weir(shop, "deploy shop.yaml", "error.*does not exist in namespace shop")
+}
+
+// makeLegacy rewrites job records and savepoints as a release with cluster-wide names wrote them.
+func (s *secured) makeLegacy() {
+	for word, pattern := range map[string]string{"weir-job": "registry/*/[0-9]*", "weir-savepoint": "savepoints/*/savepoint"} {
+		files, err := filepath.Glob(filepath.Join(s.dir, "data", "checkpoints", pattern))
+		s.check(err)
+		for _, file := range files {
+			text, format, err := checkpoint.OpenText(word, 3, readFile(s.t, file))
+			s.check(err)
+			s.check(os.WriteFile(file, checkpoint.SealText(word, format, bytes.ReplaceAll(text, []byte(`"namespaced"`), []byte(`"unknown"`))), 0o600))
+		}
+	}
+}
+
+func TestLegacyNamesNeverBecomeAmbiguous(t *testing.T) {
+	s := newSecured(t)
+	restart := s.startWithKafka(s.makeLegacy)
+	admin := func(line, want string) { t.Helper(); s.weir(firstToken, line, want) }
+	s.writeOrders("red", "")
+	s.writeOrders("blue", "")
+	admin("deploy red.yaml", "orders version 1")
+	admin("stop orders", "orders")
+	admin("savepoints create orders --name nightly", "nightly")
+	restart("")
+
+	admin("deploy blue.yaml --shadow", "error: no such job")
+	admin("deploy blue.yaml", "orders@blue version 1")
+	admin("savepoints create orders@blue --name nightly", "nightly@blue: .* of orders@blue ")
+	admin("resume orders", "orders version 1")
+	s.writeOrders("red", fromGroup)
+	admin("deploy red.yaml", "orders version 2")
+	admin("jobs", `\norders .*\norders@blue `)
+	admin("savepoints describe nightly -o json", `"name": "nightly".*"job": "orders".*"namespace": "red"`)
+	admin("savepoints list orders", `SIZE\nnightly +complete +orders [^\n]*\n$`)
+	s.weir(s.token("viewer", "blue"), "jobs orders -o json", `"name": "orders",\s*"namespace": "blue"`)
+
+	s.check(os.CopyFS(filepath.Join(s.dir, "backup", "savepoints"), os.DirFS(filepath.Join(s.dir, "data", "checkpoints", "savepoints"))))
+	admin("savepoints copy nightly --from backup --to there", "copied +nightly:")
+
+	admin("stop orders@blue", "orders@blue")
+	admin("delete orders@blue", "orders@blue")
+	admin("deploy blue.yaml --savepoint nightly", "orders@blue version 1")
+	admin("jobs orders@blue -o json", `"from": "nightly@blue"`)
+	admin("deploy blue.yaml --shadow", "of orders@blue version 1")
+	admin("deploy red.yaml --shadow", "of orders version 2")
+	admin("jobs orders~shadow -o json", `"name": "orders~shadow",\s*"namespace": "red"`)
+}
+
+func TestAGroupChangesItsNamespaceOnlyWithASavepoint(t *testing.T) {
+	s := newSecured(t)
+	s.startWithKafka()(" --qualify-names")
+	admin := func(line, want string) { t.Helper(); s.weir(firstToken, line, want) }
+	s.writeOrders("red", fromGroup)
+	s.writeOrders("blue", fromGroup)
+	admin("deploy red.yaml", "orders version 1")
+	admin("stop orders", "orders")
+	admin("savepoints create orders --name move", "move")
+	admin("delete orders", "orders")
+	admin("savepoints list orders", "move")
+	admin("deploy blue.yaml", "error.*share the offsets of group orders")
+	admin("deploy red.yaml --dry-run", "would become version 1")
+	admin("deploy blue.yaml --savepoint move", "orders version 1")
+	admin("deploy blue.yaml", "already deployed")
 }

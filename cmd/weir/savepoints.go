@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/weir-run/weir/internal/apiclient"
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/usererr"
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
@@ -96,16 +98,13 @@ func savepointsListCommand(s *shell) *cobra.Command {
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeJobs,
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
-			var all []jobmanager.SavepointView
-			if err := api.Get(ctx, &all, "v1", "savepoints"); err != nil {
-				return err
-			}
 			listed := []jobmanager.SavepointView{}
-			for i := range all {
-				job := qualified.Name(all[i].Job)
-				if len(args) == 0 || job == args[0] || qualified.Join(job, all[i].Namespace) == args[0] {
-					listed = append(listed, all[i])
-				}
+			err := api.Get(ctx, &listed, "v1", "savepoints")
+			if err == nil && len(args) == 1 {
+				listed, err = savepointsOf(ctx, api, listed, args[0])
+			}
+			if err != nil {
+				return err
 			}
 			return s.show(listed, func(t *table) {
 				t.row("SAVEPOINT", "STATE", "JOB", "VER", "TIME", "CHECKPOINT", "SIZE")
@@ -116,6 +115,26 @@ func savepointsListCommand(s *shell) *cobra.Command {
 			})
 		}),
 	}
+}
+
+// savepointsOf keeps the savepoints of one current or deleted job, without those of its namesakes.
+func savepointsOf(ctx context.Context, api *apiclient.Client, all []jobmanager.SavepointView, job string) ([]jobmanager.SavepointView, error) {
+	name, namespace := qualified.Split(job)
+	all = slices.DeleteFunc(all, func(v jobmanager.SavepointView) bool {
+		return qualified.Name(v.Job) != name || namespace != "" && v.Namespace != namespace
+	})
+	hasNamesakes := func(v jobmanager.SavepointView) bool { return qualified.Is(v.Job) || qualified.Is(v.Directory) }
+	if namespace != "" || !slices.ContainsFunc(all, hasNamesakes) {
+		return all, nil
+	}
+	err := api.Get(ctx, nil, "v1", "jobs", job)
+	if p, ok := errors.AsType[*router.Problem](err); !ok || p.Status != http.StatusNotFound {
+		return slices.DeleteFunc(all, func(v jobmanager.SavepointView) bool { return v.Job != job }), err
+	}
+	if slices.ContainsFunc(all, func(v jobmanager.SavepointView) bool { return v.Namespace != all[0].Namespace }) {
+		return nil, usererr.New("several namespaces have savepoints of a deleted job "+job, "use "+qualified.Join(job, "NAMESPACE"))
+	}
+	return all, nil
 }
 
 // savepointViewCommand is a command that shows one savepoint.

@@ -93,6 +93,9 @@ func storedSavepoint(ctx context.Context, storage checkpoint.Storage, ref, scope
 	var choices []string
 	for _, s := range all {
 		plain, owner := qualified.Split(s.Name)
+		if s.Name == name && namespace == "" && !s.Namespaced { // as in the API, it keeps its plain name
+			return s.Name, nil
+		}
 		if plain != name || s.State != checkpoint.SavepointComplete {
 			continue
 		}

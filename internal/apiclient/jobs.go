@@ -28,14 +28,18 @@ func (c *Client) Upload(ctx context.Context, module []byte) (uploaded deploy.Upl
 	return uploaded, err
 }
 
-// CallFor is Call for a resource of the job that spec describes. It adds the namespace only if the
-// name is ambiguous, because an older server does not accept qualified names.
+// CallFor is Call for a resource of the job that spec describes, in the namespace of spec. An older
+// server has no routes for a namespace, and only one job with that name.
 func (c *Client) CallFor(ctx context.Context, method string, spec *functions.Job, resource string, value, into any) error {
-	err := c.Call(ctx, method, Path("v1", "jobs", spec.Name, resource), value, into)
-	if p, ok := errors.AsType[*router.Problem](err); ok && p.Type == "ambiguous-name" {
-		return c.Call(ctx, method, Path("v1", "jobs", qualified.Join(spec.Name, spec.Namespace), resource), value, into)
+	name := qualified.Join(spec.Name, spec.Namespace)
+	// This route only detects such a server. The names in its responses are not valid elsewhere.
+	err := c.Get(ctx, nil, "v1", "namespaces", spec.Namespace, "jobs", spec.Name, "versions")
+	if p, ok := errors.AsType[*router.Problem](err); ok && p.Type == "no-such-route" {
+		name = spec.Name
+	} else if err != nil {
+		return err
 	}
-	return err
+	return c.Call(ctx, method, Path("v1", "jobs", name, resource), value, into)
 }
 
 // WaitForJob polls until a job leaves its transitional states or reports what it is waiting for.

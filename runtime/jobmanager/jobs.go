@@ -280,3 +280,10 @@ func ParseLetter(id string, r router.Record) Letter { return deadletters.Parse(i
 func (m *Manager) KafkaOwner(ctx context.Context, job string) (string, error) {
 	return m.registry.KafkaOwner(ctx, job)
 }
+
+// IsLegacyJob reports whether a release with cluster-wide names created a job. The forks of a shadow
+// follow their live job. It does not wait for any job.
+func (m *Manager) IsLegacyJob(_ context.Context, job string) (bool, error) {
+	h := m.jobs.Get(shadow.LiveName(job))
+	return h != nil && !h.Namespaced, nil
+}

@@ -119,3 +119,9 @@ func (m *Manager) SavepointIDs(ctx context.Context) (ids []string, _ error) {
 	slices.Sort(ids)
 	return slices.Compact(ids), err
 }
+
+// IsLegacySavepoint reports whether a release with cluster-wide names created a savepoint.
+func (m *Manager) IsLegacySavepoint(ctx context.Context, name string) (bool, error) {
+	s, err := m.savepoints.Read(ctx, name)
+	return err == nil && !s.Namespaced, err
+}

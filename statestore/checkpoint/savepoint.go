@@ -80,6 +80,8 @@ type Savepoint struct {
 	Totals      *Totals              `json:"totals,omitempty"`
 	PagedMaps   bool                 `json:"pagedMaps,omitempty"`
 	Periods     []Period             `json:"periods,omitempty"` // of the job and of those that it continues
+
+	Namespaced bool `json:"namespaced,omitempty"` // false if a release with cluster-wide names created it
 }
 
 // savepointDirectory is the prefix of the names of a savepoint's files.
@@ -140,7 +142,10 @@ func (s *Savepoint) file(name string) string { return s.Directory() + name + "-"
 
 // heading is what is said of a savepoint that is not complete.
 func (s *Savepoint) heading(failed string) *Savepoint {
-	return &Savepoint{Name: s.Name, Format: SavepointVersion, Failed: failed, Token: s.Token, Job: s.Job, UID: s.UID, Version: s.Version, Time: s.Time}
+	return &Savepoint{
+		Name: s.Name, Namespaced: s.Namespaced, Format: SavepointVersion, Failed: failed, Token: s.Token,
+		Job: s.Job, UID: s.UID, Version: s.Version, Time: s.Time,
+	}
 }
 
 // Write makes what m names durable in files of the savepoint, and describes them in it; Complete follows. Of output it takes the

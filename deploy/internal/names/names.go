@@ -22,6 +22,9 @@ type Catalog struct {
 	IDs func(context.Context) ([]string, error)
 	// Owner returns the namespace of a plain ID. It is empty if the data is too damaged to tell.
 	Owner func(ctx context.Context, id string) (namespace string, exists bool, err error)
+	// Legacy reports whether a plain ID is from a release with cluster-wide names. Its clients know
+	// no other name for it, so that name is never ambiguous. It is required if IDs is set.
+	Legacy func(ctx context.Context, id string) (bool, error)
 
 	mu     sync.Mutex
 	claims map[string]map[string]*claim // creations in progress, by name and namespace
@@ -105,22 +108,35 @@ func (v *View) Resolve(ctx context.Context, ref, home string) (string, error) {
 	entries = slices.DeleteFunc(entries, func(e Entry) bool {
 		return !v.Visible(e.Namespace) || namespace != "" && e.Namespace != namespace
 	})
+	switch {
+	case len(entries) == 0:
+		return qualified.Join(name, namespace), nil
+	case len(entries) == 1:
+		return entries[0].ID, nil
+	}
+	if keeps, err := v.keepsName(ctx, entries); keeps || err != nil {
+		return ref, err
+	}
 	var choices []string
 	for _, e := range entries {
 		choices = append(choices, qualified.Join(name, e.Namespace))
 	}
 	slices.Sort(choices)
-	switch choices = slices.Compact(choices); {
-	case len(entries) == 0:
-		return qualified.Join(name, namespace), nil
-	case len(entries) == 1:
-		return entries[0].ID, nil
-	case len(choices) == 1, choices[0] == ref:
-		// Only the ID can select the entry: a copied savepoint has given one namespace both IDs,
-		// or the namespace of the plain ID is unknown.
-		return ref, nil
-	}
 	return "", &AmbiguousError{v.Catalog.Kind, name, choices}
+}
+
+// keepsName reports whether the last of several namesakes has the plain ID, and is what the plain
+// name means. That holds for a legacy entry, and for one that no qualified name selects, because its
+// namespace is unknown or a copied savepoint has given that namespace both IDs.
+func (v *View) keepsName(ctx context.Context, entries []Entry) (bool, error) {
+	switch last := entries[len(entries)-1]; {
+	case qualified.Is(last.ID):
+		return false, nil
+	case last.Namespace == "", slices.Contains(entries, Entry{qualified.Join(last.ID, last.Namespace), last.Namespace}):
+		return true, nil
+	default:
+		return v.Catalog.Legacy(ctx, last.ID)
+	}
 }
 
 // Display returns the shortest name that Resolve maps to id, so that a client can use any name from
@@ -139,6 +155,11 @@ func (v *View) Display(ctx context.Context, id, namespace string) string {
 	self := slices.IndexFunc(entries, func(e Entry) bool { return e.ID == id })
 	if namespace == "" && self >= 0 {
 		namespace = entries[self].Namespace
+	}
+	if own == "" && v.Scope == "" && self > 0 && entries[self].Namespace == namespace {
+		if keeps, err := v.keepsName(ctx, entries); keeps || err != nil {
+			return id
+		}
 	}
 	foreign := func(e Entry) bool { return e.Namespace != namespace && v.Visible(e.Namespace) }
 	twin := func(e Entry) bool { return e.Namespace == namespace && e.ID != id }

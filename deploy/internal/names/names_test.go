@@ -16,6 +16,7 @@ func catalogOf(owners map[string]string) *Catalog {
 			namespace, exists := owners[id]
 			return namespace, exists, nil
 		},
+		Legacy: func(_ context.Context, id string) (bool, error) { return id == "old", nil },
 	}
 }
 
@@ -28,6 +29,7 @@ var owners = map[string]string{
 	"orders": "red", "orders@blue": "blue", "orders@green": "green", "plain": "red", "lone@blue": "blue",
 	"orders~shadow": "red", "orders@blue~shadow": "blue",
 	"copied": "red", "copied@red": "red", "damaged": "", "damaged@red": "red",
+	"copied@blue": "blue", "old": "red", "old@blue": "blue",
 }
 
 func TestEveryDisplayedNameResolvesToItsID(t *testing.T) {

@@ -39,6 +39,8 @@ type Handle struct {
 	Tasks     *tasklink.Link
 	Metrics   *metrics.Job
 
+	Namespaced bool // see registry.Record
+
 	env    *Factory
 	log    *slog.Logger
 	master *master // only for functions that run in its goroutine
@@ -61,7 +63,7 @@ func newHandle(env *Factory, r *registry.Record) *Handle {
 		env: env, Name: r.Name, UID: r.UID, log: log, exited: make(chan struct{}), Tasks: tasklink.New(env.Endpoint), Metrics: env.Instruments.ForJob(r.Name),
 		inbox:   wire.NewInbox[func(context.Context) error](nil),
 		History: eventlog.New(env.Storage, r.UID, r.Discarded, log),
-		Lookups: checkpoint.NewLookups(env.Storage),
+		Lookups: checkpoint.NewLookups(env.Storage), Namespaced: r.Namespaced,
 	}
 }
 

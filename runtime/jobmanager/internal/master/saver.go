@@ -66,7 +66,7 @@ func (v *saver) checkStopped(ctx context.Context) error {
 func (v *saver) begin(ctx context.Context, name string, live bool, answer func(savingDone)) bool {
 	r := v.store.record
 	savepoint := &checkpoint.Savepoint{
-		Name: name, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
+		Name: name, Namespaced: true, Job: r.Name, UID: r.UID, Version: r.Current, Time: time.Now(), Versions: r.Lineage(), Dictionary: *r.Dictionary(),
 		Periods: append(r.Inherited(), checkpoint.Period{From: r.CreatedAt, To: time.Now()}),
 	}
 	err := savepoint.Begin(ctx, v.env.Storage)

@@ -38,6 +38,8 @@ type Record struct {
 	// entries after its target. It lacks the changes made by releases that did not record it.
 	Trail    []int    `json:"trail,omitempty"`
 	Features []string `json:"features,omitempty"` // that a reader must support; see wire.SupportedFeatures
+	// Namespaced is false if a release with cluster-wide names created or rewrote the record.
+	Namespaced bool `json:"namespaced,omitempty"`
 
 	// Writer is random for each Registry, so that two leaders never write identical files.
 	Writer string `json:"writer,omitempty"`
@@ -78,7 +80,7 @@ func (r *Record) Inherited() []checkpoint.Period {
 func NewRecord(uid string, above uint64, first *Version, from *Origin) *Record {
 	return &Record{
 		Sequence: above, fresh: true, UID: uid, Name: first.Job.Name, Desired: lifecycle.WantRunning,
-		Current: first.Number, Versions: []Version{*first}, CreatedAt: time.Now(), From: from,
+		Current: first.Number, Versions: []Version{*first}, CreatedAt: time.Now(), From: from, Namespaced: true,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -285,10 +286,11 @@ func (g *Registry) Remove(ctx context.Context, r *Record) error {
 			}
 		}
 	}
-	if time.Since(r.DeletedAt) < TombstoneRetention {
+	expired := time.Since(r.DeletedAt) >= TombstoneRetention
+	if !expired && !qualified.Is(r.Name) { // KafkaOwner reads only the tombstones of plain IDs
 		return nil
 	}
-	if err := g.retire(ctx, r); err != nil {
+	if err := g.retire(ctx, r); err != nil || !expired {
 		return err
 	}
 	if err := g.storage.Delete(ctx, tombstone); err != nil {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/smallfile"
@@ -14,7 +16,7 @@ import (
 )
 
 const (
-	// retiredPrefix has a file for each plain ID of a deleted job that used Kafka. The job's consumer
+	// retiredPrefix has a file for each plain name that a deleted job used in Kafka. Its consumer
 	// group and dead-letter topic outlive its tombstone, so the file keeps its namespace.
 	retiredPrefix   = "retired/"
 	retiredWord     = "weir-retired" // of checkpoint.SealText
@@ -23,7 +25,7 @@ const (
 )
 
 // KafkaOwner returns the namespace to which the Kafka names that derive from a plain job ID belong,
-// or "" if no current or deleted job with that ID has used Kafka.
+// or "" if no current or deleted job has used them.
 func (g *Registry) KafkaOwner(ctx context.Context, job string) (string, error) {
 	r, err := g.Newest(ctx, job)
 	if err != nil && !errors.Is(err, checkpoint.ErrNotExist) { // the tombstone may just have expired
@@ -46,22 +48,27 @@ func (g *Registry) KafkaOwner(ctx context.Context, job string) (string, error) {
 	return strings.TrimSpace(string(body)), nil
 }
 
+// kafkaOwner returns the job's namespace if it has used Kafka under its plain name. A qualified job
+// does that with an ingress that starts from the offsets of its default group.
 func (r *Record) kafkaOwner() (namespace string) {
+	name := qualified.Name(r.Name)
+	plainGroup := func(in functions.Ingress) bool { return in.Kafka() && in.Group == name }
 	for i := range r.Versions {
-		if job := &r.Versions[i].Job; job.UsesKafka() && !qualified.Is(r.Name) && !shadow.IsFork(r.Name) {
+		job := &r.Versions[i].Job
+		if job.UsesKafka() && !shadow.IsFork(r.Name) && (name == r.Name || slices.ContainsFunc(job.Ingresses, plainGroup)) {
 			namespace = job.Namespace
 		}
 	}
 	return namespace
 }
 
-// retire records the owner of a tombstone that is about to be removed or superseded.
+// retire records the owner of a tombstone. The first owner of a name stays.
 func (g *Registry) retire(ctx context.Context, r *Record) error {
 	namespace := r.kafkaOwner()
 	if namespace == "" {
 		return nil
 	}
-	err := g.storage.Create(ctx, retiredPrefix+r.Name, func(w io.Writer) error {
+	err := g.storage.Create(ctx, retiredPrefix+qualified.Name(r.Name), func(w io.Writer) error {
 		_, err := w.Write(checkpoint.SealText(retiredWord, retiredFormat, []byte(namespace+"\n")))
 		return err
 	})
