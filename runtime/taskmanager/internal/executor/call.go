@@ -1,10 +1,12 @@
 package executor
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/backoff"
 	"github.com/weir-run/weir/internal/stacktrace"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/batch"
@@ -169,10 +171,8 @@ func (x *Executor) failAttempt(m *functions.Message, cause string, terminal bool
 	}
 	m.Attempts++
 	if !terminal && int(m.Attempts) < function.Retry.Attempts {
-		wait := function.Retry.Backoff << (m.Attempts - 1)
-		if wait > function.Retry.MaxBackoff || wait <= 0 {
-			wait = function.Retry.MaxBackoff
-		}
+		r := &function.Retry
+		wait := backoff.Delay(cmp.Or(r.Backoff, r.MaxBackoff), r.MaxBackoff, int(m.Attempts))
 		x.logFailure(abi.LogWarn, m, "failed, will retry", cause)
 		x.queue.Park(m, x.scope.Steady+max(wait.Milliseconds(), 1))
 		return nil
