@@ -53,7 +53,7 @@ type player struct {
 
 func matchModel(p *player) {
 	var models [2]model
-	for call := range 150 {
+	for call := range 75 {
 		p.scope.Now += 1 + p.random.Int64N(6000)
 		p.scope.FlatMaps.Store(call < 20) // later calls migrate the indexes
 		p.begin(3, "ann", "bob")

@@ -142,7 +142,7 @@ func UnknownFunction(name functions.TypeName) *router.Problem {
 // TooLarge is the error for state that exceeds MaxBytes.
 func TooLarge(function functions.TypeName, size int) *router.Problem {
 	return &router.Problem{Type: "state-too-large", Title: "the state is too large to show", Status: http.StatusUnprocessableEntity,
-		Detail: fmt.Sprintf("state of %s for this key has %d bytes as text, and the limit is %d; read a single state from the last checkpoint instead", function, size, MaxBytes),
+		Detail: fmt.Sprintf("state of %s for this key has at least %d bytes as text, and the limit is %d; read a single state from the last checkpoint instead", function, size, MaxBytes),
 		Docs:   "docs/errors.md#state-too-large"}
 }
 
