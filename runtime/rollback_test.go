@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/weir-run/weir/runtime/jobmanager"
 	"github.com/weir-run/weir/runtime/runtimetest"
 )
 
@@ -47,7 +46,7 @@ func runRollbacks(t *testing.T, script string) {
 			running(t, c, "job")
 		default:
 			to, _ := strconv.Atoi(action[1:])
-			_, err = jobmanager.RollbackTo(t.Context(), c.Jobs, "job", to)
+			_, err = c.Jobs.RollbackTo(t.Context(), "job", to)
 		}
 		got := string(c.Call("t/counter", "ann", "").Body)
 		if (err != nil) != (want == "no") || err == nil && want != "" && got != want {

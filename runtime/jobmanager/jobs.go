@@ -128,11 +128,6 @@ func NamespaceOf(ctx context.Context, m *Manager, name string) (string, error) {
 	return m.NamespaceOf(ctx, name)
 }
 
-// RollbackTo calls [Manager.RollbackTo].
-func RollbackTo(ctx context.Context, m *Manager, name string, version int) (JobView, error) {
-	return m.RollbackTo(ctx, name, version)
-}
-
 // JobIDs returns the sorted cluster-wide names of all jobs, including the forks of shadows. It does
 // not wait for any job.
 func (m *Manager) JobIDs(ctx context.Context) (ids []string, _ error) {

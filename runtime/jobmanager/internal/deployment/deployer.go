@@ -21,6 +21,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -34,9 +35,9 @@ import (
 // and rolls the version out. A new job has no master yet, so its first record is written here.
 type Deployer struct {
 	Jobs       Jobs
-	Masters    Masters
-	Quotas     Quotas
-	Savepoints Savepoints
+	Masters    *master.Factory
+	Quotas     *quotas.Ledger
+	Savepoints *savepoints.Catalog
 	Registry   *registry.Registry
 	Storage    checkpoint.Storage
 	Leader     admission.Leader
@@ -62,24 +63,6 @@ type Jobs interface {
 	ReserveDeployment(*functions.Job) (release func(), err error)
 	ReserveInDoubt(*registry.Record)
 	Add(*master.Handle)
-}
-
-// Masters builds the master of a new or stored job.
-type Masters interface {
-	Create(*registry.Record) *master.Handle
-	Load(*registry.Record) *master.Handle
-}
-
-// Quotas checks and reserves a job's share of its namespace's quota.
-type Quotas interface {
-	Check(job string, next quotas.Usage) (summary string, err error)
-	Reserve(job string, next quotas.Usage) (release func(), err error)
-}
-
-// Savepoints locks and checks the savepoint that a new job starts from.
-type Savepoints interface {
-	Lock(name string, exclusive bool) (release func(), err error)
-	CheckRestore(ctx context.Context, job *functions.Job, name string, allowUnrestored bool) (*checkpoint.Savepoint, error)
 }
 
 // outdated refuses a scale or promotion if the job has changed since it was requested.

@@ -49,15 +49,6 @@ func Swappable(a, b *functions.Job) bool {
 	return strip(*a) == strip(*b)
 }
 
-// Clusters returns the keys of a job's clusters.
-func Clusters(job *functions.Job) map[string]bool {
-	keys := map[string]bool{}
-	for key := range wire.Clusters(job) {
-		keys[key] = true
-	}
-	return keys
-}
-
 // Addresses returns the addresses of a job's clusters, by key.
 func Addresses(job *functions.Job) map[string]string {
 	addresses := map[string]string{}

@@ -89,10 +89,10 @@ func Settled(m *checkpoint.Manifest, now time.Time) *checkpoint.Manifest {
 
 // Orphans returns the lanes whose task or cluster a new attempt lacks. Recovery must still fence
 // them and publish their output.
-func Orphans(m *checkpoint.Manifest, parallelism int, clusters map[string]bool) []checkpoint.Lane {
+func Orphans(m *checkpoint.Manifest, parallelism int, clusters []string) []checkpoint.Lane {
 	var lanes []checkpoint.Lane
 	for _, lane := range m.Lanes {
-		if lane.Task >= parallelism || !clusters[lane.Cluster] {
+		if lane.Task >= parallelism || !slices.Contains(clusters, lane.Cluster) {
 			lanes = append(lanes, lane)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
-	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/manifests"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
@@ -264,7 +263,7 @@ func (s *jobStore) takeOrphans() []checkpoint.Lane {
 		return nil
 	}
 	job := &s.version().Job
-	return manifests.Orphans(s.manifest, job.Parallelism, jobspec.Clusters(job))
+	return manifests.Orphans(s.manifest, job.Parallelism, clusterKeys(job))
 }
 
 // pendingOutput describes the committed output that is not known to be published.

@@ -42,7 +42,7 @@ type Supervisor struct {
 type Config struct {
 	Jobs       Jobs
 	Control    Control
-	Deployer   Deployer
+	Deployer   *deployment.Deployer
 	Savepoints *savepoints.Catalog
 	Snapshots  *snapshots.Reader
 	Storage    checkpoint.Storage
@@ -66,13 +66,6 @@ type Control interface {
 	DeleteSavepoint(ctx context.Context, name string) error
 	CancelDiscarding(ctx context.Context, job string) (api.JobView, error)
 	Delete(ctx context.Context, job string) error
-}
-
-// Deployer checks, forks and promotes a version.
-type Deployer interface {
-	Deploy(context.Context, *functions.Job, deployment.DeployOptions) (api.DeployedView, error)
-	CreateFork(context.Context, *functions.Job, *functions.Dictionary, registry.Origin) error
-	Promote(context.Context, *registry.Shadow) (api.DeployedView, error)
 }
 
 // New returns a Supervisor. Call Open and Restore before any other method.

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -24,17 +25,12 @@ import (
 // the tasks, so it also works for stopped jobs.
 type Reader struct {
 	pool       *statequery.Pool
-	savepoints Savepoints
-}
-
-// Savepoints locks a complete savepoint for reading.
-type Savepoints interface {
-	Open(ctx context.Context, name string) (s *checkpoint.Savepoint, release func(), err error)
+	savepoints *savepoints.Catalog
 }
 
 // NewReader returns a reader of a storage.
-func NewReader(storage checkpoint.Storage, savepoints Savepoints) *Reader {
-	return &Reader{pool: statequery.NewPool(storage), savepoints: savepoints}
+func NewReader(storage checkpoint.Storage, catalog *savepoints.Catalog) *Reader {
+	return &Reader{pool: statequery.NewPool(storage), savepoints: catalog}
 }
 
 // Snapshot is committed state whose files are kept until Release is called.
