@@ -17,8 +17,8 @@ static JSValue map_status(JSContext *ctx, int status) {
     case MAP_KEY: return JS_ThrowRangeError(ctx, "a map key is longer than 255 bytes");
     case MAP_VALUE: return JS_ThrowRangeError(ctx, "a map or list value is larger than 16 MiB");
     case MAP_FULL:
-        return JS_ThrowRangeError(ctx, "the map or list is full: the limits are 1 MiB of keys per map, "
-                                       "65536 entries per list and 32 MiB of writes per batch");
+        return JS_ThrowRangeError(ctx, "too many writes to maps and lists: the limit is 32 MiB "
+                                       "per invocation, counting 128 extra bytes per entry");
     default: return JS_ThrowInternalError(ctx, "the host refused a map operation with status %d", status);
     }
 }
