@@ -16,7 +16,7 @@ import (
 // BenchmarkMix runs the everyday functions of `make bench-peers` on a task, without Kafka or
 // snapshot files. One op is one record. It omits avro, which is sum after the ingress has decoded it.
 //
-// The guests are built by plain `go build`. To measure a module from `weir build`, set MIX_WASM to its
+// The guests are built as by `weir build`. To measure a prebuilt module, set MIX_WASM to its
 // path and select its guest: -bench Mix/mix or -bench Mix/extras.
 func BenchmarkMix(b *testing.B) {
 	for _, guest := range []string{"mix", "extras"} {

@@ -72,7 +72,7 @@ var Random = map[string]struct {
 }{
 	"patterns": {1500, patterns}, "long matches": {1, longMatches}, "hashes": {200, hashes}, "encodings": {400, encodings},
 	"strings": {500, texts}, "formats": {1000, formats}, "documents": {800, documents}, "streams": {60, streams},
-	"ciphers": {60, ciphers}, "signatures": {12, signatures}, "heap": {20, heap},
+	"ciphers": {60, ciphers}, "signatures": {12, signatures}, "heap": {20, heap}, "side effects": {1, sideEffects},
 }
 
 func (t *trial) pattern(depth int) string {
@@ -151,6 +151,22 @@ type nested struct{ Tags []string }
 func (n *nested) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &n.Tags) }
 
 func (n *nested) MarshalJSON() ([]byte, error) { return json.Marshal(n.Tags) }
+
+// counter changes the value that contains it.
+type counter struct{ n *int }
+
+func (c counter) MarshalText() ([]byte, error) { *c.n++; return nil, nil }
+
+func sideEffects(t *trial) {
+	var v struct {
+		First any
+		N     int
+	}
+	c := counter{&v.N}
+	for _, v.First = range []any{c, &c, []counter{c}, map[counter]int{c: 1}, map[string]any{"a": c}, struct{ counter }{c}} {
+		t.note(string(must(json.Marshal(&v))))
+	}
+}
 
 func documents(t *trial) {
 	target := func() any {

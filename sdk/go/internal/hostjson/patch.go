@@ -105,6 +105,9 @@ func (c *Codec) completeText(b []byte, length, depth int) (_ []byte, ok bool) {
 // appendPart appends what a patch stands for, in one of the forms of abi.ValueSplice.
 func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32, ok bool) {
 	n, addressable, optional := &c.nodes[p.node], p.flags&1 != 0, p.flags>>abi.PatchLabelShift != 0
+	if ownMarshals > 0 && !n.inert() {
+		return nil, 0, false
+	}
 	if optional && isZero(reflect.NewAt(n.typ, p.at)) {
 		return b, abi.PartOmitted, true
 	}
@@ -126,6 +129,9 @@ func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32
 	if value != nil && (dynamic || n.kind != abi.ValueOpaque) && codecOf(reflect.TypeOf(value)).codec != nil {
 		b, ok = appendValue(b, value, depth)
 		return b, abi.PartVerbatim, ok
+	}
+	if ownMarshals > 0 && value != nil && !selfContained(reflect.TypeOf(value)) {
+		return nil, 0, false
 	}
 	part, err := json.Marshal(value)
 	return append(b, part...), abi.PartVerbatim, err == nil

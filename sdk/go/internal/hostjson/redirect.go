@@ -52,7 +52,8 @@ func redirectEncode(b []byte, v any) ([]byte, bool) {
 		return nil, false
 	}
 	redirectsLeft--
-	defer func() { redirectsLeft++ }()
+	ownMarshals++
+	defer func() { redirectsLeft++; ownMarshals-- }()
 	if b != nil {
 		return appendValue(b, v, 0)
 	}
