@@ -6,6 +6,8 @@
 package ingress
 
 import (
+	"cmp"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -56,6 +58,7 @@ type Reader struct {
 
 	counts   checkpoint.IngressTotals // of the current fetch
 	turnover turnover
+	pace     pace
 	done     bool // CheckEnd has seen the end of all sources
 
 	inputs     []functions.Message // scratch for runSteps
@@ -111,6 +114,7 @@ func (rd *Reader) Add(spec *functions.Ingress, source router.Ingress, started bo
 // Poll takes one fetch from each source, unless the queue should drain first. blocked says that the
 // task cannot run queued messages at present, so waiting for them is pointless.
 func (rd *Reader) Poll(blocked bool) error {
+	rd.pace.observe(rd.scope.Stats.Fuel.Load(), rd.scope.Stats.Invocations.Load())
 	wait := rd.drainsFirst(blocked)
 	for i := range rd.Sources {
 		if in := &rd.Sources[i]; in.scheduled || !wait && !in.watermarks.Paused() {
@@ -195,10 +199,11 @@ func (rd *Reader) deliver(in *Source, fetch *router.Fetch) error {
 // fetchLimit is the number of records to poll at once. Under a quota it is one batch, which keeps
 // the overdraft small.
 func (rd *Reader) fetchLimit() int {
+	limit := cmp.Or(rd.pace.records, PollRecords)
 	if rd.account.Limited() {
-		return batch.MaxMessages
+		return min(limit, batch.MaxMessages)
 	}
-	return PollRecords
+	return limit
 }
 
 // Prefetch loads the states for a fetch that bypasses the queue.
@@ -229,17 +234,18 @@ type turnover struct {
 
 // drainsFirst reports whether records should wait for the queue to empty. Bypassing the queue is
 // 25% cheaper, and without this wait one burst of requests would send all later records through it
-// (benchmark scenario "reads").
+// (benchmark scenario "reads"). With slow functions, a full queue would delay requests by seconds, so
+// there is only one poll for each pass through it.
 func (rd *Reader) drainsFirst(blocked bool) bool {
 	switch m := rd.queue; {
 	case m.Ready() == 0 || blocked: // do not wait for spilled messages
 		rd.turnover = turnover{}
 		return false
-	case rd.turnover.filling && m.Position() < rd.turnover.end+queue.IngressLimit:
+	case rd.turnover.filling && !rd.pace.slow() && m.Position() < rd.turnover.end+queue.IngressLimit:
 		return false
 	case rd.turnover.filling || !rd.turnover.begun:
 		rd.turnover = turnover{begun: true, end: m.End(), since: rd.scope.Steady}
 	}
-	rd.turnover.filling = rd.queue.Position() >= rd.turnover.end || rd.scope.Steady-rd.turnover.since > turnoverMillis
+	rd.turnover.filling = rd.queue.Position() >= rd.turnover.end || !rd.pace.slow() && rd.scope.Steady-rd.turnover.since > turnoverMillis
 	return !rd.turnover.filling
 }

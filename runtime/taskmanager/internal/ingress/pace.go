@@ -1,0 +1,22 @@
+package ingress
+
+// pollFuel is the work that one poll should cause at most: 50 ms at the sandbox's nominal rate.
+const pollFuel = 200_000_000
+
+// pace shrinks the polls of a task with slow functions, because requests and barriers wait for all
+// records of a poll. It counts fuel rather than time, so a busy machine or a slow state backend does
+// not shrink the batches of fast functions.
+type pace struct {
+	fuel, invocations uint64 // the task's totals at the last estimate
+	records           int    // that fit in pollFuel; 0 before the first estimate
+}
+
+// observe takes the task's totals, and makes a new estimate after a poll's worth of work.
+func (p *pace) observe(fuel, invocations uint64) {
+	if spent, calls := fuel-p.fuel, invocations-p.invocations; spent >= pollFuel || calls >= PollRecords {
+		*p = pace{fuel, invocations, int(max(1, min(calls*pollFuel/max(spent, 1), PollRecords)))}
+	}
+}
+
+// slow reports whether a full poll would exceed pollFuel.
+func (p *pace) slow() bool { return p.records > 0 && p.records < PollRecords }
