@@ -29,6 +29,7 @@ type page struct {
 	work      int64
 	counts    bool // n counts entries, and nothing is copied
 	entrySize int  // of the last entry, also from an earlier call
+	firstKey  int  // the length of the first key in out
 }
 
 // add copies an entry if it is present, and reports whether the scan continues.
@@ -39,6 +40,9 @@ func (p *page) add(key, value []byte, present bool) bool {
 	if p.counts {
 		p.n++
 		return true
+	}
+	if p.n == 0 {
+		p.firstKey = len(key)
 	}
 	p.entrySize = abi.EntryHeader + len(key) + len(value)
 	size := abi.PutEntry(p.out[p.n:], key, value)
@@ -61,7 +65,7 @@ func (m *Maps) MapNext(group, index int, from []byte, behind bool, out []byte) (
 	case s.List:
 		m.scanList(&p, m.list(group, s), from, behind)
 	default:
-		m.scanMap(&p, group, s.State, from, behind)
+		m.scanPastGap(&p, group, s.State, from, behind)
 	}
 	m.entrySize = p.entrySize
 	return p.n, p.work
@@ -80,6 +84,8 @@ type cursor struct {
 
 	added [][]byte // the keys that the call has set, sorted
 	spare int64    // keys that insertions may still shift, paid for by the fuel for listing
+
+	gapFrom, gapTo []byte // the map has no entries in [gapFrom, gapTo)
 }
 
 // of reports whether the cursor is on the given map.
@@ -94,6 +100,9 @@ func (c *cursor) add(w *mapWrite) {
 		return
 	}
 	_, key, _ := functions.SplitMapEntry(w.name)
+	if c.inGap(key) {
+		c.gapTo = append(c.gapTo[:0], key...)
+	}
 	at, found := slices.BinarySearchFunc(c.added, key, bytes.Compare)
 	if found {
 		return
@@ -112,7 +121,7 @@ func (m *Maps) seek(group int, state uint16, work *int64) *cursor {
 	if c.of(group, state) {
 		return c
 	}
-	c.group, c.valid, c.loaded, c.added = group, true, false, c.added[:0]
+	c.group, c.valid, c.loaded, c.added, c.gapTo = group, true, false, c.added[:0], c.gapTo[:0]
 	from, to := m.writesOf(group)
 	m.readRoot(&c.root, group, state)
 	if at, cleared := m.cleared(group, state); cleared {
@@ -160,6 +169,26 @@ func position(keys [][]byte, key []byte, behind bool) int {
 		at++
 	}
 	return at
+}
+
+func (c *cursor) inGap(key []byte) bool {
+	return bytes.Compare(c.gapFrom, key) <= 0 && bytes.Compare(key, c.gapTo) < 0
+}
+
+// scanPastGap is scanMap, but skips the deleted keys that the last scan started with. Otherwise,
+// draining a map from its first entry would take quadratic time.
+func (m *Maps) scanPastGap(p *page, group int, state uint16, from []byte, behind bool) {
+	c := m.seek(group, state, &p.work)
+	if behind {
+		m.scanMap(p, group, state, from, true)
+		return
+	}
+	if !c.inGap(from) {
+		c.gapFrom, c.gapTo = append(c.gapFrom[:0], from...), append(c.gapTo[:0], from...)
+	}
+	if m.scanMap(p, group, state, c.gapTo, false); p.n > 0 {
+		c.gapTo = append(c.gapTo[:0], p.out[abi.EntryHeader:][:p.firstKey]...)
+	}
 }
 
 // scanMap copies a map's entries to p, from a key on.
