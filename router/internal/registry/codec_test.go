@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/twmb/avro"
 )
@@ -91,6 +92,7 @@ func expect(t *testing.T, name, got, want string) {
 
 var decodeCases = []struct{ name, writer, reader, payload, want string }{
 	{"invalid decimal", record("R", "a "+decimal(2, 5)), "", "\x02x", `{"a":"eA=="}`},
+	{"invalid UTF-8", `"string"`, "", "\x04a\xe9", "error: not valid UTF-8"},
 	{"invalid default", record("R", `a "string","default":null`), "", "\x02x", `{"a":"x"}`},
 	{"invalid names", record("my-db.1R", `a-b "string"`), "", "\x02x", `{"a-b":"x"}`},
 	{"logical type on another type", `{"type":"string","logicalType":"date"}`, "", "\x02x", `"x"`},
@@ -212,11 +214,11 @@ func FuzzEncode(f *testing.F) {
 
 // FuzzScalars checks that strings and numbers have the text that encoding/json gives them.
 func FuzzScalars(f *testing.F) {
-	f.Add("<é\"\\\b\x01\x7f\xff\u2028\ufffd", 1e-7, float32(1e21))
+	f.Add("<é\"\\\b\x01\x7f\u2028\ufffd", 1e-7, float32(1e21))
 	f.Fuzz(func(t *testing.T, s string, double float64, single float32) {
 		var want strings.Builder
 		encoder := json.NewEncoder(&want)
-		if encoder.SetEscapeHTML(false); encoder.Encode([]any{double, s, single}) != nil {
+		if encoder.SetEscapeHTML(false); encoder.Encode([]any{double, s, single}) != nil || !utf8.ValidString(s) {
 			return
 		}
 		o := Output{options: Options{MaxBytes: math.MaxInt}}

@@ -110,7 +110,7 @@ func (o *Output) binary(b []byte) {
 	}
 }
 
-// text writes a string as encoding/json does without HTML escaping.
+// text writes a string as encoding/json does without HTML escaping, but refuses invalid UTF-8.
 func (o *Output) text(s []byte) {
 	o.raw(`"`)
 	for len(s) > 0 && o.fits(len(s)) {
@@ -122,6 +122,8 @@ func (o *Output) text(s []byte) {
 		switch short := strings.IndexByte("\"\\\b\f\n\r\t", s[0]); {
 		case short >= 0:
 			o.JSON = append(o.JSON, '\\', `"\bfnrt`[short])
+		case n == 1 && r == utf8.RuneError:
+			o.fail(fmt.Errorf("a string is not valid UTF-8 at %.16q; fix the producer, or read the field as bytes", s))
 		case n == 1 || r == '\u2028' || r == '\u2029':
 			o.JSON = fmt.Appendf(o.JSON, `\u%04x`, r)
 		default:
