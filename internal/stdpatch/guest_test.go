@@ -119,6 +119,13 @@ func TestHeapGoalFollowsTheMemoryLimit(t *testing.T) {
 	}
 }
 
+func TestCollectionsFinishWithoutABackgroundWorker(t *testing.T) {
+	peak, err := strconv.Atoi(run(t, start(t, guesttest.Build(t, "./testdata/guest"), 0), "peak heap", "", 1))
+	if err != nil || peak > 16 {
+		t.Errorf("the heap reached %d MiB with 2 MiB of live data (%v)", peak, err)
+	}
+}
+
 // BenchmarkEveryday measures each case in a guest and natively. Set WEIR_GO_STDLIB=stock for the
 // unpatched library.
 func BenchmarkEveryday(b *testing.B) {

@@ -7,7 +7,7 @@ const fips = "crypto/internal/fips140/"
 // patches lists the changes to the standard library. BenchmarkEveryday measures them.
 var patches = []patch{
 	{
-		pkg: "runtime", digest: "c1015c65fe7c", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcpacer.go mheap.go",
+		pkg: "runtime", digest: "9153a70ce99c", source: "malloc", files: "malloc.go mbitmap.go mcache.go mgc.go mgcmark.go mgcpacer.go mheap.go",
 		assumes: "mallocgcTiny mallocgcSmallNoscan mallocgcSmallScanNoHeader nextFreeFast mcache.nextFree mcache.refill mcache.releaseAll " +
 			"mspan mspan.nextFreeIndex mspan.writeHeapBitsSmall spanHeapBitsRange makeSpanClass",
 	},

@@ -19,8 +19,33 @@ func init() {
 			runtime.ReadMemStats(&stats)
 			return c.ReplyString(strconv.FormatUint(stats.NextGC>>20, 10))
 		}
+		if c.Key() == "peak heap" {
+			return c.ReplyString(strconv.FormatUint(peakHeap()>>20, 10))
+		}
 		return c.ReplyBytes(cases.Run(c.Key(), in))
 	})
+}
+
+var (
+	live    [][]*int
+	garbage []byte
+)
+
+// peakHeap allocates while the live heap varies, so that some collections have more to scan than
+// the pacer expects.
+func peakHeap() uint64 {
+	for round := range 150 {
+		live = nil
+		for range round * 37 % 101 {
+			live = append(live, make([]*int, 2<<10))
+		}
+		for range 40 {
+			garbage = make([]byte, 100<<10)
+		}
+	}
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.HeapSys
 }
 
 func main() {}
