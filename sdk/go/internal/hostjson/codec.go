@@ -22,6 +22,10 @@ type Codec struct {
 	utc     *time.Location // keeps the address in the header valid
 	patches bool           // values of the type usually cause patches
 	pointer bool           // an interface holds the value itself, not its address
+	untyped bool           // the type contains any or json.RawMessage
+	sharing sharing
+	typed   *described // see typedOnly
+	trust   int        // negative if more than about one in eight recent samples was pinned
 }
 
 // A module is single-threaded, and elsewhere these stay empty.
@@ -87,6 +91,7 @@ func newCodec(d *describer, flags int) *Codec {
 		if c.patches = c.patches || n.patched(); n.extended() {
 			format = abi.FormatGoJSON
 		}
+		c.untyped = c.untyped || n.kind == abi.ValueAny || n.kind == abi.ValueRaw
 		if n.kind == abi.ValueTime || n.kind == abi.ValueAny {
 			c.utc = localIfUTC()
 		}
@@ -109,11 +114,22 @@ func newCodec(d *describer, flags int) *Codec {
 // unmarshal decodes text into the zero value at p, which is on the heap. If it reports false, the
 // value is zero again.
 func (c *Codec) unmarshal(text []byte, p unsafe.Pointer) bool {
-	for {
+	exact := c.sharing != acrossValues
+	if c.sharing == minimal && avoidHost(text) {
+		if c = c.typedOnly(); c == nil {
+			return false
+		}
+		c.sharing = minimal
+	}
+	const exactAttempts = 3 // the host can underestimate what embedded pointers need
+	for attempt := 0; ; attempt++ {
 		c.begin()
-		c.refill(0, len(c.pools))
+		c.refill(0, len(c.pools), exact && attempt < exactAttempts)
 		result := hostDecode(c.layout, unsafe.SliceData(text), int32(len(text)), p)
 		if c.end(); result == 0 || result > 0 && c.completeValue() {
+			if exact {
+				c.detach()
+			}
 			return true
 		}
 		if reflect.NewAt(c.nodes[0].typ, p).Elem().SetZero(); result != abi.ValueShort {
@@ -226,7 +242,7 @@ func (c *Codec) encode(b []byte, entries int32, p unsafe.Pointer, depth int) (_ 
 	for {
 		free := b[len(b):cap(b)]
 		c.begin()
-		c.refill(abi.PoolPatches, 1)
+		c.refill(abi.PoolPatches, 1, false)
 		c.pools[abi.PoolPatches].need = 0 // the host sets it only for types that can have patches
 		n := int(hostEncode(c.layout, entries, p, unsafe.SliceData(free), int32(len(free))))
 		switch c.end(); {

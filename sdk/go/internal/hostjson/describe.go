@@ -39,7 +39,7 @@ func (n *node) extended() bool {
 
 // slow reports whether only encoding/json can convert the type.
 func (n *node) slow() bool {
-	return n.kind == abi.ValueOpaque && n.methods == nil && n.typ.Kind() != reflect.Interface
+	return n.kind == abi.ValueOpaque && n.methods == nil && (n.typ.Kind() != reflect.Interface || n.typ.NumMethod() == 0)
 }
 
 // describer translates a Go type into a layout.
@@ -50,10 +50,13 @@ type describer struct {
 	fallbacks []string       // the types that encoding/json converts, each with the reason
 	mapPools  []int          // of headers, directories and tables, which all Go maps share
 	whole     bool           // encoding/json has to convert the root
+	typedOnly bool           // any and json.RawMessage are opaque
 }
 
-func describe(root reflect.Type) *describer {
-	d := &describer{index: map[reflect.Type]int{}, pools: []reflect.Type{reflect.TypeFor[byte](), reflect.TypeFor[patch]()}}
+func describe(root reflect.Type) *describer { return new(describer).describe(root) }
+
+func (d *describer) describe(root reflect.Type) *describer {
+	d.index, d.pools = map[reflect.Type]int{}, []reflect.Type{reflect.TypeFor[byte](), reflect.TypeFor[patch]()}
 	d.add(root)
 	d.whole = d.whole || d.nodes[0].slow() || d.nodes[0].kind == abi.ValueOpaque && root.Kind() == reflect.Interface
 	return d
@@ -83,7 +86,7 @@ func (d *describer) classify(n *node) (reason string) {
 	switch t := n.typ; {
 	case t == reflect.TypeFor[time.Time]() && knownTimeLayout():
 		n.kind = abi.ValueTime
-	case t == reflect.TypeFor[json.RawMessage]():
+	case t == reflect.TypeFor[json.RawMessage]() && !d.typedOnly:
 		n.kind = abi.ValueRaw
 	case t == reflect.TypeFor[json.Number]():
 		n.kind = abi.ValueNumber
@@ -132,7 +135,7 @@ func (d *describer) classifyKind(n *node) (reason string) {
 				f.via[j].node = d.add(f.via[j].typ)
 			}
 		}
-	case k == reflect.Interface && t.NumMethod() == 0:
+	case k == reflect.Interface && t.NumMethod() == 0 && !d.typedOnly:
 		n.kind = abi.ValueAny
 		for _, word := range []any{(*bool)(nil), (*float64)(nil), (*string)(nil), (*[]any)(nil), map[string]any(nil)} {
 			n.extra = append(n.extra, d.add(reflect.TypeOf(word)))

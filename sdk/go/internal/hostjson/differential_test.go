@@ -135,6 +135,9 @@ func same[T any](t *testing.T, text []byte) {
 	t.Helper()
 	var want T
 	codec, _ := For[T]()
+	if codec != nil {
+		codec.sharing = testSharing
+	}
 	p, err := Unmarshal[T](codec, text)
 	got, wantErr := *p, json.Unmarshal(text, &want)
 	if !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {

@@ -54,7 +54,8 @@ func (c *Codec) end() {
 }
 
 // refill replaces those of n chunks that have too little left for a repeat of the last call.
-func (c *Codec) refill(first, n int) {
+// If exact is set, new chunks have no room for further values.
+func (c *Codec) refill(first, n int, exact bool) {
 	if retained > maxRetained {
 		abandon()
 	}
@@ -63,12 +64,27 @@ func (c *Codec) refill(first, n int) {
 			ch := &c.chunks[i]
 			element := uint64(ch.element.Size())
 			length := max(p.need+p.need/16, min(2*ch.size, max(maxChunk, 32*p.need), maxLargeChunk), minChunk) / element
+			if exact && i != abi.PoolPatches {
+				length = (p.need + element - 1) / element
+			}
 			ch.base, ch.size = reflect.MakeSlice(ch.sliceType(), int(length), int(length)).UnsafePointer(), length*element
 			p.next = uint64(uintptr(ch.base))
 			p.end, retained = p.next+ch.size, retained+ch.size
+			if i != abi.PoolPatches {
+				c.watch(ch)
+			}
 			if ch.element == reflect.TypeFor[mapHeader]() {
 				reseed()
 			}
+		}
+	}
+}
+
+// detach leaves the chunks to the value that was just decoded.
+func (c *Codec) detach() {
+	for i := range c.pools {
+		if i != abi.PoolPatches {
+			c.pools[i], c.chunks[i].base, c.chunks[i].size = pool{}, nil, 0
 		}
 	}
 }
@@ -92,4 +108,5 @@ func abandon() {
 			}
 		}
 	}
+	limitPinned()
 }

@@ -46,10 +46,12 @@ var runtimeBlock struct {
 	zones   [2*abi.MaxZone + 1]*time.Location // each is set once
 }
 
+func knownRuntime() bool { return strings.HasPrefix(runtime.Version(), "go1.26") }
+
 // runtimeAddress returns the address of runtimeBlock, or 0 if the host does not know the maps and
 // time zones of this release of Go.
 func runtimeAddress() uintptr {
-	if !strings.HasPrefix(runtime.Version(), "go1.26") || unsafe.Sizeof(time.Location{}) != 104 {
+	if !knownRuntime() || unsafe.Sizeof(time.Location{}) != 104 {
 		return 0
 	}
 	runtimeBlock.local = &time.Local
