@@ -4,6 +4,7 @@ package hostjson
 
 import (
 	"reflect"
+	"unsafe"
 
 	"github.com/weir-run/weir/sdk/abi"
 )
@@ -50,4 +51,43 @@ func selfContained(t reflect.Type) bool {
 		return true
 	}
 	return t.Kind() <= reflect.Complex128 || t.Kind() == reflect.String
+}
+
+// unsettled counts the parts being encoded after which a redirected call may still fall back. No
+// marshaler may run inside them, because encoding/json would call it again.
+var unsettled int
+
+// lastUncertain returns the index of the last patch that may cause a fallback without an error, or -1.
+func (c *Codec) lastUncertain(patches []patch) int {
+	i := len(patches) - 1
+	for i >= 0 && c.nodes[patches[i].node].certain(patches[i].at) {
+		i--
+	}
+	return i
+}
+
+func (n *node) certain(at unsafe.Pointer) bool {
+	if n.kind == abi.ValueAny && *(*any)(at) != nil {
+		n = &codecOf(reflect.TypeOf(*(*any)(at))).nodes[0]
+	}
+	return n.inert() && (n.methods != nil || scalar(n.typ) || n.kind == abi.ValueMap && scalar(n.typ.Elem()))
+}
+
+func scalar(t reflect.Type) bool {
+	return (t.Kind() <= reflect.Float64 || t.Kind() == reflect.String) && methodsOf(t) == nil
+}
+
+// premature reports whether a patch of the type would call a marshaler before a possible fallback.
+func (n *node) premature() bool {
+	if n.keyMethods != nil && n.keyMethods.valueText {
+		return unsettled > 0 || !scalar(n.typ.Elem())
+	}
+	return unsettled > 0 && n.methods != nil && n.kind != abi.ValueTime
+}
+
+// appendUnsettled is appendPart for a patch that precedes an uncertain one.
+func (c *Codec) appendUnsettled(b []byte, p *patch, depth int) ([]byte, uint32, bool) {
+	unsettled++
+	defer func() { unsettled-- }()
+	return c.appendPart(b, p, depth)
 }

@@ -79,10 +79,19 @@ func (c *Codec) completeText(b []byte, length, depth int) (_ []byte, ok bool) {
 		return nil, false
 	}
 	b = b[:start+length]
+	uncertain := -1
+	if ownMarshals > 0 && len(patches) > 1 {
+		uncertain = c.lastUncertain(patches)
+	}
 	for i := range patches {
 		p, before := &patches[i], len(b)
 		var form uint32
-		if b, form, ok = c.appendPart(b, p, depth+1); !ok {
+		if i < uncertain {
+			b, form, ok = c.appendUnsettled(b, p, depth+1)
+		} else {
+			b, form, ok = c.appendPart(b, p, depth+1)
+		}
+		if !ok {
 			return nil, false
 		}
 		p.node, p.flags = uint32(len(b)-before), p.flags&^1|form
@@ -105,7 +114,7 @@ func (c *Codec) completeText(b []byte, length, depth int) (_ []byte, ok bool) {
 // appendPart appends what a patch stands for, in one of the forms of abi.ValueSplice.
 func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32, ok bool) {
 	n, addressable, optional := &c.nodes[p.node], p.flags&1 != 0, p.flags>>abi.PatchLabelShift != 0
-	if ownMarshals > 0 && !n.inert() {
+	if ownMarshals > 0 && (!n.inert() || n.premature()) {
 		return nil, 0, false
 	}
 	if optional && isZero(reflect.NewAt(n.typ, p.at)) {
@@ -130,7 +139,7 @@ func (c *Codec) appendPart(b []byte, p *patch, depth int) (_ []byte, form uint32
 		b, ok = appendValue(b, value, depth)
 		return b, abi.PartVerbatim, ok
 	}
-	if ownMarshals > 0 && value != nil && !selfContained(reflect.TypeOf(value)) {
+	if ownMarshals > 0 && value != nil && (unsettled > 0 || !selfContained(reflect.TypeOf(value))) {
 		return nil, 0, false
 	}
 	part, err := json.Marshal(value)

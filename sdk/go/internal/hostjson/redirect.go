@@ -33,7 +33,7 @@ func maxRedirects() int { return 2 }
 // redirectDecode leaves a target that is not zero to encoding/json, which merges into it.
 func redirectDecode(text []byte, v any) bool {
 	t, p := reflect.TypeOf(v), unpack(&v).data
-	if redirectsLeft == 0 || p == nil || t.Kind() != reflect.Pointer || t.Name() != "" {
+	if redirectsLeft == 0 || p == nil || t.Kind() != reflect.Pointer || t.Name() != "" || crowded && avoidHost(text) {
 		return false
 	}
 	t = t.Elem()
