@@ -106,10 +106,25 @@ func (n *naming) resolveParameters(hc huma.Context, r *http.Request) error {
 		if err != nil {
 			return err
 		}
+		if !qualified.Is(hc.Query(parameter)) {
+			if owner := n.foreignOwner(ctx, id, home); owner != "" {
+				hc.AppendHeader("Weir-Warning", fmt.Sprintf("using savepoint %s, because namespace %s has none with that name",
+					qualified.Join(qualified.Name(id), owner), home))
+			}
+		}
 		r.URL = new(*r.URL)
 		r.URL.RawQuery = parameter + "=" + url.QueryEscape(id) + "&" + r.URL.RawQuery // the first value counts
 	}
 	return nil
+}
+
+// foreignOwner returns the namespace of a savepoint if the caller can see it and it is not home.
+func (n *naming) foreignOwner(ctx context.Context, id, home string) string {
+	// The operation that reads the savepoint reports errors.
+	if owner, exists, _ := n.savepointOwner(ctx, id); exists && owner != home && canView(ctx, owner) {
+		return owner
+	}
+	return ""
 }
 
 // savepointParameters returns the query parameters in which a state query names a savepoint.

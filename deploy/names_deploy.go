@@ -34,6 +34,19 @@ func checkJobName(ctx context.Context, ref string, job *functions.Job) error {
 	return nil
 }
 
+// checkShadowTarget returns an error if the job with this ID is not in the namespace of its shadow.
+// An older CLI always sends the plain name, which can select a namesake.
+func (n *naming) checkShadowTarget(ctx context.Context, id string, shadow *functions.Job) error {
+	owner, exists, err := n.jobOwner(ctx, id)
+	if !exists || owner == shadow.Namespace {
+		return err
+	}
+	return newProblem(http.StatusUnprocessableEntity, "shadow-unsupported", "this version cannot run as a shadow", fmt.Sprintf(
+		"the job is in namespace %s, but the new version is in %s; nothing was changed\n"+
+			"to select %s, upgrade the CLI or use a token for only that namespace",
+		owner, shadow.Namespace, qualified.Join(qualified.Name(id), shadow.Namespace)))
+}
+
 // assignID replaces the name of a validated job with its ID, which is reserved until release is
 // called. savepoint is the ID of the savepoint that the job starts from, if any.
 func (n *naming) assignID(ctx context.Context, job *functions.Job, savepoint string) (release func(), _ error) {
@@ -103,7 +116,8 @@ func (n *naming) violations(job functions.Job) int {
 }
 
 // checkNamesakes compares a job, which has its ID, with the jobs of the same name in other
-// namespaces. It returns notes for the user, who may have meant to upgrade one of those.
+// namespaces. It returns notes for the user, who may have meant to upgrade one of those, or to
+// start from a savepoint of the job's own namespace.
 func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job, savepoint string) (notes []string, _ error) {
 	if n.guard.directory == nil || n.violations(*job) > 0 { // the Controller reports violations
 		return nil, nil
@@ -114,6 +128,11 @@ func (n *naming) checkNamesakes(ctx context.Context, job *functions.Job, savepoi
 		return nil, err
 	}
 	entries = slices.DeleteFunc(entries, func(e names.Entry) bool { return e.ID == job.Name })
+	if savepoint != "" {
+		if owner := n.foreignOwner(ctx, savepoint, job.Namespace); owner != "" {
+			notes = append(notes, fmt.Sprintf("savepoint %s belongs to namespace %s", qualified.Name(savepoint), owner))
+		}
+	}
 	for _, e := range entries {
 		if canView(ctx, e.Namespace) {
 			notes = append(notes, "separate from job "+qualified.Join(name, e.Namespace))

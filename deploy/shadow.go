@@ -68,6 +68,9 @@ func (a shadowRoutes) startShadow(ctx context.Context, in *shadowInput) (*body[j
 		if err == nil {
 			err = a.complete(ctx, in.Job, job)
 		}
+		if err == nil {
+			err = a.names.checkShadowTarget(ctx, in.Job, job)
+		}
 		if err != nil {
 			return jobmanager.ShadowView{}, err
 		}

@@ -110,6 +110,10 @@ func (p *parsing) start(ingress *object, types ...string) Start {
 	o := ingress.field("startupPosition").doc("Where a new ingress starts.").object()
 	kind := o.field("type").doc("The position.", types...)
 	s := Start{Type: kind.text(p.defaultStart)}
+	if kind.node != nil && !slices.Contains(types, s.Type) {
+		return s // validation reports the type
+	}
+	warnUnusedPosition(o, s.Type, types)
 	at, offsets := moment(o, "startupPosition", kind), o.field("offsets")
 	switch s.Type {
 	case "date", atTimestamp:
@@ -129,12 +133,31 @@ func bound(o *object) *Bound {
 	kind := o.required("type", "use one of "+strings.Join(boundTypes, ", ")).
 		doc("`latest` as of the start, or the first record at or after `time` or `date`.", boundTypes...)
 	b := &Bound{Type: kind.text("")}
+	warnUnusedPosition(o, b.Type, boundTypes)
 	at := moment(o, "bounded", kind)
 	if b.Type == "date" || b.Type == atTimestamp {
 		b.Type, b.Time = atTimestamp, at
 	}
 	o.done()
 	return b
+}
+
+// warnUnusedPosition reports the fields of a position that its type does not use. They are not
+// errors, because earlier releases accept them.
+func warnUnusedPosition(o *object, kind string, types []string) {
+	timed := kind == "date" || kind == atTimestamp
+	for _, f := range []struct {
+		name, needs string
+		used        bool
+	}{{"date", "date", timed}, {"time", atTimestamp, timed}, {"offsets", specificOffsets, kind == specificOffsets}} {
+		switch {
+		case f.used:
+		case slices.Contains(types, f.needs):
+			o.ignored(f.name, "the type is "+kind+"; set type: "+f.needs)
+		default:
+			o.ignored(f.name, "this ingress supports only "+strings.Join(types, " and "))
+		}
+	}
 }
 
 // moment reads the time that stands beside a type of date or timestamp.
@@ -145,6 +168,8 @@ func moment(o *object, of string, kind value) time.Time {
 	}
 	if !date.present() {
 		date = stamp
+	} else {
+		o.ignored("time", "date is set; remove one of them")
 	}
 	if !date.present() {
 		kind.problem("add time: 2026-11-21T07:14:00Z", "%s %s has no time", of, kind.text(""))

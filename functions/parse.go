@@ -135,7 +135,8 @@ func (p *parsing) document(body *yamlfile.Node) int {
 	spec := root.field("spec")
 	root.done()
 	switch i := slices.IndexFunc(all, func(k documentKind) bool { return k.name == kind }); {
-	case kind == "":
+	case kind == "": // earlier releases accept it, and a reference can use it to disable a document
+		p.warn(kindValue, "this document is ignored because its kind is empty; set kind, or remove the document")
 	case kind == kindJob:
 		p.jobDocument(spec, root.at)
 		return 1
@@ -146,9 +147,26 @@ func (p *parsing) document(body *yamlfile.Node) int {
 	case refusedKinds[kind] != "":
 		kindValue.problem(refusedKinds[kind], "kind %s is a StateFun kind that Weir does not support", kind)
 	default:
-		kindValue.problem(didYouMean(kind, kinds), "unknown kind %q", kind)
+		kindValue.problem(suggestKind(kind, kinds), "unknown kind %q", kind)
 	}
 	return 0
+}
+
+// suggestKind returns the hint for an unknown kind. It compares the parts after the slash, because
+// the common prefixes make unrelated kinds look alike.
+func suggestKind(kind string, kinds []string) string {
+	base := func(k string) string { return strings.ToLower(k[strings.LastIndexByte(k, '/')+1:]) }
+	name := base(kind)
+	for _, matches := range []func(string) bool{
+		func(k string) bool { return base(k) == name },
+		func(k string) bool { return len(name) > 2 && strings.Contains(k, name) },
+		func(k string) bool { return len(Closest(name, []string{base(k)})) > 0 },
+	} {
+		if near := slices.DeleteFunc(slices.Clone(kinds), func(k string) bool { return !matches(k) }); len(near) > 0 {
+			return `did you mean "` + strings.Join(near, `" or "`) + `"?`
+		}
+	}
+	return "use one of " + strings.Join(kinds, ", ")
 }
 
 func (p *parsing) jobDocument(spec value, at place) {

@@ -57,7 +57,12 @@ func (e *Endpoint) readTransport(o *object) {
 	e.CallTimeout = o.field("call").duration(e.CallTimeout)
 	e.ConnectTimeout = o.field("connect").duration(e.ConnectTimeout)
 	if timeouts := o.field("timeouts"); name == okhttpTransport || timeouts.present() {
-		e.readTimeouts(timeouts.object())
+		limits := timeouts.object()
+		e.readTimeouts(limits)
+		if name == asyncTransport {
+			limits.ignored("read", "it needs transport type "+okhttpTransport)
+			limits.ignored("write", "it needs transport type "+okhttpTransport)
+		}
 	}
 	if name == asyncTransport { // StateFun ignores them for this transport
 		e.ReadTimeout, e.WriteTimeout = 0, 0

@@ -273,6 +273,13 @@ func (o *object) required(name, fix string) value {
 	return v
 }
 
+// ignored warns that a field has no effect, if it is set.
+func (o *object) ignored(name, reason string) {
+	if f := o.fields[name]; f.node != nil && f.node.Kind != yamlfile.Null {
+		o.p.warn(value{at: f.at, path: joinPath(o.path, name)}, "%s.%s is ignored because %s", o.name, name, reason)
+	}
+}
+
 // done reports every field that nobody took.
 func (o *object) done() {
 	if o.shape != nil {

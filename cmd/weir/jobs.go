@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/weir-run/weir/internal/apiclient"
+	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/internal/recordtext"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
@@ -70,6 +71,8 @@ func lagOf(j *jobmanager.JobView) string {
 
 // jobDescription is what weir jobs JOB shows.
 type jobDescription struct {
+	scope string // the namespace that suggested commands must add to Name
+
 	jobmanager.JobView
 	Versions []jobmanager.VersionView `json:"versions"`
 	Events   []jobmanager.Event       `json:"events"`
@@ -85,6 +88,9 @@ func describeJob(ctx context.Context, s *shell, api *apiclient.Client, name stri
 	}
 	if err := api.Get(ctx, &d.Events, "v1", "jobs", name, "events"); err != nil {
 		return err
+	}
+	if !qualified.Is(d.Name) {
+		d.scope = api.Namespace
 	}
 	return s.show(d, func(t *table) { jobRows(t, &d) })
 }
@@ -142,7 +148,7 @@ func jobRows(t *table, d *jobDescription) {
 		t.row("event", strings.TrimSpace(fmt.Sprintf("%s  %s %s", clock(e.Time), e.Kind, e.Detail)))
 	}
 	if earlier > 0 {
-		t.row("earlier", fmt.Sprintf("%s: weir events %s", plural(earlier, "event"), d.Name))
+		t.row("earlier", fmt.Sprintf("%s: weir events %s", plural(earlier, "event"), qualified.Join(d.Name, d.scope)))
 	}
 }
 

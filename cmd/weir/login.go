@@ -65,7 +65,7 @@ func (s *shell) api() (*apiclient.Client, error) {
 	}
 	api, err := s.clientWithCA(&target)
 	if err == nil {
-		api.Namespace = s.login.namespace
+		api.Namespace, api.Warn = s.login.namespace, s.warnOnce()
 	}
 	return api, err
 }

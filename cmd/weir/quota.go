@@ -60,6 +60,9 @@ func quotaCommand(s *shell) *cobra.Command {
 		Args:              arguments(0, 1),
 		ValidArgsFunction: s.completeNamespaces,
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
+			if api.Namespace != "" {
+				args = []string{api.Namespace}
+			}
 			if len(args) == 1 {
 				var one jobmanager.QuotaView
 				if err := api.Get(ctx, &one, "v1", "quotas", args[0]); err != nil {

@@ -66,14 +66,14 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 server unreachable, 4 timeout
 		}
 		return f
 	})
-	root.PersistentPreRunE = func(_ *cobra.Command, args []string) error {
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		for i := range args {
 			args[i] = strings.TrimPrefix(args[i], numberMark)
 		}
 		if !slices.Contains(outputs(), s.output) {
 			return usererr.Usagef("-o %s: want table, json or yaml", s.output)
 		}
-		return nil
+		return s.checkNamespace(cmd, args)
 	}
 	return root
 }

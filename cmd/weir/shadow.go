@@ -50,7 +50,7 @@ func deployShadow(ctx context.Context, s *shell, api *apiclient.Client, plan *pr
 	}
 	return s.show(view, func(t *table) {
 		shadowRows(t, &view)
-		t.row("next", "weir shadow diff "+view.Job)
+		t.row("next", "weir shadow diff "+s.qualify(view.Job))
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,7 @@ func (s *shell) run(ctx context.Context, args []string) int {
 	root.SetOut(s.out)
 	root.SetErr(s.err)
 	if err := root.ExecuteContext(ctx); err != nil {
-		return report(s.err, s.colour(), err)
+		return report(s.err, s.colour(), s.qualifyHints(err, args))
 	}
 	return usererr.ExitOK
 }
@@ -54,6 +55,18 @@ func (s *shell) withAPI(do func(ctx context.Context, api *apiclient.Client, args
 			return err
 		}
 		return do(ctx, api, args)
+	}
+}
+
+// warnOnce returns a function that prints each distinct warning once.
+func (s *shell) warnOnce() func(...string) {
+	var printed sync.Map
+	return func(warnings ...string) {
+		for _, w := range warnings {
+			if _, again := printed.LoadOrStore(w, true); !again {
+				s.warn(w)
+			}
+		}
 	}
 }
 

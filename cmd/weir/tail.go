@@ -96,7 +96,7 @@ func (t *tail) report(address string, last, page *jobmanager.Timeline) {
 	case page.Capturing && !last.Capturing:
 		_, _ = fmt.Fprintf(t.shell.err, "Watching %s. Press Ctrl-C to stop.\n", address) // only a notice
 	case !page.Capturing && (last.Capturing || last.Cursor == ""):
-		t.shell.warn(fmt.Sprintf("waiting for the tasks of job %s; see weir jobs %s", t.job, t.job))
+		t.shell.warn(fmt.Sprintf("waiting for the tasks of job %s; see weir jobs %s", t.job, t.shell.qualify(t.job)))
 	}
 	if page.Restarted {
 		t.shell.warn("the capture was interrupted, so invocations may be missing")

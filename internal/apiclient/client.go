@@ -37,6 +37,8 @@ type Client struct {
 
 	// Namespace, if set, limits the requests for jobs and savepoints to one namespace.
 	Namespace string
+	// Warn, if set, receives the warnings in each response.
+	Warn func(warnings ...string)
 }
 
 // New returns a client for the server at the URL base.
@@ -116,6 +118,9 @@ func (c *Client) Open(ctx context.Context, method, path string, header http.Head
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.unreachable(ctx, err)
+	}
+	if warnings := response.Header.Values("Weir-Warning"); len(warnings) > 0 && c.Warn != nil {
+		c.Warn(warnings...)
 	}
 	if response.StatusCode < http.StatusBadRequest {
 		return response, nil
