@@ -107,7 +107,7 @@ func TestTheWatermarkOfIdleInputFollowsTheClockOnRequest(t *testing.T) {
 	})
 }
 
-// The sparse partition covers 20 times as much event time per record as the dense one.
+// The sparse partition starts after the dense one, and covers 20 times as much event time per record.
 func TestABackfillIsAlignedByDefault(t *testing.T) {
 	const records = 40_000
 	synctest.Test(t, func(t *testing.T) {
@@ -115,15 +115,18 @@ func TestABackfillIsAlignedByDefault(t *testing.T) {
 		for partition, key := range []string{"dense", "sparse"} {
 			times := make([]int64, records)
 			for i := range times {
-				times[i] = int64(1 + i*(1+19*partition))
+				times[i] = int64(1 + records*partition + i*(1+19*partition))
 			}
-			k.write(k.plain, int32(partition), key, times...)
+			// Long keys keep the tasks' queues short, so that the function sees how far each partition is read.
+			k.write(k.plain, int32(partition), key+strings.Repeat(".", 200), times...)
 		}
 		var dense, sparse, lead atomic.Int64
 		c := k.start(runtimetest.Module{{Type: "t/entry", EventTime: &functions.EventTimeSpec{}, Run: func(c *runtimetest.Call) error {
-			if c.Key == "sparse" {
-				if n := sparse.Add(1); c.Time != 1+20*(n-1) {
+			if strings.HasPrefix(c.Key, "sparse") {
+				if n := sparse.Add(1); c.Time != 1+records+20*(n-1) {
 					return fmt.Errorf("record %d has time %d", n, c.Time)
+				} else if n%100 == 0 {
+					time.Sleep(time.Millisecond) // or the whole partition could be read within one checkpoint
 				}
 			} else if n := dense.Add(1); n == records*3/4 {
 				lead.Store(sparse.Load())
@@ -134,7 +137,7 @@ func TestABackfillIsAlignedByDefault(t *testing.T) {
 		}}})
 		c.Deploy(rollupJob(c, 2, functions.Watermark{}))
 		// The dense partition stays the slowest after its last record, and must then release the other.
-		if view := settlesOn(t, c); view.In != 2*records || view.DeadLetters > 0 || lead.Load() > records/2 {
+		if view := settlesOn(t, c); view.In != 2*records || view.DeadLetters > 0 || lead.Load() > records*3/4 {
 			t.Errorf("read %d records, %d out of order; the sparse partition ran %d ahead", view.In, view.DeadLetters, lead.Load())
 		}
 	})

@@ -41,7 +41,8 @@ type alignment struct {
 
 // limitDrift counts the records of a fetch, and pauses their partition if it is too far ahead.
 func (s *Source) limitDrift(p *partition) {
-	if p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest {
+	// Before the first watermark, the slowest partition is just one that had not been read yet.
+	if p.watermark <= s.driftLimit || s.adaptive && p.name == s.slowest && s.watermark != functions.NoWatermark {
 		return
 	}
 	allowance := driftRecords
