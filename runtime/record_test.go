@@ -111,3 +111,34 @@ func TestARecordWithoutItsCurrentVersionFailsItsJobAlone(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// A savepoint can be visible without being durable. After a power loss, the next leader would remove
+// its files.
+func TestASavepointIsSyncedBeforeItIsUsed(t *testing.T) {
+	c := start(t, counter)
+	c.Deploy(c.Job("job", "v1", 1))
+	c.Call("t/counter", "ann", "41")
+	fail := func(step, suffix string) {
+		c.Fault(func(s, name string) error {
+			if s == step && strings.HasPrefix(name, "savepoints/") && strings.HasSuffix(name, suffix) {
+				return syscall.EIO
+			}
+			return nil
+		})
+	}
+	fail("sync", "/savepoint")
+	if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", "s"); err != nil {
+		t.Fatal(err)
+	}
+	c.Crash()
+	c.Start()
+	c.Ready()
+	second := c.Job("second", "v1", 1)
+	second.Namespace = "other"
+	fail("directory", "/s")
+	if _, err := c.Jobs.Deploy(t.Context(), second, jobmanager.DeployOptions{Savepoint: "s"}); err == nil {
+		t.Error("a job started from a savepoint that could not be synced")
+	}
+	c.Fault(nil)
+	from(t, c, second, "s")
+}

@@ -73,7 +73,6 @@ const (
 	TermWithoutClaim
 	NewJobsRecordDeleted
 	OldClaimCounts
-	SavepointNotSynced
 )
 
 // Names says in words what each bug is, in the order of the constants.
@@ -111,7 +110,7 @@ var Names = []string{
 	"a dead letter is counted but not stored",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
-	"a claim counts that is older than the log", "a savepoint whose last sync has failed is taken as it is",
+	"a claim counts that is older than the log",
 }
 
 func (b Bug) String() string { return Names[b] }
