@@ -185,6 +185,9 @@ spec: {id: out, address: embedded, topic: %s, deliverySemantic: {type: exactly-o
 
 func (b *mixBench) runFunction(ctx context.Context, f mixFunction, flink javaSystem, weirs []*weirSystem) (row page.MixRow, err error) {
 	in, blocks := b.prefix+"-"+f.input, b.records/payments.Block
+	if f.input == "avro" { // Flink reads it about twice as fast as JSON
+		blocks *= 2
+	}
 	if !b.written[in] {
 		if err := b.kafka.Create(ctx, in); err != nil {
 			return row, err
