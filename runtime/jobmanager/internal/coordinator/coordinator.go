@@ -53,6 +53,7 @@ type Coordinator struct {
 	asked       []Request
 	last        time.Time // the last trigger
 	floor       time.Duration
+	pace        pacer
 	declines    int
 	lastDecline string
 	ended       bool // a final epoch is committed, or the attempt is over
@@ -98,6 +99,8 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 		if e.Now && len(c.asked) == 0 {
 			c.asked = append(c.asked, Request{})
 		}
+	case Throttled:
+		c.pace.throttle = e.Gap
 	case Asked:
 		c.asked = append(c.asked, e.Request)
 	case Acked:
@@ -245,7 +248,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 		}
 		return []Action{Settle{}}
 	}
-	if now.Before(due) {
+	if due = c.paced(due); now.Before(due) {
 		return []Action{Wake{At: due}}
 	}
 	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
