@@ -35,6 +35,8 @@ type Job struct {
 	KafkaPrefix string `json:"kafkaPrefix,omitempty"`
 	// Autoscale, if set, makes Parallelism only the initial value.
 	Autoscale *Autoscale `json:"autoscale,omitempty"`
+	// Standby is the number of copies of each task's state that other TaskManagers keep current.
+	Standby int `json:"standby,omitempty"`
 	// After lists bounded jobs that must finish before this job first starts.
 	After []string `json:"after,omitempty"`
 	// StoreDeadLetters keeps the dead letters of a job with only file and Redis ingresses out of

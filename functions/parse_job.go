@@ -44,6 +44,7 @@ func (p *parsing) parseJobSpec(o *object) {
 			j.Parallelism = DefaultParallelism
 		}
 	}
+	j.Standby = o.field("standby").doc("Copies of each task's state that other TaskManagers keep current, for a fast failover.").integer(0)
 	j.Autoscale, j.After = parseAutoscale(o.field("autoscale")), o.field("after").texts()
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").text("")

@@ -49,6 +49,7 @@ func Tenant(job *functions.Job) string {
 func Fork(job *functions.Job, suffix string, parallelism int) *functions.Job {
 	fork := *job
 	fork.Name, fork.Parallelism = job.Name+suffix, parallelism
+	fork.Standby = 0
 	fork.Schedules, fork.Webhooks, fork.After, fork.Autoscale = nil, nil, nil, nil
 	fork.HTTP.CallsDisabled = true // for the calls that are pending in the savepoint
 	fork.Checkpoints = functions.Checkpoints{Retain: 1}

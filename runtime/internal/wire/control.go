@@ -351,6 +351,7 @@ var messages = func() map[string]reflect.Type {
 	for _, m := range []Message{Deploy{}, Start{}, Prepare{}, Warm{}, Trigger{}, Complete{}, Abort{}, Fold{}, Adopt{}, Free{}, Halt{}, Share{}, Forget{}, Query{},
 		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Warmed{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
+		Spares{}, Precompile{}, Follow{}, Followed{},
 		Call{}, Reply{}} {
 		byName[reflect.TypeOf(m).Name()] = reflect.TypeOf(m)
 	}

@@ -22,6 +22,7 @@ type feature struct {
 var features = []feature{
 	{name: "schema-options", used: anyTopic(usesSchemaOptions)},
 	{name: "qualified-names", used: func(v *Version) bool { return qualified.Is(v.Job.Name) }},
+	{name: featureStandby, used: func(v *Version) bool { return v.Job.Standby > 0 }},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},

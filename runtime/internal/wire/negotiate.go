@@ -48,7 +48,7 @@ func required(list []feature, v *Version, m *checkpoint.Manifest) (names []strin
 
 // cannotRun returns why the peer cannot run v from m, or "".
 func (p *Peer) cannotRun(v *Version, m *checkpoint.Manifest) string {
-	missing := slices.DeleteFunc(required(namedFeatures(), v, m), func(name string) bool { return slices.Contains(p.Features, name) })
+	missing := slices.DeleteFunc(required(namedFeatures(), v, m), func(name string) bool { return name == featureStandby || slices.Contains(p.Features, name) })
 	if p.Level < 1 {
 		missing = append(missing, required(levelOne, v, m)...)
 	}
@@ -69,6 +69,10 @@ func (p *Peer) refuse(message Message) Message {
 	case *Prepare:
 		if cause := p.cannotRun(&m.Version, nil); cause != "" {
 			return &Prepared{Attempt: m.Attempt, ID: m.ID, Error: cause}
+		}
+	case *Follow:
+		if !slices.Contains(p.Features, featureStandby) { // it was downgraded after its offer
+			return &Followed{Attempt: m.Attempt, ID: m.ID, Error: "it runs an older release of Weir"}
 		}
 	case *Warm:
 		if cause := p.cannotRun(&m.Version, m.Manifest); cause != "" {

@@ -22,6 +22,8 @@ type (
 		// that have answered for a moment only.
 		Unreached []string `json:"unreached,omitempty"`
 		Shaky     []string `json:"shaky,omitempty"`
+
+		Spare SpareOffer `json:"spare,omitzero"`
 	}
 	// Request asks for one slot per task; the answer is Grant or Refuse.
 	Request struct {
@@ -33,6 +35,8 @@ type (
 		Before []string `json:"before,omitempty"`
 		// Clusters are the keys of the Kafka clusters that the tasks need.
 		Clusters []string `json:"clusters,omitempty"`
+
+		Spares SpareNeeds `json:"spares,omitzero"`
 	}
 	Grant struct {
 		Attempt
@@ -68,6 +72,7 @@ type (
 		Places    []Place             `json:"places"` // per task
 		Placement functions.Placement `json:"placement,omitzero"`
 		Clusters  []string            `json:"clusters,omitempty"` // as in Request
+		Spares    SpareNeeds          `json:"spares,omitzero"`
 	}
 	// Release gives a job's slots back.
 	Release struct{ Attempt }
@@ -108,4 +113,5 @@ type TaskManager struct {
 	Reserved  functions.Resources `json:"reserved,omitzero" doc:"Cores and memory that jobs have requested for their tasks. This is not measured usage."`
 	SlotGroup string              `json:"slotGroup,omitempty" doc:"Slot group of the jobs on this TaskManager. Absent if it has no jobs."`
 	Jobs      []string            `json:"jobs,omitempty" doc:"Jobs with tasks on this TaskManager."` // uids until the JobManager has named them
+	Standbys  int                 `json:"standbys,omitempty" doc:"Number of free slots that standbys use until a task needs them."`
 }
