@@ -32,6 +32,10 @@ const (
 	RepeatTakenForEpoch
 	TriggerUsedTwice
 	OldLeaderObeyed
+	BarrierAfterFirstSeal
+	StampDoesNotSeal
+	NextEpochRecorded
+	LoanNotRepaid
 	SavepointBeforeItsOutput
 	SavepointWithoutMessages
 	KeptStateOfAnotherEpoch
@@ -86,6 +90,8 @@ var Names = []string{
 	"unacknowledged output called acknowledged",
 	"an entry of a new term is taken for an epoch", "a new leader uses a trigger again",
 	"an old leader is obeyed",
+	"a process sends its barrier after its first seal", "a frame of the next epoch does not seal",
+	"a frame of the next epoch is recorded", "borrowed credit is not repaid",
 	"a savepoint is complete before its output is out", "a savepoint lacks messages that were in flight",
 	"state that was kept is taken for whatever epoch comes",
 	"what a failed attempt has changed stays in the state",

@@ -3,7 +3,6 @@ package taskmanager
 import (
 	"fmt"
 
-	"github.com/weir-run/weir/runtime/taskmanager/internal/exchange"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/outbound"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
@@ -51,7 +50,7 @@ func (t *task) takesLate() bool { return t.timers.Due() <= t.scope.Now-lateMilli
 // through its contents, so it neither starves them nor grows. They have their own allowance of
 // parked bytes, so one failing address cannot block the timers of others.
 func (t *task) roomForLate() bool {
-	return t.queue.Position() >= t.lateAfter && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.scope.Tasks*exchange.Window() && t.outputHasRoom()
+	return t.queue.Position() >= t.lateAfter && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.exchange.InFlightLimit() && t.outputHasRoom()
 }
 
 // blocked reports whether no message may run.

@@ -48,7 +48,7 @@ func (t *task) caughtUp() bool {
 }
 
 // seal ends the task's epoch. It captures every component without copying, and then sends the
-// barrier on every channel, as in Chandy and Lamport's algorithm.
+// barrier, as in Chandy and Lamport's algorithm.
 func (t *task) seal(barrier wire.Barrier) {
 	started := time.Now()
 	if t.sealed != nil {
@@ -93,14 +93,19 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.submitWhenComplete()
 }
 
-// receiveBarrier stops recording a channel. A barrier that overtakes its trigger also seals.
-func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
-	if barrier.Switch != 0 {
+// sealIfBehind seals for a barrier that has overtaken its trigger.
+func (t *task) sealIfBehind(barrier wire.Barrier) {
+	if barrier.Trigger > t.scope.Trigger && barrier.Switch != 0 {
 		t.runCommands() // the instances for the switch may still be among the commands
 	}
 	if barrier.Trigger > t.scope.Trigger {
 		t.seal(barrier)
 	}
+}
+
+// receiveBarrier stops recording the channels that a barrier covers.
+func (t *task) receiveBarrier(from int, barrier wire.Barrier) {
+	t.sealIfBehind(barrier)
 	if barrier.Trigger < t.scope.Trigger || t.sealed == nil {
 		return // its epoch was aborted
 	}

@@ -146,8 +146,12 @@ func (s *startup) connect(ctx context.Context) error {
 	if s.config.Host == nil || len(s.deploy.Tasks) == s.plan.Job.Parallelism {
 		return nil
 	}
+	open := s.config.Host.Exchange
+	if s.deploy.Trunks {
+		open = s.config.Host.Trunks
+	}
 	var err error
-	if s.worker.remote, err = s.config.Host.Exchange(s.worker.attempt, s.worker.manager.endpoint.Name(), s.deploy.Places); err != nil {
+	if s.worker.remote, err = open(s.worker.attempt, s.worker.manager.endpoint.Name(), s.deploy.Places); err != nil {
 		return err
 	}
 	s.group.Go(func() error {
@@ -182,17 +186,7 @@ func (s *startup) makeTasks(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, t := range w.tasks {
-		for to, inbox := range inboxes {
-			switch {
-			case s.config.Link != nil:
-				inbox = s.config.Link(w.attempt, t.scope.ID, to, inbox)
-			case w.remote != nil:
-				inbox = w.remote.Link(t.scope.ID, to, inbox)
-			}
-			t.exchange.Connect(to, inbox)
-		}
-	}
+	s.connectTasks(inboxes)
 	return nil
 }
 

@@ -266,19 +266,9 @@ func (t *task) receive() error {
 	t.frames = t.inbox.Take(t.frames)
 	for i, b := range t.frames {
 		t.frames[i] = nil
-		frame, ok, err := t.exchange.Receive(b)
-		switch {
-		case err != nil:
+		if err := t.receiveFrame(b); err != nil {
 			return err
-		case !ok:
-			t.scope.Stats.Stale.Add(1)
-			continue
-		case frame.Kind == wire.FrameData:
-			t.scope.Changed()
-		case frame.Kind == wire.FrameBarrier:
-			t.receiveBarrier(int(frame.From), frame.Barrier())
 		}
-		t.scope.Worked = true
 	}
 	return nil
 }

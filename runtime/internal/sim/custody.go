@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -15,13 +16,14 @@ import (
 )
 
 // digest is a hash of the logical state of each key group, whatever the order of its entries.
-type digest [keyGroups]uint64
+type digest map[functions.KeyGroup]uint64
 
-func (d *digest) add(group functions.KeyGroup, state uint16, key, value []byte) {
+func (d digest) add(group functions.KeyGroup, state uint16, key, value []byte) {
 	d[group] += (functions.Hash(key) + uint64(state)) * (functions.Hash(value) | 1)
 }
 
-func digestOf(values map[stateKey][]byte) (d digest) {
+func digestOf(values map[stateKey][]byte) digest {
+	d := digest{}
 	for k, value := range values {
 		d.add(k.group, k.state, []byte(k.key), value)
 	}
@@ -35,7 +37,7 @@ type custody struct {
 
 	mu     sync.Mutex // guards what follows, and sealed of every owner
 	plans  map[wire.Attempt]*wire.Deploy
-	owners map[wire.Attempt]*[keyGroups]*owner
+	owners map[wire.Attempt][]*owner
 	holds  map[entry]digest // what each manifest is to restore
 }
 
@@ -46,7 +48,7 @@ type entry struct {
 }
 
 func newCustody(w *world) *custody {
-	return &custody{world: w, plans: map[wire.Attempt]*wire.Deploy{}, owners: map[wire.Attempt]*[keyGroups]*owner{}, holds: map[entry]digest{}}
+	return &custody{world: w, plans: map[wire.Attempt]*wire.Deploy{}, owners: map[wire.Attempt][]*owner{}, holds: map[entry]digest{}}
 }
 
 // planned notes what a JobManager has decided of an attempt.
@@ -54,7 +56,7 @@ func (c *custody) planned(d *wire.Deploy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.plans[d.Attempt] == nil {
-		c.plans[d.Attempt], c.owners[d.Attempt] = d, new([keyGroups]*owner)
+		c.plans[d.Attempt], c.owners[d.Attempt] = d, make([]*owner, d.Version.Job.KeyGroups)
 	}
 }
 
@@ -76,7 +78,7 @@ func (c *custody) open(taskManager string, r *taskmanager.StateRequest) *owner {
 		return o
 	}
 	for group := r.From; group < r.To; group++ {
-		planned := plan.Places[functions.Owner(group, keyGroups, plan.Version.Job.Parallelism)].Endpoint
+		planned := plan.Places[functions.Owner(group, len(owners), plan.Version.Job.Parallelism)].Endpoint
 		if owners[group] != nil || planned != taskManager {
 			c.world.violate("owners", "key group %d of attempt %d is for %s, and %s takes it; a task has it already: %v", group, r.Attempt, planned, taskManager, owners[group] != nil)
 		}
@@ -102,12 +104,12 @@ func (c *custody) commits(m *checkpoint.Manifest, values map[stateKey][]byte) {
 		return
 	}
 	for k := range values {
-		if k.state < deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), keyGroups) {
+		if k.state < deadletter.State && k.group != functions.GroupOf(functions.Hash([]byte(k.key)), m.KeyGroups) {
 			c.world.violate("owners", "manifest %d has key %s in key group %d", m.Number, k.key, k.group)
 		}
 	}
 	owners := c.owners[wire.Attempt{Job: m.UID, Attempt: m.Attempt}]
-	if owners == nil || slices.Contains(owners[:], nil) {
+	if owners == nil || slices.Contains(owners, nil) {
 		c.world.violate("owners", "manifest %d commits an epoch of attempt %d, in which a key group has no owner", m.Number, m.Attempt)
 		return
 	}
@@ -162,7 +164,8 @@ func (o *owner) Seal() statestore.Sealed {
 	return o.Backend.Seal()
 }
 
-func (o *owner) digest() (d digest) {
+func (o *owner) digest() digest {
+	d := digest{}
 	for group := o.from; group < o.to; group++ {
 		if err := o.Each(group, 0, func(e statestore.Entry) bool { d.add(group, e.State, e.Key, e.Value); return true }); err != nil {
 			o.custody.world.violate("owners", "key group %d: %v", group, err)
@@ -171,7 +174,14 @@ func (o *owner) digest() (d digest) {
 	return d
 }
 
-func (o *owner) same(a, b digest) bool { return slices.Equal(a[o.from:o.to], b[o.from:o.to]) }
+func (o *owner) same(a, b digest) bool {
+	for group := o.from; group < o.to; group++ {
+		if a[group] != b[group] {
+			return false
+		}
+	}
+	return true
+}
 
 // judgeCheckpoints restores every checkpoint that is listed of a job at rest, but for what a JobManager that was left behind has written under a number
 // that was swept: that was never committed, and is listed until the next sweep when it adjoins the oldest that is retained.
@@ -188,12 +198,12 @@ func (w *world) judgeCheckpoints() {
 		}
 		var mu sync.Mutex // key groups come at once
 		values := map[stateKey][]byte{}
-		err := checkpoint.Restore(context.Background(), w.disk, m, 0, keyGroups, func(group functions.KeyGroup, block []byte) error {
+		err := checkpoint.Restore(context.Background(), w.disk, m, 0, functions.KeyGroup(m.KeyGroups), func(group functions.KeyGroup, block []byte) error {
 			mu.Lock()
 			defer mu.Unlock()
 			return apply(values, group, block)
 		})
-		if want, known := w.custody.held(m); err != nil || known && digestOf(values) != want {
+		if want, known := w.custody.held(m); err != nil || known && !maps.Equal(digestOf(values), want) {
 			w.violate("restore", "checkpoint %d is listed, and does not restore to what was committed: %v", m.Number, err)
 		}
 	}

@@ -113,7 +113,7 @@ func (w *world) consistent(m *checkpoint.Manifest, values map[stateKey][]byte) e
 			return fmt.Errorf("counter %d has counted %d, the inputs less what is under way make %d, calls up to %d", id, have.counters[id], want.counters[id], calls[id])
 		}
 	}
-	for id := range uint16(maxSources) {
+	for id := range uint16(w.plan.sources) {
 		if have.sources[id] != want.sources[id] {
 			return fmt.Errorf("source %d has counted %d, the inputs less what is under way make %d", id, have.sources[id], want.sources[id])
 		}

@@ -11,6 +11,7 @@ import (
 type plan struct {
 	taskManagers int
 	parallelism  int
+	keyGroups    int
 	partitions   int
 	interval     time.Duration // of epochs; 0 is auto
 	poll         int           // records per fetch
@@ -66,6 +67,8 @@ type plan struct {
 	latest      bool          // the ingress starts at the end of its partitions
 	resolveTime time.Duration // how long the ingress takes to find that end
 	redeploys   int           // rollbacks, and deployments that change the ingress IDs
+	trunks      bool          // TaskManagers have wire.FeatureTrunks
+	older       string        // a TaskManager without any named feature, or ""
 
 	// Of EventTimeGeneration.
 	samples  int // rounds of event-time input
@@ -102,7 +105,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 		generation int
 		stream     uint64
 		draw       func(*rand.Rand)
-	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}, {9, 0x3958, p.ninth}, {10, 0x3a59, p.tenth}} {
+	}{{2, 0x324e, p.second}, {3, 0x3352, p.third}, {4, 0x3453, p.fourth}, {5, 0x3554, p.fifth}, {6, 0x3655, p.sixth}, {7, 0x3756, p.seventh}, {8, 0x3857, p.eighth}, {9, 0x3958, p.ninth}, {10, 0x3a59, p.tenth}, {10, 0x7472, p.drawReleases}} {
 		if options.Generation == 0 || options.Generation >= later.generation {
 			later.draw(rand.New(rand.NewPCG(seed, later.stream)))
 		}
@@ -122,7 +125,7 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 func newPlan(r *rand.Rand) plan {
 	p := plan{
 		taskManagers: 1 + r.IntN(2), parallelism: 1 + r.IntN(4), partitions: 1 + r.IntN(MaxPartitions),
-		attempts: 1, little: -1, lacking: -1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
+		keyGroups: keyGroups, attempts: 1, little: -1, lacking: -1, poll: 1 + r.IntN(6), gated: r.IntN(2) == 0,
 		inputs: 4 + r.IntN(maxInputs-3), calls: r.IntN(maxCalls + 1), sources: 1 + r.IntN(maxSources),
 		kills: r.IntN(4), powerOff: r.IntN(101), pauses: r.IntN(3), behind: 1 << r.IntN(7), deploys: r.IntN(4), blinks: r.IntN(2) * r.IntN(2), full: r.IntN(2) * r.IntN(3),
 		events: 6 + r.IntN(30), time: 10 + r.IntN(60),

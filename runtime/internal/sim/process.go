@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -66,7 +68,7 @@ type channel struct {
 func (w *world) begin() *process {
 	p := w.newProcess()
 	p.network = runtime.Local()
-	p.network.Carry = p.carry
+	p.network.Carry, p.network.Lacks = p.carry, w.lacks
 	var run []func()
 	for range w.plan.taskManagers {
 		run = append(run, w.newTaskManager(p))
@@ -94,7 +96,7 @@ func (w *world) newTaskManager(p *process) (start func()) {
 	p.joined++
 	end := p.network.Join(fmt.Sprintf("taskmanager-%d", p.joined))
 	t := taskmanager.New(end, taskmanager.Config{
-		Storage: &mount{w.disk, host}, Log: p.log(), Ingress: host.ingress, Egress: host.egress,
+		Storage: w.mount(host), Log: p.log(), Ingress: host.ingress, Egress: host.egress,
 		CallService: host.callService, Endpoint: host.endpoint,
 		//lint:ignore SA1019 these fields exist for this package
 		Link: p.link, LittleBytes: w.plan.little,
@@ -153,7 +155,7 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	resources := resourcemanager.New(p.ends[0], resourcemanager.Config{Fixed: true, Log: log})
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
 	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
-		Storage: &mount{w.disk, p}, Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
+		Storage: w.mount(p), Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
 		AwaitInput: p.awaitInput,
 		Check:      func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
 		Letters:    w.logs.letters,
@@ -223,6 +225,7 @@ func (p *process) comes(what string) error {
 
 // carry holds control messages. Those to and from the ResourceManager go at once: who is late there is lost, and the seed says who is.
 func (p *process) carry(from, to string, message wire.Message, deliver func()) {
+	p.world.meter.control(message)
 	for _, end := range []string{from, to} {
 		if role, _ := wire.ParseLeader(end); role == runtime.ResourceManager {
 			deliver()
@@ -232,6 +235,11 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 	switch m := message.(type) {
 	case *wire.Deploy:
 		p.world.noteDeploy(fmt.Sprintf("%d/%s", p.number, from), m)
+		p.world.checkRelease(to, m)
+	case *wire.Failed:
+		if strings.Contains(m.Error, "exceeded its credit") {
+			p.world.violate("credit", "%s", m.Error)
+		}
 	case *wire.Complete:
 		p.world.manifests.completes(m)
 	case *wire.Query:
@@ -283,7 +291,7 @@ func (p *process) link(attempt wire.Attempt, from, to int, inbox *wire.Inbox[[]b
 		p.inboxes[place{life, to}] = inbox
 		p.newest = max(p.newest, life)
 	}
-	if from == to {
+	if from == to && !wire.IsTrunkEnd(to) {
 		return inbox
 	}
 	c := &channel{attempt: life, from: from, to: to, sent: wire.NewInbox[[]byte](nil)}
@@ -297,7 +305,11 @@ func (p *process) drain() {
 	channels := p.channels
 	p.mu.Unlock()
 	for _, c := range channels {
-		for _, b := range c.sent.Take(nil) {
+		frames := c.sent.Take(nil)
+		// The order in which tasks wrote to a trunk is Go's, and not the seed's. Barriers sort last.
+		slices.SortStableFunc(frames, func(a, b []byte) int { return cmp.Compare(parsed(a).From, parsed(b).From) })
+		for _, b := range frames {
+			p.world.meter.frame(c, b)
 			p.world.scheduler.add(&pending{
 				lane: fmt.Sprintf("%d/frame/%d/%d>%d", p.number, c.attempt, c.from, c.to), kind: frame, process: p,
 				happen: func(verdict) { p.world.arrive(p, c, b) },

@@ -20,6 +20,18 @@ func Run(seed uint64, options Options) *Result {
 	if options.Schedule != 0 {
 		random = rand.New(rand.NewPCG(seed, options.Schedule<<16))
 	}
+	w := newWorld(options, drawn, random)
+	w.begin()
+	w.trouble()
+	if !w.violated() {
+		w.quiet()
+	}
+	result := w.result(seed)
+	w.close()
+	return result
+}
+
+func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	if options.Log != nil {
 		options.Log = &teller{to: options.Log}
 	}
@@ -48,14 +60,7 @@ func Run(seed uint64, options Options) *Result {
 	w.disk = &disk{files: map[string]*file{}, unsynced: map[string][]deletion{}}
 	w.manifests.world = w
 	w.disk.durable, w.disk.deleted = w.manifests.written, w.manifests.deleted
-	w.begin()
-	w.trouble()
-	if !w.violated() {
-		w.quiet()
-	}
-	result := w.result(seed)
-	w.close()
-	return result
+	return w
 }
 
 // readsPerRequest is about how often a client reads or writes its connection for one request.

@@ -108,6 +108,7 @@ type world struct {
 	logs      *logs
 	manifests manifests
 	custody   *custody
+	meter     *meter // optional
 
 	lives       int
 	leaderships uint64
@@ -226,7 +227,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 	}
 	digest := fmt.Sprintf("proof-%d", version)
 	return w.withParcels(w.withEventTime(&functions.Job{
-		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: keyGroups, Delivery: functions.ExactlyOnce,
+		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: w.plan.keyGroups, Delivery: functions.ExactlyOnce,
 		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
 		Modules: []functions.Module{{

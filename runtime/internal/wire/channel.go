@@ -12,7 +12,7 @@ import (
 const shareBytes = 128 << 10
 
 // Window is what may be in flight on one channel: enough to cover a scheduling delay of 10 ms at 100 MB/s. A task begins with
-// so much credit for every other task. A frame may begin within it and end beyond it.
+// so much credit for every other task, or less in a large job with trunks. A frame may begin within it and end beyond it.
 const Window = 1 << 20
 
 // outlet is the sending half of a channel between two tasks. It belongs to one connection, the first that there is when it
@@ -171,7 +171,8 @@ type inlet struct {
 	inbox    *Inbox[[]byte]
 	attempt  uint64
 	from, to uint16
-	credit   *atomic.Int64 // what the peer may still send
+	credit   *atomic.Int64 // what the peer may still send; on a trunk, the receiving task checks that
+	places   []Place       // by task
 }
 
 func (l *link) open(p *packet) error {
@@ -186,10 +187,10 @@ func (l *link) open(p *packet) error {
 	defer l.host.mu.Unlock()
 	in := inlet{attempt: attempt.Attempt, from: from, to: to}
 	if x := l.host.exchanges[attempt]; x != nil && !x.over {
-		if int(from) >= len(x.places) || l.host.way(x.places[from]) != l {
+		if task := int(from &^ trunkBit); task >= len(x.places) || l.host.way(x.places[task]) != l {
 			return fmt.Errorf("%w: channel from task %d, which does not run in that process", errPacket, from)
 		}
-		in.inbox, in.credit = x.inboxes[to], x.credit(from, to)
+		in.inbox, in.credit, in.places = x.inboxes[to], x.credit(from, to), x.places
 		x.used[l] = true
 	}
 	l.in[p.channel] = in
@@ -206,7 +207,7 @@ func (l *link) deliver(p *packet) error {
 		return fmt.Errorf("%w: frame of channel %d, which is not open", errPacket, p.channel)
 	case err != nil:
 		return err
-	case f.Attempt != in.attempt || f.From != in.from || f.To != in.to:
+	case f.Attempt != in.attempt || !in.carries(&f):
 		return fmt.Errorf("%w: frame of another channel", ErrFrame)
 	case in.inbox == nil:
 		l.host.stale.Add(1)

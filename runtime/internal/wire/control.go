@@ -49,6 +49,8 @@ type (
 		Widest   int                  `json:"widest,omitempty"` // the most tasks that have run since the last epoch: lanes of all are fenced
 		// Warm is the ID of the warm-up, if any, whose manifests are in the past of this one.
 		Warm uint64 `json:"warm,omitempty"`
+		// Trunks says that every TaskManager of the attempt has FeatureTrunks, and must use it.
+		Trunks bool `json:"trunks,omitempty"`
 		// WideSessions says that the JobManager keeps the job off TaskManagers without that feature.
 		WideSessions bool `json:"wideSessions,omitempty"`
 		// PagedMaps says that the JobManager records Acknowledge.PagedMaps in the manifest.

@@ -12,6 +12,7 @@ type transport interface {
 	send(from, to string, message Message, needNot bool) bool
 	// reaches says whether there is a way to an endpoint right now.
 	reaches(to string) bool
+	supports(to, feature string) bool
 	// introduce tells an endpoint that has begun to watch of those that it can reach already.
 	introduce(*Endpoint)
 }

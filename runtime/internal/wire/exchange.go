@@ -66,11 +66,16 @@ type Exchange struct {
 // Exchange makes the channels of an attempt, of which places says where each task runs; self is the endpoint of those here.
 // Every TaskManager of the attempt must have made its own, and linked its tasks, before a task of any of them sends.
 func (h *Host) Exchange(attempt Attempt, self string, places []Place) (*Exchange, error) {
-	if len(attempt.Job) > maxOpenBytes-12 || len(places) > 1<<16 {
-		return nil, fmt.Errorf("a job uid of %d bytes or a task count of %d is too large for a channel name", len(attempt.Job), len(places))
-	}
 	if err := checkPairs(self, places); err != nil {
 		return nil, err
+	}
+	return h.Trunks(attempt, self, places)
+}
+
+// Trunks is like Exchange for an attempt that links only trunks, and so has no limit on task pairs.
+func (h *Host) Trunks(attempt Attempt, self string, places []Place) (*Exchange, error) {
+	if len(attempt.Job) > maxOpenBytes-12 || len(places) > trunkBit {
+		return nil, fmt.Errorf("a job uid of %d bytes or a task count of %d is too large for a channel name", len(attempt.Job), len(places))
 	}
 	x := &Exchange{
 		host: h, attempt: attempt, self: self, places: places, began: time.Now(), broken: make(chan error, 1), inboxes: map[uint16]*Inbox[[]byte]{},
@@ -121,6 +126,7 @@ func (x *Exchange) dialed() func(func(Place) bool) {
 }
 
 // Link gives where task from puts its frames for task to, whose inbox is given when it runs here; it fits taskmanager.Config.
+// from and to may also be the ends of a trunk.
 func (x *Exchange) Link(from, to int, inbox *Inbox[[]byte]) *Inbox[[]byte] {
 	x.host.mu.Lock()
 	defer x.host.mu.Unlock()
@@ -131,7 +137,7 @@ func (x *Exchange) Link(from, to int, inbox *Inbox[[]byte]) *Inbox[[]byte] {
 	key := [2]uint16{uint16(from), uint16(to)}
 	o := x.outlets[key]
 	if o == nil {
-		o = &outlet{exchange: x, from: key[0], to: key[1], place: x.places[to], back: x.credit(key[1], key[0])}
+		o = &outlet{exchange: x, from: key[0], to: key[1], place: x.places[to&^trunkBit], back: x.credit(key[1], key[0])}
 		o.inbox = newOutbox[[]byte](o.stir)
 		x.outlets[key] = o
 	}

@@ -32,6 +32,7 @@ var features = []feature{
 	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
 		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
 	})},
+	{name: FeatureTrunks},
 	{name: "paged-maps", stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
 }

@@ -12,10 +12,19 @@ const (
 	FrameData    FrameKind = 1
 	FrameBarrier FrameKind = 2
 	FrameCredit  FrameKind = 3
+	// FrameStamped is FrameData whose messages follow the last barrier that its sender has passed.
+	// It needs FeatureTrunks.
+	FrameStamped FrameKind = 4
+	// FrameDemand announces the size of the next frames, for which the sender lacks credit. It needs
+	// FeatureTrunks.
+	FrameDemand FrameKind = 5
 )
 
 // FrameHeader is the size of a frame's header in bytes.
 const FrameHeader = 16
+
+// StampedHeader is the offset of the messages in a FrameStamped.
+const StampedHeader = FrameHeader + barrierBytes
 
 const frameVersion = 1
 
@@ -50,6 +59,8 @@ func ParseFrame(b []byte) (Frame, error) {
 	switch {
 	case f.Kind == FrameData, f.Kind == FrameBarrier && len(f.Payload) == barrierBytes, f.Kind == FrameCredit && len(f.Payload) == 4:
 		return f, nil
+	case f.Kind == FrameStamped && len(f.Payload) >= barrierBytes, f.Kind == FrameDemand && len(f.Payload) == 4:
+		return f, nil
 	}
 	return Frame{}, ErrFrame
 }
@@ -65,7 +76,13 @@ type Barrier struct {
 
 // AppendBarrier appends a whole barrier frame.
 func AppendBarrier(b []byte, from, to uint16, attempt uint64, barrier Barrier) []byte {
-	b = AppendFrame(b, FrameBarrier, from, to, attempt)
+	return barrier.append(AppendFrame(b, FrameBarrier, from, to, attempt))
+}
+
+// Stamp overwrites the barrier in a FrameStamped.
+func Stamp(frame []byte, barrier Barrier) { barrier.append(frame[:FrameHeader]) }
+
+func (barrier Barrier) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, barrier.Trigger)
 	b = binary.LittleEndian.AppendUint32(b, uint32(barrier.Switch))
 	if barrier.Final {
@@ -74,7 +91,7 @@ func AppendBarrier(b []byte, from, to uint16, attempt uint64, barrier Barrier) [
 	return append(b, 0)
 }
 
-// Barrier reads the payload of a FrameBarrier.
+// Barrier returns the barrier in a FrameBarrier or FrameStamped.
 func (f *Frame) Barrier() Barrier {
 	le := binary.LittleEndian
 	return Barrier{Trigger: le.Uint64(f.Payload), Switch: int(le.Uint32(f.Payload[8:])), Final: f.Payload[12] == 1}
@@ -86,5 +103,11 @@ func AppendCredit(b []byte, from, to uint16, attempt uint64, bytes int) []byte {
 	return binary.LittleEndian.AppendUint32(b, uint32(bytes))
 }
 
-// Credit reads the payload of a FrameCredit.
+// AppendDemand appends a whole FrameDemand.
+func AppendDemand(b []byte, from, to uint16, attempt uint64, bytes int) []byte {
+	b = AppendFrame(b, FrameDemand, from, to, attempt)
+	return binary.LittleEndian.AppendUint32(b, uint32(bytes))
+}
+
+// Credit reads the payload of a FrameCredit or FrameDemand.
 func (f *Frame) Credit() int { return int(binary.LittleEndian.Uint32(f.Payload)) }

@@ -5,7 +5,8 @@ import "sync"
 // Inbox is a queue of frames or messages with one reader, in the order of Put. Put never blocks.
 type Inbox[T any] struct {
 	ready chan struct{}
-	first func() // takes the place of ready
+	first func()  // takes the place of ready
+	sink  func(T) // takes the place of the queue
 
 	mu     sync.Mutex // guards what follows; a leaf, never held while blocking
 	items  []T
@@ -24,8 +25,15 @@ func NewInbox[T any](ready chan struct{}) *Inbox[T] {
 // newOutbox makes an inbox whose reader is told of by first, which is called after every Put to an empty inbox, by who put.
 func newOutbox[T any](first func()) *Inbox[T] { return &Inbox[T]{first: first} }
 
+// NewSink returns an inbox that queues nothing: Put calls sink, which must not block.
+func NewSink[T any](sink func(T)) *Inbox[T] { return &Inbox[T]{sink: sink} }
+
 // Put appends an item; after Close it is dropped.
 func (q *Inbox[T]) Put(item T) {
+	if q.sink != nil {
+		q.sink(item)
+		return
+	}
 	q.mu.Lock()
 	first := len(q.items) == 0
 	if !q.closed {

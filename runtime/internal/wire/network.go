@@ -11,6 +11,8 @@ type Network struct {
 	// Carry, when set before use, takes the place of immediate delivery: it is told of every message as it is sent, and
 	// calls deliver, from any goroutine, when the message is to arrive; never, when it is lost. For simulation.
 	Carry func(from, to string, message Message, deliver func())
+	// Lacks, if set before use, makes an endpoint look like a release without a feature. For simulation.
+	Lacks func(endpoint, feature string) bool
 
 	mu        sync.Mutex // guards endpoints; held while inboxes are told of it, which never blocks
 	endpoints map[string]*Endpoint

@@ -86,10 +86,11 @@ func (t *taskSet) disconnected() (names []string) {
 // deploy tells the workers to restore their tasks. The first also recovers the orphaned lanes.
 func (t *taskSet) deploy(orphans []checkpoint.Lane, warmUp uint64) {
 	s := t.store
+	trunks := !slices.ContainsFunc(t.placeOf, func(p wire.Place) bool { return !t.env.Endpoint.Supports(p.Endpoint, wire.FeatureTrunks) })
 	for _, worker := range slices.Sorted(maps.Keys(t.workers)) {
 		t.env.Endpoint.Send(worker, &wire.Deploy{
 			Attempt: s.attempt, Version: s.version().Version, Prefix: registry.FilesPrefix(s.record.UID),
-			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting,
+			Term: s.term, Manifest: s.manifest, Orphans: orphans, Divert: s.diverting, Trunks: trunks,
 			Tasks: t.workers[worker], Places: t.placeOf, Widest: t.widest, Warm: warmUp, WideSessions: true, PagedMaps: true,
 		})
 		orphans = nil

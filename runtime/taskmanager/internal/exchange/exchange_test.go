@@ -25,13 +25,15 @@ func connectedPair() (a, b *Exchange) {
 // transfer delivers the frames in flight and returns the bytes recorded before a barrier.
 func transfer(t *testing.T, from, to *Exchange) (recorded int) {
 	t.Helper()
-	for _, b := range from.out[to.id].inbox.Take(nil) {
-		frame, ok, err := to.Receive(b)
+	for _, b := range from.channels[to.id].inbox.Take(nil) {
+		frame, ok, err := to.Parse(b)
 		if !ok {
 			t.Fatalf("frame dropped, error %v", err)
 		}
 		if frame.Kind == wire.FrameBarrier {
 			recorded += queueBytes(to.StopRecording(from.id))
+		} else if err := to.Receive(&frame, b); err != nil {
+			t.Fatal(err)
 		}
 	}
 	return recorded
@@ -40,7 +42,7 @@ func transfer(t *testing.T, from, to *Exchange) (recorded int) {
 func TestEveryMessageIsInExactlyOneSnapshot(t *testing.T) {
 	a, b := connectedPair()
 	m, sent := functions.Message{Key: []byte("key"), Value: make([]byte, 100)}, 0
-	for ; sent < 2*Window(); sent += m.Size() {
+	for ; sent < 2*fullWindow(); sent += m.Size() {
 		a.Send(1, &m)
 	}
 	a.Flush()
@@ -65,7 +67,7 @@ func TestEveryMessageIsInExactlyOneSnapshot(t *testing.T) {
 func TestFramesOfAnotherAttemptAreDropped(t *testing.T) {
 	_, b := connectedPair()
 	frame := functions.AppendMessage(wire.AppendFrame(nil, wire.FrameData, 0, 1, 2), &functions.Message{Key: []byte("key")})
-	if _, ok, err := b.Receive(frame); ok || err != nil || b.queue.Bytes() > 0 {
+	if _, ok, err := b.Parse(frame); ok || err != nil || b.queue.Bytes() > 0 {
 		t.Errorf("accepted: %v, error %v, %d bytes queued", ok, err, b.queue.Bytes())
 	}
 }
@@ -109,8 +111,8 @@ func TestPeersGetNoCreditWhileParkedMessagesRunBack(t *testing.T) {
 			x.queue.Park(&message, 1000)
 		}
 	}
-	x.in[0].owed = Window()
-	if x.grant(0); x.in[0].owed == 0 || x.queue.Released() == 0 {
+	x.channels[0].owed = fullWindow()
+	if x.grant(x.channels[0]); x.channels[0].owed == 0 || x.queue.Released() == 0 {
 		t.Errorf("credit was given with %d bytes parked and %d on their way back", x.queue.ParkedBytes(), x.queue.Released())
 	}
 }

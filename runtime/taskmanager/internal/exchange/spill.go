@@ -4,12 +4,10 @@ import (
 	"fmt"
 
 	"github.com/weir-run/weir/functions"
-	"github.com/weir-run/weir/internal/buffers"
-	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/queue"
 )
 
-// A channel collects at least 1/tailShare of its memory before it writes another segment. Otherwise
+// A channel collects up to 1/tailShare of its memory before it writes another segment. Otherwise
 // each blocked channel would write a tiny file on every turn.
 const tailShare = 4
 
@@ -18,8 +16,8 @@ func (x *Exchange) SpilledBytes() int { return x.spilled }
 
 // LastSpilled returns the target function of a recently spilled message, if there is one.
 func (x *Exchange) LastSpilled() (function uint16, ok bool) {
-	for i := range x.out {
-		if function, ok = x.out[i].over.LastTarget(); ok {
+	for _, out := range x.blocked {
+		if function, ok = out.over.LastTarget(); ok {
 			break
 		}
 	}
@@ -30,10 +28,12 @@ func (x *Exchange) LastSpilled() (function uint16, ok bool) {
 // whether any came back.
 func (x *Exchange) Spill() (progress bool) {
 	over := x.overMemory()
-	for to := range x.out {
-		if over || x.out[to].over != nil {
-			x.spill(to)
-			progress = x.refill(to) || progress
+	for i := 0; i < len(x.blocked) && (over || x.spilling > 0); {
+		out := x.blocked[i]
+		x.spill(out)
+		progress = x.refill(out) || progress
+		if out.blocked { // otherwise it has left the list
+			i++
 		}
 	}
 	return progress
@@ -41,25 +41,32 @@ func (x *Exchange) Spill() (progress bool) {
 
 func (x *Exchange) overMemory() bool { return x.queued-x.spilled > x.store.Limits().Memory }
 
-func (x *Exchange) spill(to int) {
-	out, limits := &x.out[to], x.store.Limits()
+// channelMemory returns the output that a spilling channel keeps in memory. The blocked channels
+// share half of the task's limit.
+func (x *Exchange) channelMemory() int {
+	limits := x.store.Limits()
+	return min(limits.Channel, max(limits.Memory/2/len(x.blocked), frameBytes))
+}
+
+func (x *Exchange) spill(out *channel) {
+	limits := x.store.Limits()
 	switch {
 	case out.over == nil:
 		if x.overMemory() {
-			x.shedQueue(out, to)
+			x.shedQueue(out)
 		}
-	case out.over.TailBytes() >= limits.Segment, x.overMemory() && out.over.TailBytes() > limits.Channel/tailShare:
-		x.spilled += x.store.Flush(out.over, to)
+	case out.over.TailBytes() >= limits.Segment, x.overMemory() && out.over.TailBytes() > min(limits.Channel/tailShare, 2*x.channelMemory()):
+		x.spilled += x.store.Flush(out.over, out.task)
 	}
 }
 
 // refill moves spilled output back to a channel's queue, and reports whether it took a segment.
-func (x *Exchange) refill(to int) (progress bool) {
-	out := &x.out[to]
-	for out.over != nil && queueBytes(out.queue) < x.store.Limits().Channel {
+func (x *Exchange) refill(out *channel) (progress bool) {
+	for out.over != nil && queueBytes(out.queue) < x.channelMemory() {
 		if tail, drained := out.over.Drained(); drained {
 			out.over = nil
-			x.requeue(out, to, tail)
+			x.spilling--
+			x.requeue(out, tail)
 			break
 		}
 		runs, size, ok := x.store.Take(out.over)
@@ -69,7 +76,7 @@ func (x *Exchange) refill(to int) (progress bool) {
 		progress = true
 		x.queued += queueBytes(runs) - size
 		x.spilled -= size
-		x.requeue(out, to, runs)
+		x.requeue(out, runs)
 	}
 	return progress
 }
@@ -81,10 +88,11 @@ func queueBytes(frames [][]byte) (sum int) {
 	return sum
 }
 
-// shedQueue spills a channel's newer frames, without their headers.
-func (x *Exchange) shedQueue(out *outbound, to int) {
+// shedQueue spills a channel's newer frames, without their headers. Demanded frames stay, because
+// their loan is repaid only if they arrive unchanged.
+func (x *Exchange) shedQueue(out *channel) {
 	at, kept := 0, 0
-	for at < len(out.queue) && kept < x.store.Limits().Channel {
+	for at < len(out.queue) && (kept < x.channelMemory() || at < out.demanded) {
 		kept += len(out.queue[at])
 		at++
 	}
@@ -92,17 +100,18 @@ func (x *Exchange) shedQueue(out *outbound, to int) {
 		return
 	}
 	out.over = &queue.Overflow{}
+	x.spilling++
 	for _, frame := range out.queue[at:] {
-		out.over.Append(frame[wire.FrameHeader:])
-		x.queued -= wire.FrameHeader
+		out.over.Append(frame[x.header:])
+		x.queued -= x.header
 	}
 	clear(out.queue[at:])
 	out.queue = out.queue[:at]
-	x.spilled += x.store.Flush(out.over, to)
+	x.spilled += x.store.Flush(out.over, out.task)
 }
 
 // requeue splits runs into frames and appends them to the channel's queue.
-func (x *Exchange) requeue(out *outbound, to int, runs [][]byte) {
+func (x *Exchange) requeue(out *channel, runs [][]byte) {
 	var m functions.Message
 	for _, run := range runs {
 		x.queued -= len(run)
@@ -115,9 +124,9 @@ func (x *Exchange) requeue(out *outbound, to int, runs [][]byte) {
 				}
 				end += n
 			}
-			frame := wire.AppendFrame(buffers.Take(wire.FrameHeader+end), wire.FrameData, uint16(x.id), uint16(to), x.attempt)
+			frame := x.newFrame(out, x.header+end)
 			out.queue = append(out.queue, append(frame, run[:end]...))
-			x.queued += wire.FrameHeader + end
+			x.queued += x.header + end
 			run = run[end:]
 		}
 	}
