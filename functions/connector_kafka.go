@@ -208,7 +208,14 @@ func (p *parsing) kafkaEgress(o *object) {
 	fallback(&properties.compression, defaultCompression)
 	semantic := o.field("deliverySemantic").doc("The delivery guarantee.").object()
 	kind := semantic.field("type").
-		doc("`none` means at-least-once, with a warning. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce), "none")
+		doc("`none` means at-least-once, with a warning. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce), "none")
+	short := o.field("delivery").doc("Short for `deliverySemantic.type`.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce))
+	if text := short.text(""); text != "" {
+		if kind.text(text) != text {
+			short.problem("keep one of the two", "delivery and deliverySemantic.type differ")
+		}
+		kind = short
+	}
 	out.Delivery = Delivery(kind.text(""))
 	if out.Delivery == "none" {
 		out.Delivery = AtLeastOnce
@@ -270,7 +277,7 @@ func checkKafkaEgress(f *findings, path string, c Connector) {
 	out, before := c.Egress, len(f.problems)
 	checkID(f, path+".id", "egress", out.ID)
 	checkCluster(f, path+".cluster", &out.Cluster)
-	oneOf(f, path+".delivery", string(out.Delivery), string(ExactlyOnce), string(AtLeastOnce))
+	oneOf(f, path+".delivery", string(out.Delivery), string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce))
 	if !out.AnyTopic || len(f.problems) == before { // the default topic comes from the id
 		checkTopic(f, path+".topic", out.Topic)
 	}

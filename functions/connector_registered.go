@@ -42,7 +42,7 @@ func (k *ConnectorKind) readFields(p *parsing, o *object) {
 		p.addIngress(o, in)
 		return
 	}
-	delivery := o.field("delivery").doc("The guarantee. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce))
+	delivery := o.field("delivery").doc("The guarantee. Default: the job's `delivery`.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce))
 	out := Egress{ID: s.ID, Cluster: Cluster{Settings: s}, Delivery: Delivery(delivery.text(""))}
 	if o.done(); out.Connector().Validate() == nil {
 		out.Cluster.Address = k.Destination(s)
@@ -59,7 +59,7 @@ func (k *ConnectorKind) checkFields(f *findings, path string, c Connector) {
 		fits = fits && in.File == nil && in.Redis == nil && len(in.Topics) == 1 && k.Bounded == (in.Bounded != nil)
 	} else if valid {
 		checkID(f, path+".id", "egress", c.ID)
-		oneOf(f, path+".delivery", string(c.Egress.Delivery), string(ExactlyOnce), string(AtLeastOnce))
+		oneOf(f, path+".delivery", string(c.Egress.Delivery), string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce))
 		want := Egress{ID: c.ID, Cluster: Cluster{Address: k.Destination(c.Settings), Settings: c.Settings}, Delivery: c.Egress.Delivery}
 		want.fillTopics()
 		fits = fits && reflect.DeepEqual(&want, c.Egress)

@@ -11,6 +11,7 @@ type Delivery string
 const (
 	ExactlyOnce Delivery = "exactly-once"
 	AtLeastOnce Delivery = "at-least-once"
+	AtMostOnce  Delivery = "at-most-once"
 )
 
 // Job is what a user deploys: module.yaml parsed and checked, or made from the description of a lone module.
@@ -80,6 +81,9 @@ type Checkpoints struct {
 	Retain   int           `json:"retain"`   // manifests kept; 3
 	// RetainFor keeps those that are younger too, up to MaxRetain of them. 0: none.
 	RetainFor time.Duration `json:"retainFor,omitempty"`
+	// AlignedTimeout is how long a checkpoint waits for messages in flight to be processed before it
+	// stores them instead. If it is 0, checkpoints are unaligned.
+	AlignedTimeout time.Duration `json:"alignedTimeout,omitempty"`
 }
 
 // Restart is the restart strategy (Flink's names): "exponential-delay" (default), "fixed-delay", "failure-rate", "none".

@@ -94,7 +94,7 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"bad topic name":        {"topic: clicks", "topic: a/b", `14:20: topic "a/b": character '/' is not allowed; use letters, digits, '.', '_' and '-'`},
 		"bad address":           {"address: broker:9092\n", "address: broker\n", "11:12: address \"broker\" is not host:port\n  use a comma-separated list of host:port"},
 		"no address":            {"  address: broker:9092\n", "", "10:3: address is missing\n  use a comma-separated list of host:port"},
-		"bad delivery":          {"delivery: exactly-once}", "delivery: once}", "3:83: delivery \"once\" is not known\n  known: at-least-once, exactly-once"},
+		"bad delivery":          {"delivery: exactly-once}", "delivery: once}", "3:83: delivery \"once\" is not known\n  known: at-least-once, at-most-once, exactly-once"},
 		"bad semantic":          {"{type: exactly-once}", "{type: exactly_once}", "17:65: delivery \"exactly_once\" is not known\n  did you mean \"exactly-once\"?"},
 		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  use one of memory, disk, redis"},
 		"interval too short":    {"interval: auto", "interval: 1ms", "3:66: checkpoints.interval 1ms is not between 10ms and 1h0m0s\n  use auto, or a fixed interval in that range"},

@@ -49,7 +49,7 @@ func (p *parsing) parseJobSpec(o *object) {
 	j.KeyGroups = o.field("keyGroups").integer(DefaultKeyGroups)
 	j.KafkaPrefix = o.field("kafkaPrefix").text("")
 	j.Delivery = Delivery(o.field("delivery").
-		doc("The default for egresses.", string(ExactlyOnce), string(AtLeastOnce)).text(string(ExactlyOnce)))
+		doc("The default for egresses.", string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce)).text(string(ExactlyOnce)))
 	j.Checkpoints = p.checkpoints(o.field("checkpoints").object())
 	state := o.field("state").object()
 	j.State.Backend = state.field("backend").doc("Where state is kept. Default: `memory`.", stateBackends...).text("")
@@ -73,6 +73,7 @@ func (p *parsing) checkpoints(o *object) Checkpoints {
 	if c.Interval > answerLimit {
 		p.warn(interval, "HTTP calls wait for a checkpoint for %v at most; with an interval of %v they may time out with 504", answerLimit, c.Interval)
 	}
+	c.AlignedTimeout = p.alignedTimeout(o)
 	o.done()
 	return c
 }

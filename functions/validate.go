@@ -106,6 +106,7 @@ func (j *Job) checkSettings(f *findings) {
 		f.add("checkpoints.interval", "use auto, or a fixed interval in that range", "checkpoints.interval %v is not between %v and %v",
 			c.Interval, minInterval, maxInterval)
 	}
+	j.Checkpoints.checkAlignment(f)
 	within(f, "checkpoints.retain", int64(j.Checkpoints.Retain), 1, MaxRetain)
 	if d := j.Checkpoints.RetainFor; d < 0 {
 		f.add("checkpoints.retainFor", "omit it to retain checkpoints by count only", "checkpoints.retainFor %v is below 0", d)
@@ -114,7 +115,7 @@ func (j *Job) checkSettings(f *findings) {
 	if kind := j.State.Kind(); !slices.Contains(stateBackends, kind) {
 		f.add("state.backend", "use one of "+strings.Join(stateBackends, ", "), "state.backend %q is not known", kind)
 	}
-	oneOf(f, "delivery", string(j.Delivery), string(ExactlyOnce), string(AtLeastOnce))
+	oneOf(f, "delivery", string(j.Delivery), string(ExactlyOnce), string(AtLeastOnce), string(AtMostOnce))
 }
 
 func (j *Job) checkRestart(f *findings) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,7 @@ func checkpointsCommand(s *shell) *cobra.Command {
 	return parentCommand("checkpoints", "Inspect the checkpoints of a job",
 		"A job recovers from its latest checkpoint. You can inspect, verify and compare retained checkpoints.",
 		"  weir checkpoints list ad-billing",
-		checkpointsListCommand(s), checkpointsDescribeCommand(s), checkpointsVerifyCommand(s), checkpointsDiffCommand(s))
+		checkpointsListCommand(s), checkpointsHistoryCommand(s), checkpointsDescribeCommand(s), checkpointsVerifyCommand(s), checkpointsDiffCommand(s))
 }
 
 func checkpointsListCommand(s *shell) *cobra.Command {
@@ -33,10 +34,15 @@ func checkpointsListCommand(s *shell) *cobra.Command {
 				return err
 			}
 			return s.show(kept, func(t *table) {
-				t.row("CHECKPOINT", "TIME", "VER", "ATTEMPT", "TERM", "KIND", "FILES", "SIZE", "UNPUBLISHED")
+				header := []any{"CHECKPOINT", "TIME", "VER", "ATTEMPT", "TERM", "KIND", "FILES", "SIZE", "UNPUBLISHED"}
+				if slices.ContainsFunc(kept, triedAlignment) {
+					header = append(header, "ALIGNMENT", "IN FLIGHT")
+				}
+				t.row(header...)
 				for i := range kept {
 					c := &kept[i]
-					t.row(count(c.Number), clock(c.Time), c.Version, c.Attempt, c.Term, checkpointKind(c), c.Files, size(c.Bytes), c.Pending)
+					cells := []any{count(c.Number), clock(c.Time), c.Version, c.Attempt, c.Term, checkpointKind(c), c.Files, size(c.Bytes), c.Pending}
+					t.row(append(cells, alignmentCells(c.Alignment)...)[:len(header)]...)
 				}
 			})
 		}),
@@ -89,6 +95,9 @@ func checkpointRows(t *table, d *jobmanager.CheckpointDetail) {
 	t.row("checkpoint", fmt.Sprintf("%s, %s, at %s", count(d.Number), checkpointKind(&d.CheckpointView), clock(d.Time)))
 	t.row("job", fmt.Sprintf("version %d, %s, %s", d.Version, plural(d.Parallelism, "task"), plural(d.KeyGroups, "key group")))
 	t.row("written by", fmt.Sprintf("attempt %d, term %d", d.Attempt, d.Term))
+	if triedAlignment(d.CheckpointView) {
+		t.row("alignment", fmt.Sprintf("%s, %s in flight", alignmentCells(d.Alignment)...))
+	}
 	for _, p := range d.Positions {
 		t.row("position", fmt.Sprintf("%s: %s[%d]@%d", p.Ingress, p.Topic, p.Partition, p.Offset))
 	}

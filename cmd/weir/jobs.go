@@ -135,6 +135,9 @@ func jobRows(t *table, d *jobDescription) {
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), lagOf(&d.JobView), count(d.DeadLetters)))
 	describeTotals(d.Totals, func(label, text string) { t.row(label, text) })
+	if d.Dropped > 0 {
+		t.row("dropped", count(d.Dropped)+" at-most-once records without an acknowledgement")
+	}
 	eventTimeRows(t, d.EventTime)
 	for _, next := range d.Schedules {
 		t.row("schedule", fmt.Sprintf("%s: next run at %s, for %s/%s", next.ID, clock(next.Next), next.Function, recordtext.FormatKey(next.Key)))

@@ -55,6 +55,8 @@ const (
 	TornManifestTaken
 	LaneChangedWhileOwing
 	WarmUpSkipsAnEpoch
+	AtMostOnceBeforeCommit
+	AlignmentOutlastsBarrier
 	WatermarkIgnoresChannels
 	WatermarkIgnoresTimers
 	// Bugs that need the parcel workload.
@@ -101,6 +103,7 @@ var Names = []string{
 	"a task takes a key group of the next", "the last delta is not restored", "a version is not compared with those before",
 	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"output changes its lane while one owes some", "state that was read ahead skips an epoch",
+	"at-most-once output is sent before the commit", "input stays paused after an aligned checkpoint",
 	"the watermark ignores messages in flight", "the watermark ignores upstream timers",
 	"a service is called before the commit",
 	"a finished call stays in the state",

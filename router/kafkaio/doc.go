@@ -9,6 +9,7 @@
 //     marker are one transaction, and after any unclear outcome the lane reads the marker before it
 //     writes again. EgressConfig.DeadLettersOnly describes the one exception.
 //   - Send writes each record at least once, in order within a partition, or reports an error.
+//   - SendOnce writes each record at most once, in the same order, and counts those that it drops.
 //
 // # Reading and writing
 //

@@ -88,6 +88,7 @@ type Egress struct {
 	markerEnds atomic.Pointer[markerEnds]
 
 	sender       output
+	once         *sender
 	requests     requestSizer
 	refusalGrace time.Duration
 	delays       delays
@@ -110,6 +111,8 @@ func OpenEgress(cfg EgressConfig) (*Egress, error) {
 		cfg: cfg, declared: map[string]EgressTopic{}, compressors: map[string]kgo.Compressor{}, watch: kconn.NewMonitor(cfg.Log),
 		looking: make(chan struct{}, 1), extra: map[string]bool{}, refusalGrace: defaultRefusalGrace,
 	}
+	e.once = newSender(e)
+	e.once.once = true
 	if e.sender = newSender(e); cfg.Library {
 		e.sender = newLibrarySender(e)
 		cfg.Log.Info("records are written by the client library")
@@ -155,6 +158,7 @@ func (e *Egress) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return e.refresh(ctx) })
 	group.Go(func() error { return e.sender.run(ctx) })
+	group.Go(func() error { return e.once.run(ctx) })
 	group.Go(func() error { e.trackMarkerEnds(ctx); return nil })
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("egress %s: %w", e.cfg.Cluster.Address, err)
@@ -165,6 +169,7 @@ func (e *Egress) Run(ctx context.Context) error {
 // Close implements router.Egress.
 func (e *Egress) Close() error {
 	e.sender.close()
+	e.once.close()
 	e.cl.Close()
 	return nil
 }

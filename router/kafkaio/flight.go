@@ -133,6 +133,7 @@ func (s *sender) plan(now time.Time) plan {
 	s.linger(now)
 	left := s.ready[:0]
 	for _, part := range s.ready {
+		s.expire(part, now)
 		leader := part.leader()
 		switch {
 		case len(part.queue) == 0:
@@ -296,7 +297,7 @@ func (s *sender) lost(looked bool) string {
 // giveUp fails what waits for a topic, or for partitions that it does not have.
 func (s *sender) giveUp(t *sendTopic, err error) {
 	for _, w := range t.parked {
-		s.refuse(w.out, w.index, t.name, err)
+		s.refuse(w.out, w.index, 1, t.name, err)
 	}
 	t.parked = nil
 	for _, p := range t.parts {

@@ -1,6 +1,8 @@
 package kafkaio
 
 import (
+	"time"
+
 	"github.com/weir-run/weir/router/kafkaio/internal/recordbatch"
 )
 
@@ -9,6 +11,9 @@ type parcel struct {
 	recordbatch.Builder
 	shares []share
 	tried  bool // was in a request: nothing is appended any more, as the broker may hold it
+
+	unsure   bool      // an attempt failed in a way that may have written the batch
+	firstTry time.Time // of such attempts; kept only for SendOnce
 }
 
 // share is the run of records of one Send in a parcel, up to the next share.
@@ -33,7 +38,7 @@ func (s *sender) give(b *parcel) {
 		return
 	}
 	clear(b.shares)
-	b.shares, b.tried = b.shares[:0], false
+	b.shares, b.tried, b.unsure = b.shares[:0], false, false
 	s.pool.Put(b)
 }
 

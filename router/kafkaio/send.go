@@ -28,6 +28,7 @@ type sender struct {
 	e    *Egress
 	wake chan struct{} // capacity 1: there may be something for run to do
 	pool sync.Pool     // *parcel
+	once bool          // it serves SendOnce
 
 	mu        sync.Mutex           // guards what follows, and all that topics and partitions hold
 	who       recordbatch.Producer // of partitions that begin; nobody has to be asked for
@@ -85,6 +86,9 @@ type outgoing struct {
 	open int // records that are not acknowledged
 	over bool
 	err  error
+
+	dropped int   // records of a SendOnce that were given up
+	cause   error // of the last of them
 }
 
 func newSender(e *Egress) *sender {
@@ -109,9 +113,13 @@ func (s *sender) end(out *outgoing, err error) {
 	}
 }
 
-// refuse ends a Send with the error of one of its records.
-func (s *sender) refuse(out *outgoing, index int32, topic string, err error) {
+// refuse gives up a number of records. That ends a Send, with an error that names the one at index.
+func (s *sender) refuse(out *outgoing, index, records int32, topic string, err error) {
 	if out.over {
+		return
+	}
+	if s.once {
+		s.abandon(out, int(records), topic, err)
 		return
 	}
 	err = fmt.Errorf("send record %d to %s: %w", index, topic, err)
@@ -122,7 +130,10 @@ func (s *sender) refuse(out *outgoing, index int32, topic string, err error) {
 }
 
 func (s *sender) accept(encoded []byte, done func(error)) {
-	out := &outgoing{done: done, open: 1} // the one is for what is still to be read of encoded
+	s.submit(encoded, &outgoing{done: done, open: 1}) // the one is for what is still to be read of encoded
+}
+
+func (s *sender) submit(encoded []byte, out *outgoing) {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.closed {
@@ -209,7 +220,7 @@ func (s *sender) refresh(t *sendTopic) {
 // append puts a record into the batch of its partition. size is that of its encoding.
 func (s *sender) append(t *sendTopic, r *router.EgressRecord, size int, index int32, out *outgoing) {
 	if size > kconn.MaxRequestBytes && size > t.maxBytes {
-		s.refuse(out, index, t.name, fmt.Errorf("%w: the limit is %d bytes and the record has %d", router.ErrTooLarge, t.maxBytes, size))
+		s.refuse(out, index, 1, t.name, fmt.Errorf("%w: the limit is %d bytes and the record has %d", router.ErrTooLarge, t.maxBytes, size))
 		return
 	}
 	p := t.part(r, size)
@@ -274,7 +285,7 @@ func (s *sender) enqueue(p *sendPart) {
 // drop fails every record that waits for a partition, the batch under way included.
 func (s *sender) drop(p *sendPart, err error) {
 	for _, b := range p.queue {
-		b.eachShare(func(out *outgoing, from, _ int32) { s.refuse(out, b.Index[from], p.topic.name, err) })
+		b.eachShare(func(out *outgoing, from, to int32) { s.refuse(out, b.Index[from], to-from, p.topic.name, err) })
 	}
 	p.queue = nil
 	s.forsake(p)

@@ -53,6 +53,7 @@ func (s *sender) settle(f *flight, req *kmsg.ProduceRequest, resp *kmsg.ProduceR
 				err = errSilent
 			}
 			c.b.Detach()
+			c.b.unsure = c.b.unsure || !neverSent(err)
 			s.delay(c.part, err)
 		}
 		s.enqueue(c.part)
@@ -84,7 +85,11 @@ func (s *sender) judge(c *cargo, rp *kmsg.ProduceResponseTopicPartition) {
 	} else {
 		p.unknown = 0
 	}
+	unwritten := disowned(err) || tooLarge(err)
+	renumbered := unwritten || s.e.cfg.Embedded && errors.Is(err, kerr.UnknownServerError)
+	c.b.unsure = c.b.unsure || !unwritten
 	switch {
+	case renumbered && s.abandonUnsure(p): // the retry would have another epoch or sequence
 	case disowned(err):
 		s.renounce(p)
 		s.delay(p, err)
@@ -172,7 +177,7 @@ func (s *sender) reject(c *cargo, rp *kmsg.ProduceResponseTopicPartition, err er
 		if named >= from && named < to {
 			at = named
 		}
-		s.refuse(out, c.b.Index[at], p.topic.name, err)
+		s.refuse(out, c.b.Index[at], to-from, p.topic.name, err)
 	})
 	s.forsake(p)
 	p.pop()

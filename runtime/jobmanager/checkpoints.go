@@ -56,6 +56,7 @@ func (m *Manager) Checkpoint(ctx context.Context, name string, number uint64) (C
 		CheckpointView: api.NewCheckpointView(c), KeyGroups: c.KeyGroups, Parallelism: c.Parallelism,
 		Positions: []PositionView{}, Contents: []FileView{}, Outboxes: []OutboxView{},
 	}
+	detail.Alignment = h.Metrics.Alignment(number)
 	seen := map[string]bool{}
 	for _, part := range []struct {
 		kind string
@@ -109,7 +110,7 @@ func (m *Manager) DiffCheckpoints(ctx context.Context, name string, from, to uin
 
 // Checkpoints lists the manifests that are kept, the oldest first.
 func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointView, error) {
-	_, info, err := m.jobs.Inspect(ctx, name)
+	h, info, err := m.jobs.Inspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +124,9 @@ func (m *Manager) Checkpoints(ctx context.Context, name string) ([]CheckpointVie
 		if err != nil {
 			continue // swept since it was listed
 		}
-		views = append(views, api.NewCheckpointView(c))
+		view := api.NewCheckpointView(c)
+		view.Alignment = h.Metrics.Alignment(number)
+		views = append(views, view)
 	}
 	return views, nil
 }

@@ -144,6 +144,7 @@ type (
 	KeyHeat           = observe.KeyHeat
 	GroupHeat         = observe.GroupHeat
 	HotKey            = observe.HotKey
+	AlignmentView     = api.AlignmentView
 	CheckpointStats   = metrics.CheckpointStats
 	CheckpointTiming  = metrics.CheckpointTiming
 	CheckpointFailure = metrics.CheckpointFailure

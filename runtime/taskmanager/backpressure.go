@@ -32,9 +32,10 @@ func (t *task) hasRoom() bool {
 }
 
 // takesMessages reports whether queued messages, parked messages and output are all below their
-// limits. It ignores the quota, because delayed messages are already in the job and may free state.
+// limits, and no checkpoint is aligning. It ignores the quota, because delayed messages are already
+// in the job and may free state.
 func (t *task) takesMessages() bool {
-	return t.queue.Bytes() < queue.IngressLimit && t.queue.ParkedBytes() < queue.ParkedLimit && t.outputHasRoom()
+	return !t.aligning() && t.queue.Bytes() < queue.IngressLimit && t.queue.ParkedBytes() < queue.ParkedLimit && t.outputHasRoom()
 }
 
 // outputHasRoom reports whether the output to other tasks and to Kafka, and the stored dead
@@ -50,7 +51,7 @@ func (t *task) takesLate() bool { return t.timers.Due() <= t.scope.Now-lateMilli
 // through its contents, so it neither starves them nor grows. They have their own allowance of
 // parked bytes, so one failing address cannot block the timers of others.
 func (t *task) roomForLate() bool {
-	return t.queue.Position() >= t.lateAfter && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.exchange.InFlightLimit() && t.outputHasRoom()
+	return !t.aligning() && t.queue.Position() >= t.lateAfter && t.queue.ParkedBytes() < 2*queue.ParkedLimit+t.exchange.InFlightLimit() && t.outputHasRoom()
 }
 
 // blocked reports whether no message may run.

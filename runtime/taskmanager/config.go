@@ -138,7 +138,7 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 			continue
 		}
 		r.TxnTimeout = max(r.TxnTimeout, e.TxnTimeout)
-		r.DeadLettersOnly = r.DeadLettersOnly && e.Delivery == functions.AtLeastOnce
+		r.DeadLettersOnly = r.DeadLettersOnly && (e.Delivery == functions.AtLeastOnce || e.Delivery == functions.AtMostOnce && e.Cluster.Settings == nil)
 		if e.AnyTopic {
 			r.AnyTopic, r.AnyCompression = true, e.Compression
 		}

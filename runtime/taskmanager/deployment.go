@@ -88,7 +88,7 @@ func (m *Manager) halt(h *wire.Halt) {
 		return
 	}
 	dep.halting = true
-	dep.cancel()
+	dep.worker.halt(dep.cancel)
 }
 
 // reap removes the attempts that have ended.

@@ -59,6 +59,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 	w.advanceWatermarks(c.EventTime)
 	w.gateway.setLettersFull(c.LettersFull)
 	w.lanes.Publish(e, c.Number)
+	w.sendOnce(e)
 	for s := range e.All {
 		for i := range s.Output.Replies {
 			s.Output.Replies[i].Answer.Epoch = c.Number
@@ -99,7 +100,7 @@ func (w *worker) published(p *publisher.Publisher, number uint64) {
 // written.
 func (w *worker) reportFinished() {
 	w.gateway.ending.Store(w.epochs.Final) // set before reading unsent, so that the last acknowledgement is not missed
-	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && !w.finished {
+	if w.epochs.Final && w.lanes.Idle() && w.unsent.empty() && w.once.pending.empty() && !w.finished {
 		w.finished = true
 		stats := w.stats()
 		stats.Load = w.load("")

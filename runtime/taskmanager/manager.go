@@ -215,6 +215,8 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		m.pass(c.Attempt, c)
 	case *wire.Prepare:
 		m.pass(c.Attempt, c)
+	case *wire.Align:
+		m.pass(c.Attempt, c)
 	case *wire.Trigger:
 		m.pass(c.Attempt, c)
 	case *wire.Complete:

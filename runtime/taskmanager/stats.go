@@ -36,6 +36,7 @@ func (w *worker) query(q *wire.Query) {
 func (w *worker) stats() *wire.Stats {
 	s := &wire.Stats{P99Millis: w.latency.p99(time.Time{}), Tenant: w.gateway.tenant.Usage(time.Now().UnixMilli())}
 	s.Delays, s.UnsentFor = w.delays(), w.unsent.waited()
+	s.UnsentOnceFor = w.once.pending.waited()
 	s.Tasks, s.DeletedTopics = len(w.gateway.tasks()), w.deletedTopics()
 	for _, t := range w.tasks {
 		s.Services, s.RemoteError = append(s.Services, t.calls.Status()...), max(s.RemoteError, t.executor.Remote.Delay())

@@ -40,6 +40,7 @@ func (w *worker) adopt(ctx context.Context, c *wire.Adopt) error {
 		}
 	}
 	w.term.Store(c.Term)
+	w.cancelAlignment()
 	for _, e := range w.epochs.Live() {
 		switch {
 		case e.Number != 0 && e.Number <= c.Number:

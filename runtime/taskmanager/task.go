@@ -74,7 +74,9 @@ type epochState struct {
 	sealed    *snapshot.Snapshot // waits for the other tasks' barriers
 	requested urgency            // of the checkpoint requested for the open epoch
 	catchUp   catchUp
-	stopped   bool // the final barrier has passed
+	alignment alignment
+	nextRound *alignRound // begins in this turn
+	stopped   bool        // the final barrier has passed
 
 	letterChanges []*letterChange // to apply in the open epoch
 }
@@ -97,6 +99,8 @@ type command struct {
 	reclaim       bool                // release state memory that other tasks need
 	committedRead *wire.Query
 	closeLetters  *letterChange
+	align         *alignRound
+	sentOnce      int // bytes of at-most-once output that have left
 	eventTime     *checkpoint.EventTime
 }
 
@@ -179,6 +183,7 @@ func (t *task) turn() error {
 	if t.stopped {
 		return nil
 	}
+	t.beginRound()
 	if t.ingress.CheckStarts() {
 		t.worker.want(wire.Want{Now: true})
 	}
@@ -213,6 +218,7 @@ func (t *task) turn() error {
 	t.scope.Worked = t.queue.Spill() || t.scope.Worked
 	t.scope.Worked = t.exchange.Spill() || t.scope.Worked
 	t.scope.Stats.Held.Store(int64(t.queue.Bytes() + t.queue.ParkedBytes() + t.exchange.QueuedBytes() + t.output.Bytes() + t.calls.Bytes()))
+	t.finishRound()
 	t.meter.Publish()
 	t.scope.Load.Publish()
 	if !t.scope.Worked { // otherwise the next turn does
@@ -234,6 +240,10 @@ func (t *task) runCommands() {
 			t.countCall(c.message)
 		case c.acked != nil:
 			t.output.Acknowledge(c.acked)
+		case c.sentOnce > 0:
+			t.output.SentOnce(c.sentOnce)
+		case c.align != nil:
+			t.nextRound = c.align
 		case c.upcoming != nil:
 			t.upcoming.Close() // a version that was prepared but never activated
 			t.upcoming = c.upcoming

@@ -38,6 +38,7 @@ type worker struct {
 	gateway   *gateway
 	logs      *logRing
 	unsent    inFlight
+	once      onceOutput
 	wake      chan struct{} // signalled by control, snapshots and events
 	control   *wire.Inbox[wire.Message]
 	snapshots *wire.Inbox[*snapshot.Snapshot]
@@ -81,6 +82,7 @@ func newWorker(m *Manager, d *wire.Deploy) *worker {
 		},
 	}
 	w.term.Store(d.Term)
+	w.once.used = usesAtMostOnce(job)
 	w.lanes = publisher.NewSet(publisher.Config{
 		Tasks: d.Tasks, Began: d.Manifest.Number, ShareBytes: m.config.LittleBytes,
 		Storage: &w.storage, Tracing: m.config.Tracing, Log: w.log,
@@ -154,6 +156,11 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.start(ctx, group)
 	case *wire.Prepare:
 		w.prepare(ctx, group, c)
+	case *wire.Align:
+		w.align(c)
+	case haltWhenSent:
+		w.once.halt = context.CancelFunc(c)
+		w.onceSent()
 	case *wire.Trigger:
 		w.seal(wire.Barrier{Trigger: c.Trigger, Switch: c.Switch, Final: c.Final})
 		if c.Switch != 0 {

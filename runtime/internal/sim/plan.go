@@ -74,6 +74,7 @@ type plan struct {
 	samples  int // rounds of event-time input
 	maxDrift time.Duration
 
+	modes   modesPlan
 	parcels parcelPlan
 
 	storageFaults int // refusals and doubts per thousand operations
@@ -112,6 +113,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == EventTimeGeneration {
 		p.eventTime(rand.New(rand.NewPCG(seed, 0x3b5a)))
+	}
+	if options.Generation == ModesGeneration {
+		p.drawModes(rand.New(rand.NewPCG(seed, 0x3d88)))
 	}
 	if options.Generation == ParcelGeneration {
 		p.drawParcels(rand.New(rand.NewPCG(seed, 0x3c5b)))

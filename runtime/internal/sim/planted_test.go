@@ -70,6 +70,9 @@ func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) 
 		if bug == planted.WatermarkIgnoresChannels || bug == planted.WatermarkIgnoresTimers {
 			options.Generation = sim.EventTimeGeneration
 		}
+		if bug == planted.AtMostOnceBeforeCommit || bug == planted.AlignmentOutlastsBarrier {
+			options.Generation = sim.ModesGeneration
+		}
 		if bug >= planted.CallBeforeCommit {
 			options.Generation = sim.ParcelGeneration
 		}

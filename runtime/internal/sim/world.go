@@ -212,7 +212,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 	egresses := []functions.Egress{egress(workload.Effects), egress(workload.Acks)}
 	if w.plan.copies {
 		egresses = append(egresses, egress(Copies))
-		egresses[2].Delivery = functions.AtLeastOnce
+		egresses[2].Delivery = w.plan.modes.delivery()
 	}
 	topics := []functions.IngressTopic{{Topic: workload.Inputs, Targets: []functions.TypeName{typeName(workload.Source)}}}
 	retry := functions.Retry{Attempts: w.plan.attempts}
@@ -228,7 +228,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 	digest := fmt.Sprintf("proof-%d", version)
 	return w.withParcels(w.withEventTime(&functions.Job{
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: w.plan.keyGroups, Delivery: functions.ExactlyOnce,
-		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval},
+		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval, AlignedTimeout: w.plan.modes.alignedTimeout},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
 		Modules: []functions.Module{{
 			File: digest, Digest: digest, Description: w.module().Description(), DeadLetter: Dead, Retry: retry,

@@ -246,6 +246,8 @@ type (
 		// Unresolved names an ingress whose start or end offsets are missing from File, and could
 		// differ if a recovery resolved them again.
 		Unresolved string `json:"unresolved,omitempty"`
+		// InFlight is the size of the messages in File and Segments. Earlier releases send none.
+		InFlight int64 `json:"inFlight,omitempty"`
 		// Quiet is set only for a job that scales to zero.
 		Quiet *Quiet `json:"quiet,omitempty"`
 		// DeletedTopics is as in Stats.
@@ -353,6 +355,7 @@ var messages = func() map[string]reflect.Type {
 	for _, m := range []Message{Deploy{}, Start{}, Prepare{}, Warm{}, Trigger{}, Complete{}, Abort{}, Fold{}, Adopt{}, Free{}, Halt{}, Share{}, Forget{}, Query{},
 		Deployed{}, Running{}, Adopted{}, Leave{}, Prepared{}, Warmed{}, Failed{}, Waiting{}, Want{}, Acknowledge{}, Published{}, Folded{}, Halted{}, Finished{}, Answer{},
 		Offer{}, Request{}, Grant{}, Refuse{}, Reserve{}, Reserved{}, Hold{}, Release{}, Rebalance{}, Lost{}, Survey{}, Surveyed{},
+		Align{}, Aligned{}, Dropped{},
 		Spares{}, Precompile{}, Follow{}, Followed{},
 		Call{}, Reply{}} {
 		byName[reflect.TypeOf(m).Name()] = reflect.TypeOf(m)

@@ -32,6 +32,8 @@ type Stats struct {
 	// UnsentFor is how long at-least-once output has been waiting for an acknowledgement.
 	UnsentFor time.Duration   `json:"unsentFor,omitempty"`
 	Services  []ServiceStatus `json:"services,omitempty"`
+	// UnsentOnceFor is UnsentFor for at-most-once output.
+	UnsentOnceFor time.Duration `json:"unsentOnceFor,omitempty"`
 	// RemoteError is the error of a remote function endpoint whose last call failed.
 	RemoteError string `json:"remoteError,omitempty"`
 }
@@ -60,6 +62,7 @@ func (s *Stats) Add(t *Stats) {
 	s.Lanes = append(s.Lanes, t.Lanes...)
 	s.Delays = append(s.Delays, t.Delays...)
 	s.DeletedTopics = append(s.DeletedTopics, t.DeletedTopics...)
+	s.UnsentOnceFor = max(s.UnsentOnceFor, t.UnsentOnceFor)
 	s.UnsentFor = max(s.UnsentFor, t.UnsentFor)
 	s.Services, s.RemoteError = append(s.Services, t.Services...), max(s.RemoteError, t.RemoteError)
 }

@@ -74,6 +74,7 @@ func TestLifecycleOnKafka(t *testing.T) {
 		})
 	}
 	run("Shadow", shadow)
+	run("AtMostOnce", func(w *world) { atMostOnce(w, broker) })
 	run("WakeTriggers", wakeTriggers)
 	run("LoadDrivenRescale", loadDrivenRescale)
 }

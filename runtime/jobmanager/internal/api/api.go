@@ -61,6 +61,7 @@ type ProgressView struct {
 	Delays    []string           `json:"delays,omitempty" doc:"What currently slows the job's ingresses and egresses, such as a broker quota."`
 	EventTime *EventTimeView     `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
 	Totals    *checkpoint.Totals `json:"totals,omitempty" doc:"What became of the input in all attempts, as of the last checkpoint."`
+	Dropped   uint64             `json:"dropped,omitempty" doc:"At-most-once records given up without an acknowledgement since the JobManager started. It excludes those lost with a TaskManager."`
 	Problem   *JobProblem        `json:"problem,omitempty" doc:"The job's most serious problem."`
 }
 
@@ -222,6 +223,8 @@ type CheckpointView struct {
 	Files   int       `json:"files" doc:"Number of files with state, offsets and output, excluding small ones stored inside the manifest."`
 	Bytes   int64     `json:"bytes" doc:"Total size of the files in bytes, including those inside the manifest."`
 	Pending int       `json:"pending" doc:"Number of outboxes not known to be published when the checkpoint was written."`
+
+	Alignment AlignmentView `json:"alignment,omitzero" doc:"Present for the last 30 checkpoints that this JobManager committed."`
 }
 
 // NewCheckpointView describes a manifest.

@@ -32,6 +32,7 @@ type Progress struct {
 	UnpublishedFor time.Duration // age of the oldest unpublished outbox
 	UnpublishedTo  []string      // addresses of the clusters with unpublished outboxes
 	UnsentFor      time.Duration // age of unacknowledged at-least-once output
+	UnsentOnceFor  time.Duration // the same for at-most-once output
 	CheckpointFor  time.Duration // age of the checkpoint in progress
 	Unacknowledged []string      // TaskManagers that have not acknowledged that checkpoint
 	Failures       int           // consecutive failed checkpoints
@@ -61,6 +62,8 @@ func (p *Progress) Diagnose() (code, reason string) {
 	case p.UnpublishedFor >= StallAfter:
 		return "output", fmt.Sprintf("committed output has not been published to %s for %v%s",
 			strings.Join(p.UnpublishedTo, ", "), p.UnpublishedFor.Round(time.Second), delays)
+	case p.UnsentOnceFor >= StallAfter:
+		return "output", fmt.Sprintf("at-most-once output has not been acknowledged for %v%s", p.UnsentOnceFor.Round(time.Second), delays)
 	case p.UnsentFor >= StallAfter:
 		return "output", fmt.Sprintf("at-least-once output has not been acknowledged for %v%s", p.UnsentFor.Round(time.Second), delays)
 	case p.CheckpointFor >= StallAfter:

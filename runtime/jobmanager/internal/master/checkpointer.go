@@ -28,6 +28,7 @@ type checkpointer struct {
 	compactor   manifests.Compactor
 	sweeper     manifests.Sweeper
 	starts      startGate
+	aligner     aligner
 
 	committed time.Time // of the last epoch
 	epochTook []time.Duration
@@ -57,7 +58,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.trace.Manifest(ctx, c.env.Tracing, started)
 	c.trace.End(m.Number, "")
 	c.measure(e)
-	c.handle.Metrics.Committed(ctx, m, e, started, c.committed)
+	c.handle.Metrics.Committed(ctx, m, e, c.aligner.Result, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
 	unresolved := ""
 	for _, ack := range e.Acks {

@@ -174,6 +174,7 @@ func (j *master) requestSlots() {
 
 // openAttempt starts routing calls to the tasks and coordinating their checkpoints.
 func (j *master) openAttempt() {
+	j.epochs.aligner = aligner{}
 	j.status.waitingFor, j.tasks.since = "", time.Now()
 	j.handle.latest.Store(j.store.manifest)
 	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})

@@ -22,6 +22,10 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Acknowledge:
 		j.events.topicsDeleted(m.DeletedTopics)
 		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})
+	case *wire.Aligned:
+		j.align(ctx, j.epochs.aligner.Report(time.Now(), from, m))
+	case *wire.Dropped:
+		j.dropped(m)
 	case *wire.Published:
 		if j.takeover != nil {
 			j.takeover.publish(m.Lane, m.Number)
@@ -85,11 +89,12 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 	if c.coordinator == nil {
 		return nil
 	}
+	j.stepAlignment(ctx, e)
 	actions := c.coordinator.Step(time.Now(), e)
 	for i := 0; i < len(actions) && c.coordinator != nil; i++ {
 		switch a := actions[i].(type) {
 		case coordinator.Trigger:
-			c.trigger(ctx, a)
+			j.beginCheckpoint(ctx, a)
 			j.alarm.wakeBy(time.Now().Add(coordinator.EpochTimeout))
 		case coordinator.Commit:
 			more, err := j.commit(ctx, a.Epoch)

@@ -36,6 +36,8 @@ type jobStatus struct {
 	fatal      string // why the job will not be restarted
 	restarts   int
 
+	droppedAt time.Time // of the last event about dropped at-most-once records
+
 	upstreamStuck bool // a job that this one waits for will not finish by itself
 
 	stats   *wire.Stats // as of the previous view, for the rates
@@ -87,7 +89,7 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	}
 	p := s.progress(time.Now(), total)
 	_, view.Stalled = p.Diagnose()
-	view.Delays = p.Delays
+	view.Delays, view.Dropped = p.Delays, s.handle.Metrics.Dropped()
 	s.events.showHistory(&view)
 	view.Problem = s.problem(&view, &health.Sample{Stats: *total, Held: view.Held})
 	return view
@@ -109,6 +111,7 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 		Delays: slices.Compact(slices.Sorted(slices.Values(stats.Delays))), UnsentFor: stats.UnsentFor, LettersFull: s.store.lettersFull(),
 	}
 	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
+	p.UnsentOnceFor = stats.UnsentOnceFor
 	if s.life.Blocked() && !s.upstreamStuck {
 		p.WaitingFor = ""
 	}
@@ -121,8 +124,8 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 	if _, since, ok := c.OldestUnpublished(); ok {
 		p.UnpublishedFor, p.UnpublishedTo = now.Sub(since), s.unpublishedTo()
 	}
-	if c.Open() != nil {
-		p.CheckpointFor, p.Unacknowledged = now.Sub(c.Open().Started), c.Unacknowledged()
+	if a := &s.epochs.aligner; c.Open() != nil && !a.Waiting() { // alignment has its own timeout
+		p.CheckpointFor, p.Unacknowledged = now.Sub(c.Open().Started)-a.Result.Took, c.Unacknowledged()
 	}
 	return p
 }

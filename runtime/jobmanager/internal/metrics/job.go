@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -13,19 +14,22 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/alignment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/coordinator"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// recentCheckpoints is the number of timings that a job keeps, at 80 bytes each.
+// recentCheckpoints is the number of timings that a job keeps, at 112 bytes each.
 const recentCheckpoints = 30
 
 // CheckpointStats describes a job's checkpoints since the JobManager started.
 type CheckpointStats struct {
 	Completed   int                `json:"completed"`
 	Failed      int                `json:"failed"`
+	Aligned     int                `json:"aligned" doc:"Completed checkpoints that were aligned."`
+	Fallbacks   int                `json:"fallbacks" doc:"Completed checkpoints whose alignment timed out."`
 	Recent      []CheckpointTiming `json:"recent" doc:"The last 30 checkpoints, oldest first."`
 	Slowest     *CheckpointTiming  `json:"slowest,omitempty" doc:"The slowest checkpoint. It is replaced after an hour."`
 	LastFailure *CheckpointFailure `json:"lastFailure,omitempty"`
@@ -39,8 +43,10 @@ type CheckpointTiming struct {
 	SealMillis     float64   `json:"sealMillis" doc:"Longest pause of a task."`
 	WriteMillis    float64   `json:"writeMillis" doc:"Longest write of a TaskManager's snapshot."`
 	ManifestMillis float64   `json:"manifestMillis" doc:"Write of the manifest, which is the commit."`
-	TotalMillis    float64   `json:"totalMillis" doc:"From trigger to commit, including the wait for barriers."`
+	TotalMillis    float64   `json:"totalMillis" doc:"From trigger to commit, including the alignment and the wait for barriers."`
 	PublishMillis  float64   `json:"publishMillis,omitempty" doc:"From commit to the end of the slowest Kafka transaction so far. Absent if none has ended."`
+
+	Alignment api.AlignmentView `json:"alignment"`
 }
 
 // CheckpointFailure describes an aborted checkpoint.
@@ -54,6 +60,7 @@ type CheckpointFailure struct {
 type Job struct {
 	name        string
 	instruments *Instruments
+	dropped     atomic.Uint64
 
 	mu             sync.Mutex // guards the fields below
 	standing       Gauges
@@ -89,7 +96,7 @@ func (c *Job) recordPhase(ctx context.Context, phase string, millis float64) {
 func inMillis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // Committed records an epoch whose manifest write began at started.
-func (c *Job) Committed(ctx context.Context, m *checkpoint.Manifest, e *coordinator.Epoch, started, now time.Time) {
+func (c *Job) Committed(ctx context.Context, m *checkpoint.Manifest, e *coordinator.Epoch, aligned alignment.Result, started, now time.Time) {
 	t := CheckpointTiming{Number: m.Number, Time: now, ManifestMillis: inMillis(now.Sub(started)), TotalMillis: inMillis(now.Sub(e.Started))}
 	for _, ack := range e.Acks {
 		t.SealMillis, t.WriteMillis = max(t.SealMillis, inMillis(ack.Seal)), max(t.WriteMillis, inMillis(ack.Write))
@@ -107,6 +114,7 @@ func (c *Job) Committed(ctx context.Context, m *checkpoint.Manifest, e *coordina
 		c.size, c.fullSize = t.Bytes, api.NewCheckpointView(m).Bytes
 	}
 	s := &c.stats
+	t.Alignment = s.countAlignment(e, aligned)
 	if s.Completed++; len(s.Recent) == recentCheckpoints {
 		s.Recent = slices.Delete(s.Recent, 0, 1)
 	}

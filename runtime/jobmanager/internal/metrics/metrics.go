@@ -29,6 +29,11 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.job.numLateRecordsDropped", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Messages that are in no result because their windows had expired.", Known: "Flink's numLateRecordsDropped"},
 		{Name: "weir.job.records", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Ingress), string(telemetry.Outcome)), Help: "Committed records of an ingress in all attempts: delivered, filtered, skipped or dead-lettered."},
 		{Name: "weir.job.numOutlierTimestamps", Kind: telemetry.Counter, Attributes: job, Help: "Timestamps that the watermark ignored because they were too far ahead."},
+		{Name: "weir.job.numRecordsDropped", Kind: telemetry.Counter, Attributes: job, Help: "At-most-once records given up without an acknowledgement. It excludes those lost with a TaskManager."},
+		{Name: "weir.checkpoint.numberOfAlignedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Committed checkpoints that were aligned."},
+		{Name: "weir.checkpoint.numberOfAlignmentFallbacks", Kind: telemetry.Counter, Attributes: job, Help: "Committed checkpoints whose alignment timed out."},
+		{Name: "weir.checkpoint.checkpointAlignmentTime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Alignment time of the last checkpoint.", Known: "Flink's checkpointAlignmentTime, in seconds"},
+		{Name: "weir.checkpoint.lastCheckpointPersistedData", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Size of the in-flight messages in the last checkpoint.", Known: "Flink's lastCheckpointPersistedData"},
 		{Name: "weir.checkpoint.numberOfCompletedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints committed.", Known: "Flink's numberOfCompletedCheckpoints"},
 		{Name: "weir.checkpoint.numberOfFailedCheckpoints", Kind: telemetry.Counter, Attributes: job, Help: "Checkpoints aborted. Their changes are included in the next checkpoint.", Known: "Flink's numberOfFailedCheckpoints"},
 		{Name: "weir.checkpoint.numberOfInProgressCheckpoints", Kind: telemetry.Gauge, Attributes: job, Help: "Checkpoints in progress: 0 or 1.", Known: "Flink's numberOfInProgressCheckpoints"},
@@ -73,6 +78,7 @@ func New(meter metric.Meter, jobs func() []*Job) *Instruments {
 		o.ObserveInt64(i.counts["weir.jobmanager.numStaleMessages"], int64(i.stale.Load()))
 		for _, job := range jobs() {
 			i.observe(o, job)
+			i.observeModes(o, job)
 		}
 	})
 	return i

@@ -159,6 +159,10 @@ func AttemptOf(message wire.Message) wire.Attempt {
 		return a.Attempt
 	case *wire.Waiting:
 		return a.Attempt
+	case *wire.Aligned:
+		return a.Attempt
+	case *wire.Dropped:
+		return a.Attempt
 	case *wire.Want:
 		return a.Attempt
 	case *wire.Acknowledge:

@@ -2,6 +2,7 @@
 //
 // Exactly-once records, dead letters and replies wait for their epoch to commit. At-least-once
 // records are sent at the end of each turn and kept until the broker acknowledges them.
+// At-most-once records wait for the commit too, but only in memory.
 package output
 
 import (
@@ -34,6 +35,7 @@ type Buffer struct {
 	outboxes    [][][]byte // chunks of exactly-once records, by cluster
 	outboxBytes int
 	unacked     unacked
+	once        once
 	replies     []Reply
 	replyBytes  int
 	samples     []int64
@@ -50,7 +52,7 @@ func New(s *scope.Scope, account *quota.Account, limiter *LogLimiter, respond fu
 }
 
 // RecordBytes returns the size of the records that wait for a seal or an acknowledgement.
-func (o *Buffer) RecordBytes() int { return o.outboxBytes + o.unacked.bytes }
+func (o *Buffer) RecordBytes() int { return o.outboxBytes + o.unacked.bytes + o.once.bytes }
 
 // Bytes returns the size of all pending records and replies.
 func (o *Buffer) Bytes() int { return o.RecordBytes() + o.replyBytes }
@@ -59,7 +61,9 @@ func (o *Buffer) Bytes() int { return o.RecordBytes() + o.replyBytes }
 func (o *Buffer) HasReplies() bool { return len(o.replies) > 0 }
 
 // AwaitsCommit reports whether any record, dead letter or reply waits for the open epoch to commit.
-func (o *Buffer) AwaitsCommit() bool { return o.outboxBytes > 0 || o.ClientWaits() }
+func (o *Buffer) AwaitsCommit() bool {
+	return o.outboxBytes > 0 || o.once.chunks != nil || o.ClientWaits()
+}
 
 // ClientWaits reports whether a reply or a change to the stored dead letters waits for that commit.
 func (o *Buffer) ClientWaits() bool { return o.HasReplies() || o.Letters.changed }
@@ -77,6 +81,9 @@ func (o *Buffer) Reserve(cluster int, delivery functions.Delivery, records, size
 	if delivery == functions.AtLeastOnce {
 		o.scope.Expose()
 		return o.unacked.room(cluster, size)
+	}
+	if delivery == functions.AtMostOnce && o.sendsOnce(cluster) {
+		return o.reserveOnce(cluster, size)
 	}
 	o.outboxBytes += size
 	o.scope.Changed()
@@ -138,6 +145,7 @@ func (o *Buffer) ReplyNow(r Reply) { o.respond(r.Correlation, r.Answer) }
 type Sealed struct {
 	Outboxes [][][]byte // chunks of the epoch's exactly-once records, by cluster
 	Unacked  [][][]byte // chunks of unacknowledged at-least-once records, by cluster
+	Once     [][][]byte // chunks of the epoch's at-most-once records, by cluster; never written
 	Replies  []Reply
 	Samples  []int64 // see Buffer.Sample
 	Letters  []checkpoint.LetterCount
@@ -149,5 +157,6 @@ func (o *Buffer) Seal() Sealed {
 	o.outboxes, o.replies, o.samples = make([][][]byte, len(o.outboxes)), nil, nil
 	o.outboxBytes, o.replyBytes = 0, 0
 	sealed.Letters, o.Letters.changed = o.Letters.counts(), false
+	sealed.Once, o.once.chunks = o.once.chunks, nil
 	return sealed
 }

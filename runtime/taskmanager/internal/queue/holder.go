@@ -13,4 +13,11 @@ type Holder interface {
 func (q *Queue) SetHolder(h Holder) { q.parked.holder = h }
 
 // AddHeld adjusts the size of the held messages.
-func (q *Queue) AddHeld(bytes int) { q.parked.bytes += bytes }
+func (q *Queue) AddHeld(bytes int) {
+	q.parked.bytes += bytes
+	q.heldEnd += max(bytes, 0)
+	q.heldPosition -= min(bytes, 0)
+}
+
+// HeldProgress returns the total size that has left the Holder, and the total that has entered it.
+func (q *Queue) HeldProgress() (position, end int) { return q.heldPosition, q.heldEnd }

@@ -29,6 +29,8 @@ type Queue struct {
 	releasedEnd int // position after the last message that Release returned to the mailbox
 	nextRelease int // position to reach before Release returns more
 	adopted     int // upper bound on the bytes left in segments of earlier attempts
+
+	heldPosition, heldEnd int // see HeldProgress
 }
 
 // New returns an empty queue that spills to store.

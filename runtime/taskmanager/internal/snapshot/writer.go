@@ -58,6 +58,7 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 		ack.Error = err.Error()
 	}
 	ack.Quiet, ack.Progress = e.quiet(), e.progress()
+	ack.InFlight = e.inFlight()
 	ack.Totals = &checkpoint.Totals{}
 	for s := range e.All {
 		ack.Totals.Add(&s.Totals)

@@ -1,0 +1,73 @@
+package taskmanager
+
+import (
+	"sync/atomic"
+
+	"github.com/weir-run/weir/runtime/internal/wire"
+)
+
+// alignRound is one round of a checkpoint's alignment, shared by a worker's tasks. The last task to
+// finish reports it.
+type alignRound struct {
+	wire.Align
+	left atomic.Int64
+	busy atomic.Bool
+}
+
+// alignment is a task's progress in a round.
+type alignment struct {
+	trigger  uint64      // input is paused until the task seals for it
+	round    *alignRound // nil once the task has finished it
+	queueEnd int         // the queue position to reach
+	heldEnd  int         // the same for the messages that wait for a remote function
+}
+
+// align starts a round in every task.
+func (w *worker) align(a *wire.Align) {
+	round := &alignRound{Align: *a}
+	round.left.Store(int64(len(w.tasks)))
+	for _, t := range w.tasks {
+		t.commands.Put(command{align: round})
+	}
+}
+
+// cancelAlignment resumes the input after a change of leader, because no trigger may follow.
+func (w *worker) cancelAlignment() { w.align(&wire.Align{}) }
+
+// aligning reports whether ingresses and timers are paused for a checkpoint.
+func (t *task) aligning() bool { return t.alignment.trigger > t.scope.Trigger }
+
+// beginRound notes the messages that the task must process. Call it after receiving frames, so that
+// those sent in the previous round count.
+func (t *task) beginRound() {
+	round := t.nextRound
+	if round == nil {
+		return
+	}
+	t.nextRound = nil
+	_, heldEnd := t.queue.HeldProgress()
+	t.alignment = alignment{trigger: round.Trigger, round: round, queueEnd: t.queue.End(), heldEnd: heldEnd}
+	if !t.drained() {
+		round.busy.Store(true)
+	}
+}
+
+// drained reports whether the task has done the work of its round. It does not wait for retries,
+// whose backoff can be long.
+func (t *task) drained() bool {
+	held, _ := t.queue.HeldProgress()
+	return (t.queue.Position() >= t.alignment.queueEnd || t.queue.Bytes() == 0) && t.exchange.QueuedBytes() == 0 &&
+		(held >= t.alignment.heldEnd || t.executor.Remote.Delay() != "")
+}
+
+// finishRound ends the task's part in the round if it is drained. Call it after flushing the exchange.
+func (t *task) finishRound() {
+	round := t.alignment.round
+	if round == nil || !t.aligning() || !t.drained() {
+		return
+	}
+	t.alignment.round = nil
+	if round.left.Add(-1) == 0 {
+		t.worker.send(&wire.Aligned{Align: round.Align, Busy: round.busy.Load()})
+	}
+}
