@@ -110,6 +110,10 @@ e2e-upgrade: build ## exactly-once during a rolling upgrade from each release; n
 test-formats: ## random Avro and Protobuf values against fastavro and protobuf; SEED=n for others; needs Python 3.11
 	SEED=$(SEED) sh tools/test-formats.sh
 
+.PHONY: test-postgres
+test-postgres: ## the PostgreSQL egress against real servers; needs postgresql and pgbouncer
+	go test -tags postgres -count=1 -timeout 5m ./router/postgresio
+
 .PHONY: test-registry
 test-registry: build ## Avro and Protobuf against Apicurio Registry; needs a JDK and Maven
 	sh tools/test-registry.sh

@@ -25,11 +25,13 @@ type EgressRequest struct {
 	Tasks   int               // number of tasks that share the egress
 	Log     *slog.Logger
 
-	// DeadLetter returns the dead letter for a record that the destination has refused. An egress
-	// may store it in the transaction of the other records, instead of returning Refused.
-	DeadLetter func(r *EgressRecord, cause error) EgressRecord
-	// DeadLetterTopic is the Topic of such a letter. An outbox has one in place of a Refused record
-	// that an operator has diverted.
+	Egresses []functions.Egress // all of the job's
+	Owner    string             // identifies the job and the destination; a recreated job has another
+	Restored uint64             // the checkpoint from which the attempt starts
+	// Refuse takes the refusals that Publish or Send has committed, before that reports success.
+	// Recover must not call it.
+	Refuse func([]Refusal)
+	// DeadLetterTopic is the Topic of a Refused record that an operator has diverted.
 	DeadLetterTopic string
 
 	// The other fields apply to Kafka, where a job's egresses share the connection to a cluster.

@@ -118,8 +118,8 @@ type Lane interface {
 	Discard(ctx context.Context)
 	// Publish commits an outbox with its marker, and returns when both are visible. It retries
 	// during an outage, which applies backpressure. An error ends the job's attempt. If the
-	// destination permanently refuses a record, Publish and Recover either store its dead letter
-	// (see EgressRequest), or publish nothing and return a *Refused.
+	// destination permanently refuses a record, Publish and Recover either store a Refusal,
+	// or publish nothing and return a *Refused.
 	Publish(ctx context.Context, number uint64, outbox [][]byte) error
 	// Close releases the lane's connections without publishing.
 	Close() error
@@ -225,7 +225,7 @@ var (
 	// ErrStart means that the start position of an ingress can never be resolved.
 	ErrStart = errors.New("start position is not valid")
 	// ErrRefused means that the destination permanently refuses a committed record.
-	ErrRefused = errors.New("record is refused by the broker")
+	ErrRefused = errors.New("record is refused by its destination")
 	// ErrUnknownTopic means that the topic of an egress record does not exist.
 	ErrUnknownTopic = errors.New("topic does not exist")
 	// ErrNoKey is returned by Egress.Check for a record without a key whose topic requires one.

@@ -120,6 +120,9 @@ func dlqRedriveCommand(s *shell) *cobra.Command {
 func showRedrive(s *shell, done jobmanager.RedriveView) error {
 	err := s.show(done, func(t *table) {
 		t.row("redriven", fmt.Sprintf("%s, %d already redriven", plural(done.Redriven, "message"), done.Skipped))
+		if done.Rewritten > 0 {
+			t.row("output", plural(done.Rewritten, "record")+" queued for the egress; any that it refuses again become new dead letters")
+		}
 		if done.Filtered > 0 {
 			t.row("filtered", plural(done.Filtered, "message")+" dropped by a filter or step")
 		}

@@ -42,10 +42,6 @@ type Connector struct {
 	// Watch and Reach replace the polling of Probe in Env.Watch and Env.Reach.
 	Watch func(ctx context.Context, env Env, c functions.Cluster, report func(error))
 	Reach func(context.Context, Env, functions.Cluster) error
-
-	// Letters reads the dead letters that an egress has stored; see router.EgressRequest. It visits
-	// the newest first, until visit returns false. A letter's number is unique and never changes.
-	Letters func(ctx context.Context, env Env, s *functions.ConnectorSettings, visit func(number int64, letter *router.EgressRecord) bool) error
 }
 
 // Waker waits until an ingress of a sleeping job has a record after the positions.

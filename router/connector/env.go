@@ -95,9 +95,7 @@ func (e Env) OpenEgress(r *router.EgressRequest) (router.Egress, error) {
 		return c.OpenEgress(e, r)
 	}
 	request := *r
-	request.DeadLetter = func(record *router.EgressRecord, cause error) router.EgressRecord {
-		return r.DeadLetter(record, v.redact(cause))
-	}
+	request.Refuse = func(refusals []router.Refusal) { r.Refuse(v.maskCauses(refusals)) }
 	out, err := c.OpenEgress(e, &request)
 	if err != nil {
 		return nil, v.redact(err)
@@ -126,15 +124,6 @@ func (e Env) CheckJob(ctx context.Context, job *functions.Job) (notes []string, 
 		}
 	}
 	return notes, nil
-}
-
-// Letters calls Connector.Letters.
-func (e Env) Letters(ctx context.Context, out *functions.Egress, visit func(int64, *router.EgressRecord) bool) error {
-	c, v, err := e.bind(out.Connector())
-	if err != nil || c.Letters == nil {
-		return err
-	}
-	return v.redact(c.Letters(ctx, e, out.Cluster.Settings, visit))
 }
 
 // NewWaker returns a Waker for every kind of ingress. It ignores expressions, because a record that

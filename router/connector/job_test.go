@@ -183,8 +183,8 @@ func TestRefusedRowsBecomeDeadLetters(t *testing.T) {
 		s.order("-5", "x") // x is no larger than the valid rows before it
 		s.wantEveryRowOnce()
 		s.wantLetters(map[string]string{"-5": "column amount", `{"key":"k0","row":"x"}`: "not JSON"})
-		s.must(s.Jobs.DeleteDeadLetters(t.Context(), "shop", []string{"egress:totals[0]@0"}))
-		s.wantLetters(map[string]string{`{"key":"k0","row":"x"}`: "not JSON"})
+		s.must(s.Jobs.DeleteDeadLetters(t.Context(), "shop", nil))
+		s.wantLetters(nil)
 	})
 }
 

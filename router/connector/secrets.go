@@ -54,6 +54,13 @@ func (v *vault) mask(text string) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
+func (v *vault) maskCauses(refusals []router.Refusal) []router.Refusal {
+	for i := range refusals {
+		refusals[i].Cause = v.mask(refusals[i].Cause)
+	}
+	return refusals
+}
+
 func (v *vault) redact(err error) error {
 	if err == nil || v == nil {
 		return err
@@ -109,6 +116,15 @@ func (r redactedEgress) Lane(id string) (router.Lane, error) {
 	return redactedLane{lane, r.vault}, r.redact(err)
 }
 
+func (r redactedEgress) Refusals(ctx context.Context) ([]router.Refusal, error) {
+	store, ok := r.Egress.(router.RefusalStore)
+	if !ok {
+		return nil, nil
+	}
+	refusals, err := store.Refusals(ctx)
+	return r.maskCauses(refusals), r.redact(err)
+}
+
 // Adopt declines, because a lane keeps its ID when its settings or credentials change.
 func (r redactedEgress) Adopt(router.Lane) bool { return false }
 
@@ -126,3 +142,10 @@ func (r redactedLane) Publish(ctx context.Context, number uint64, outbox [][]byt
 }
 
 func (r redactedLane) Close() error { return r.redact(r.Lane.Close()) }
+
+func (r redactedLane) CookieWith(unpublished []uint64) []byte {
+	if d, ok := r.Lane.(router.LossDetector); ok {
+		return d.CookieWith(unpublished)
+	}
+	return r.Cookie()
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/output"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/restore"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/timers"
@@ -128,9 +127,7 @@ func egressRequest(p *plan.Plan, cluster int) *EgressRequest {
 	r := &EgressRequest{
 		Job: p.Job.Name, Cluster: c.Spec, Topics: p.Topics(cluster), Compression: map[string]string{},
 		Prefix: p.Job.KafkaPrefix, DeadLettersOnly: true, DeadLetterTopic: p.DefaultDeadLetter(),
-		DeadLetter: func(r *router.EgressRecord, cause error) router.EgressRecord {
-			return output.RefusedLetter(p, r, cause)
-		},
+		Egresses: p.Job.Egresses, Owner: p.UID + "-" + c.Key,
 	}
 	for i := range p.Job.Egresses {
 		e := &p.Job.Egresses[i]

@@ -23,6 +23,7 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 	if e == nil {
 		return
 	}
+	w.awaitRefusals(e)
 	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters()}
 	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)

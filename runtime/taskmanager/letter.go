@@ -88,17 +88,21 @@ func (g *gateway) closeLetters(t *task, q *wire.Query, answer *wire.Answer) {
 	t.commands.Put(command{closeLetters: &letterChange{q.Close, correlation}})
 }
 
-// closeLetters applies the pending changes.
-func (t *task) closeLetters() error {
+// updateLetters applies the pending changes and refusals.
+func (t *task) updateLetters() error {
 	for _, c := range t.letterChanges {
 		closed, err := t.output.Letters.Apply(c.Change, t.releaseLetter)
 		if err != nil {
 			return err
 		}
-		t.output.ReplyAtCommit(output.Reply{Correlation: c.correlation, Answer: router.Answer{Body: binary.AppendVarint(nil, closed)}})
+		rewritten, err := t.output.Rewrite(c.Outputs)
+		if err != nil {
+			return err
+		}
+		t.output.ReplyAtCommit(output.Reply{Correlation: c.correlation, Answer: router.Answer{Body: binary.AppendVarint(nil, closed+rewritten)}})
 	}
 	t.letterChanges = nil
-	return nil
+	return t.recordRefusals()
 }
 
 // releaseLetter frees the window contents that a removed letter refers to, if any.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/dryrun"
@@ -111,9 +112,12 @@ func (s *startup) startSpiller(ctx context.Context) {
 }
 
 func (s *startup) openEgresses(ctx context.Context) error {
+	w := s.worker // the egresses must not retain s
 	for i, c := range s.plan.Clusters {
 		request := egressRequest(s.plan, i)
 		request.Tasks, request.Log = len(s.deploy.Tasks), s.worker.log
+		request.Restored = s.deploy.Manifest.Number
+		request.Refuse = func(refusals []router.Refusal) { w.refuse(i, refusals) }
 		egress, err := s.config.Egress(request)
 		if err != nil {
 			return fmt.Errorf("open egress to %s: %w", c.Spec.Address, err)

@@ -79,6 +79,7 @@ type epochState struct {
 	stopped   bool        // the final barrier has passed
 
 	letterChanges []*letterChange // to apply in the open epoch
+	refused       []*refusalBatch
 }
 
 // spareBuffers alternate with the buffers of a task's inboxes.
@@ -101,6 +102,7 @@ type command struct {
 	closeLetters  *letterChange
 	align         *alignRound
 	sentOnce      int // bytes of at-most-once output that have left
+	refused       *refusalBatch
 	eventTime     *checkpoint.EventTime
 }
 
@@ -188,7 +190,7 @@ func (t *task) turn() error {
 		t.worker.want(wire.Want{Now: true})
 	}
 	t.ingress.CheckEnd()
-	if err := t.closeLetters(); err != nil {
+	if err := t.updateLetters(); err != nil {
 		return err
 	}
 	if err := t.reclaim(); err != nil {
@@ -258,6 +260,8 @@ func (t *task) runCommands() {
 			t.reclaiming.asked = true
 		case c.closeLetters != nil:
 			t.letterChanges = append(t.letterChanges, c.closeLetters)
+		case c.refused != nil:
+			t.refused = append(t.refused, c.refused)
 		case c.committedRead != nil:
 			t.committedReads = append(t.committedReads, c.committedRead)
 		case c.barrier.Trigger > t.scope.Trigger:

@@ -39,6 +39,7 @@ type worker struct {
 	logs      *logRing
 	unsent    inFlight
 	once      onceOutput
+	refusals  refusalProgress
 	wake      chan struct{} // signalled by control, snapshots and events
 	control   *wire.Inbox[wire.Message]
 	snapshots *wire.Inbox[*snapshot.Snapshot]
@@ -192,6 +193,7 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 // start starts the tasks and their ingresses.
 func (w *worker) start(ctx context.Context, group *errgroup.Group) {
 	w.phase = started
+	w.collectRefusals(ctx, group)
 	for _, t := range w.tasks {
 		for i := range t.ingress.Sources {
 			source := t.ingress.Sources[i].Ingress

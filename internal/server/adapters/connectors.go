@@ -7,6 +7,7 @@ import (
 	"github.com/weir-run/weir/router/cronio"
 	"github.com/weir-run/weir/router/fileio"
 	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/router/postgresio"
 	"github.com/weir-run/weir/router/redisio"
 	"github.com/weir-run/weir/router/webhook"
 )
@@ -17,6 +18,7 @@ var RegisterConnectors = sync.OnceFunc(func() {
 		cronio.Connector,
 		fileio.Connector,
 		kafkaio.Connector,
+		postgresio.Connector,
 		redisio.Connector,
 		webhook.Connector,
 	)

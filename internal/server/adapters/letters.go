@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -47,40 +46,7 @@ func (a *Set) Letters(ctx context.Context, job *functions.Job, which jobmanager.
 			return nil, err
 		}
 	}
-	for i := range job.Egresses {
-		if err := a.egressLetters(ctx, job, &job.Egresses[i], &which, &found); err != nil {
-			return nil, fmt.Errorf("read the dead letters of egress %s: %w", job.Egresses[i].ID, err)
-		}
-	}
 	return found.inOrder(), nil
-}
-
-// egressLetters reads the refused records that an egress has stored at its destination.
-func (a *Set) egressLetters(ctx context.Context, job *functions.Job, out *functions.Egress, which *jobmanager.Selection, found *newestLetters) error {
-	source, wanted, ids := "egress:"+strings.ReplaceAll(out.ID, "/", ":"), found.limit, []int64(nil)
-	if len(which.IDs) > 0 {
-		if ids = offsetsIn(source, which.IDs)[0]; len(ids) == 0 {
-			return nil
-		}
-		wanted = len(ids)
-	}
-	return a.env().Letters(ctx, out, func(number int64, stored *router.EgressRecord) bool {
-		if _, named := slices.BinarySearch(ids, number); ids != nil && !named {
-			return true
-		}
-		r := router.Record{Key: stored.Key, Value: stored.Value, Time: stored.Time}
-		for name, value := range router.Headers(stored.Ext) {
-			r.Headers = append(r.Headers, router.Header{Key: string(name), Value: value})
-		}
-		l := jobLetter{Letter: jobmanager.ParseLetter(fmt.Sprintf("%s[0]@%d", source, number), r), topic: source, offset: number}
-		if l.Job == job.Name && (which.Keep == nil || which.Keep(&l.Letter)) {
-			if wanted--; which.Bare {
-				l.Strip()
-			}
-			found.add(l)
-		}
-		return wanted > 0
-	})
 }
 
 func (a *Set) lettersIn(ctx context.Context, job *functions.Job, in *letterPlace, which *jobmanager.Selection, found *newestLetters) error {

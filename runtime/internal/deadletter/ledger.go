@@ -67,6 +67,8 @@ type Change struct {
 	Mark  Mark               `json:"mark"`
 	Refs  []Ref              `json:"refs,omitempty"`
 	Clear bool               `json:"clear,omitempty"` // also delete all of the group's letters in topics
+
+	Outputs []Output `json:"outputs,omitempty"` // to redrive
 }
 
 // Ledger numbers and counts the letters of one key group.

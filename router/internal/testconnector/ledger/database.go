@@ -14,14 +14,23 @@ var databases sync.Map // *Database by URL
 // Database simulates a server with one table. Holding its lock stands for a transaction.
 type Database struct {
 	Down atomic.Bool
+	// AllowNegative drops the constraint.
+	AllowNegative atomic.Bool
 	// LoseAcks is the number of further commits that succeed but return an error.
 	LoseAcks atomic.Int64
 
 	password string
 
-	mu            sync.Mutex
-	rows, letters []byte // encoded records
-	markers       map[string]marker
+	mu       sync.Mutex
+	rows     []byte // encoded records
+	refusals []refusal
+	markers  map[string]marker
+}
+
+type refusal struct {
+	router.Refusal
+	owner  string
+	number uint64
 }
 
 type marker struct{ fence, number uint64 }
@@ -34,12 +43,10 @@ func Serve(url, password string) *Database {
 }
 
 // Rows returns the committed rows in order.
-func (db *Database) Rows() []router.EgressRecord { return db.read(&db.rows) }
-
-func (db *Database) read(table *[]byte) (records []router.EgressRecord) {
+func (db *Database) Rows() (records []router.EgressRecord) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	for r := range router.EgressRecords(*table) {
+	for r := range router.EgressRecords(db.rows) {
 		records = append(records, *r)
 	}
 	return records

@@ -5,6 +5,7 @@ package ledger
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,18 +38,6 @@ var Connector = &connector.Connector{
 	Probe: func(_ context.Context, _ connector.Env, c functions.Cluster) error {
 		if db, ok := databases.Load(c.Address); !ok || db.(*Database).Down.Load() {
 			return errors.New("connection refused")
-		}
-		return nil
-	},
-	Letters: func(_ context.Context, env connector.Env, s *functions.ConnectorSettings, visit func(int64, *router.EgressRecord) bool) error {
-		db, err := login(env, s)
-		if err != nil {
-			return err
-		}
-		for i, letter := range slices.Backward(db.read(&db.letters)) {
-			if !visit(int64(i), &letter) {
-				break
-			}
 		}
 		return nil
 	},
@@ -88,32 +77,48 @@ func (e *egress) Check(r *router.EgressRecord) error {
 
 func (e *egress) Send(batch []byte, done func(error)) {
 	e.db.mu.Lock()
-	err := e.insert(0, batch)
+	refused, err := e.insert(e.request.Restored+1, batch)
 	e.db.mu.Unlock()
+	if len(refused) > 0 {
+		e.request.Refuse(refused)
+	}
 	done(err)
 }
 
+func (e *egress) Refusals(ctx context.Context) (refused []router.Refusal, _ error) {
+	err := e.db.transact(ctx, func() error {
+		for _, r := range e.db.refusals {
+			if r.owner == e.request.Owner && r.number <= e.request.Restored {
+				refused = append(refused, r.Refusal)
+			}
+		}
+		return nil
+	})
+	return refused, err
+}
+
 // insert writes all records or none.
-func (e *egress) insert(number uint64, records []byte) error {
-	rows, letters, index := e.db.rows, e.db.letters, 0
+func (e *egress) insert(number uint64, records []byte) (refused []router.Refusal, _ error) {
+	rows, stored, index := e.db.rows, slices.Clone(e.db.refusals), 0
 	negative := errors.New("column amount must not be negative")
 	for r, err := range router.EgressRecords(records) {
 		switch {
 		case err != nil:
-			return err
-		case string(r.Topic) == e.request.DeadLetterTopic:
-			letters = router.AppendEgress(letters, r)
-		case r.Value[0] != '-':
+			return nil, err
+		case string(r.Topic) == router.ReceiptTopic:
+			stored = slices.DeleteFunc(stored, func(s refusal) bool { return s.ID == string(r.Key) })
+		case r.Value[0] != '-' || e.db.AllowNegative.Load():
 			rows = router.AppendEgress(rows, r)
-		case e.request.Cluster.Settings.Text("refused") == "suspend":
-			return &router.Refused{Number: number, Record: index, Topic: string(r.Topic), Err: negative}
+		case e.request.Cluster.Settings.Text("refused") == "suspend" && string(r.Topic) != e.request.DeadLetterTopic:
+			return nil, &router.Refused{Number: number, Record: index, Topic: string(r.Topic), Err: negative}
 		default:
-			letters = router.AppendEgress(letters, new(e.request.DeadLetter(r, negative)))
+			next := router.Refusal{ID: rand.Text(), Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Cause: negative.Error()}
+			refused, stored = append(refused, next), append(stored, refusal{next, e.request.Owner, number})
 		}
 		index++
 	}
-	e.db.rows, e.db.letters = rows, letters
-	return nil
+	e.db.rows, e.db.refusals = rows, stored
+	return refused, nil
 }
 
 type lane struct {
@@ -150,11 +155,15 @@ func (l *lane) Publish(ctx context.Context, number uint64, outbox [][]byte) erro
 		case m.number >= number:
 			return nil
 		}
-		if err := l.insert(number, bytes.Join(outbox, nil)); err != nil {
+		refused, err := l.insert(number, bytes.Join(outbox, nil))
+		if err != nil {
 			return err
 		}
 		if l.db.markers[l.id] = (marker{l.fence, number}); l.db.LoseAcks.Add(-1) >= 0 {
 			return fmt.Errorf("connection with password %s was reset", l.db.password)
+		}
+		if len(refused) > 0 && number > l.request.Restored {
+			l.request.Refuse(refused)
 		}
 		return nil
 	})

@@ -25,7 +25,7 @@ type DeadLetterView struct {
 	Function string    `json:"function,omitempty" doc:"Target function. Absent if the record was rejected before it was routed."`
 	Key      string    `json:"key"`
 	KeyBytes []byte    `json:"keyBytes,omitempty" doc:"The key in base64. Present only if the key is not valid UTF-8."`
-	Source   string    `json:"source,omitempty" doc:"Position of the original record as topic[partition]@offset."`
+	Source   string    `json:"source,omitempty" doc:"Position of the original record as topic[partition]@offset, or the egress that refused it."`
 	Attempts int       `json:"attempts"`
 	Cause    string    `json:"cause"`
 	Where    string    `json:"where,omitempty" doc:"Location of the failure in the function's source code, if known."`
@@ -57,7 +57,8 @@ type Letter struct {
 
 	redrive deadletter.Redrive
 	handler string
-	piece   bool // an earlier release split an oversized window into several letters
+	egress  string // see refusedBy
+	piece   bool   // an earlier release split an oversized window into several letters
 }
 
 // Parse returns a copy of the dead letter in a record of a dead-letter topic.
@@ -95,6 +96,7 @@ func newLetter(id string, from *deadletter.Letter) Letter {
 		l.Record = new(from.Record)
 		l.Record.Time, _ = strconv.ParseInt(f[router.LetterTimestamp], 10, 64) // written by Weir
 	}
+	l.egress = refusedBy(&l)
 	return l
 }
 

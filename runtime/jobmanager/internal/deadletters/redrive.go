@@ -37,6 +37,7 @@ type RedriveView struct {
 	Late       int  `json:"late,omitempty" doc:"Number of redriven messages that a window dropped as late, or whose output it dropped. They remain dead letters."`
 	Filtered   int  `json:"filtered,omitempty" doc:"Number of redriven records that a filter or step dropped."`
 	Superseded int  `json:"superseded,omitempty" doc:"Number of window firings that did not run, because a later firing had replaced them."`
+	Rewritten  int  `json:"rewritten,omitempty" doc:"Number of redriven records that went to the egress that had refused them. If it refuses one again, that is a new dead letter."`
 	More       bool `json:"more,omitempty" doc:"True if the redrive reached its limit, so older letters may remain."`
 }
 
@@ -108,16 +109,24 @@ func (r *redriver) sendBatch(ctx context.Context, batch []*Letter) error {
 	if err != nil {
 		return err
 	}
+	var refused []*Letter
 	var queues [concurrentRedrives][]*Letter
 	for i := range letters {
 		if l := &letters[i]; wanted[l.message()] { // another cluster may have the same IDs
 			delete(wanted, l.message())
+			if l.egress != "" {
+				refused = append(refused, l)
+				continue
+			}
 			n := r.queueOf(l)
 			queues[n] = append(queues[n], l)
 		}
 	}
 	if len(wanted) > 0 {
 		return fmt.Errorf("%d listed dead letters could not be read; run the redrive again", len(wanted))
+	}
+	if err := r.rewrite(ctx, refused); err != nil {
+		return err
 	}
 	var senders errgroup.Group
 	for _, queue := range queues {
@@ -219,7 +228,7 @@ func choose(name string, letters []Letter, ids []string) (chosen []*Letter, unfi
 		l := &letters[i]
 		switch named := slices.Contains(ids, l.ID); {
 		case len(ids) > 0 && !named:
-		case l.Function != "" || l.Filtered:
+		case l.Function != "" || l.Filtered || l.egress != "":
 			if m := l.message(); !seen[m] {
 				seen[m] = true
 				chosen = append(chosen, l)

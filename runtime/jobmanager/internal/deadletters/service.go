@@ -128,7 +128,7 @@ func (s *Service) open(ctx context.Context, name string) (*jobLetters, error) {
 }
 
 // external reports whether the job may have letters outside its checkpoints.
-func (r *jobLetters) external() bool { return r.job.UsesKafka() || len(r.job.Egresses) > 0 }
+func (r *jobLetters) external() bool { return r.job.UsesKafka() }
 
 // visible reports whether a letter in a topic belongs to this job and is not deleted.
 func (r *jobLetters) visible(l *Letter) bool {
@@ -226,6 +226,10 @@ func (r *jobLetters) markRedriven(ctx context.Context, letters []Letter) {
 		if function, err := functions.ParseTypeName(l.Function); err == nil {
 			query.Letters = append(query.Letters, wire.Letter{Function: function, Key: []byte(l.Key), Idempotency: l.redriveKey(), Handler: l.handler})
 			asked = append(asked, l)
+		} else if l.egress != "" {
+			if l.Redriven = new(Redriven); r.marks[l.ref()] == deadletter.Redriven {
+				l.Redriven = &Redriven{Times: 1, Through: true}
+			}
 		} else if l.Filtered && r.marks[l.ref()] == deadletter.Redriven {
 			l.Redriven = &Redriven{Times: 1, Dropped: deadletter.Filtered}
 		}

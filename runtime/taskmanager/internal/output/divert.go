@@ -39,14 +39,6 @@ func Divert(p *plan.Plan, outbox [][]byte, refusals []wire.Refused) ([][]byte, e
 	return rewritten, nil
 }
 
-// RefusedLetter returns the dead letter for a record that an egress diverts by itself.
-func RefusedLetter(p *plan.Plan, r *router.EgressRecord, cause error) router.EgressRecord {
-	text := cause.Error()
-	letter := diverted(p, *r, []wire.Refused{{Cause: text[:min(len(text), MaxCauseBytes)]}})
-	letter.Time = time.Now().UnixMilli() // letters are listed and cleared by this time
-	return letter
-}
-
 // diverted returns the dead letter for a record. It is stripped once for each time that the
 // dead-letter topic refused it as too large. Egress.Check cannot decide this: during recovery it
 // may not know the topic's limit, and stripped data is lost.

@@ -111,6 +111,25 @@ func (p *Publisher) through() uint64 {
 	return p.published
 }
 
+// progress returns the result of through and the lane's cookie, for the checkpoint of an epoch.
+func (p *Publisher) progress(e *snapshot.Epoch) (published uint64, cookie []byte) {
+	detector, ok := p.lane.(router.LossDetector)
+	if !ok {
+		published = p.through() // read first: the cookie may know of more outboxes, but not of fewer
+		return published, p.lane.Cookie()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var numbers []uint64
+	for _, o := range p.unpublished {
+		numbers = append(numbers, o.number)
+	}
+	if len(p.outbox(e)) > 0 {
+		numbers = append(numbers, e.Number)
+	}
+	return p.published, detector.CookieWith(numbers)
+}
+
 // pending returns the oldest unpublished epoch, or 0, and the size of all unpublished outboxes.
 func (p *Publisher) pending() (oldest uint64, bytes int64) {
 	p.mu.Lock()

@@ -43,9 +43,9 @@ func (s *Set) Prepare(e *snapshot.Epoch, job *functions.Job) ([]wire.LaneOutput,
 	drain := s.chooseLanes(e, job)
 	lanes := make([]wire.LaneOutput, 0, len(s.publishers))
 	for _, p := range s.publishers {
-		published := p.through() // read first: the cookie may know of more outboxes, but not of fewer
+		published, cookie := p.progress(e)
 		lanes = append(lanes, wire.LaneOutput{
-			ID: p.ID, Cluster: p.cluster.Key, Task: p.task, Cookie: p.lane.Cookie(), Output: len(p.outbox(e)) > 0, Published: published,
+			ID: p.ID, Cluster: p.cluster.Key, Task: p.task, Cookie: cookie, Output: len(p.outbox(e)) > 0, Published: published,
 		})
 	}
 	for _, p := range s.publishers {

@@ -1,0 +1,98 @@
+package postgresio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router/connector"
+)
+
+// check refuses a deployment that could not write to its table.
+func check(ctx context.Context, env connector.Env, c functions.Connector) (note string, err error) {
+	conn, err := connect(ctx, env, c.Settings)
+	if err == nil {
+		defer conn.close()
+		note, err = inspect(ctx, conn, c.Settings)
+	}
+	if unavailable(err) {
+		return fmt.Sprintf("%s: the table was not checked, and the job will wait for PostgreSQL: %s", c, oneLine(err)), nil
+	}
+	return c.String() + " " + note, err
+}
+
+// unavailable reports whether an error is likely to end without a change of settings or schema.
+func unavailable(err error) bool {
+	if sqlState(err) != "" {
+		return hasState(err, "08", "40", "53", "57", "58", lockNotAvailable, idleTimeout) && !refusedByPooler(err)
+	}
+	op, failed := errors.AsType[*net.OpError](err)
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	return failed && op.Op != "remote error" || unresolved || // a remote error is a TLS alert
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// refusedByPooler recognizes a refused login. PgBouncer uses one SQLSTATE for all of its errors.
+func refusedByPooler(err error) bool {
+	return strings.Contains(err.Error(), "authentication failed") || strings.Contains(err.Error(), "no such ")
+}
+
+// missingGrants returns what to grant for table $1. $2 is whether it is upserted, and $3 and $4 are
+// Weir's tables.
+const missingGrants = `
+SELECT format('GRANT %s TO %I', what, current_user) FROM (
+	SELECT string_agg(p, ', ') || ' ON ' || $1::text FROM unnest('{INSERT,SELECT,UPDATE}'::text[]) p
+	WHERE (p = 'INSERT' OR $2) AND NOT has_any_column_privilege($1::text, p)
+	UNION ALL
+	SELECT 'USAGE ON SEQUENCE ' || s.oid::regclass FROM pg_attrdef a
+	JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid AND d.refclassid = 'pg_class'::regclass
+	JOIN pg_class s ON s.oid = d.refobjid
+	WHERE a.adrelid = to_regclass($1::text) AND CASE WHEN s.relkind = 'S' THEN NOT has_sequence_privilege(s.oid, 'USAGE, UPDATE') END
+	UNION ALL
+	SELECT string_agg(p, ', ') || ' ON ' || name
+	FROM (VALUES ($3::text, 'UPDATE'), ($4::text, 'DELETE')) own(name, change), unnest(ARRAY['SELECT', 'INSERT', change]) p
+	WHERE NOT has_table_privilege(to_regclass(name), p) GROUP BY name
+) missing(what) WHERE what IS NOT NULL`
+
+func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) (note string, err error) {
+	t, err := loadTable(ctx, conn, s, nil)
+	if err != nil {
+		return "", err
+	}
+	upserts := len(t.key) > 0
+	for _, c := range t.key {
+		upserts = upserts && !c.HasDefault
+	}
+	grants, err := conn.query(ctx, sql(missingGrants, t.Name, upserts, t.markers(), t.refusals()))
+	switch {
+	case err != nil:
+		return "", err
+	case t.ReadOnly:
+		return "", errors.New("the database is read-only; set url to the primary server")
+	case len(grants) > 0:
+		for _, grant := range grants {
+			note += " " + string(grant[0]) + ";"
+		}
+		return "", errors.New("privileges are missing; run:" + note)
+	case !t.HasMarkers && !t.CanCreate:
+		return "", fmt.Errorf("cannot create Weir's tables in schema %s; grant CREATE on it, set markerSchema to another schema, or run:\n%s;\n"+
+			"GRANT SELECT, INSERT, UPDATE, DELETE ON %s, %s TO %s;", t.MarkerSchema, strings.Join(t.markerDDL(), ";\n"), t.markers(), t.refusals(), t.Role)
+	}
+	if note = "appends to " + t.Name; len(t.key) > 0 {
+		note = fmt.Sprintf("upserts into %s by (%s)", t.Name, list(t.key, ", ", quotedName))
+		if !upserts {
+			note += ", and appends rows that omit the key"
+		}
+		if !t.CanDelete {
+			note += "; without the DELETE privilege, tombstones become dead letters"
+		}
+	}
+	if t.Unlogged {
+		note += "; the table is unlogged, so a crash of PostgreSQL empties it"
+	}
+	return note, nil
+}

@@ -1,0 +1,88 @@
+package postgresio
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"strings"
+	"time"
+)
+
+// timeLayouts are accepted besides RFC 3339. Other spellings would depend on DateStyle.
+var timeLayouts = []string{
+	time.DateOnly, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02T15:04Z07:00",
+	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
+}
+
+func parseTime(text []byte) (t time.Time, zoned, ok bool) {
+	if len(text) > len(time.DateTime) && t.UnmarshalText(text) == nil {
+		return t, true, true
+	}
+	normal := strings.Replace(strings.ToUpper(string(text)), " ", "T", 1)
+	normal = strings.Replace(strings.Replace(normal, " ", "", 1), "UTC", "Z", 1)
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, normal); err == nil {
+			return t, strings.Contains(layout, "Z"), true
+		}
+	}
+	return t, false, false
+}
+
+// secondDigits returns the number of fractional digits that a time column keeps.
+func (c *column) secondDigits() int { return min(c.Typmod&0xFFFF, 6) }
+
+// roundsTime reports whether the last fraction in text has more digits than the column.
+func (c *column) roundsTime(text []byte) bool {
+	point := max(bytes.LastIndexByte(text, '.'), bytes.LastIndexByte(text, ','))
+	for i := point + 1; point >= 0 && i < len(text) && text[i]-'0' < 10; i++ {
+		if text[i] != '0' && i-point > c.secondDigits() {
+			return true
+		}
+	}
+	return false
+}
+
+func appendTimestamp(c *column, dst, text []byte, _ bool) ([]byte, error) {
+	if string(text) == "infinity" || string(text) == "-infinity" {
+		return append(dst, text...), nil
+	}
+	t, zoned, ok := parseTime(text)
+	switch {
+	case !ok:
+		return nil, errors.New(`expected a string such as "2026-01-31" or "2026-01-31T12:00:00Z"`)
+	case t.UTC().Year() < 1:
+		return nil, errRange
+	case c.Scalar == "date":
+		if hour, minute, second := t.Clock(); hour+minute+second+t.Nanosecond() != 0 {
+			return nil, errors.New("the time of day would be lost")
+		}
+		return t.AppendFormat(dst, time.DateOnly), nil
+	case c.Scalar == "timestamptz" && !zoned:
+		return nil, errors.New("the time has no zone; add Z or an offset")
+	case c.roundsTime(text):
+		if !c.round || c.KeyPosition > 0 {
+			return nil, errRounded
+		}
+		t = t.Round(time.Duration(math.Pow10(9 - c.secondDigits())))
+	}
+	// PostgreSQL parses a space and an offset faster than T and Z, which it looks up as names.
+	dst = t.UTC().AppendFormat(dst, time.RFC3339Nano)
+	dst[bytes.LastIndexByte(dst, 'T')] = ' '
+	return append(dst[:len(dst)-1], "+00"...), nil
+}
+
+// appendClock converts a time of day or an interval.
+func appendClock(c *column, dst, text []byte, quoted bool) ([]byte, error) {
+	zone := bytes.TrimLeft(text, "0123456789:. ")
+	switch {
+	case !quoted:
+		return nil, errors.New("expected a string, because a number has no unit")
+	case c.Scalar == "time" && len(zone) > 0:
+		return nil, errors.New(`expected a time without a date or zone, such as "13:30:00"`)
+	case c.Scalar == "timetz" && (len(zone) == 0 || len(zone) > len("+00:00") || !bytes.ContainsAny(zone[:1], "Z+-")):
+		return nil, errors.New(`expected a time with an offset, such as "13:30:00+01:00"`)
+	case c.roundsTime(text) && (!c.round || c.KeyPosition > 0):
+		return nil, errRounded
+	}
+	return append(dst, text...), nil
+}

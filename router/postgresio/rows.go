@@ -1,0 +1,260 @@
+package postgresio
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/weir-run/weir/internal/values"
+	"github.com/weir-run/weir/router"
+)
+
+// operation is what a record does to the table.
+type operation byte
+
+const (
+	insert operation = iota
+	upsert
+	remove
+)
+
+// shape is an operation and its columns. Rows of one shape can share a statement.
+type shape struct {
+	operation
+	columns     []*column
+	updateFirst bool   // see table.upsertSQL
+	infallible  bool   // the database has no reason to refuse such a row, and no trigger sees it
+	sql         string // takes an array for each column
+}
+
+// row is a decoded record.
+type row struct {
+	record []byte // as encoded in the outbox
+	shape  *shape // nil if the record could not be decoded
+	cells  int    // index of its first cell
+	cause  error  // why it is refused
+}
+
+// cell locates a value in rowSet.text.
+type cell struct {
+	start, end      uint32
+	present, filled bool // a null is present but not filled
+}
+
+// field is the column for a quoted JSON name, or nil if the field is ignored.
+type field struct {
+	name   string
+	column *column
+}
+
+// rowSet decodes records for a table. Its buffers are reused.
+type rowSet struct {
+	table         *table
+	ignoreUnknown bool
+
+	rows  []row
+	cells []cell // one for each row and column
+	text  []byte
+
+	fields    []field // of the previous record, which the next one usually repeats
+	shapes    map[string]*shape
+	signature []byte
+	encoded   []byte // for COPY
+}
+
+func (s *rowSet) reset(t *table) {
+	if clear(s.rows); s.table != t {
+		s.table, s.fields = t, nil
+	}
+	s.rows, s.cells, s.text, s.shapes = s.rows[:0], s.cells[:0], slices.Grow(s.text[:0], 1), map[string]*shape{}
+}
+
+// value returns nil for NULL.
+func (s *rowSet) value(r *row, c *column) []byte {
+	if at := s.cells[r.cells+c.index]; at.filled {
+		return s.text[at.start:at.end]
+	}
+	return nil
+}
+
+func (s *rowSet) add(encoded []byte, record *router.EgressRecord) {
+	r := row{record: encoded, cells: len(s.cells)}
+	s.cells = append(s.cells, make([]cell, len(s.table.Columns))...)
+	op, err := s.decode(s.cells[r.cells:], record)
+	if r.cause = err; err == nil {
+		r.shape = s.shapeOf(op, s.cells[r.cells:])
+	}
+	s.rows = append(s.rows, r)
+}
+
+func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, error) {
+	t := s.table
+	switch {
+	case record.Value != nil:
+	case len(t.key) == 0:
+		return 0, fmt.Errorf("a tombstone cannot delete from %s, which has no primary key", t.Name)
+	case !t.CanDelete:
+		return 0, fmt.Errorf("a tombstone needs the DELETE privilege on %s", t.Name)
+	default:
+		return remove, s.decodeKey(cells, record.Key)
+	}
+	if err := s.decodeObject(cells, record.Value); err != nil || len(t.key) == 0 {
+		return insert, err
+	}
+	complete := true
+	for _, c := range t.key {
+		if !cells[c.index].present && c.HasDefault {
+			return insert, nil // an upsert could overwrite an unrelated row
+		}
+		complete = complete && (cells[c.index].present || c.Generated)
+	}
+	if t.version != nil && !cells[t.version.index].filled {
+		return 0, t.version.refuse(errors.New("the version is missing"))
+	}
+	if !complete {
+		return upsert, s.decodeKey(cells, record.Key)
+	}
+	return upsert, nil
+}
+
+func (c *column) refuse(err error) error {
+	return fmt.Errorf("column %s (%s): %w", c.Quoted, c.Declared, err)
+}
+
+var errNotObject = errors.New("the value is not a JSON object with a field for each column to write")
+
+func (s *rowSet) decodeObject(cells []cell, object []byte) (err error) {
+	position, unicode := 0, utf8.Valid(object)
+	valid := values.EachField(object, func(name, value []byte) bool {
+		c := s.columnAt(position, name)
+		switch position++; {
+		case c == nil && !s.ignoreUnknown:
+			err = fmt.Errorf("table %s has no column %.100s; add it, or set unknownFields: ignore", s.table.Name, name)
+		case c == nil, string(value) == `{"$weir":"undefined"}`:
+		case !c.writable():
+			if !isNull(value) && (!s.ignoreUnknown || c.KeyPosition > 0 && !c.Generated) {
+				err = c.refuse(errors.New("it is generated, or lacks the INSERT privilege; omit the field"))
+			}
+		case !unicode && !utf8.Valid(value):
+			err = c.refuse(errUnicode)
+		default:
+			err = s.set(cells, c, value)
+		}
+		return err == nil
+	})
+	if !valid && err == nil {
+		return errNotObject
+	}
+	return err
+}
+
+func (s *rowSet) columnAt(position int, name []byte) *column {
+	if position == len(s.fields) {
+		s.fields = append(s.fields, field{})
+	}
+	f := &s.fields[position]
+	if f.name != string(name) {
+		text, _ := unquote(name) // an invalid name matches no column
+		*f = field{string(name), s.table.column(string(text))}
+	}
+	return f.column
+}
+
+// set converts a JSON value for a column.
+func (s *rowSet) set(cells []cell, c *column, value []byte) error {
+	switch {
+	case cells[c.index].present:
+		return c.refuse(errors.New("two fields have its name"))
+	case !isNull(value):
+		text, err := c.appendValue(s.text, value)
+		return s.fill(cells, c, text, err)
+	case c.KeyPosition > 0 && c.HasDefault: // an unset optional ID
+	case c.NotNull && (!s.table.Triggers || c.KeyPosition > 0): // a trigger may supply the value
+		return c.refuse(errors.New("null violates its not-null constraint"))
+	default:
+		cells[c.index].present = true
+	}
+	return nil
+}
+
+// fill records the result of a conversion that appended to s.text.
+func (s *rowSet) fill(cells []cell, c *column, text []byte, err error) error {
+	if err != nil {
+		return c.refuse(err)
+	}
+	cells[c.index], s.text = cell{uint32(len(s.text)), uint32(len(text)), true, true}, text
+	return nil
+}
+
+// decodeKey takes the missing columns of the primary key from a record's key.
+func (s *rowSet) decodeKey(cells []cell, key []byte) error {
+	columns := s.table.key
+	if c := columns[0]; len(columns) == 1 && len(key) > 0 && !c.Array {
+		if c.Scalar == "bytea" {
+			return s.fill(cells, c, fmt.Appendf(s.text, `\x%x`, key), nil)
+		}
+		if !utf8.Valid(key) || bytes.IndexByte(key, 0) >= 0 {
+			return c.refuse(errors.New("the record's key is not text"))
+		}
+		text, err := c.convert(c, s.text, key, true)
+		if err == nil || key[0] != '{' && key[0] != '[' {
+			return s.fill(cells, c, text, err)
+		}
+	}
+	parts := s.table.splitKey(key)
+	for i, c := range columns {
+		if cells[c.index].present {
+			continue
+		}
+		if len(parts) != len(columns) || parts[i] == nil || isNull(parts[i]) {
+			return c.refuse(fmt.Errorf("it is in the primary key, but is not a field, and the record's key is not a JSON array or object of (%s)", list(columns, ", ", quotedName)))
+		}
+		if err := s.set(cells, c, parts[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// splitKey returns the values in a JSON array or object in the order of the primary key, or nil.
+func (t *table) splitKey(key []byte) (parts []json.RawMessage) {
+	if !utf8.Valid(key) || json.Unmarshal(key, &parts) == nil {
+		return parts
+	}
+	parts = make([]json.RawMessage, len(t.key))
+	valid := values.EachField(key, func(name, value []byte) bool {
+		text, _ := unquote(name) // an invalid name matches no column
+		i := slices.Index(t.key, t.column(string(text)))
+		if i < 0 || parts[i] != nil {
+			return false
+		}
+		parts[i] = value
+		return true
+	})
+	if !valid {
+		return nil
+	}
+	return parts
+}
+
+func (s *rowSet) shapeOf(op operation, cells []cell) *shape {
+	t := s.table
+	s.signature = append(s.signature[:0], byte(op))
+	for i := range cells {
+		// In a new row, an absent value without a default is NULL. Writing that makes fewer shapes.
+		if c := &t.Columns[i]; cells[i].present || op == insert && !c.HasDefault && c.writable() {
+			s.signature = append(s.signature, 1)
+		} else {
+			s.signature = append(s.signature, 0)
+		}
+	}
+	sh := s.shapes[string(s.signature)]
+	if sh == nil {
+		sh = t.newShape(op, s.signature[1:])
+		s.shapes[string(s.signature)] = sh
+	}
+	return sh
+}

@@ -1,0 +1,181 @@
+package postgresio
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// responseTimeout ends the wait for a server that has vanished without closing the connection.
+const responseTimeout = 5 * time.Minute
+
+// SQLSTATE codes.
+const (
+	notNullViolation    = "23502"
+	foreignKeyViolation = "23503"
+	checkViolation      = "23514"
+	idleTimeout         = "25P03"
+	deadlockDetected    = "40P01"
+	undefinedTable      = "42P01"
+	lockNotAvailable    = "55P03"
+)
+
+func sqlState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// hasState reports whether err has one of the SQLSTATE codes or classes.
+func hasState(err error, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(sqlState(err), p) })
+}
+
+func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
+
+// statement is SQL with its parameters.
+type statement struct {
+	text    string
+	params  [][]byte
+	formats []int16
+}
+
+// sql returns a statement. Arrays are sent in binary, and other parameters as text.
+func sql(text string, params ...any) statement {
+	s := statement{text: text}
+	for _, p := range params {
+		if a, ok := p.(array); ok {
+			s.params, s.formats = append(s.params, a), append(s.formats, 1)
+		} else {
+			s.params, s.formats = append(s.params, fmt.Append([]byte{}, p)), append(s.formats, 0)
+		}
+	}
+	return s
+}
+
+// array is a one-dimensional array in PostgreSQL's binary format.
+type array []byte
+
+// The types of array elements.
+const (
+	byteaOID = 17
+	textOID  = 25
+)
+
+// arrayOf returns an array with a value for each item. nil is NULL.
+func arrayOf[T any](oid uint32, items []T, value func(T) []byte) array {
+	a := make(array, 0, 20+16*len(items))
+	for _, word := range []uint32{1, 1, oid, uint32(len(items)), 1} { // dimensions, has nulls, type, length, first index
+		a = binary.BigEndian.AppendUint32(a, word)
+	}
+	for _, item := range items {
+		if v := value(item); v == nil {
+			a = binary.BigEndian.AppendUint32(a, 1<<32-1)
+		} else {
+			a = append(binary.BigEndian.AppendUint32(a, uint32(len(v))), v...)
+		}
+	}
+	return a
+}
+
+func textArray(items []string) array {
+	return arrayOf(textOID, items, func(s string) []byte { return []byte(s) })
+}
+
+// session is a connection that uses only unnamed statements. Each method takes one round trip.
+type session struct{ conn *pgconn.PgConn }
+
+// query runs statements up to the first error, and returns the rows of the last one.
+func (s session) query(ctx context.Context, statements ...statement) ([][][]byte, error) {
+	if len(statements) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	var batch pgconn.Batch
+	for _, st := range statements {
+		batch.ExecParams(st.text, st.params, nil, st.formats, nil)
+	}
+	results, err := s.conn.ExecBatch(ctx, &batch).ReadAll()
+	if err != nil || len(results) == 0 {
+		return nil, err
+	}
+	last := results[len(results)-1]
+	if slices.ContainsFunc(last.Rows, func(row [][]byte) bool { return len(row) == 0 }) {
+		return nil, errResponse
+	}
+	return last.Rows, last.Err
+}
+
+var errResponse = errors.New("unexpected response from the database")
+
+func (s session) exec(ctx context.Context, statements ...statement) error {
+	_, err := s.query(ctx, statements...)
+	return err
+}
+
+// value returns the first value of the last statement, or "" if it has no rows.
+func (s session) value(ctx context.Context, statements ...statement) (string, error) {
+	rows, err := s.query(ctx, statements...)
+	if len(rows) == 0 {
+		return "", err
+	}
+	return string(rows[0][0]), err
+}
+
+// each runs every script, even after one has failed, and returns their errors.
+func (s session) each(ctx context.Context, scripts [][]statement) ([]error, error) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	p := s.conn.StartPipeline(ctx)
+	for _, script := range scripts {
+		for _, st := range script {
+			p.SendQueryParams(st.text, st.params, nil, st.formats, nil)
+		}
+		p.SendPipelineSync()
+	}
+	failures, err := make([]error, len(scripts)), p.Flush()
+	for i := 0; i < len(scripts) && err == nil; {
+		var result any
+		switch result, err = p.GetResults(); result := result.(type) {
+		case *pgconn.PipelineSync:
+			i++
+		case *pgconn.ResultReader:
+			if err == nil {
+				_, err = result.Close()
+			}
+		default:
+			err = cmp.Or(err, errResponse)
+		}
+		if rowError(err) && failures[i] == nil {
+			failures[i], err = err, nil
+		}
+	}
+	if err != nil {
+		_ = s.conn.Conn().Close() // or each remaining script might wait for the same lock
+	}
+	return failures, cmp.Or(err, p.Close())
+}
+
+func (s session) copy(ctx context.Context, text string, data []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	_, err := s.conn.CopyFrom(ctx, bytes.NewReader(data), text)
+	return err
+}
+
+// close also aborts an open transaction.
+func (s session) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = s.conn.Close(ctx) // the socket is closed in any case
+}

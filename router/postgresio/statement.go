@@ -1,0 +1,118 @@
+package postgresio
+
+import (
+	"fmt"
+	"slices"
+)
+
+// newShape returns the shape with the columns whose entries in written are not 0.
+func (t *table) newShape(op operation, written []byte) *shape {
+	guarded := t.Checks || t.Triggers || t.RowSecurity
+	s := &shape{operation: op, updateFirst: t.DeferrableKey, infallible: !guarded && !t.Constrained}
+	for i := range t.Columns {
+		if c := &t.Columns[i]; written[i] != 0 {
+			s.columns, s.infallible = append(s.columns, c), s.infallible && c.checked
+		} else if guarded || t.Constrained && c.Generated || (c.NotNull || c.Domain) && !c.HasDefault {
+			s.updateFirst, s.infallible = !t.generatedKey(), false
+		}
+	}
+	switch {
+	case len(s.columns) == 0:
+		s.sql = "INSERT INTO " + t.Name + " SELECT FROM generate_series(1, $1::int)"
+	case op == insert:
+		s.sql = t.insertSQL(s) + source(s.columns)
+	case op == remove:
+		s.sql = fmt.Sprintf("DELETE FROM %s t USING (%s) v WHERE %s", t.Name, source(s.columns), t.sameKey())
+	default:
+		s.sql = t.upsertSQL(s)
+	}
+	return s
+}
+
+// source selects rows from one array parameter for each column. In the select list, unnest does not
+// materialize them.
+func source(columns []*column) string {
+	n := 0
+	return "SELECT " + list(columns, ", ", func(c *column) string {
+		n++
+		return fmt.Sprintf("unnest($%d::text[])::%s AS %s", n, c.Base, c.Quoted)
+	})
+}
+
+func (t *table) sameKey() string {
+	return list(t.key, " AND ", func(c *column) string {
+		return fmt.Sprintf("t.%s::%s %s v.%[1]s", c.Quoted, c.Base, c.Equals)
+	})
+}
+
+func (t *table) insertSQL(s *shape) string {
+	return fmt.Sprintf("INSERT INTO %s AS t (%s) ", t.Name, list(s.columns, ", ", quotedName))
+}
+
+// upsertSQL changes only the shape's columns of an existing row. ON CONFLICT checks the proposed row
+// before it finds the conflict, so a shape that may not be a valid row by itself updates first.
+func (t *table) upsertSQL(s *shape) string {
+	changed := slices.DeleteFunc(slices.Clone(s.columns), func(c *column) bool { return c.KeyPosition > 0 })
+	assign := func(from string) string {
+		return list(changed, ", ", func(c *column) string { return c.Quoted + " = " + from + "." + c.Quoted })
+	}
+	current := func(from string) string {
+		if t.version == nil {
+			return "true"
+		}
+		return fmt.Sprintf("(t.%s > %s.%[1]s) IS NOT TRUE", t.version.Quoted, from)
+	}
+	action, update := "NOTHING", ""
+	if len(changed) > 0 {
+		action = "UPDATE SET " + assign("excluded") + " WHERE " + current("excluded")
+		update = fmt.Sprintf(", u AS (UPDATE %s t SET %s FROM v WHERE %s AND %s)", t.Name, assign("v"), t.sameKey(), current("v"))
+	}
+	conflict := fmt.Sprintf(" ON CONFLICT (%s) DO %s", list(t.key, ", ", quotedName), action)
+	if t.DeferrableKey { // which ON CONFLICT does not support
+		conflict = ""
+	}
+	if !s.updateFirst {
+		return t.insertSQL(s) + source(s.columns) + conflict
+	}
+	return fmt.Sprintf("WITH v AS (%s)%s %s SELECT * FROM v WHERE NOT EXISTS (SELECT FROM %s t WHERE %s)%s",
+		source(s.columns), update, t.insertSQL(s), t.Name, t.sameKey(), conflict)
+}
+
+// arrays returns the parameters of source.
+func (s *rowSet) arrays(rows []*row, columns []*column) (params []any) {
+	for _, c := range columns {
+		params = append(params, arrayOf(textOID, rows, func(r *row) []byte { return s.value(r, c) }))
+	}
+	return params
+}
+
+// statement writes rows of one shape.
+func (s *rowSet) statement(rows []*row) statement {
+	sh := rows[0].shape
+	if len(sh.columns) == 0 {
+		return sql(sh.sql, len(rows))
+	}
+	return sql(sh.sql, s.arrays(rows, sh.columns)...)
+}
+
+var copyEscapes = [256]byte{'\\': '\\', '\t': 't', '\n': 'n', '\r': 'r'}
+
+// appendCopy appends rows in the text format of COPY.
+func (s *rowSet) appendCopy(dst []byte, rows []*row) []byte {
+	for _, r := range rows {
+		for _, c := range r.shape.columns {
+			value, start := s.value(r, c), 0
+			if value == nil {
+				dst = append(dst, `\N`...)
+			}
+			for i, b := range value {
+				if escape := copyEscapes[b]; escape != 0 {
+					dst, start = append(append(dst, value[start:i]...), '\\', escape), i+1
+				}
+			}
+			dst = append(append(dst, value[start:]...), '\t')
+		}
+		dst[len(dst)-1] = '\n'
+	}
+	return dst
+}

@@ -1,0 +1,177 @@
+package postgresio
+
+import (
+	"context"
+	_ "embed" // for table.sql
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/weir-run/weir/functions"
+)
+
+//go:embed table.sql
+var describeTable string
+
+// table is an immutable description of the destination. Names are quoted for SQL.
+type table struct {
+	Name, Kind, Role, MarkerSchema string
+	Columns                        []column
+	Constraints                    map[string]string // the columns of each
+
+	Checks        bool // has CHECK constraints
+	Constrained   bool // may refuse a row whose values fit their types
+	Linked        bool // has a foreign key to or from a table that the job writes
+	DeferrableKey bool
+
+	Triggers, Rules, RowSecurity, Unlogged     bool
+	ReadOnly, CanDelete, CanCreate, HasMarkers bool
+
+	revision      string // see revisionOf
+	key           []*column
+	version       *column
+	exact, folded map[string]*column // a folded name is nil if it is ambiguous
+}
+
+// column is a column of a table.
+type column struct {
+	Name, Quoted string
+	Declared     string // the type as declared
+	// Base is the type without domains and modifiers. A cast to Declared would truncate text silently.
+	Base        string
+	Scalar      string // the built-in type of the value or its elements, "enum", or ""
+	Typmod      int    // of Scalar, or -1
+	Collate     string // a COLLATE clause if the collation is nondeterministic
+	KeyPosition int    // in the primary key, from 1
+	Equals      string // the primary key's operator
+
+	Array, Domain, NotNull, HasDefault, Generated, AlwaysIdentity, CanInsert bool
+
+	scalarType
+	index int
+	round bool
+}
+
+func (c *column) writable() bool { return !c.Generated && !c.AlwaysIdentity && c.CanInsert }
+
+func quotedName(c *column) string { return c.Quoted }
+
+// list formats and joins columns.
+func list(columns []*column, separator string, format func(*column) string) string {
+	parts := make([]string, len(columns))
+	for i, c := range columns {
+		parts[i] = format(c)
+	}
+	return strings.Join(parts, separator)
+}
+
+const namePart = `("(?:[^"\x00]|"")+"|[^".\x00]+)`
+
+var tableName = regexp.MustCompile(`^(?:` + namePart + `\.)?` + namePart + `$`)
+
+// spellings returns the quoted name of the table as written, and as SQL would fold it.
+func spellings(s *functions.ConnectorSettings) []string {
+	var exact, lower []string
+	for _, part := range tableName.FindStringSubmatch(s.Text("table"))[1:] {
+		if strings.HasPrefix(part, `"`) {
+			exact, lower = append(exact, part), append(lower, part)
+		} else if part != "" {
+			exact, lower = append(exact, `"`+part+`"`), append(lower, `"`+strings.ToLower(part)+`"`)
+		}
+	}
+	return []string{strings.Join(exact, "."), strings.Join(lower, ".")}
+}
+
+// revisionOf selects the table's OID, followed by a text that changes with its definition.
+func revisionOf(s *functions.ConnectorSettings) statement {
+	names := spellings(s)
+	return sql(`SELECT concat_ws(' ', c.oid, c.xmin, has_table_privilege(c.oid, 'DELETE'),
+		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
+		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid),
+		ARRAY(SELECT oid FROM pg_trigger WHERE tgrelid = c.oid ORDER BY oid))
+		FROM pg_class c WHERE c.oid = coalesce(to_regclass($1), to_regclass($2))`, names[0], names[1])
+}
+
+var errUnusable = errors.New("cannot write to table")
+
+// loadTable reads the catalog. written has the spellings of all tables that the job writes.
+func loadTable(ctx context.Context, conn session, s *functions.ConnectorSettings, written []string) (*table, error) {
+	revision, err := conn.value(ctx, revisionOf(s))
+	if err != nil {
+		return nil, err
+	}
+	if revision == "" {
+		return nil, fmt.Errorf("%w %s: it does not exist in database %s; create it, or name its schema", errUnusable, s.Text("table"), databaseOf(urlOf(s)))
+	}
+	oid, _, _ := strings.Cut(revision, " ")
+	description, err := conn.value(ctx, sql("SELECT set_config('jit', 'off', true)"), sql(describeTable, oid, s.Text("markerSchema"), textArray(written)))
+	if err != nil {
+		return nil, err
+	}
+	t := &table{revision: revision}
+	if err = json.Unmarshal([]byte(description), t); err == nil {
+		err = t.link(s)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w %s: %w", errUnusable, s.Text("table"), err)
+	}
+	return t, nil
+}
+
+// link derives the unexported fields, and checks the table against the settings.
+func (t *table) link(s *functions.ConnectorSettings) error {
+	t.exact, t.folded = map[string]*column{}, map[string]*column{}
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		c.index, c.round, c.scalarType, t.exact[c.Name] = i, s.Bool("round"), typeOf(c), c
+		_, taken := t.folded[fold(c.Name)]
+		if t.folded[fold(c.Name)] = c; taken {
+			t.folded[fold(c.Name)] = nil
+		}
+		if c.KeyPosition > 0 {
+			t.key = append(t.key, c)
+		}
+	}
+	slices.SortFunc(t.key, func(a, b *column) int { return a.KeyPosition - b.KeyPosition })
+	switch {
+	case t.Kind != "r" && t.Kind != "p":
+		return errors.New("it is a view or another kind of relation; name an ordinary or partitioned table")
+	case t.Rules && len(t.key) > 0:
+		return errors.New("PostgreSQL cannot upsert into a table with INSERT or UPDATE rules; use triggers instead")
+	}
+	if name := s.Text("versionColumn"); name != "" {
+		if t.version = t.column(name); t.version == nil || len(t.key) == 0 || t.version.KeyPosition > 0 || !t.version.writable() {
+			return fmt.Errorf("versionColumn needs a primary key, and a writable column %q outside that key", name)
+		}
+	}
+	return nil
+}
+
+// fold makes UserID, userId and user_id equal.
+func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+
+// column returns the column for a field, or nil.
+func (t *table) column(field string) *column {
+	if c := t.exact[field]; c != nil {
+		return c
+	}
+	return t.folded[fold(field)]
+}
+
+func (t *table) generatedKey() bool {
+	return slices.ContainsFunc(t.key, func(c *column) bool { return c.Generated })
+}
+
+func (t *table) markers() string  { return t.MarkerSchema + ".weir_markers" }
+func (t *table) refusals() string { return t.MarkerSchema + ".weir_refusals" }
+
+// markerDDL creates Weir's tables. They are a stored format.
+func (t *table) markerDDL() []string {
+	return []string{
+		"CREATE TABLE IF NOT EXISTS " + t.markers() + " (lane text PRIMARY KEY, job text NOT NULL, fence bigint NOT NULL, epoch bigint NOT NULL)",
+		"CREATE TABLE IF NOT EXISTS " + t.refusals() + " (owner text, id text, job text NOT NULL, epoch bigint NOT NULL, key bytea, value bytea, cause bytea, PRIMARY KEY (owner, id))",
+	}
+}

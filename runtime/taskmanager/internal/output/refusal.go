@@ -1,0 +1,38 @@
+package output
+
+import (
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+)
+
+// Refused writes the dead letter and the receipt of a refusal in the open epoch.
+func (o *Buffer) Refused(cluster int, r *router.Refusal) error {
+	p := o.scope.Plan
+	receipt := router.EgressRecord{Topic: []byte(router.ReceiptTopic), Key: []byte(r.ID)}
+	router.PutEgress(o.Reserve(cluster, functions.ExactlyOnce, 0, receipt.Size(), 0), &receipt)
+	return o.DeadLetter(&Letter{
+		Topic: p.DefaultDeadLetter(), Cluster: p.DeadLetterCluster, Key: r.Key, Value: r.Value,
+		Cause: r.Cause, Where: deadletter.RefusedBy + p.Clusters[cluster].Spec.Settings.ID, Attempts: 1,
+	})
+}
+
+// Rewrite closes the letters of refused records, and emits the records of those that were open. It
+// returns their number.
+func (o *Buffer) Rewrite(records []deadletter.Output) (written int64, _ error) {
+	for _, r := range records {
+		egress := o.scope.Plan.Egresses[r.Egress]
+		if egress == nil || o.scope.Plan.Clusters[egress.Cluster].Spec.Kafka() { // a deployment has replaced it
+			continue
+		}
+		change := &deadletter.Change{Group: r.Ref.Group, Mark: deadletter.Redriven, Refs: []deadletter.Ref{r.Ref}}
+		closed, err := o.Letters.Apply(change, func(*deadletter.Letter) error { return nil })
+		if err != nil {
+			return 0, err
+		}
+		if written += closed; closed > 0 {
+			o.Emit(egress.Cluster, functions.ExactlyOnce, &router.EgressRecord{Topic: egress.Topic, Key: r.Key, Value: r.Value, Time: o.scope.Now})
+		}
+	}
+	return written, nil
+}
