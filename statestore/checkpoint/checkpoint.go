@@ -151,4 +151,7 @@ type FileRef struct {
 	CRC    uint32 `json:"crc"`            // CRC32C of the footer, which holds the CRC32C of every section
 	Rest   int64  `json:"rest,omitempty"` // bytes of sections that are no blocks of state: output, positions, messages
 	Number uint64 `json:"number,omitempty"`
+	// Groups, unless empty, includes every key group of which a base or delta has a block. It only
+	// saves reads: a reader that ignores it gets the same state.
+	Groups GroupSet `json:"groups,omitzero"`
 }

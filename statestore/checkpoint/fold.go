@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -20,6 +19,8 @@ const (
 	foldFloorBytes = 32 << 20
 	// maxDeltas is how many delta files a manifest names before the latest are joined: a restore opens them all.
 	maxDeltas = 64
+	// minDeltas is the least that a share gets of maxDeltas. Fewer would cost too many joins.
+	minDeltas = 16
 	// smallBaseBytes is up to where a fold costs no more than joining deltas does.
 	smallBaseBytes = 4 << 20
 	// maxRest is how much of other kind, output above all, deltas may hold that were files of an epoch, which takes disk and no
@@ -45,8 +46,20 @@ func restFor(kind SectionKind, bases, deltas []FileRef) time.Duration {
 	return restShare
 }
 
-// deltasLimit is maxDeltas, but for builds whose short runs are to reach it.
-func deltasLimit() int { return planted.Limit(maxDeltas, 4) }
+// Share is the part of a job's state that one TaskManager compacts. The limits on deltas are divided
+// among the shares, down to a quarter, which keeps the manifest of a large job small.
+type Share struct {
+	Bases, Deltas []FileRef
+	Of            int // the job's number of shares
+}
+
+func (s Share) divisor() int { return min(max(s.Of, 1), maxDeltas/minDeltas) }
+
+// MaxDeltas returns the number of deltas above which the share is compacted.
+func (s Share) MaxDeltas() int { return maxDeltas / s.divisor() }
+
+// deltasLimit is MaxDeltas, but for builds whose short runs are to reach it.
+func (s Share) deltasLimit() int { return planted.Limit(s.MaxDeltas(), 4) }
 
 // blocks is how many bytes of state files hold: what a restore reads of them.
 func blocks(refs ...FileRef) (sum int64) {
@@ -58,21 +71,30 @@ func blocks(refs ...FileRef) (sum int64) {
 
 // FoldNeeded tells that m's deltas exceed half of its bases, so that replaying them would make a restore slow; or that
 // they are too many and the bases are small.
-func FoldNeeded(m *Manifest) bool {
-	base := blocks(m.Bases...)
-	return blocks(m.Deltas...) > max(base/2, foldFloorBytes) || len(m.Deltas) > deltasLimit() && base <= int64(planted.Limit(smallBaseBytes, 1<<10))
+func FoldNeeded(m *Manifest) bool { return Share{Bases: m.Bases, Deltas: m.Deltas}.FoldNeeded() }
+
+// FoldNeeded is the function of that name for one share.
+func (s Share) FoldNeeded() bool {
+	base := blocks(s.Bases...)
+	return blocks(s.Deltas...) > max(base/2, int64(foldFloorBytes/s.divisor())) ||
+		len(s.Deltas) > s.deltasLimit() && base <= int64(planted.Limit(smallBaseBytes/s.divisor(), 1<<10))
 }
 
 // MergeNeeded returns the latest of m's deltas, in their order, to be joined into one by MergeFiles; nil while a
 // manifest names few enough, they hold little else, and it holds few enough of their bytes itself. The bases stay: at 100 epochs a second folding them all the time would cost more than
 // everything else. The first folding deltas are in a fold that is under way, and are left alone.
 func MergeNeeded(m *Manifest, folding int) []FileRef {
-	deltas := m.Deltas[folding:]
+	return Share{Deltas: m.Deltas[folding:]}.MergeNeeded(m)
+}
+
+// MergeNeeded is the function of that name for one share of m.
+func (s Share) MergeNeeded(m *Manifest) []FileRef {
+	deltas := s.Deltas
 	from := len(deltas)
-	if from > deltasLimit() {
-		from -= deltasLimit() / 2
+	if from > s.deltasLimit() {
+		from -= s.deltasLimit() / 2
 	}
-	if m.inlineBytes(deltas) > maxInlineDeltas {
+	if m.inlineBytes(deltas) > maxInlineDeltas/int64(max(s.Of, 1)) && m.inlineBytes(m.Deltas) > maxInlineDeltas {
 		first := slices.IndexFunc(deltas, func(ref FileRef) bool { return m.Inline[ref.Name] != nil })
 		from = min(from, first)
 	}
@@ -108,7 +130,7 @@ func laden(deltas []FileRef) int {
 // result's Number is the highest of its arguments'.
 func FoldFiles(ctx context.Context, storage Storage, name string, bases, deltas []FileRef, from, to functions.KeyGroup,
 	now int64) (FileRef, error) {
-	return joinFiles(ctx, storage, name, KindBase, bases, deltas, from, to, restFor(KindBase, bases, deltas), foldAt(now, nil))
+	return FoldGroups(ctx, storage, name, bases, deltas, GroupRange(int(from), int(to)), now)
 }
 
 // joiner makes one block of those of a key group, oldest first.
@@ -123,22 +145,38 @@ func foldAt(now int64, wanted func(*statestore.Entry) bool) joiner {
 
 // MergeFiles joins deltas, in their order, into the delta file name, for the key groups [from, to). Deletes stay.
 func MergeFiles(ctx context.Context, storage Storage, name string, deltas []FileRef, from, to functions.KeyGroup) (FileRef, error) {
-	return joinFiles(ctx, storage, name, KindDelta, nil, deltas, from, to, restFor(KindDelta, nil, deltas), (*statestore.Folder).Merge)
+	return MergeGroups(ctx, storage, name, deltas, GroupRange(int(from), int(to)))
+}
+
+// FoldGroups is FoldFiles for a set of key groups.
+func FoldGroups(ctx context.Context, storage Storage, name string, bases, deltas []FileRef, groups GroupSet, now int64) (FileRef, error) {
+	return joinGroups(ctx, storage, name, KindBase, bases, deltas, groups, restFor(KindBase, bases, deltas), foldAt(now, nil))
+}
+
+// MergeGroups is MergeFiles for a set of key groups.
+func MergeGroups(ctx context.Context, storage Storage, name string, deltas []FileRef, groups GroupSet) (FileRef, error) {
+	return joinGroups(ctx, storage, name, KindDelta, nil, deltas, groups, restFor(KindDelta, nil, deltas), (*statestore.Folder).Merge)
 }
 
 // joinFiles rests for share times as long as it works.
 func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKind, bases, deltas []FileRef,
 	from, to functions.KeyGroup, share time.Duration, join joiner) (FileRef, error) {
+	return joinGroups(ctx, storage, name, kind, bases, deltas, GroupRange(int(from), int(to)), share, join)
+}
+
+func joinGroups(ctx context.Context, storage Storage, name string, kind SectionKind, bases, deltas []FileRef,
+	groups GroupSet, share time.Duration, join joiner) (FileRef, error) {
 	ref := FileRef{Name: name, Number: max(Latest(bases), Latest(deltas))}
-	source, err := openBlocks(ctx, storage, bases, deltas)
+	source, err := openGroups(ctx, storage, bases, deltas, groups)
 	if err != nil {
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)
 	}
 	err = storage.Create(ctx, name, func(out io.Writer) error {
 		p := pacer{share: share, since: time.Now()}
 		w := NewWriter(p.over(ctx, out))
-		for group := int(from); group < int(to); group++ {
-			block, err := source.join(ctx, functions.KeyGroup(group), join)
+		for group := range groups.All {
+			block, err := source.join(ctx, group, join)
+			p.exclude(source.waited)
 			if err == nil {
 				err = p.pace(ctx)
 			}
@@ -148,7 +186,7 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 			if block == nil {
 				continue
 			}
-			if err := w.Section(kind, 0, functions.KeyGroup(group), "", block); err != nil {
+			if err := w.Section(kind, 0, group, "", block); err != nil {
 				return err
 			}
 		}
@@ -158,93 +196,4 @@ func joinFiles(ctx context.Context, storage Storage, name string, kind SectionKi
 		return FileRef{}, fmt.Errorf("fold into %s: %w", name, err)
 	}
 	return ref, nil
-}
-
-// blockFiles are open files and where the blocks of each key group are in them, in the order to be applied.
-type blockFiles struct {
-	open   []io.Closer
-	memory [][]byte // of the blocks that join read, used again for the next key group: BenchmarkFold pays for it
-	folder statestore.Folder
-	spare  *sync.Pool // takes memory in the end, as *[][]byte; nil: it is garbage
-	bases  map[functions.KeyGroup][]blockPlace
-	deltas map[functions.KeyGroup][]blockPlace
-}
-
-type blockPlace struct {
-	file    *Snapshot
-	section Section
-}
-
-func openBlocks(ctx context.Context, storage Storage, bases, deltas []FileRef) (*blockFiles, error) {
-	f := newBlockFiles()
-	add := func(refs []FileRef, kind SectionKind) error {
-		for _, ref := range refs {
-			s, err := OpenSnapshot(ctx, storage, ref)
-			if err != nil {
-				return err
-			}
-			f.open = append(f.open, s)
-			f.place(s, kind, nil)
-		}
-		return nil
-	}
-	if err := errors.Join(add(bases, KindBase), add(deltas, KindDelta)); err != nil {
-		return nil, errors.Join(err, f.close())
-	}
-	return f, nil
-}
-
-func newBlockFiles() *blockFiles {
-	return &blockFiles{bases: map[functions.KeyGroup][]blockPlace{}, deltas: map[functions.KeyGroup][]blockPlace{}}
-}
-
-// place notes where a file, behind those before it, has the blocks of one key group, or, with nil, of all.
-func (f *blockFiles) place(s *Snapshot, kind SectionKind, only *functions.KeyGroup) {
-	places := f.deltas
-	if kind == KindBase {
-		places = f.bases
-	}
-	for i := range s.sections {
-		if section := &s.sections[i]; section.Kind == kind && (only == nil || section.Group == *only) {
-			places[section.Group] = append(places[section.Group], blockPlace{s, *section})
-		}
-	}
-}
-
-func (f *blockFiles) close() error {
-	if f.spare != nil {
-		memory := f.memory // alone, and not what f has beside it
-		f.spare.Put(&memory)
-	}
-	var errs []error
-	for _, s := range f.open {
-		errs = append(errs, s.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// join reads a key group's blocks and joins them; nil when it has none, or nothing is left. The result is valid until the
-// next call.
-func (f *blockFiles) join(ctx context.Context, group functions.KeyGroup, join joiner) ([]byte, error) {
-	places := slices.Concat(f.bases[group], f.deltas[group])
-	for i, p := range places {
-		if i == len(f.memory) {
-			f.memory = append(f.memory, nil)
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		var err error
-		if f.memory[i], err = p.file.readInto(f.memory[i], p.section); err != nil {
-			return nil, err
-		}
-	}
-	block, err := join(&f.folder, f.memory[:len(places)]...)
-	if err != nil {
-		return nil, fmt.Errorf("key group %d: %w", group, err)
-	}
-	if len(block) <= statestore.BlockHeaderBytes {
-		return nil, nil
-	}
-	return block, nil
 }

@@ -367,11 +367,8 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 	if err != nil {
 		return fmt.Errorf("sweep manifest log: %w", err)
 	}
-	for _, number := range drop { // the oldest first, so that an interruption leaves no gap
-		if err := l.storage.Delete(ctx, manifestName(l.prefix, number)); err != nil {
-			return fmt.Errorf("sweep manifest log: %w", err)
-		}
-		l.forget(number)
+	if err := l.deleteManifests(ctx, drop); err != nil {
+		return fmt.Errorf("sweep manifest log: %w", err)
 	}
 	// A manifest that a power loss brings back has to find its files.
 	if err := l.Sync(ctx); err != nil {
@@ -386,23 +383,29 @@ func (l *Log) Sweep(ctx context.Context, oldest uint64, inUse func(name string) 
 // named is every file that the kept manifests name; those of earlier terms are read once.
 func (l *Log) named(ctx context.Context, kept []uint64) (map[string]bool, error) {
 	named := map[string]bool{}
-	for _, number := range kept {
+	err := concurrently(len(kept), maxRequests, func(i int) error {
 		l.mu.Lock()
-		files, known := l.files[number]
+		files, known := l.files[kept[i]]
 		l.mu.Unlock()
 		if !known {
-			m, err := l.Get(ctx, number)
+			m, err := l.Get(ctx, kept[i])
 			if err != nil {
-				return nil, err
+				return err
 			}
 			files = m.Files()
-			l.mu.Lock()
-			l.files[number] = files
-			l.mu.Unlock()
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if !known {
+			l.files[kept[i]] = files
 		}
 		for _, ref := range files {
 			named[ref.Name] = true
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	return named, nil
 }

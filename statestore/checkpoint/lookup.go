@@ -53,7 +53,8 @@ func (l *Lookups) Open(ctx context.Context, m *Manifest, group functions.KeyGrou
 }
 
 func (l *Lookups) open(ctx context.Context, m *Manifest, group functions.KeyGroup) (*blockFiles, error) {
-	shared := l.share(ctx, m)
+	groups := GroupRange(int(group), int(group)+1)
+	shared, bases := l.share(ctx, m, group), len(holding(m.Bases, groups))
 	f := newBlockFiles()
 	f.spare = &l.memory
 	if spare, ok := l.memory.Get().(*[][]byte); ok {
@@ -71,18 +72,14 @@ func (l *Lookups) open(ctx context.Context, m *Manifest, group functions.KeyGrou
 		if s.err != nil {
 			return nil, errors.Join(s.err, f.close())
 		}
-		kind := KindDelta
-		if i < len(m.Bases) {
-			kind = KindBase
-		}
-		f.place(s.snapshot, kind, &group)
+		f.place(s.snapshot, i < bases, groups)
 	}
 	return f, nil
 }
 
-// share takes the files of a checkpoint's state, bases first. Those that were not open are being opened then, and all that a newer
+// share takes the files that may hold a key group, bases first. Those that were not open are being opened then, and all that a newer
 // checkpoint does not name any more are dropped.
-func (l *Lookups) share(ctx context.Context, m *Manifest) (shared []*sharedFile) {
+func (l *Lookups) share(ctx context.Context, m *Manifest, group functions.KeyGroup) (shared []*sharedFile) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.idle == nil {
@@ -96,6 +93,12 @@ func (l *Lookups) share(ctx context.Context, m *Manifest) (shared []*sharedFile)
 	for _, refs := range [][]FileRef{m.Bases, m.Deltas} {
 		for _, ref := range refs {
 			s := before[ref]
+			if !ref.Groups.IsZero() && !ref.Groups.Has(group) {
+				if s != nil {
+					l.files[ref] = s
+				}
+				continue
+			}
 			if s == nil {
 				s = &sharedFile{from: l, opened: make(chan struct{})}
 				go s.load(ctx, m.Over(l.storage), ref)

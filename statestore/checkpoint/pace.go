@@ -10,11 +10,18 @@ import (
 // enough for the timer to cost little.
 const leastWork = 250 * time.Microsecond
 
+// longestWrite is how much of one write counts as work. A longer one waits for an upload or a stalled
+// disk, and resting in proportion would make compaction fall behind when the storage is slow.
+const longestWrite = 5 * time.Millisecond
+
 // pacer keeps a fold in the background: it rests for share times as long as it has worked since its last rest.
 type pacer struct {
 	share time.Duration
 	since time.Time
 }
+
+// exclude does not count a wait as work.
+func (p *pacer) exclude(wait time.Duration) { p.since = p.since.Add(max(wait, 0)) }
 
 // pace rests, if enough work was done.
 func (p *pacer) pace(ctx context.Context) error {
@@ -31,7 +38,9 @@ func (p *pacer) pace(ctx context.Context) error {
 // that the disk was given before it (scenario updates).
 func (p *pacer) over(ctx context.Context, out io.Writer) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
+		started := time.Now()
 		n, err := out.Write(b)
+		p.exclude(time.Since(started) - longestWrite)
 		if err != nil {
 			return n, err
 		}

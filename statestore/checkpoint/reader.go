@@ -34,6 +34,9 @@ func OpenSnapshot(ctx context.Context, storage Storage, ref FileRef) (*Snapshot,
 		return nil, fmt.Errorf("snapshot %s: %w", ref.Name, err)
 	}
 	sections, err := readSections(file, ref)
+	if err == nil && !ref.Groups.IsZero() {
+		err = checkGroups(sections, ref.Groups)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("snapshot %s: %w", ref.Name, err), file.Close())
 	}
@@ -48,6 +51,13 @@ func readSections(file File, ref FileRef) ([]Section, error) {
 	if size < headerBytes+trailerBytes {
 		return nil, fmt.Errorf("%w: %d bytes are shorter than header and trailer", ErrDamaged, size)
 	}
+	// The footer's checksum covers the header. A large file's header would take another request, so
+	// it is read only if the footer does not match the usual one.
+	if size > spanBytes {
+		if sections, err := readFooter(file, ref, snapshotHeader()); !errors.Is(err, ErrDamaged) {
+			return sections, err
+		}
+	}
 	header := make([]byte, headerBytes)
 	if err := readAt(file, header, 0); err != nil {
 		return nil, err
@@ -58,6 +68,21 @@ func readSections(file File, ref FileRef) ([]Section, error) {
 	if version := binary.LittleEndian.Uint16(header[4:]); version > SnapshotVersion {
 		return nil, fmt.Errorf("snapshot format %d: %w", version, ErrNewer)
 	}
+	return readFooter(file, ref, header)
+}
+
+// checkGroups rejects a file with blocks that readers would skip because of its FileRef.
+func checkGroups(sections []Section, groups GroupSet) error {
+	for i := range sections {
+		if s := &sections[i]; (s.Kind == KindBase || s.Kind == KindDelta) && !groups.Has(s.Group) {
+			return fmt.Errorf("%w: it holds key group %d, which the manifest does not list for it", ErrDamaged, s.Group)
+		}
+	}
+	return nil
+}
+
+func readFooter(file File, ref FileRef, header []byte) ([]Section, error) {
+	size := file.Size()
 	tail := make([]byte, min(size, tailBytes))
 	if err := readAt(file, tail, size-int64(len(tail))); err != nil {
 		return nil, err
@@ -139,23 +164,32 @@ func (s *Snapshot) readInto(memory []byte, section Section) ([]byte, error) {
 	if err := readAt(s.file, b, section.offset); err != nil {
 		return nil, fmt.Errorf("snapshot %s: %s: %w", s.name, &section, err)
 	}
-	if crc := crc32.Checksum(b, castagnoli); crc != section.crc {
-		return nil, fmt.Errorf("snapshot %s: %s: %w: checksum %08x, want %08x", s.name, &section, ErrDamaged, crc, section.crc)
+	if err := s.check(&section, b); err != nil {
+		return nil, err
 	}
 	return b, nil
+}
+
+func (s *Snapshot) check(section *Section, b []byte) error {
+	if crc := crc32.Checksum(b, castagnoli); crc != section.crc {
+		return fmt.Errorf("snapshot %s: %s: %w: checksum %08x, want %08x", s.name, section.String(), ErrDamaged, crc, section.crc)
+	}
+	return nil
 }
 
 // Close ends reading.
 func (s *Snapshot) Close() error { return s.file.Close() }
 
-// verify reads every section.
+// verify reads the header and every section.
 func (s *Snapshot) verify() error {
-	for _, section := range s.sections {
-		if _, err := s.Read(section); err != nil {
-			return err
-		}
+	header := make([]byte, headerBytes)
+	if err := readAt(s.file, header, 0); err != nil {
+		return fmt.Errorf("snapshot %s: %w", s.name, err)
 	}
-	return nil
+	if !slices.Equal(header, snapshotHeader()) {
+		return fmt.Errorf("snapshot %s: %w: invalid header", s.name, ErrDamaged)
+	}
+	return ReadSections([]*Snapshot{s}, func(*Section) bool { return true }, func(*Snapshot, Section, []byte) error { return nil })
 }
 
 // readFile reads a whole small file, of at most limit bytes.

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/functions"
 )
@@ -25,56 +22,64 @@ func Restore(ctx context.Context, storage Storage, m *Manifest, from, to functio
 // blocks, and loads only deltas from that one on, of which some may hold earlier changes too. With 0 it loads all.
 func Resume(ctx context.Context, storage Storage, m *Manifest, from, to functions.KeyGroup,
 	since func(group functions.KeyGroup) (uint64, error), load func(group functions.KeyGroup, block []byte) error) error {
-	source, err := openBlocks(ctx, m.Over(storage), m.Bases, m.Deltas)
+	return ResumeGroups(ctx, storage, m, GroupRange(int(from), int(to)), since, load)
+}
+
+// ResumeGroups is Resume for a set of key groups. It opens only the files that it needs, and reads
+// them concurrently.
+func ResumeGroups(ctx context.Context, storage Storage, m *Manifest, set GroupSet,
+	since func(group functions.KeyGroup) (uint64, error), load func(group functions.KeyGroup, block []byte) error) error {
+	groups := slices.Collect(set.All)
+	first := make([]uint64, len(groups))
+	err := concurrently(len(groups), runtime.GOMAXPROCS(0), func(i int) (err error) {
+		first[i], err = since(groups[i])
+		return err
+	})
+	if err == nil && len(groups) > 0 {
+		err = loadGroups(ctx, storage, m.Only(set), set, first, load)
+	}
 	if err != nil {
-		return fmt.Errorf("restore checkpoint %d: %w", m.Number, err)
-	}
-	groups, ctx := errgroup.WithContext(ctx)
-	groups.SetLimit(runtime.GOMAXPROCS(0))
-	var memory sync.Pool // of *[]byte: a block's, used again for the next, as a gigabyte of garbage costs more than reading it (BenchmarkRestore)
-	for at := int(from); at < int(to); at++ {
-		group := functions.KeyGroup(at)
-		groups.Go(func() error {
-			first, err := since(group)
-			if err != nil {
-				return err
-			}
-			return restoreGroup(ctx, group, source.since(group, first), &memory, load)
-		})
-	}
-	if err := errors.Join(groups.Wait(), source.close()); err != nil {
 		return fmt.Errorf("restore checkpoint %d: %w", m.Number, err)
 	}
 	return nil
 }
 
-// since are the blocks of a key group from the first one on that may have changes of a checkpoint, or of a later one.
-func (f *blockFiles) since(group functions.KeyGroup, number uint64) []blockPlace {
-	places := slices.Concat(f.bases[group], f.deltas[group])
-	for len(places) > 0 && places[0].file.number < number {
-		places = places[1:]
+// loadGroups loads the i-th key group of the set from checkpoint first[i] on. It changes m.
+func loadGroups(ctx context.Context, storage Storage, m *Manifest, set GroupSet, first []uint64, load func(functions.KeyGroup, []byte) error) error {
+	if oldest := slices.Min(first); Latest(m.Bases) < oldest {
+		m.Bases, m.Deltas = nil, slices.DeleteFunc(m.Deltas, func(ref FileRef) bool { return ref.Number < oldest })
 	}
-	return places
+	source, err := openGroups(ctx, m.Over(storage), m.Bases, m.Deltas, set)
+	if err != nil {
+		return err
+	}
+	source.ahead = newPrefetcher(restoreAhead)
+	var reads [][]plannedRead
+	for group := range set.All {
+		reads = append(reads, source.ahead.plan(source.since(group, first[len(reads)])...))
+	}
+	err = concurrently(len(reads), runtime.GOMAXPROCS(0), func(i int) error { return loadGroup(ctx, source.ahead, reads[i], load) })
+	return errors.Join(err, source.close())
 }
 
-func restoreGroup(ctx context.Context, group functions.KeyGroup, places []blockPlace, memory *sync.Pool,
-	load func(functions.KeyGroup, []byte) error) error {
-	block, ok := memory.Get().(*[]byte)
-	if !ok {
-		block = new([]byte)
+func loadGroup(ctx context.Context, ahead *prefetcher, reads []plannedRead, load func(functions.KeyGroup, []byte) error) error {
+	for _, r := range reads {
+		if r.section.Length < spanBytes { // else many small deltas could be read one by one
+			ahead.need(r)
+		}
 	}
-	defer memory.Put(block)
-	for _, p := range places {
+	for _, r := range reads {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		var err error
-		if *block, err = p.file.readInto(*block, p.section); err != nil {
+		block, err := ahead.get(r)
+		if err != nil {
 			return err
 		}
-		if err := load(group, *block); err != nil {
-			return fmt.Errorf("key group %d from %s: %w", group, p.file.name, err)
+		if err := load(r.section.Group, block); err != nil {
+			return fmt.Errorf("key group %d from %s: %w", r.section.Group, r.file.name, err)
 		}
+		ahead.release(r)
 	}
 	return nil
 }

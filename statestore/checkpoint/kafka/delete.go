@@ -25,13 +25,27 @@ const (
 
 // Delete removes a file, and what files before it have left; see checkpoint.Storage.
 func (s *Storage) Delete(ctx context.Context, name string) error {
-	if err := checkpoint.CheckName(name); err != nil {
-		return err
+	return s.DeleteAll(ctx, []string{name})
+}
+
+// DeleteAll implements checkpoint.BatchDeleter.
+func (s *Storage) DeleteAll(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if err := checkpoint.CheckName(name); err != nil {
+			return err
+		}
+	}
+	if len(names) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err := s.delete(ctx, name); err != nil {
-		return fmt.Errorf("delete %s: %w", name, err)
+	err := s.delete(ctx, names...)
+	if err == nil && len(names) > 1 { // frees their space now, because the next sweep may be far off
+		err = s.delete(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", names[0], err)
 	}
 	return nil
 }
@@ -39,19 +53,20 @@ func (s *Storage) Delete(ctx context.Context, name string) error {
 // Sync has nothing to do: what can be read is durable, and a deletion is a record, as durable as that of a file; see checkpoint.Storage.
 func (s *Storage) Sync(ctx context.Context, _ string) error { return ctx.Err() }
 
-func (s *Storage) delete(ctx context.Context, name string) error {
-	var file *entry
+func (s *Storage) delete(ctx context.Context, names ...string) error {
 	var w *waste
 	if err := s.refresh(ctx, func(x *index) {
 		now := time.Now()
 		s.heard = x.hear(s.heard, now)
-		file, w = x.file(name), x.waste(now, s.heard, func(e *entry) bool { return s.readers[e.token] > 0 })
+		w = x.waste(now, s.heard, func(e *entry) bool { return s.readers[e.token] > 0 })
+		for _, name := range names {
+			if file := x.file(name); file != nil {
+				gone := record{kind: deleted, name: name, token: rand.Text(), target: file.token, since: now}
+				w.changes = append(w.changes, gone.pair())
+			}
+		}
 	}); err != nil {
 		return err
-	}
-	if file != nil {
-		gone := record{kind: deleted, name: name, token: rand.Text(), target: file.token, since: time.Now()}
-		w.changes = append(w.changes, gone.pair())
 	}
 	return s.dispose(ctx, w)
 }

@@ -103,8 +103,8 @@ func (s *Storage) closed(token string) {
 func (s *Storage) fetch(ctx context.Context, r *record, first, count int) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	var b []byte
 	next, last := first, min(first+count, len(r.parts))
+	b := make([]byte, 0, min(int64(last)*partBytes, r.size)-int64(first)*partBytes)
 	_, err := s.topic.Read(ctx, r.partition, r.parts[first], count*partBytes, func(offset int64, key, value []byte) {
 		if next < last && offset == r.parts[next] && string(key) == string(partKey(r.token, next)) {
 			b = append(b, value...)

@@ -10,11 +10,14 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/internal/qualified"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/eventlog"
@@ -199,6 +202,9 @@ func (g *Registry) Vacate(ctx context.Context, job string) (above uint64, err er
 	return r.Sequence - 1, err // Save recognizes our record and skips it
 }
 
+// concurrentLoads is how many records a new leader reads at a time.
+const concurrentLoads = 64
+
 // Load returns the newest record of every job.
 func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
 	names, err := g.storage.List(ctx, registryPrefix)
@@ -214,21 +220,22 @@ func (g *Registry) Load(ctx context.Context) ([]*Record, error) {
 		}
 		newest[job] = max(newest[job], n)
 	}
-	var records []*Record
-	for job, sequence := range newest {
-		r, err := g.read(ctx, recordName(job, sequence))
-		if errors.Is(err, checkpoint.ErrNotExist) { // swept, or removed, since it was listed
-			r, err = g.Newest(ctx, job)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if r == nil {
-			continue
-		}
-		records = append(records, r)
+	records := make([]*Record, len(newest))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(concurrentLoads)
+	for i, job := range slices.Sorted(maps.Keys(newest)) {
+		reads.Go(func() (err error) {
+			records[i], err = g.read(ctx, recordName(job, newest[job]))
+			if errors.Is(err, checkpoint.ErrNotExist) { // swept, or removed, since it was listed
+				records[i], err = g.Newest(ctx, job)
+			}
+			return err
+		})
 	}
-	return records, nil
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(records, func(r *Record) bool { return r == nil }), nil
 }
 
 // Refresh is Newest, bypassing any cache in the storage.

@@ -120,25 +120,19 @@ func ExplainMissing(ctx context.Context, log *checkpoint.Log, job string, number
 
 // Positions returns the sorted ingress positions of a checkpoint.
 func Positions(ctx context.Context, storage checkpoint.Storage, c *checkpoint.Manifest) (all []router.Position, _ error) {
-	for _, ref := range c.Snapshots {
-		file, err := checkpoint.OpenSnapshot(ctx, c.Over(storage), ref)
-		if err != nil {
-			return nil, err
-		}
-		for _, section := range file.Sections() {
-			if section.Kind != checkpoint.KindPositions || err != nil {
-				continue
-			}
-			var body []byte
-			var positions []router.Position
-			if body, err = file.Read(section); err == nil {
-				err = json.Unmarshal(body, &positions)
-			}
-			all = append(all, positions...)
-		}
-		if err := errors.Join(err, file.Close()); err != nil {
-			return nil, err
-		}
+	files, err := checkpoint.OpenSnapshots(ctx, c.Over(storage), c.Snapshots)
+	if err != nil {
+		return nil, err
+	}
+	wanted := func(s *checkpoint.Section) bool { return s.Kind == checkpoint.KindPositions }
+	err = checkpoint.ReadSections(files, wanted, func(_ *checkpoint.Snapshot, _ checkpoint.Section, body []byte) error {
+		var positions []router.Position
+		err := json.Unmarshal(body, &positions)
+		all = append(all, positions...)
+		return err
+	})
+	if err := errors.Join(err, checkpoint.CloseSnapshots(files)); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(all, func(a, b router.Position) int {
 		return cmp.Or(cmp.Compare(a.Ingress, b.Ingress), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ID, b.ID))

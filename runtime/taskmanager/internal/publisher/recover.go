@@ -21,6 +21,9 @@ import (
 // lanes that took turns would wait for the broker's timeout.
 const lanesAtOnce = 1024
 
+// outboxesAtOnce limits the concurrent reads of checkpoint storage.
+const outboxesAtOnce = 64
+
 // laneRecovery is a lane to recover: one of this attempt, or of a task that no longer exists.
 type laneRecovery struct {
 	id      string
@@ -28,12 +31,16 @@ type laneRecovery struct {
 	cluster *plan.Cluster
 	known   *checkpoint.Lane // nil if the manifest does not list the lane
 	own     bool
+	pending []router.Pending
 }
 
 // Recover fences the worker's lanes, publishes their pending outboxes and creates the publishers.
 // It returns the number of outboxes that were pending.
 func (s *Set) Recover(ctx context.Context, p *plan.Plan, d *wire.Deploy) (pending int, err error) {
 	lanes, err := s.toRecover(p, d)
+	if err == nil {
+		err = s.readOutboxes(ctx, p, d, lanes)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -48,19 +55,17 @@ func (s *Set) Recover(ctx context.Context, p *plan.Plan, d *wire.Deploy) (pendin
 			s.publishers = append(s.publishers, s.newPublisher(p, r, lane))
 			continue
 		}
-		outboxes, lane, err := s.openLane(ctx, p, d, r)
+		lane, err := r.cluster.Egress.Lane(r.id)
 		if err != nil {
 			cancel()
-			if failed := group.Wait(); failed != nil && errors.Is(err, context.Canceled) {
-				err = failed // an earlier lane caused the cancellation
-			}
-			return 0, err
+			_ = group.Wait() // the other lanes were just canceled
+			return 0, fmt.Errorf("open lane %s: %w", r.id, err)
 		}
-		pending += len(outboxes)
+		pending += len(r.pending)
 		if r.own {
 			s.publishers = append(s.publishers, s.newPublisher(p, r, lane))
 		}
-		group.Go(func() error { return recoverLane(ctx, d, r, lane, outboxes) })
+		group.Go(func() error { return recoverLane(ctx, d, r, lane, r.pending) })
 	}
 	return pending, group.Wait()
 }
@@ -72,18 +77,6 @@ func (s *Set) newPublisher(p *plan.Plan, r *laneRecovery, lane router.Lane) *Pub
 		lane: lane, inbox: wire.NewInbox[publication](nil), tracing: s.config.Tracing,
 		published: s.config.Began, // recovery publishes everything up to here
 	}
-}
-
-func (s *Set) openLane(ctx context.Context, p *plan.Plan, d *wire.Deploy, r *laneRecovery) ([]router.Pending, router.Lane, error) {
-	outboxes, err := s.pendingOutboxes(ctx, p, d, r)
-	if err != nil {
-		return nil, nil, err
-	}
-	lane, err := r.cluster.Egress.Lane(r.id)
-	if err != nil {
-		return nil, nil, fmt.Errorf("open lane %s: %w", r.id, err)
-	}
-	return outboxes, lane, nil
 }
 
 func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
@@ -124,32 +117,48 @@ func (s *Set) toRecover(p *plan.Plan, d *wire.Deploy) ([]laneRecovery, error) {
 	return lanes, nil
 }
 
-func (s *Set) pendingOutboxes(ctx context.Context, p *plan.Plan, d *wire.Deploy, r *laneRecovery) ([]router.Pending, error) {
-	if r.known == nil {
-		return nil, nil
-	}
-	var pending []router.Pending
-	for _, outbox := range r.known.Outboxes {
-		next := router.Pending{Number: outbox.Number}
-		var err error
-		next.Outbox, err = snapshot.ReadOutbox(ctx, d.Manifest.Over(s.config.Storage), outbox.File, r.id)
-		if err != nil {
-			return nil, err
+// readOutboxes reads the pending outboxes of all lanes concurrently.
+func (s *Set) readOutboxes(ctx context.Context, p *plan.Plan, d *wire.Deploy, lanes []laneRecovery) error {
+	var reads errgroup.Group
+	reads.SetLimit(outboxesAtOnce)
+	for i := range lanes {
+		r := &lanes[i]
+		if r.known == nil || r.own && s.spare[r.id] != nil {
+			continue
 		}
+		r.pending = make([]router.Pending, len(r.known.Outboxes))
+		for j, outbox := range r.known.Outboxes {
+			reads.Go(func() (err error) {
+				r.pending[j].Number = outbox.Number
+				r.pending[j].Outbox, err = snapshot.ReadOutbox(ctx, d.Manifest.Over(s.config.Storage), outbox.File, r.id)
+				return err
+			})
+		}
+	}
+	err := reads.Wait()
+	for i := 0; i < len(lanes) && err == nil; i++ {
+		err = lanes[i].divert(p, d.Divert)
+	}
+	return err
+}
+
+// divert turns the refused records of the pending outboxes into dead letters.
+func (r *laneRecovery) divert(p *plan.Plan, records []wire.Refused) (err error) {
+	for i := range r.pending {
+		next := &r.pending[i]
 		refusals := map[int][]wire.Refused{}
-		for _, refused := range d.Divert {
+		for _, refused := range records {
 			if refused.Lane == r.id && refused.Number == next.Number {
 				refusals[refused.Record] = append(refusals[refused.Record], refused)
 			}
 		}
 		for _, ofOne := range refusals {
 			if next.Outbox, err = output.Divert(p, next.Outbox, ofOne); err != nil {
-				return nil, err
+				return err
 			}
 		}
-		pending = append(pending, next)
 	}
-	return pending, nil
+	return nil
 }
 
 func recoverLane(ctx context.Context, d *wire.Deploy, r *laneRecovery, lane router.Lane, outboxes []router.Pending) error {

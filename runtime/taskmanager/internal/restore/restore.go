@@ -34,14 +34,14 @@ func (r *Request) Run(ctx context.Context) error {
 		if backend, ok := t.Backend.(resumer); ok && len(m.Origins) > 0 {
 			backend.Follow(r.UID, m.Origins[len(m.Origins)-1].ID)
 		}
-		NotifyCompaction(t.Backend, checkpoint.Latest(m.Bases))
+		NotifyCompaction(t.Backend, checkpoint.Latest(r.manifestOf(t).Bases))
 	}
 	missing := r.adoptRetained(m)
 	preloaded := r.adoptPreloaded(ctx, m, missing)
-	for i, t := range r.Tasks {
-		if err := r.read(ctx, t, missing[i], preloaded); err != nil {
-			return fmt.Errorf("restore state of task %d: %w", t.Task, err)
-		}
+	if err := r.read(ctx, missing, preloaded); err != nil {
+		return fmt.Errorf("restore state: %w", err)
+	}
+	for _, t := range r.Tasks {
 		t.Timers.Start()
 	}
 	return nil
@@ -105,27 +105,50 @@ func (r *Request) adoptPreloaded(ctx context.Context, m *checkpoint.Manifest, mi
 	return since
 }
 
-// read loads a task's missing key groups from storage. For those that were preloaded or have an
-// image, it loads only the later changes.
-func (r *Request) read(ctx context.Context, t *State, missing []groupRange, preloaded map[functions.KeyGroup]uint64) error {
-	var resumed atomic.Int64
+// manifestOf returns the manifest with only the files of a task's key groups. A compaction of other
+// key groups does not outdate the task's images.
+func (r *Request) manifestOf(t *State) *checkpoint.Manifest {
+	return r.Manifest.Only(checkpoint.GroupRange(functions.Range(t.Task, r.Job.KeyGroups, r.Job.Parallelism)))
+}
+
+// read loads the missing key groups of all tasks from storage in one pass, because tasks share
+// files. For those that were preloaded or have an image, it loads only the later changes.
+func (r *Request) read(ctx context.Context, missing [][]groupRange, preloaded map[functions.KeyGroup]uint64) error {
+	type target struct {
+		*State
+		manifest *checkpoint.Manifest
+		resumed  atomic.Int64
+	}
+	targets := map[int]*target{}
+	var sets []checkpoint.GroupSet
+	for i, t := range r.Tasks {
+		targets[t.Task] = &target{State: t, manifest: r.manifestOf(t)}
+		for _, groups := range missing[i] {
+			sets = append(sets, checkpoint.GroupRange(int(groups.from), int(groups.to)))
+		}
+	}
+	owner := func(group functions.KeyGroup) *target {
+		return targets[functions.Owner(group, r.Job.KeyGroups, r.Job.Parallelism)]
+	}
 	since := func(group functions.KeyGroup) (uint64, error) {
 		if number, read := preloaded[group]; read {
 			return number, nil
 		}
-		number, err := t.resume(group, r.Manifest)
+		t := owner(group)
+		number, err := t.resume(group, t.manifest)
 		if number > 0 {
-			resumed.Add(1)
+			t.resumed.Add(1)
 		}
 		return number, err
 	}
-	for _, groups := range missing {
-		if err := checkpoint.Resume(ctx, r.Storage, r.Manifest, groups.from, groups.to, since, t.load); err != nil {
-			return err
-		}
+	load := func(group functions.KeyGroup, block []byte) error { return owner(group).load(group, block) }
+	if err := checkpoint.ResumeGroups(ctx, r.Storage, r.Manifest, checkpoint.UnionOf(sets...), since, load); err != nil {
+		return err
 	}
-	if n := resumed.Load(); n > 0 {
-		r.Log.Info("state resumed from this host's disk", "task", t.Task, "key_groups", n)
+	for _, t := range r.Tasks {
+		if n := targets[t.Task].resumed.Load(); n > 0 {
+			r.Log.Info("state resumed from this host's disk", "task", t.Task, "key_groups", n)
+		}
 	}
 	return nil
 }

@@ -19,50 +19,18 @@ type Files []*checkpoint.Snapshot
 
 // Open opens the snapshot files of a manifest.
 func Open(ctx context.Context, storage checkpoint.Storage, m *checkpoint.Manifest) (Files, error) {
-	var files Files
-	storage = m.Over(storage)
-	for _, ref := range m.Snapshots {
-		file, err := checkpoint.OpenSnapshot(ctx, storage, ref)
-		if err != nil {
-			files.Close()
-			return nil, err
-		}
-		files = append(files, file)
-	}
-	return files, nil
+	return checkpoint.OpenSnapshots(ctx, m.Over(storage), m.Snapshots)
 }
 
 // Close closes the files.
 func (s Files) Close() {
-	for _, file := range s {
-		_ = file.Close() // opened for reading
-	}
+	_ = checkpoint.CloseSnapshots(s) // opened for reading
 }
 
 // each calls do with every section of a kind.
 func (s Files) each(kind checkpoint.SectionKind, do func(section checkpoint.Section, body []byte) error) error {
-	return s.every(func(section *checkpoint.Section) bool { return section.Kind == kind },
+	return checkpoint.ReadSections(s, func(section *checkpoint.Section) bool { return section.Kind == kind },
 		func(_ *checkpoint.Snapshot, section checkpoint.Section, body []byte) error { return do(section, body) })
-}
-
-// every calls do with every wanted section, in file order.
-func (s Files) every(wanted func(*checkpoint.Section) bool,
-	do func(file *checkpoint.Snapshot, section checkpoint.Section, body []byte) error) error {
-	for _, file := range s {
-		for _, section := range file.Sections() {
-			if !wanted(&section) {
-				continue
-			}
-			body, err := file.Read(section)
-			if err != nil {
-				return err
-			}
-			if err := do(file, section, body); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Messages reads the pending messages for wanted keys: first the queued, then those in flight, then
@@ -70,7 +38,7 @@ func (s Files) every(wanted func(*checkpoint.Section) bool,
 // parked says that the message may have been waiting for a retry.
 func (s Files) Messages(wanted func(key []byte) bool, message func(m *functions.Message, parked bool), segment func(checkpoint.Segment)) error {
 	for _, kind := range []checkpoint.SectionKind{checkpoint.KindMailbox, checkpoint.KindRecorded, checkpoint.KindQueued} {
-		err := s.every(func(s *checkpoint.Section) bool {
+		err := checkpoint.ReadSections(s, func(s *checkpoint.Section) bool {
 			return s.Kind == kind || s.Kind == checkpoint.KindReferences && s.Name == kind.String()
 		}, func(file *checkpoint.Snapshot, section checkpoint.Section, body []byte) error {
 			if section.Kind != checkpoint.KindReferences {
@@ -117,11 +85,10 @@ func readRun(section *checkpoint.Section, body []byte, wanted func([]byte) bool,
 
 // Unacked calls do with each task's unacknowledged at-least-once records for each cluster.
 func (s Files) Unacked(do func(task int, clusterKey string, records []byte) error) error {
-	return s.each(checkpoint.KindOutbox, func(section checkpoint.Section, body []byte) error {
-		if key, ok := strings.CutPrefix(section.Name, wire.SendSection); ok {
-			return do(int(section.Task), key, body)
-		}
-		return nil
+	return checkpoint.ReadSections(s, func(section *checkpoint.Section) bool {
+		return section.Kind == checkpoint.KindOutbox && strings.HasPrefix(section.Name, wire.SendSection)
+	}, func(_ *checkpoint.Snapshot, section checkpoint.Section, body []byte) error {
+		return do(section.Task, strings.TrimPrefix(section.Name, wire.SendSection), body)
 	})
 }
 
@@ -167,10 +134,10 @@ func ReadOutbox(ctx context.Context, storage checkpoint.Storage, ref checkpoint.
 	}
 	files := Files{file}
 	defer files.Close()
-	err = files.each(checkpoint.KindOutbox, func(section checkpoint.Section, body []byte) error {
-		if section.Name == lane {
-			outbox = append(outbox, body)
-		}
+	err = checkpoint.ReadSections(files, func(section *checkpoint.Section) bool {
+		return section.Kind == checkpoint.KindOutbox && section.Name == lane
+	}, func(_ *checkpoint.Snapshot, _ checkpoint.Section, body []byte) error {
+		outbox = append(outbox, body)
 		return nil
 	})
 	return outbox, err
