@@ -25,6 +25,7 @@ const (
 	IdempotencyOutsideTheEpoch
 	OldFrameAccepted
 	FoldRacesDelta
+	SharedFileDropped
 	PublishedBeforeCommit
 	UnacknowledgedForgotten
 	CancelAwaitsOneLane
@@ -87,7 +88,7 @@ var Names = []string{
 	"marker read before fencing", "outbox of a vanished lane forgotten", "epoch number reused after a restore",
 	"barrier behind queued output", "reply before commit", "delta dropped after a failed checkpoint",
 	"in-flight messages not recorded", "outbox of n skipped when n+1 exists", "idempotency record not in the epoch",
-	"old attempt's frame accepted", "fold racing a delta", "outbox published before its epoch is committed",
+	"old attempt's frame accepted", "fold racing a delta", "shared file compacted for one owner", "outbox published before its epoch is committed",
 	"at-least-once output not in the epoch", "a cancel waits for one lane only",
 	"unacknowledged output called acknowledged",
 	"an entry of a new term is taken for an epoch", "a new leader uses a trigger again",

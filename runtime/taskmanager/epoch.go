@@ -27,6 +27,9 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters()}
 	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)
+	if ack.File.Name != ack.Delta.Name { // it holds no state, so no compaction reads it
+		w.recent.Take(ack.File)
+	}
 }
 
 // spilled continues the epoch that waits for its segments, or declines it if a write failed.

@@ -1,10 +1,11 @@
 package taskmanager
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
-	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -13,17 +14,17 @@ import (
 // goroutine.
 func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 	answer := &wire.Folded{Attempt: w.attempt, Name: c.Name, Merge: c.Merge}
-	groups, now := functions.KeyGroup(c.Groups), time.Now().UnixMilli()
+	groups, now := cmp.Or(c.Only, checkpoint.GroupRange(0, c.Groups)), time.Now().UnixMilli()
 	if c.Now != 0 { // the local clock may be ahead, and expired entries are dropped for the whole job
 		now = min(now, c.Now)
 	}
 	var file checkpoint.FileRef
 	var err error
-	storage := checkpoint.WithInline(&w.storage, c.Inline)
+	storage := checkpoint.WithInline(checkpoint.WithInline(&w.recent, c.Inline), w.recent.Take(slices.Concat(c.Bases, c.Deltas)...))
 	if c.Merge {
-		file, err = checkpoint.MergeFiles(ctx, storage, c.Name, c.Deltas, 0, groups)
+		file, err = checkpoint.MergeGroups(ctx, storage, c.Name, c.Deltas, groups)
 	} else {
-		file, err = checkpoint.FoldFiles(ctx, storage, c.Name, c.Bases, c.Deltas, 0, groups, now)
+		file, err = checkpoint.FoldGroups(ctx, storage, c.Name, c.Bases, c.Deltas, groups, now)
 	}
 	if ctx.Err() != nil {
 		return // the attempt is ending, which is not a failure of the compaction
@@ -33,4 +34,13 @@ func (w *worker) fold(ctx context.Context, c *wire.Fold) {
 	}
 	answer.File = file
 	w.send(answer)
+}
+
+// overNetwork reports whether each operation of a storage is a request to a server.
+func overNetwork(storage checkpoint.Storage) bool {
+	switch storage.(type) {
+	case checkpoint.ConcurrentDeleter, checkpoint.BatchDeleter:
+		return true
+	}
+	return false
 }

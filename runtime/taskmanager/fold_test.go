@@ -31,7 +31,8 @@ func TestAFoldLeavesOutWhatHasExpiredByBothClocks(t *testing.T) {
 	network := wire.NewNetwork()
 	asks, manager := network.Join("jobmanager"), &Manager{endpoint: network.Join("taskmanager")}
 	manager.leader.Store(&leader{jobManager: asks.Name()})
-	w := &worker{storage: watchedStorage{Storage: storage}, manager: manager}
+	w := &worker{manager: manager}
+	w.recent.Storage = storage
 	for name, test := range map[string]struct {
 		jobManager int64
 		want       int

@@ -94,7 +94,7 @@ func (s *startup) link(ctx context.Context) (err error) {
 	}
 	w.gateway.plan.Store(s.plan)
 	w.writer = snapshot.Writer{
-		Job: s.plan.Job.Name, Storage: &w.storage, Send: w.send, Tracing: s.config.Tracing,
+		Job: s.plan.Job.Name, Storage: &w.recent, Send: w.send, Tracing: s.config.Tracing,
 		Clusters: s.plan.Clusters, SplitBytes: splitFactor * s.config.LittleBytes,
 		Name: func(id string) string { return w.fileName("data", id) },
 	}

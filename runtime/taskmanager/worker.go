@@ -35,6 +35,7 @@ type worker struct {
 	prefix    string        // of the job's files in storage
 	term      atomic.Uint64 // of the leading JobManager; part of file names
 	storage   watchedStorage
+	recent    snapshot.Recent // storage, for files that will be compacted
 	gateway   *gateway
 	logs      *logRing
 	unsent    inFlight
@@ -84,6 +85,7 @@ func newWorker(m *Manager, d *wire.Deploy) *worker {
 	}
 	w.term.Store(d.Term)
 	w.once.used = usesAtMostOnce(job)
+	w.recent.Storage, w.recent.Enabled = &w.storage, overNetwork(m.config.Storage)
 	w.lanes = publisher.NewSet(publisher.Config{
 		Tasks: d.Tasks, Began: d.Manifest.Number, ShareBytes: m.config.LittleBytes,
 		Storage: &w.storage, Tracing: m.config.Tracing, Log: w.log,

@@ -187,3 +187,20 @@ func FuzzGroupSet(f *testing.F) {
 		}
 	})
 }
+
+func TestKeyGroupsNeedNoNewManifestFormat(t *testing.T) {
+	m := full(1)
+	m.Deltas[0].Groups = checkpoint.UnionOf(checkpoint.GroupRange(64, 80), checkpoint.GroupRange(0, 16))
+	log, _ := begin(t, &checkpoint.MemoryStorage{})
+	if err := log.Append(t.Context(), m); err != nil || m.Format != 1 {
+		t.Fatalf("format %d, error %v", m.Format, err)
+	}
+	b, err := checkpoint.EncodeManifest(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "manifest-v1-groups", b)
+	if got, err := checkpoint.DecodeManifest(b); err != nil || !slices.Equal(got.Deltas, m.Deltas) {
+		t.Errorf("decoded %+v, error %v", got, err)
+	}
+}

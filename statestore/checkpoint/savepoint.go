@@ -229,32 +229,24 @@ func (s *Savepoint) copyTasks(ctx context.Context, to Storage, m *Manifest, plac
 // copySections writes a file of the sections of others, as change returns them, or not at all.
 func copySections(ctx context.Context, storage Storage, to *FileRef, from []FileRef,
 	change func(*Snapshot, *Section, []byte) (body []byte, wanted bool, err error)) error {
-	return storage.Create(ctx, to.Name, func(out io.Writer) error {
+	files, err := OpenSnapshots(ctx, storage, from)
+	if err != nil {
+		return err
+	}
+	err = storage.Create(ctx, to.Name, func(out io.Writer) error {
 		w := NewWriter(out)
-		for _, ref := range from {
-			file, err := OpenSnapshot(ctx, storage, ref)
-			if err != nil {
+		if err := ReadSections(files, func(*Section) bool { return true }, func(file *Snapshot, section Section, body []byte) error {
+			body, wanted, err := change(file, &section, body)
+			if err != nil || !wanted {
 				return err
 			}
-			for _, section := range file.Sections() {
-				var body []byte
-				var wanted bool
-				if body, err = file.Read(section); err == nil {
-					body, wanted, err = change(file, &section, body)
-				}
-				if err == nil && wanted {
-					err = w.Section(section.Kind, section.Task, section.Group, section.Name, body)
-				}
-				if err != nil {
-					break
-				}
-			}
-			if err = errors.Join(err, file.Close()); err != nil {
-				return err
-			}
+			return w.Section(section.Kind, section.Task, section.Group, section.Name, body)
+		}); err != nil {
+			return err
 		}
 		return w.Close(to)
 	})
+	return errors.Join(err, CloseSnapshots(files))
 }
 
 // refs are the files, to be changed.

@@ -40,7 +40,7 @@ func (s *State) Group(ctx context.Context, group functions.KeyGroup) ([]byte, er
 	}
 	started := time.Now()
 	block, err := s.files.join(ctx, group, foldAt(s.now, s.wanted))
-	s.worked = time.Since(started)
+	s.worked = time.Since(started) - s.files.waited
 	if err != nil {
 		return nil, fmt.Errorf("read state of checkpoint %d: %w", s.number, err)
 	}

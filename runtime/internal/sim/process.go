@@ -240,6 +240,10 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		if strings.Contains(m.Error, "exceeded its credit") {
 			p.world.violate("credit", "%s", m.Error)
 		}
+	case *wire.Fold:
+		if !m.Only.IsZero() && p.world.lacks(to, wire.FeatureRangeCompaction) {
+			p.world.violate("attempt", "%s cannot restrict %s to key groups", to, m.Name)
+		}
 	case *wire.Complete:
 		p.world.manifests.completes(m)
 	case *wire.Query:

@@ -113,6 +113,8 @@ type (
 		Merge  bool                 `json:"merge"`         // one delta out of deltas; the bases stay
 		Now    int64                `json:"now,omitempty"` // by the JobManager's clock, unix ms; 0 of an earlier release
 		Inline map[string][]byte    `json:"-"`             // those of the files that the manifest holds
+		// Only, unless empty, restricts the result to some key groups. It needs FeatureRangeCompaction.
+		Only checkpoint.GroupSet `json:"only,omitzero"`
 	}
 	// Adopt takes the tasks of an attempt over that began under a JobManager before this one; the answer is Adopted. Nothing of it
 	// starts anew: epochs that are not decided are now.

@@ -25,6 +25,7 @@ var features = []feature{
 	{name: featureStandby, used: func(v *Version) bool { return v.Job.Standby > 0 }},
 	{name: "aligned-checkpoints", used: func(v *Version) bool { return v.Job.Checkpoints.AlignedTimeout > 0 }},
 	{name: "at-most-once", used: anyEgress(func(e functions.Egress) bool { return e.Delivery == functions.AtMostOnce })},
+	{name: FeatureRangeCompaction},
 	{name: "time-unit", used: usesEventTimeUnit},
 	{name: "csv-options", used: anyIngress(usesCSVOptions)},
 	{name: "signatures", used: usesSignatureScheme},

@@ -25,6 +25,8 @@ const (
 	tailBytes = readAhead
 	// maxRead is what one request reads at most, so that it ends within its time.
 	maxRead = 8 << 20
+	// directBytes is the size from which a read goes straight into the caller's buffer, without read-ahead.
+	directBytes = 256 << 10
 )
 
 // file is an open object.
@@ -33,7 +35,7 @@ type file struct {
 	size int64
 	tail []byte
 	// fetch reads a part; it ends with the context of Open.
-	fetch  func(at, n int64) ([]byte, error)
+	fetch  func(b []byte, at int64) error
 	opened *openFiles
 	close  sync.Once
 
@@ -88,7 +90,8 @@ func (s *Storage) open(ctx context.Context, name string) (*file, error) {
 		}
 		at := int64(0)
 		if at, f.size, err = place(got); err == nil {
-			f.tail, err = readBody(got.Body, f.size-at)
+			f.tail = make([]byte, f.size-at)
+			err = readBody(got.Body, f.tail)
 		}
 		tag = got.ETag
 		return errors.Join(err, got.Body.Close())
@@ -99,7 +102,7 @@ func (s *Storage) open(ctx context.Context, name string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.fetch = func(at, n int64) ([]byte, error) { return s.part(ctx, name, tag, at, n) }
+	f.fetch = func(b []byte, at int64) error { return s.part(ctx, name, tag, b, at) }
 	return f, nil
 }
 
@@ -126,17 +129,17 @@ func place(got *sdk.GetObjectOutput) (at, size int64, err error) {
 	return at, size, nil
 }
 
-// readBody reads a body of n bytes.
-func readBody(body io.Reader, n int64) ([]byte, error) {
-	b := make([]byte, n)
+// readBody fills b.
+func readBody(body io.Reader, b []byte) error {
 	if _, err := io.ReadFull(body, b); err != nil {
-		return nil, &lostError{fmt.Errorf("the response is truncated: %w", err), true}
+		return &lostError{fmt.Errorf("the response is truncated: %w", err), true}
 	}
-	return b, nil
+	return nil
 }
 
 // part reads a part of the object that was opened, and of no other that came in its place.
-func (s *Storage) part(ctx context.Context, name string, tag *string, at, n int64) (b []byte, err error) {
+func (s *Storage) part(ctx context.Context, name string, tag *string, b []byte, at int64) (err error) {
+	n := int64(len(b))
 	err = s.retry(ctx, func(ctx context.Context) error {
 		got, err := s.client.GetObject(ctx, &sdk.GetObjectInput{
 			Bucket: &s.bucket, Key: s.key(name), IfMatch: tag, Range: aws.String(fmt.Sprintf("bytes=%d-%d", at, at+n-1)),
@@ -148,16 +151,16 @@ func (s *Storage) part(ctx context.Context, name string, tag *string, at, n int6
 		if !strings.HasPrefix(aws.ToString(got.ContentRange), want) {
 			return errors.Join(fmt.Errorf("the server returned range %q, want %s", aws.ToString(got.ContentRange), want), got.Body.Close())
 		}
-		b, err = readBody(got.Body, n)
+		err = readBody(got.Body, b)
 		return errors.Join(err, got.Body.Close())
 	})
 	if err != nil && (fateOf(err) == missing || fateOf(err) == taken) {
 		err = fmt.Errorf("%w: it was deleted while being read", checkpoint.ErrNotExist)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return fmt.Errorf("read %s: %w", name, err)
 	}
-	return b, nil
+	return nil
 }
 
 // Size is the file's.
@@ -165,7 +168,16 @@ func (f *file) Size() int64 { return f.size }
 
 // ReadAt reads from memory what is there, and the rest over the network.
 func (f *file) ReadAt(b []byte, at int64) (int, error) {
-	return checkpoint.ReadPieces(b, at, f.name, f.size, f.at)
+	done, beforeTail := int64(0), min(int64(len(b)), f.size-int64(len(f.tail))-at)
+	for at >= 0 && beforeTail-done >= directBytes {
+		n := min(beforeTail-done, maxRead)
+		if err := f.fetch(b[done:done+n], at+done); err != nil {
+			return int(done), err
+		}
+		done += n
+	}
+	n, err := checkpoint.ReadPieces(b[done:], at+done, f.name, f.size, f.at)
+	return int(done) + n, err
 }
 
 // at is what the file has at a place, as much as is at hand: want bytes, fewer or more.
@@ -180,8 +192,8 @@ func (f *file) at(at, want int64) ([]byte, error) {
 	if part := last.from(at); part != nil {
 		return part, nil
 	}
-	got, err := f.fetch(at, min(max(want, readAhead), maxRead, begin-at))
-	if err != nil {
+	got := make([]byte, min(max(want, readAhead), begin-at))
+	if err := f.fetch(got, at); err != nil {
 		return nil, err
 	}
 	f.mu.Lock()

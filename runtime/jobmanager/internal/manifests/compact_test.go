@@ -1,6 +1,7 @@
 package manifests
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -29,8 +30,8 @@ func names(refs []checkpoint.FileRef) string {
 }
 
 func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
-	fold := &compaction{deltas: refs("1 2 3"), file: &checkpoint.FileRef{Name: "base"}}
-	join := &compaction{deltas: refs("4 5"), merge: true, file: &checkpoint.FileRef{Name: "4-5"}}
+	fold := &compaction{inputs: map[string]bool{"old": true, "1": true, "2": true, "3": true}, outputs: refs("base")}
+	join := &compaction{inputs: map[string]bool{"4": true, "5": true}, merge: true, outputs: refs("4-5")}
 	for what, test := range map[string]struct {
 		done          []*compaction
 		bases, deltas string
@@ -49,46 +50,47 @@ func TestAFoldAndAJoinBesideItTakeThePlaceOfWhatTheyAreMadeOf(t *testing.T) {
 	}
 }
 
+func alone() *Compactor {
+	p := &Compactor{}
+	p.Assign(map[string][]int{"a": {0}}, 1, func(string) bool { return true })
+	return p
+}
+
 func TestAResultThatALeaderBeforeAskedForIsNotTaken(t *testing.T) {
 	for _, merge := range []bool{false, true} {
-		c := &compaction{name: "base/7-1-40-fold", merge: merge}
-		p := &Compactor{}
-		if merge {
-			p.join = c
-		} else {
-			p.fold = c
-		}
+		p, name := alone(), ""
+		p.Compact(overdue, merge, func(_ string, f *wire.Fold) { name = f.Name })
 		p.Compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, File: checkpoint.FileRef{Name: "base/6-1-30-fold"}}, discard)
 		p.Compacted(&wire.Folded{Name: "base/6-1-30-fold", Merge: merge, Error: "disk full"}, discard)
-		if p.fold != nil && p.fold.file != nil || p.join != nil && p.join.file != nil || p.fold == nil && p.join == nil {
-			t.Fatalf("merge %v: %+v, %+v", merge, p.fold, p.join)
+		if got := names(p.Next(overdue.Manifest, &coordinator.Epoch{}, time.Now()).Files()); got != "delta" {
+			t.Fatalf("merge %v: %s", merge, got)
 		}
-		p.Compacted(&wire.Folded{Name: c.name, Merge: merge, File: checkpoint.FileRef{Name: c.name}}, discard)
-		if done := p.TakeCompacted(); len(done) != 1 || done[0].file.Name != c.name {
-			t.Errorf("merge %v: %+v", merge, done)
+		p.Compacted(&wire.Folded{Name: name, Merge: merge, File: checkpoint.FileRef{Name: name}}, discard)
+		if got := names(p.Next(overdue.Manifest, &coordinator.Epoch{}, time.Now()).Files()); got != name {
+			t.Errorf("merge %v: %s", merge, got)
 		}
 	}
 }
 
 func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &Compactor{}
+		p := alone()
 		var folds, joins []int
 		for second := range 100 { // an epoch is committed in each, and whoever is asked for a fold or a join answers
-			p.Compact(overdue, false, func(*wire.Fold) {})
-			if p.fold != nil {
-				folds = append(folds, second)
-				p.Compacted(&wire.Folded{Name: p.fold.name, Error: "no room"}, discard)
-			}
-			if p.join != nil {
-				joins = append(joins, second)
-				answer := &wire.Folded{Name: p.join.name, Merge: true}
-				if len(joins) == 1 {
-					answer.Error = "no room"
+			var answers []*wire.Folded
+			p.Compact(overdue, false, func(_ string, f *wire.Fold) {
+				answer := &wire.Folded{Name: f.Name, Merge: f.Merge, Error: "no room"}
+				if !f.Merge {
+					folds = append(folds, second)
+				} else if joins = append(joins, second); len(joins) > 1 {
+					answer.Error = ""
 				}
+				answers = append(answers, answer)
+			})
+			for _, answer := range answers {
 				p.Compacted(answer, discard)
-				p.TakeCompacted()
 			}
+			p.Next(overdue.Manifest, &coordinator.Epoch{}, time.Now())
 			time.Sleep(time.Second)
 		}
 		if got := fmt.Sprint(folds, joins); !strings.HasPrefix(got, "[0 10 30 70] [1 11 12 ") {
@@ -100,9 +102,28 @@ func TestFoldsThatGoOnFailingComeFewerAndHoldNoJoinBack(t *testing.T) {
 func TestAFoldIsAskedForWithTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []*wire.Fold
-		new(Compactor).Compact(overdue, false, func(f *wire.Fold) { got = append(got, f) })
+		alone().Compact(overdue, false, func(_ string, f *wire.Fold) { got = append(got, f) })
 		if len(got) != 1 || got[0].Now != time.Now().UnixMilli() {
 			t.Errorf("%+v", got)
+		}
+	})
+}
+
+func TestAnotherTaskManagerRetriesAFailedCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel(t, 1, "broken", "healthy")
+		for range 300 {
+			m.epoch(modelGroups)
+			m.answer(func(r request) error {
+				if r.worker == "broken" {
+					return errors.New("access denied")
+				}
+				return nil
+			})
+			time.Sleep(time.Second)
+		}
+		if n := len(m.at.Manifest.Deltas); n > 100 {
+			t.Errorf("%d deltas have accumulated", n)
 		}
 	})
 }

@@ -12,26 +12,36 @@ import (
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// sweepEvery is the number of epochs between sweeps, each of which lists the job's directory.
-const sweepEvery = 64
+// A sweep lists the job's directory. It is due after sweepEvery epochs, or after sweepFiles files
+// and minSweepEpochs, so that a large cluster does not keep thousands of obsolete files.
+const (
+	sweepEvery     = 64
+	sweepFiles     = 192
+	minSweepEpochs = 4
+)
 
 // Sweeper deletes expired manifests and unreferenced files.
 type Sweeper struct {
-	sweeping   atomic.Bool
-	sinceSweep int // epochs
+	sweeping      atomic.Bool
+	epochs, files int // since the last sweep started
 }
 
 // Due counts a committed epoch and reports whether it is time to sweep.
-func (s *Sweeper) Due() bool {
-	s.sinceSweep++
-	return s.sinceSweep >= planted.Limit(sweepEvery, 6) && !s.sweeping.Load()
+func (s *Sweeper) Due(m *checkpoint.Manifest) bool {
+	s.epochs++
+	for _, ref := range m.Snapshots {
+		if m.Inline[ref.Name] == nil {
+			s.files++
+		}
+	}
+	return (s.epochs >= planted.Limit(sweepEvery, 6) || s.epochs >= minSweepEpochs && s.files >= sweepFiles) && !s.sweeping.Load()
 }
 
 // Plan returns a sweep, which the caller must run and may run in the background. What it keeps is
 // fixed now: a savepoint that begins meanwhile reads later manifests.
 func (s *Sweeper) Plan(log *checkpoint.Log, at Head, job *functions.Job, inUse func(name string) bool) func(context.Context) error {
 	s.sweeping.Store(true)
-	s.sinceSweep = 0
+	s.epochs, s.files = 0, 0
 	newest, retain, age := at.Manifest.Number, uint64(max(job.Checkpoints.Retain, 1)), job.Checkpoints.RetainFor
 	oldest := newest + 1 - min(retain, newest)
 	return func(ctx context.Context) error {
@@ -64,11 +74,14 @@ func (at Head) abandoned() func(name string) bool {
 
 // NamesInUse matches the files that are pinned or that a future manifest may list. This includes
 // the segments that an adopted attempt spilled under an earlier term.
-func (at Head) NamesInUse(pinned map[*checkpoint.Manifest]bool, oldestCompaction, undecided uint64) func(name string) bool {
+func (at Head) NamesInUse(pinned map[*checkpoint.Manifest]bool, compacting []checkpoint.FileRef, undecided uint64) func(name string) bool {
 	data := fmt.Sprintf("%sdata/%d-%d-", registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt)
 	base := fmt.Sprintf("%sbase/%d-%d-", registry.FilesPrefix(at.Attempt.Job), at.Term, at.Attempt.Attempt)
 	spill, term, attempt := registry.FilesPrefix(at.Attempt.Job)+"spill/", at.Term, at.Attempt.Attempt
 	wanted := map[string]bool{}
+	for _, ref := range compacting {
+		wanted[ref.Name] = true
+	}
 	for m := range pinned {
 		for _, ref := range m.Files() {
 			wanted[ref.Name] = true
@@ -85,7 +98,7 @@ func (at Head) NamesInUse(pinned map[*checkpoint.Manifest]bool, oldestCompaction
 			return of < term && !olderFile(name, spill, attempt)
 		}
 		number, ok := fileNumber(name, base)
-		return ok && number >= oldestCompaction
+		return ok && number >= at.Manifest.Number
 	}
 }
 

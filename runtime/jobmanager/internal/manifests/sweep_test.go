@@ -21,7 +21,6 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 		Manifest: &checkpoint.Manifest{Number: 30, Deltas: refs(own + "data/7-3-9-named " + own + "data/7-4-10-named")},
 	}
 	pinned := map[*checkpoint.Manifest]bool{{Deltas: refs(own + "data/7-3-2-pinned")}: true}
-	c := &Compactor{fold: &compaction{started: 28}}
 	if _, err := log.Latest(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +33,7 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 		manifest-0000000000000030
 		spill/6-4-1-taken-over spill/7-4-1-own spill/8-5-1-next-attempt`)
 	gone := strings.Fields(`
-		base/6-4-29-leader-before base/7-3-40-attempt-before base/7-4-27-failed
+		base/6-4-29-leader-before base/7-3-40-attempt-before base/7-4-27-failed base/7-4-29-replaced
 		data/6-4-12-leader-before data/7-3-40-attempt-before data/7-4-11-declined
 		spill/7-3-1-attempt-before`)
 	for _, name := range slices.Concat(stay, gone) {
@@ -45,7 +44,7 @@ func TestASweepTakesWhatNoManifestWillEverName(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	inUse := at.NamesInUse(pinned, c.Oldest(at), 12) // trigger 12 is in progress
+	inUse := at.NamesInUse(pinned, refs(own+"base/7-4-28-running"), 12) // trigger 12 is in progress
 	if err := new(Sweeper).Plan(log, at, &functions.Job{}, inUse)(t.Context()); err != nil {
 		t.Fatal(err)
 	}

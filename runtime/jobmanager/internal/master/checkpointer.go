@@ -3,8 +3,6 @@ package master
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -27,6 +25,7 @@ type checkpointer struct {
 	coordinator *coordinator.Coordinator // nil unless the phase is Active
 	compactor   manifests.Compactor
 	sweeper     manifests.Sweeper
+	gap         time.Duration // of the last Throttled
 	starts      startGate
 	aligner     aligner
 
@@ -65,6 +64,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 		unresolved = max(unresolved, ack.Unresolved)
 	}
 	c.starts.update(unresolved, time.Now())
+	c.coordinator.Step(time.Now(), c.throttle()) // returns no action while the epoch is open
 	return c.coordinator.Step(time.Now(), coordinator.Committed{Number: m.Number})
 }
 
@@ -76,14 +76,40 @@ func (c *checkpointer) measure(e *coordinator.Epoch) {
 	}
 }
 
+// assignCompaction divides the compaction among the TaskManagers of a new or adopted attempt.
+func (c *checkpointer) assignCompaction() {
+	c.gap = 0
+	c.compactor.Assign(c.tasks.workers, c.store.manifest.KeyGroups, func(worker string) bool {
+		return c.env.Endpoint.Supports(worker, wire.FeatureRangeCompaction)
+	})
+}
+
+// backlog returns how far accumulated files slow the checkpoints.
+func (c *checkpointer) backlog() manifests.Backlog {
+	if c.coordinator == nil || c.store.manifest == nil {
+		return manifests.Backlog{}
+	}
+	deltas, garbage := c.compactor.Backlog(c.store.manifest), c.sweeper.Backlog()
+	if garbage.Gap > deltas.Gap {
+		return garbage
+	}
+	return deltas
+}
+
+// throttle returns the event that applies the backlog to the coordinator.
+func (c *checkpointer) throttle() coordinator.Throttled {
+	c.gap = c.backlog().Gap
+	return coordinator.Throttled{Gap: c.gap}
+}
+
 // maintain starts the compactions and the sweep that are due after a commit.
 func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 	at := c.store.head()
-	c.compactor.Compact(at, warming, func(f *wire.Fold) { c.env.Endpoint.Send(slices.Sorted(maps.Keys(c.tasks.workers))[0], f) })
-	if !c.sweeper.Due() {
+	c.compactor.Compact(at, warming, func(worker string, f *wire.Fold) { c.env.Endpoint.Send(worker, f) })
+	if !c.sweeper.Due(at.Manifest) {
 		return
 	}
-	inUse := at.NamesInUse(c.store.pinned, c.compactor.Oldest(at), c.coordinator.LastTrigger())
+	inUse := at.NamesInUse(c.store.pinned, c.compactor.Outputs(), c.coordinator.LastTrigger())
 	sweep := c.sweeper.Plan(c.store.manifests, at, &c.store.version().Job, inUse)
 	c.env.Background.Go(func() error {
 		if err := sweep(ctx); err != nil && ctx.Err() == nil {
@@ -94,8 +120,10 @@ func (c *checkpointer) maintain(ctx context.Context, warming bool) {
 }
 
 func (c *checkpointer) complete(trigger uint64) {
-	c.tasks.broadcast(&wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.Folded(c.store.head()), EventTime: c.store.manifest.EventTime,
-		LettersFull: c.store.lettersFull() != ""})
+	for worker := range c.tasks.workers {
+		c.env.Endpoint.Send(worker, &wire.Complete{Attempt: c.store.attempt, Trigger: trigger, Number: c.store.manifest.Number, Folded: c.compactor.Folded(c.store.head(), worker), EventTime: c.store.manifest.EventTime,
+			LettersFull: c.store.lettersFull() != ""})
+	}
 }
 
 func (c *checkpointer) abort(a coordinator.Abort) {

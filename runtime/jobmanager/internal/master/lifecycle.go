@@ -162,7 +162,6 @@ func (j *master) recordAttempt(ctx context.Context) error {
 		return err
 	}
 	j.status.waitingFor = ""
-	j.epochs.compactor.Reset()
 	return j.fire(ctx, lifecycle.AttemptRecorded)
 }
 
@@ -176,6 +175,7 @@ func (j *master) requestSlots() {
 func (j *master) openAttempt() {
 	j.epochs.aligner = aligner{}
 	j.status.waitingFor, j.tasks.since = "", time.Now()
+	j.epochs.assignCompaction()
 	j.handle.latest.Store(j.store.manifest)
 	j.handle.Tasks.SetRoute(&tasklink.Route{Attempt: j.store.attempt, Places: j.tasks.placeOf, Groups: j.store.version().Job.KeyGroups, Log: j.store.manifests})
 	j.epochs.coordinator = coordinator.New(j.store.version().Job.Checkpoints.Interval, j.env.Cores, slices.Collect(maps.Keys(j.tasks.workers)))

@@ -37,6 +37,9 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return err
 	case *wire.Folded:
 		j.epochs.compactor.Compacted(m, j.log)
+		if j.epochs.gap > 0 {
+			return j.step(ctx, j.epochs.throttle())
+		}
 	case *wire.Running:
 		return j.reported(ctx, from, m)
 	case *wire.Adopted:
@@ -125,7 +128,7 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
 	started, eventTime := time.Now(), j.store.manifest.EventTime
-	if err := j.append(ctx, manifests.Next(j.store.manifest, e, j.epochs.compactor.TakeCompacted(), started), lifecycle.WriteFailed); err != nil {
+	if err := j.append(ctx, j.epochs.compactor.Next(j.store.manifest, e, started), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")

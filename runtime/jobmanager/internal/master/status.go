@@ -228,6 +228,8 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 		return health.NewProblem(view, "error", code, reason)
 	case p.Services != "":
 		return health.NewProblem(view, "warning", "service", p.Services)
+	case s.epochs.backlog().Gap > 0:
+		return health.NewProblem(view, "warning", "compaction", s.epochs.backlog().Reason)
 	case len(r.Held) > 0:
 		return health.NewProblem(view, "warning", "quota", "throttled by the namespace's quota: "+strings.Join(r.Held, ", "))
 	case r.Gauges.FailureRate > 0:

@@ -1,0 +1,4 @@
+package wire
+
+// FeatureRangeCompaction means that a TaskManager honors Fold.Only.
+const FeatureRangeCompaction = "range-compaction"
