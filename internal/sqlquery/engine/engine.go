@@ -1,0 +1,124 @@
+// Package engine is the child process of package sqlquery. It runs one query on SQLite and exits.
+//
+// Tables start as virtual tables that stream rows from the parent. That suits one scan, or some
+// lookups by key. If the plan does anything else, such as a scan per row of a join, the engine abandons
+// the run, copies the table's used columns to a temporary file, and starts again. SQLite then builds
+// the indexes that it needs.
+//
+// The package uses SQLite's C API, because the database/sql driver's virtual tables do not report a
+// constraint's collation.
+package engine
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+
+	sqlite "modernc.org/sqlite/lib"
+
+	"github.com/weir-run/weir/internal/sqlquery"
+)
+
+// engine is the state of the process.
+type engine struct {
+	sqlquery.Start
+	*database
+	parent *parent
+	tables []*table
+	run    *run
+}
+
+// current is how SQLite's callbacks, which cannot be closures, find the engine.
+var current *engine
+
+// parent is the connection to the server.
+type parent struct {
+	in    *bufio.Reader
+	scans int // the last ID
+
+	mu  sync.Mutex // the watchdog writes too
+	out *bufio.Writer
+}
+
+// send exits if the parent is gone.
+func (p *parent) send(m sqlquery.Message) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := sqlquery.Send(p.out, m)
+	if err == nil && m.Result != nil {
+		err = sqlquery.WriteFrame(p.out, m.Result.Rows)
+	}
+	if err != nil || p.out.Flush() != nil {
+		os.Exit(1)
+	}
+}
+
+// Main runs the query on standard input, and returns the exit code.
+func Main() int {
+	p := &parent{in: bufio.NewReader(os.Stdin), out: bufio.NewWriter(os.Stdout)}
+	current = &engine{parent: p}
+	result, err := current.serve()
+	refusal, explained := errors.AsType[*sqlquery.Error](err)
+	if err != nil && !explained {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	p.send(sqlquery.Message{Result: result, Error: refusal})
+	return 0
+}
+
+func (e *engine) serve() (_ *sqlquery.Result, err error) {
+	if err := sqlquery.Receive(e.parent.in, &e.Start); err != nil {
+		return nil, err
+	}
+	go watch(e.parent, e.Disk)
+	if e.database, err = open(e.Memory); err != nil {
+		return nil, err
+	}
+	e.SQL = strings.TrimPrefix(e.SQL, "\ufeff")
+	registerModule(e.database)
+	text := strings.ToLower(e.SQL)
+	for i := range e.Tables {
+		t := newTable(i, &e.Tables[i])
+		e.tables = append(e.tables, t)
+		// A job can have thousands of tables, and each takes time to create.
+		name := strings.ToLower(t.Name)
+		if strings.Contains(text, name) || strings.ContainsAny(name, "\"'`") || strings.Contains(text, "sqlite_") {
+			if err := e.exec(t.createVirtual(sqlquery.Quote(t.Name))); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for copied := false; ; copied = true {
+		e.run = newRun(e.SQL, copied)
+		result, err := e.execute()
+		t := e.run.copy
+		if t == nil {
+			return result, cmp.Or(e.run.err, err)
+		}
+		script := t.copyScript(!e.run.collates) // with an index, SQLite ignores the collation in key IN (SELECT ...)
+		e.run = newRun("", true)
+		if err := e.exec(script); err != nil {
+			return nil, cmp.Or(e.run.err, err)
+		}
+	}
+}
+
+// execute runs the user's statement once.
+func (e *engine) execute() (*sqlquery.Result, error) {
+	sqlite.Xsqlite3_set_authorizer(e.tls, e.db, callback(authorize), 0)
+	defer sqlite.Xsqlite3_set_authorizer(e.tls, e.db, 0, 0)
+	s, err := prepare(e.database, e.SQL, e.Tables)
+	if err != nil {
+		return nil, err
+	}
+	defer sqlite.Xsqlite3_finalize(e.tls, s.handle)
+	if err := s.bind(e.Params); err != nil {
+		return nil, err
+	}
+	return s.collect(e.Limit)
+}

@@ -1,0 +1,126 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unsafe"
+
+	"modernc.org/libc"
+	sqlite "modernc.org/sqlite/lib"
+
+	"github.com/weir-run/weir/internal/sqlquery"
+)
+
+// table is a table of the parent.
+type table struct {
+	*sqlquery.Table
+	index int
+	key   int    // index of the key column, or -1
+	used  []bool // columns that any part of the query reads
+
+	lookups    int
+	lookupTime time.Duration
+}
+
+func newTable(index int, t *sqlquery.Table) *table {
+	key := slices.IndexFunc(t.Columns, func(c sqlquery.Column) bool { return c.Name == sqlquery.KeyColumn })
+	return &table{Table: t, index: index, key: key, used: make([]bool, len(t.Columns))}
+}
+
+func (t *table) create() string {
+	var columns []string
+	for _, c := range t.Columns {
+		// SQLite would give the type ANY numeric affinity.
+		columns = append(columns, sqlquery.Quote(c.Name)+" "+strings.TrimPrefix(string(c.Type), string(sqlquery.Any)))
+	}
+	return fmt.Sprintf("CREATE TABLE %s (%s)", sqlquery.Quote(t.Name), strings.Join(columns, ", "))
+}
+
+func (t *table) createVirtual(name string) string {
+	return fmt.Sprintf("CREATE VIRTUAL TABLE %s USING weir(%d)", name, t.index)
+}
+
+// copyScript replaces the virtual table with an ordinary one.
+func (t *table) copyScript(indexed bool) string {
+	name, values := sqlquery.Quote(t.Name), slices.Repeat([]string{"NULL"}, len(t.Columns))
+	for i, c := range t.Columns {
+		if t.used[i] {
+			values[i] = sqlquery.Quote(c.Name)
+		}
+	}
+	script := fmt.Sprintf("DROP TABLE %[1]s; %[2]s; %[3]s; INSERT INTO %[1]s SELECT %[4]s FROM weir_source; DROP TABLE weir_source;",
+		name, t.create(), t.createVirtual("weir_source"), strings.Join(values, ", "))
+	if indexed && t.key >= 0 && t.used[t.key] {
+		script += fmt.Sprintf("CREATE INDEX weir_key_%d ON %s (key)", t.index, name)
+	}
+	return script
+}
+
+// tableHandle is the C form of a table.
+type tableHandle struct {
+	_     sqlite.Tsqlite3_vtab
+	index int
+}
+
+func registerModule(d *database) {
+	module := alloc(d.tls, unsafe.Sizeof(sqlite.Tsqlite3_module{}))
+	*at[sqlite.Tsqlite3_module](module) = sqlite.Tsqlite3_module{
+		FiVersion: 1, FxCreate: callback(connect), FxConnect: callback(connect), FxBestIndex: callback(bestIndex),
+		FxDisconnect: callback(disconnect), FxDestroy: callback(disconnect),
+		FxOpen: callback(openCursor), FxClose: callback(closeCursor), FxFilter: callback(filter),
+		FxNext: callback(next), FxEof: callback(eof), FxColumn: callback(column), FxRowid: callback(rowid),
+	}
+	sqlite.Xsqlite3_create_module(d.tls, d.db, d.text("weir"), module, 0) // if it fails, so does creating a table
+}
+
+func connect(tls *libc.TLS, db, _ uintptr, argc int32, argv, out, _ uintptr) int32 {
+	index, err := strconv.Atoi(libc.GoString(view[uintptr](argv, argc)[argc-1]))
+	if err != nil { // the query names the module itself
+		return sqlite.SQLITE_ERROR
+	}
+	handle := alloc(tls, unsafe.Sizeof(tableHandle{}))
+	at[tableHandle](handle).index, *at[uintptr](out) = index, handle
+	return sqlite.Xsqlite3_declare_vtab(tls, db, current.text(current.tables[index].create()))
+}
+
+func disconnect(tls *libc.TLS, handle uintptr) int32 {
+	libc.Xfree(tls, handle)
+	return sqlite.SQLITE_OK
+}
+
+// plan is one way to read a table at one place in the query.
+type plan struct {
+	table   *table
+	used    []bool
+	byKey   bool
+	literal bool // the key is compared with a constant in the query's text
+	scanned bool
+}
+
+// bestIndex offers a lookup by key, or a scan. It leaves every constraint for SQLite to check again.
+func bestIndex(tls *libc.TLS, handle, address uintptr) int32 {
+	t, info := current.tables[at[tableHandle](handle).index], at[sqlite.Tsqlite3_index_info](address)
+	p := &plan{table: t, used: make([]bool, len(t.Columns))}
+	for i := range p.used {
+		if info.FcolUsed>>min(i, 63)&1 != 0 { // the last bit stands for all further columns
+			p.used[i], t.used[i] = true, true
+		}
+	}
+	// SQLite assumes a million rows in a copied table. These costs make it prefer that as an inner loop.
+	info.FestimatedCost, info.FestimatedRows = 1e7, 1e6
+	for i, c := range view[sqlite.Tsqlite3_index_constraint](info.FaConstraint, info.FnConstraint) {
+		if t.Keyed && c.Fusable != 0 && int(c.FiColumn) == t.key && c.Fop == sqlite.SQLITE_INDEX_CONSTRAINT_EQ &&
+			strings.EqualFold(libc.GoString(sqlite.Xsqlite3_vtab_collation(tls, address, int32(i))), "BINARY") {
+			view[sqlite.Tsqlite3_index_constraint_usage](info.FaConstraintUsage, info.FnConstraint)[i].FargvIndex = 1
+			p.byKey, p.literal = true, sqlite.Xsqlite3_vtab_rhs_value(tls, address, int32(i), current.scratch) == sqlite.SQLITE_OK
+			info.FestimatedCost, info.FestimatedRows = 1e3, 1
+			break
+		}
+	}
+	info.FidxNum = int32(len(current.run.plans))
+	current.run.plans = append(current.run.plans, p)
+	return sqlite.SQLITE_OK
+}
