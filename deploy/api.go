@@ -121,6 +121,7 @@ func (a *API) registerRoutes(api huma.API, c Controller) {
 	a.guard.registerTokens(api)
 	a.guard.registerPolicies(api)
 	a.guard.registerAudit(api)
+	registerSQL(api, extension[querier](c)) // its POST requests change nothing
 	api.UseMiddleware(refuseShadowChanges)
 	a.registerModules(api)
 	jobRoutes{a, c, extension[moduleKeeper](c)}.register(api)

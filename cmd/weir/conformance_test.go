@@ -28,6 +28,7 @@ func testConformance(t *testing.T, language, source string) {
 	t.Run("messages", a.conformMessages)
 	t.Run("profile", a.conformProfile)
 	t.Run("failures", a.conformFailures)
+	t.Run("sql", a.conformSQL)
 }
 
 func (a *app) conformValues(t *testing.T) {

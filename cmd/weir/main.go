@@ -18,11 +18,16 @@ import (
 	"github.com/weir-run/weir/functions/wasm"
 	"github.com/weir-run/weir/internal/cgroup"
 	"github.com/weir-run/weir/internal/server"
+	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/internal/sqlquery/engine"
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == wasm.CompilerCommand {
 		os.Exit(wasm.RunCompiler(os.Args[2:], os.Stdin, os.Stdout))
+	}
+	if len(os.Args) > 1 && os.Args[1] == sqlquery.EngineCommand {
+		os.Exit(engine.Main())
 	}
 	cgroup.Read(os.DirFS("/")).LimitGoMemory()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

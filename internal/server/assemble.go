@@ -60,6 +60,7 @@ func assembleStandalone(ctx context.Context, w Resources) (*Node, error) {
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "",
 		Admit:       w.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		SQL:         w.Config.SQLLimits(),
 		Sample:      true,
 		KafkaPrefix: w.Config.KafkaPrefix, Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing,
 	})

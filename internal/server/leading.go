@@ -140,6 +140,7 @@ func (l *leading) lead(ctx context.Context, lost <-chan struct{}) error {
 		DecodeLetters: a.DecodeLetters, NoBroker: a.Broker.Address == "",
 		Admit:       l.security.admit,
 		AwaitInput:  a.AwaitInput(),
+		SQL:         l.Config.SQLLimits(),
 		Sample:      true,
 		KafkaPrefix: l.Config.KafkaPrefix, Superseded: reign.superseded, Resources: l.Config.Member.ResourceEndpoint(),
 		Meter: meter, Tracing: l.Telemetry.Tracing,

@@ -28,6 +28,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/shadows"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/snapshots"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statesql"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -84,6 +85,8 @@ type Config struct {
 	Behind int64
 	// Reconcile is how long a new leader waits for a job's tasks to report. The default is 3 s.
 	Reconcile time.Duration
+	// SQL, if set, enables Manager.SQL.
+	SQL *SQLLimits
 	// Sample turns on the periodic sampling of all jobs, for History and Overview.
 	Sample bool
 	// Superseded, if set, reports whether another JobManager has become the leader.
@@ -111,6 +114,7 @@ type Manager struct {
 	deployer   *deployment.Deployer
 	letters    *deadletters.Service
 	shadows    *shadows.Supervisor
+	sql        *statesql.Service
 }
 
 // New returns a Manager for an endpoint. Nothing runs until Run is called.
@@ -158,6 +162,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Control: m, Deployer: m.deployer, Savepoints: m.savepoints, Snapshots: m.snapshots,
 		Storage: storage, Leader: lead, Policy: config.Admit, Log: log,
 	})
+	m.sql = newSQL(m)
 	return m
 }
 

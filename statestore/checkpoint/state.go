@@ -19,6 +19,8 @@ type State struct {
 	files  *blockFiles
 	wanted func(*statestore.Entry) bool
 	worked time.Duration // on the last key group
+
+	unpaced bool
 }
 
 // OpenState opens the files that m names. What has expired at now (unix ms) is not there.
@@ -33,8 +35,14 @@ func OpenState(ctx context.Context, storage Storage, m *Manifest, now int64) (*S
 // Only has Group return nothing but the entries that wanted picks by state and key, sooner.
 func (s *State) Only(wanted func(*statestore.Entry) bool) { s.wanted = wanted }
 
+// Unpaced makes Group read at full speed. By default, it uses a quarter of a core.
+func (s *State) Unpaced() { s.unpaced = true }
+
 // Group reads a key group: one block, valid until the next call, and nil when it has no state.
 func (s *State) Group(ctx context.Context, group functions.KeyGroup) ([]byte, error) {
+	if s.unpaced {
+		s.worked = 0
+	}
 	if err := rest(ctx, readShare*s.worked); err != nil {
 		return nil, err
 	}

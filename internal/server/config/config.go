@@ -23,6 +23,7 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/flagfile"
 	"github.com/weir-run/weir/internal/hostenv"
+	"github.com/weir-run/weir/internal/sqlquery"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/internal/usererr"
 	"github.com/weir-run/weir/internal/yamlfile"
@@ -57,6 +58,8 @@ type Config struct {
 	Checkpoints   Storage       `koanf:"-"`
 	Redis         Redis         `koanf:"-"`
 	Member        Membership    `koanf:"-"`
+
+	sql sqlquery.Limits
 
 	// Ignored lists unknown environment variables that start with WEIR_.
 	Ignored []string `koanf:"-"`
@@ -108,6 +111,9 @@ func Flags(role string) *pflag.FlagSet {
 	flags.String(KeyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
 	flags.AddFlagSet(StorageFlags())
 	addSecurityFlags(flags, role)
+	if role == "" || role == RoleJobManager {
+		addSQLFlags(flags)
+	}
 	if role != "" {
 		flags.AddFlagSet(memberFlags(role))
 	}
@@ -118,6 +124,7 @@ func Flags(role string) *pflag.FlagSet {
 func DevFlags() *pflag.FlagSet {
 	flags := configFlags(".weir", "warn")
 	flags.String("kafka", "127.0.0.1:9092", "listen address of the embedded broker")
+	addSQLFlags(flags)
 	return flags
 }
 
@@ -176,6 +183,11 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 	if c.KafkaSecurity, err = accessOf(merged.String); err != nil {
 		return nil, err
 	}
+	if known(keySQLTimeout) {
+		if c.sql, err = sqlLimitsOf(merged.String, merged.Int(keySQLConcurrency)); err != nil {
+			return nil, err
+		}
+	}
 	c.Checkpoints = checkpointStorageOf(merged.String, merged.Bool)
 	c.Redis = redisAccessOf(merged.String)
 	if err = c.check(); err == nil && role != "" {
@@ -189,6 +201,7 @@ func resolveEarly(env hostenv.Env, merged *koanf.Koanf) error {
 	for _, key := range []string{
 		"log-level", "log-format", "kafka-records", "kafka-prefix", "checkpoint-topic-allow", keyProtocol, keyMechanism,
 		keyStateMemory, keyCores, keyMemory, keyName, keyLabels, keyCluster, keyJobManager, keyResourceManager,
+		keySQLTimeout, keySQLMemory, keySQLDisk,
 		keyDriver, keyTaskManagers, keyIdle, keyPodTemplate, keyServiceAccount, "allowed-hosts", "audit-retention",
 	} {
 		if text := merged.String(key); strings.Contains(text, "${") {
@@ -312,6 +325,7 @@ func (c *Config) Values() map[string]any {
 	c.Member.addTo(values)
 	c.Checkpoints.addTo(values)
 	c.Redis.addTo(values)
+	addSQLSettings(values, c.sql)
 	return values
 }
 

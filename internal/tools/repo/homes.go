@@ -44,6 +44,7 @@ var libraries = []home{
 	{"github.com/prometheus", []string{"internal/server/exporter/..."}, true}, // the way from the SDK to /metrics
 	{"golang.org/x/sync", []string{"cmd/...", "deploy/...", "functions/...", "internal/...", "router/...", "runtime/...", "statestore/..."}, true},
 	{"golang.org/x/sys", []string{"cmd/weir", "functions/wasm", "router/kafkaio", "statestore/...", "internal/..."}, false},
+	{"modernc.org", []string{"internal/sqlquery/engine", "internal/tools/bench"}, false},
 	{"github.com/evanw/esbuild", []string{"internal/tsbuild"}, false},
 	{"github.com/pierrec/lz4/v4", []string{"internal/tools/bench/feed"}, false},
 	{"golang.org/x/oauth2", []string{"router/kafkaio/internal/auth"}, true},

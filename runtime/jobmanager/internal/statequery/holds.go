@@ -16,8 +16,8 @@ type PendingHold struct {
 	Failure  string    `json:"failure,omitempty" doc:"Error of a failed step, while other steps can still complete the reply."`
 }
 
-// addHold counts a token if requests wait for it, and lists it if it is among the first.
-func (v *PendingView) addHold(token, value []byte, now int64) error {
+// ParseHold decodes the entry of a token. Requests is 0 if none waits at now, or after an error.
+func ParseHold(token, value []byte, now int64) (PendingHold, error) {
 	waiters, err := held.ParseWaiters(value, now)
 	hold, expires := PendingHold{Token: string(token)}, now
 	for _, w := range waiters {
@@ -29,10 +29,16 @@ func (v *PendingView) addHold(token, value []byte, now int64) error {
 			hold.Failure = w.Failure.Detail
 		}
 	}
+	hold.Expires = time.UnixMilli(expires).UTC()
+	return hold, err
+}
+
+// addHold counts a token if requests wait for it, and lists it if it is among the first.
+func (v *PendingView) addHold(token, value []byte, now int64) error {
+	hold, err := ParseHold(token, value, now)
 	if hold.Requests == 0 {
 		return err
 	}
-	hold.Expires = time.UnixMilli(expires).UTC()
 	at, _ := slices.BinarySearchFunc(v.Holds, hold, func(a, b PendingHold) int { return cmp.Compare(a.Token, b.Token) })
 	v.TotalHolds++
 	v.Holds = slices.Insert(v.Holds, at, hold)[:min(v.TotalHolds, maxPending)]

@@ -79,7 +79,7 @@ func (c *Snapshot) reserve(ctx context.Context, from, to functions.KeyGroup) (st
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	if state, err = c.open(ctx, from, to); err != nil {
+	if state, err = c.open(ctx, from, to, time.Now().UnixMilli()); err != nil {
 		<-turn
 		return nil, nil, c.explain(ctx, err)
 	}
@@ -87,8 +87,7 @@ func (c *Snapshot) reserve(ctx context.Context, from, to functions.KeyGroup) (st
 }
 
 // open opens the files of the key groups [from, to).
-func (c *Snapshot) open(ctx context.Context, from, to functions.KeyGroup) (*checkpoint.State, error) {
-	now := time.Now().UnixMilli()
+func (c *Snapshot) open(ctx context.Context, from, to functions.KeyGroup, now int64) (*checkpoint.State, error) {
 	if c.Lookups != nil && to-from == 1 {
 		return c.Lookups.Open(ctx, c.Manifest, from, now)
 	}

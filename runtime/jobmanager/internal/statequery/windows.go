@@ -13,17 +13,20 @@ import (
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
+	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
-// openWindow is an item of a window state's value: a window, a pane of overlapping windows, or a
+// OpenWindow is an item of a window state's value: a window, a pane of overlapping windows, or a
 // failed firing.
-type openWindow struct {
+type OpenWindow struct {
 	Start        string `json:"start"`
 	End          string `json:"end"`
 	Accumulator  any    `json:"accumulator,omitempty"`
 	Messages     any    `json:"messages,omitempty"`
 	FailedFiring any    `json:"failedFiring,omitempty"`
+
+	From, To time.Time `json:"-"` // Start and End
 }
 
 // windowEntries are the stored entries of one address.
@@ -49,7 +52,7 @@ func (e windowEntries) panes(spec *functions.Windows) (panes []window.Pane) {
 }
 
 // readableWindows decodes a window state. b holds alternating keys and values.
-func readableWindows(spec *functions.Windows, b []byte) []openWindow {
+func readableWindows(spec *functions.Windows, b []byte) []OpenWindow {
 	entries := windowEntries{}
 	for len(b) > 0 {
 		key, rest, _ := functions.NextPart(b)
@@ -59,20 +62,37 @@ func readableWindows(spec *functions.Windows, b []byte) []openWindow {
 		}
 		b = rest
 	}
-	o, windows := windowOperator(spec), []openWindow{}
-	for panes := entries.panes(spec); len(panes) > 0; panes = panes[1:] {
-		p, w := panes[0], openWindow{}
-		switch parts := entries.parts(&p); {
+	return entries.windows(spec)
+}
+
+// OpenWindows decodes the stored entries of one address's window state.
+func OpenWindows(spec *functions.Windows, stored []statestore.Entry) []OpenWindow {
+	entries := windowEntries{}
+	for i := range stored {
+		_, key, _ := functions.SplitMapEntry(stored[i].Key)
+		if id, ok := window.ParseID(key); ok {
+			entries[id] = stored[i].Value
+		}
+	}
+	return entries.windows(spec)
+}
+
+func (e windowEntries) windows(spec *functions.Windows) []OpenWindow {
+	o, windows := windowOperator(spec), []OpenWindow{}
+	for panes := e.panes(spec); len(panes) > 0; panes = panes[1:] {
+		p, w := panes[0], OpenWindow{}
+		switch parts := e.parts(&p); {
 		case window.ID{Pane: p.Number}.Kept():
 			w.FailedFiring = readable("json", bytes.Join(parts, nil))
 		case spec.Full:
 			for ; spec.Kind == abi.WindowSession && len(panes) > 1 && panes[1].First <= p.Last+spec.Size; panes = panes[1:] {
-				p.Last, parts = panes[1].Last, append(parts, entries.parts(&panes[1])...)
+				p.Last, parts = panes[1].Last, append(parts, e.parts(&panes[1])...)
 			}
 			w.Messages = readableMessages(bytes.Join(parts, []byte(",")))
 		default:
 			w.Accumulator = readable("json", p.Data)
 		}
+		w.From, w.To = o.Bounds(&p)
 		w.Start, w.End = boundsText(o, &p)
 		windows = append(windows, w)
 	}

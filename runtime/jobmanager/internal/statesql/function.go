@@ -1,0 +1,147 @@
+package statesql
+
+import (
+	"context"
+	"slices"
+	"unsafe"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore"
+)
+
+// Besides column numbers, functionRows.columns has these values.
+const (
+	unrelated = -1
+	keyOnly   = -2 // a collection or window, whose entries only show that the key exists
+)
+
+// functionRows produces a row for each key that has any state of a function.
+type functionRows struct {
+	source   *source
+	spec     *functions.FunctionSpec
+	encoders []encoder
+	columns  []int    // by state ID
+	former   []string // by column: the name of a migration's source, or ""
+	states   int      // that keys do not share
+}
+
+func functionTable(s *source, spec *functions.FunctionSpec) sqlquery.Table {
+	f := &functionRows{source: s, spec: spec, columns: slices.Repeat([]int{unrelated}, len(s.Dictionary.States))}
+	t := sqlquery.Table{
+		Name: spec.Type.String(), Kind: "function", Description: "One row per key.",
+		Columns: []sqlquery.Column{text(sqlquery.KeyColumn, "")}, Keyed: true, Scan: f.scan,
+	}
+	for _, state := range spec.States {
+		at := keyOnly
+		if !statequery.IsCollection(state.Type) && state.Windows == nil {
+			column, encode := valueColumn(state.Name, state.Type)
+			at, t.Columns, f.encoders, f.former = len(f.encoders), append(t.Columns, column), append(f.encoders, encode), append(f.former, "")
+			if _, retyped := state.Former(); retyped || slices.Contains(spec.Moves, state.Name) {
+				f.former[at] = state.Name
+			}
+		}
+		if id, known := s.Dictionary.StateID(spec.Type, state.Name); known && !state.Shared() {
+			f.columns[id] = at
+			f.states++
+		}
+	}
+	return t
+}
+
+func (f *functionRows) columnOf(state uint16) int {
+	id := int(state &^ functions.MapEntries)
+	// A collection's key list does not count, because it can outlive expired entries.
+	if id >= len(f.columns) || (f.columns[id] == keyOnly) != (state&functions.MapEntries != 0) {
+		return unrelated
+	}
+	return f.columns[id]
+}
+
+func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
+	if f.states == 0 {
+		return nil
+	}
+	former := slices.Clone(f.former)
+	add := func(key []byte, values [][]byte) error {
+		rows.Text(key)
+		for i, value := range values {
+			if value == nil {
+				rows.Null()
+				continue
+			}
+			if f.encoders[i](rows, value); former[i] != "" {
+				f.source.warn("some values of %s await migration, and are still in the column %q; see weir state migrate", f.spec.Type, former[i])
+				former[i] = ""
+			}
+		}
+		return rows.End()
+	}
+	if len(f.encoders) == len(f.spec.States) { // a task does not serve functions with collections
+		if values, ok := f.source.shortcut.read(ctx, f.spec.Type, key, f.spec.States); ok {
+			if !slices.ContainsFunc(values, func(v []byte) bool { return v != nil }) {
+				return nil
+			}
+			return add(key, values)
+		}
+	}
+	wanted := func(e *statestore.Entry) bool { return f.columnOf(e.State) != unrelated && selects(key, owner(e)) }
+	values := make([][]byte, len(f.encoders))
+	if f.states == 1 && len(values) == 1 && slices.Contains(f.columns, 0) { // each entry is a row
+		return f.source.scan(ctx, key, wanted, func(e statestore.Entry) error {
+			values[0] = e.Value
+			return add(e.Key, values)
+		}, nil)
+	}
+	group := pivot{index: map[string]int32{}}
+	return f.source.scan(ctx, key, wanted, func(e statestore.Entry) error {
+		group.add(owner(&e), f.columnOf(e.State), e.Value)
+		return nil
+	}, func() error { return group.drain(values, add) })
+}
+
+// pivot collects the values of a key group by key. It refers to the group's memory until drain.
+type pivot struct {
+	index map[string]int32 // into keys
+	keys  []pivotKey
+	cells []pivotCell
+}
+
+type pivotKey struct {
+	key  []byte
+	cell int32 // the first of a linked list that ends with -1
+}
+
+type pivotCell struct {
+	value        []byte
+	column, next int32
+}
+
+func (p *pivot) add(key []byte, column int, value []byte) {
+	at, seen := p.index[string(key)]
+	if !seen {
+		at, p.keys = int32(len(p.keys)), append(p.keys, pivotKey{key, -1})
+		p.index[unsafe.String(unsafe.SliceData(key), len(key))] = at
+	}
+	if column != keyOnly {
+		p.cells = append(p.cells, pivotCell{value, int32(column), p.keys[at].cell})
+		p.keys[at].cell = int32(len(p.cells) - 1)
+	}
+}
+
+// drain calls yield for each key, after putting its values in row.
+func (p *pivot) drain(row [][]byte, yield func(key []byte, row [][]byte) error) error {
+	for _, k := range p.keys {
+		clear(row)
+		for at := k.cell; at >= 0; at = p.cells[at].next {
+			row[p.cells[at].column] = p.cells[at].value
+		}
+		if err := yield(k.key, row); err != nil {
+			return err
+		}
+	}
+	clear(p.index)
+	p.keys, p.cells = p.keys[:0], p.cells[:0]
+	return nil
+}

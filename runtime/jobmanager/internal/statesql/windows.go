@@ -1,0 +1,55 @@
+package statesql
+
+import (
+	"context"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
+	"github.com/weir-run/weir/statestore"
+)
+
+func windowsTable(s *source) sqlquery.Table {
+	return sqlquery.Table{
+		Name: "windows", Kind: "system", Keyed: true, Description: "Open windows. Windows that overlap are stored and listed as panes.",
+		Columns: []sqlquery.Column{
+			text("function", ""), text(sqlquery.KeyColumn, ""), text("window_start", ""), text("window_end", ""),
+			untyped("accumulator", "of an aggregating window"), untyped("messages", "JSON array, if the window keeps its messages"),
+			untyped("failed_firing", "contents of a window that awaits a redrive"),
+		},
+		Scan: func(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
+			return scanWindows(ctx, s, key, rows)
+		},
+	}
+}
+
+func scanWindows(ctx context.Context, s *source, key []byte, rows *sqlquery.Rows) error {
+	specs := map[uint16]*functions.Windows{}
+	for i := range s.job.Modules {
+		for _, f := range s.job.Modules[i].Description.Functions {
+			if at := jobspec.WindowState(f.States); at >= 0 {
+				if id, known := s.Dictionary.StateID(f.Type, f.States[at].Name); known {
+					specs[id|functions.MapEntries] = f.States[at].Windows
+				}
+			}
+		}
+	}
+	wanted := func(e *statestore.Entry) bool { return specs[e.State] != nil && selects(key, owner(e)) }
+	return scanByKey(ctx, s, key, wanted, func(entries []statestore.Entry) error {
+		state := entries[0].State
+		for _, w := range statequery.OpenWindows(specs[state], entries) {
+			rows.Optional(s.Dictionary.States[state&^functions.MapEntries].Function.String())
+			rows.Text(owner(&entries[0]))
+			rows.Time(w.From)
+			rows.Time(w.To)
+			addReadable(rows, w.Accumulator)
+			addReadable(rows, w.Messages)
+			addReadable(rows, w.FailedFiring)
+			if err := rows.End(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
