@@ -1,6 +1,6 @@
 #!/bin/sh
-# Upgrades a cluster from each release to bin/weir, one process at a time, under the exactly-once
-# workload. Needs a full clone. RELEASES selects commits, and arguments go to internal/tools/e2e.
+# Upgrades a cluster from each release to bin/weir, one process at a time and in both orders, under the
+# exactly-once workload. Needs a full clone. RELEASES selects commits, and arguments go to internal/tools/e2e.
 set -eu
 cd "$(dirname "$0")/.."
 sources=$(mktemp -d)
@@ -16,5 +16,7 @@ for release in ${RELEASES:-$(cat tools/releases.txt)}; do
     go build -C "$source" -tags grpcnotrace -o "$old/weir" ./cmd/weir
     GOOS=wasip1 GOARCH=wasm go build -C "$source" -buildmode=c-shared -o "$old/e2e.wasm" "./$guest"
   fi
-  go run ./internal/tools/e2e -upgrade-from "$old" -weir bin/weir -taskmanagers 3 -jobmanagers 2 -election kafka -rate 100 "$@"
+  for first in false true; do
+    go run ./internal/tools/e2e -jobmanagers-first=$first -upgrade-from "$old" -weir bin/weir -taskmanagers 3 -jobmanagers 2 -election kafka -rate 100 "$@"
+  done
 done

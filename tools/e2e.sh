@@ -23,6 +23,7 @@ run() { go run ./internal/tools/e2e -weir "$dir/weir" "$@"; }
 three() { run -rate 300 -taskmanagers 3 -jobmanagers 2 -election kafka "$@"; }
 brokers() {
   three -secure -broker-faults freeze,freeze,freeze,kill,kill,kill,restart,restart,restart,revoke,crash "$@"
+  three -checkpoints-in-kafka -broker-faults lose-storage,lose-election,lose-transactions "$@"
   run -rate 300 -kafka 3.9.1 -checkpoints-in-kafka -broker-faults freeze,freeze,kill,restart,crash "$@"
   run -rate 300 -kafka-records library -broker-faults freeze,freeze,kill,restart "$@"
 }

@@ -23,7 +23,7 @@ const (
 	faultRevoke  = "revoke"  // weir's ACLs are deleted for revokeFor
 )
 
-var brokerFaultKinds = []string{faultFreeze, faultKill, faultRestart, faultCrash, faultRevoke}
+var brokerFaultKinds = append([]string{faultFreeze, faultKill, faultRestart, faultCrash, faultRevoke}, lossKinds...)
 
 const revokeFor = 2 * time.Second
 
@@ -39,6 +39,8 @@ func (o *options) checkBrokerFaults() error {
 		return errors.New("e2e: -secure, -broker-timeout and -resume-limit need -broker-faults")
 	case three && (o.embedded || o.s3 || o.soak != 0 || o.chaos != 0):
 		return errors.New("e2e: -broker-faults cannot be combined with -embedded, -s3, -soak or -chaos")
+	case slices.ContainsFunc(o.brokerFaults, isLoss) && (!o.topic || o.jobManagers < 2 || o.election != byKafka):
+		return fmt.Errorf("e2e: the faults %v need -checkpoints-in-kafka, -jobmanagers 2 and -election kafka", lossKinds)
 	case !o.secure && slices.Contains(o.brokerFaults, faultRevoke):
 		return errors.New("e2e: the revoke fault needs -secure")
 	}
@@ -88,6 +90,12 @@ func (r *brokerRun) injectAll(ctx context.Context) error {
 	}
 	for n, kind := range r.world.brokerFaults {
 		broker := r.kafka.nodes[(r.world.seed+uint64(n))%clusterBrokers]
+		if isLoss(kind) {
+			var err error
+			if broker, err = r.kafka.brokerFor(ctx, kind); err != nil {
+				return err
+			}
+		}
 		say("fault %d of %d: %s, broker %d", n+1, len(r.world.brokerFaults), kind, broker.ID())
 		if err := r.inject(ctx, kind, broker); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", n+1, kind, err)
@@ -109,7 +117,7 @@ func (r *brokerRun) inject(ctx context.Context, kind string, b *kafkabroker.Brok
 	switch kind {
 	case faultRevoke:
 		return errors.Join(r.kafka.revoke(ctx), pause(ctx, revokeFor), r.kafka.grant(ctx))
-	case faultKill:
+	case faultKill, loseStorage, loseElection, loseTransactions:
 		takeOut, restore = b.Kill, b.Restart
 	case faultRestart:
 		takeOut, restore = b.Stop, b.Restart
@@ -140,6 +148,11 @@ func (r *brokerRun) inject(ctx context.Context, kind string, b *kafkabroker.Brok
 	})
 	if err := group.Wait(); err != nil {
 		return err
+	}
+	if isLoss(kind) {
+		if err := r.recoverWithoutBroker(ctx); err != nil {
+			return err
+		}
 	}
 	return restore(ctx)
 }

@@ -3,14 +3,16 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/weir-run/weir/internal/testenv/binary"
 )
 
-// nextSuffix marks the link to the binary that the upgrade installs.
-const nextSuffix = ".next"
+// Links to the two binaries have these suffixes. w.weir is a link to one of them.
+const oldSuffix, nextSuffix = ".old", ".next"
 
 // installOldRelease makes w.weir a link to the old binary, and gives the job the old guest.
 func (w *world) installOldRelease() error {
@@ -19,31 +21,99 @@ func (w *world) installOldRelease() error {
 	module, errModule := os.ReadFile(filepath.Join(old, guestFile))
 	w.weir = filepath.Join(w.dir, "installed-weir")
 	return errors.Join(errOld, errNext, errModule,
-		os.Symlink(filepath.Join(old, "weir"), w.weir),
+		os.Symlink(filepath.Join(old, "weir"), w.weir+oldSuffix),
 		os.Symlink(next, w.weir+nextSuffix),
+		os.Symlink(w.weir+oldSuffix, w.weir),
 		os.WriteFile(filepath.Join(w.job(), guestFile), module, 0o600))
 }
 
-// proveUpgrade follows the procedure in docs/cluster.md: TaskManagers, standbys, then the leader.
+// upgrade is a rolling upgrade in progress.
+type upgrade struct {
+	*world
+	upgraded map[*binary.Server]bool
+}
+
+// proveUpgrade follows the procedure in docs/cluster.md, or upgrades the JobManagers first. After the
+// first TaskManager, it tests the mixed cluster.
 func (w *world) proveUpgrade(ctx context.Context) error {
-	if err := os.Rename(w.weir+nextSuffix, w.weir); err != nil {
-		return err
-	}
-	var steps []scenarioStep
-	restart := func(name string, process *binary.Server) {
-		steps = append(steps, scenarioStep{"upgrade " + name, func(ctx context.Context) error {
-			return errors.Join(process.Stop(), process.Restart(ctx), w.findLeader(ctx), w.waitRunning(ctx))
-		}})
-	}
+	u := &upgrade{w, map[*binary.Server]bool{}}
+	var first, second []scenarioStep
 	for n, process := range w.tasks {
-		restart(taskManagerName(n), process)
+		if first = append(first, u.replace(taskManagerName(n), process)); n == 0 {
+			first = append(first, u.mixedSteps()...)
+		}
 	}
 	for _, process := range w.jobs {
 		if process != w.server {
-			restart("a standby", process)
+			second = append(second, u.replace("a standby", process))
 		}
 	}
-	restart("the leader", w.server)
-	steps = append(steps, scenarioStep{"rescale", func(ctx context.Context) error { return w.rescale(ctx, w.parallelism+1) }})
-	return w.proveScenario(ctx, steps, w.readBack)
+	if second = append(second, u.replace("the leader", w.server)); w.jobManagersFirst {
+		first, second = second, first
+	}
+	return w.proveScenario(ctx, append(slices.Concat(first, second), u.scale(clusterParallelism+1)), w.readBack)
+}
+
+// mixedSteps give every TaskManager a task, so that messages and barriers cross between releases.
+// Each release then restores files that were compacted in the mixed cluster.
+func (u *upgrade) mixedSteps() []scenarioStep {
+	kill := func(name string, process *binary.Server) scenarioStep {
+		return scenarioStep{"kill " + name + " after a compaction", func(ctx context.Context) error {
+			if err := u.awaitCompaction(ctx); err != nil {
+				return err
+			}
+			return errors.Join(process.Kill(), u.restart(ctx, process))
+		}}
+	}
+	return []scenarioStep{
+		u.scale(len(u.tasks)*taskManagerSlots - 1),
+		kill("an old TaskManager", u.tasks[1]),
+		kill("the new TaskManager", u.tasks[0]),
+		u.scale(clusterParallelism),
+	}
+}
+
+func (u *upgrade) scale(parallelism int) scenarioStep {
+	return scenarioStep{fmt.Sprint("rescale to ", parallelism), func(ctx context.Context) error { return u.rescale(ctx, parallelism) }}
+}
+
+func (u *upgrade) replace(name string, process *binary.Server) scenarioStep {
+	return scenarioStep{"upgrade " + name, func(ctx context.Context) error {
+		u.upgraded[process] = true
+		return errors.Join(process.Stop(), u.restart(ctx, process))
+	}}
+}
+
+// restart starts a process with its release. Later commands use the release of the leader.
+func (u *upgrade) restart(ctx context.Context, process *binary.Server) error {
+	err := errors.Join(u.install(process), process.Restart(ctx), u.install(u.server), u.findLeader(ctx))
+	return errors.Join(err, u.waitRunning(ctx))
+}
+
+// install points w.weir at the release of a process.
+func (u *upgrade) install(process *binary.Server) error {
+	target := u.weir + oldSuffix
+	if u.upgraded[process] {
+		target = u.weir + nextSuffix
+	}
+	return errors.Join(os.Remove(u.weir), os.Symlink(target, u.weir))
+}
+
+// awaitCompaction waits for a new compacted file, and then for output of a later checkpoint.
+func (u *upgrade) awaitCompaction(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*stall)
+	defer cancel()
+	pattern := filepath.Join(u.dir, "checkpoints", "jobs", "*", "base", "[^.]*")
+	before, err := filepath.Glob(pattern)
+	if err == nil {
+		err = u.await(ctx, func() (bool, error) {
+			files, err := filepath.Glob(pattern)
+			return slices.ContainsFunc(files, func(name string) bool { return !slices.Contains(before, name) }), err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("wait for a compaction: %w", err)
+	}
+	enough := u.came.Load() + int64(u.rate)
+	return u.await(ctx, func() (bool, error) { return u.came.Load() > enough, nil })
 }

@@ -96,7 +96,7 @@ func openWorld(ctx context.Context, o *options, dir string) (w *world, err error
 		}
 	}
 	if w.topic && w.kafkaCluster != nil {
-		w.env = append(w.env, "WEIR_CHECKPOINT_STORAGE=kafka://"+tenantPrefix+"checkpoints")
+		w.env = append(w.env, "WEIR_CHECKPOINT_STORAGE=kafka://"+checkpointTopic)
 	} else if w.topic { // its one broker cannot have two replicas of it
 		w.env = []string{"WEIR_CHECKPOINT_STORAGE=kafka://weir-checkpoints", "WEIR_CHECKPOINT_TOPIC_ALLOW=min.insync.replicas"}
 	}
