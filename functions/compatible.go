@@ -119,7 +119,7 @@ func (e *Incompatible) tell(old, new string) string {
 		lines = append(lines, fmt.Sprintf("state %q of %s is %s %s and %s %s", c.State, c.Function, c.Old, old, c.New, new))
 	}
 	if keyGroups {
-		lines = append(lines, "  key groups are fixed when a job is created; set the old number, or deploy under another name")
+		lines = append(lines, "  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/savepoints.md#changing-key-groups)")
 	}
 	if states {
 		lines = append(lines, "  keep the type, or move the values with weir.Migrate: docs/state-migration.md")

@@ -105,7 +105,7 @@ func TestAStateIsDroppedWithItsNameOrThatOfItsFunction(t *testing.T) {
 func TestKeyGroupsAreFixed(t *testing.T) {
 	old, next := bound(t, describe("int64")), bound(t, describe("int64"))
 	next.KeyGroups = 256
-	want := "keyGroups is 128 in the running version and 256 in this one\n  key groups are fixed when a job is created; set the old number, or deploy under another name"
+	want := "keyGroups is 128 in the running version and 256 in this one\n  keep the number, or run weir stop --savepoint, weir delete and weir deploy --savepoint (docs/savepoints.md#changing-key-groups)"
 	if err := new(functions.Dictionary).Compatible(old, next); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

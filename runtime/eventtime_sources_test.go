@@ -59,13 +59,15 @@ func TestRemoteFunctionsAfterStepsPassEventTimesOn(t *testing.T) {
 
 // testdata/savepoint-v1-event-time holds rollup after this input, with timers in both stages.
 func TestWatermarksAndTimersOfAStoredSavepointAreRestored(t *testing.T) {
-	onEveryBackend(t, rollup, func(t *testing.T, b *backed) {
-		c := b.Cluster
-		produceAt(c, allPartitions, 5, 55)
-		produceAt(c, "abc", 100)
-		bringSavepoint(t, c, "testdata/savepoint-v1-event-time")
-		from(t, c, rollupJob(c, 3, functions.Watermark{}), "moved")
-		produceAt(c, "d", 54, 100)
-		settlesOn(t, c, "late@54", "8@99")
+	forKeyGroups(t, func(t *testing.T, groups int) {
+		onEveryBackend(t, rollup, func(t *testing.T, b *backed) {
+			c := b.Cluster
+			produceAt(c, allPartitions, 5, 55)
+			produceAt(c, "abc", 100)
+			bringSavepoint(t, c, "testdata/savepoint-v1-event-time")
+			from(t, c, withKeyGroups(rollupJob(c, 3, functions.Watermark{}), groups), "moved")
+			produceAt(c, "d", 54, 100)
+			settlesOn(t, c, "late@54", "8@99")
+		})
 	})
 }

@@ -72,26 +72,28 @@ func TestAPagedMapSurvivesOperations(t *testing.T) {
 
 // Both savepoints have the even keys below 1,400.
 func TestMapsOfStoredSavepointsAreRestored(t *testing.T) {
-	for name, format := range map[string]int{"v1-flat-map": 1, "v2-paged-map": 2} {
-		synctest.Test(t, func(t *testing.T) {
-			c := start(t, shelves)
-			expectFormat := func(savepoint string, want int) {
-				if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", savepoint); err != nil {
-					t.Fatal(err)
+	forKeyGroups(t, func(t *testing.T, groups int) {
+		for name, format := range map[string]int{"v1-flat-map": 1, "v2-paged-map": 2} {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, shelves)
+				expectFormat := func(savepoint string, want int) {
+					if _, err := c.Jobs.CreateSavepoint(t.Context(), "job", savepoint); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(quiet)
+					if s, err := checkpoint.ReadSavepoint(t.Context(), c.Storage, savepoint); err != nil || s.Format != want {
+						t.Errorf("%s: savepoint %s does not have format %d; error %v", name, savepoint, want, err)
+					}
 				}
-				time.Sleep(quiet)
-				if s, err := checkpoint.ReadSavepoint(t.Context(), c.Storage, savepoint); err != nil || s.Format != want {
-					t.Errorf("%s: savepoint %s does not have format %d; error %v", name, savepoint, want, err)
-				}
-			}
-			bringSavepoint(t, c, "testdata/savepoint-"+name)
-			from(t, c, c.Job("job", "v1", 2), "moved")
-			expectShelf(t, c, 1400, 2)
-			expectFormat("read", format)
-			c.Call("t/shelf", "ann", shelfKeys("0+%05d=x", 1, 1400, 2))
-			expectShelf(t, c, 1400, 1)
-			expectFormat("written", 2)
-			c.Stop()
-		})
-	}
+				bringSavepoint(t, c, "testdata/savepoint-"+name)
+				from(t, c, withKeyGroups(c.Job("job", "v1", 2), groups), "moved")
+				expectShelf(t, c, 1400, 2)
+				expectFormat("read", format)
+				c.Call("t/shelf", "ann", shelfKeys("0+%05d=x", 1, 1400, 2))
+				expectShelf(t, c, 1400, 1)
+				expectFormat("written", 2)
+				c.Stop()
+			})
+		}
+	})
 }

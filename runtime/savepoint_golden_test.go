@@ -53,7 +53,7 @@ func bringSavepoint(t *testing.T, c *runtimetest.Cluster, dir string) {
 // The files in testdata/savepoint-v1 are those of `weir stop --savepoint` of release 0.1.0, of this job with two tasks in the middle
 // of its burst: state, messages in mailboxes and in flight, and messages on disk. Every later release has to go on from there.
 func TestASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
-	for _, parallelism := range []int{1, 2, 5} {
+	for parallelism, groups := range map[int]int{1: 16, 2: 16, 5: 16, 3: 4, 6: 64} {
 		c := runtimetest.New(t, runtimetest.NewBroker(4, "in", "out", "dead"))
 		c.Modules["v1"] = countedBurst()
 		c.Configure = func(config *taskmanager.Config) { config.Spill.Memory = 8 << 10 }
@@ -61,7 +61,7 @@ func TestASavepointOfAnEarlierReleaseIsRestored(t *testing.T) {
 		c.Ready()
 		bringSavepoint(t, c, "testdata/savepoint-v1")
 		c.Broker.Produce("in", "burst", []byte("go")) // the savepoint's position is behind it
-		from(t, c, c.Job("job", "v1", parallelism, "t/source"), "moved")
+		from(t, c, withKeyGroups(c.Job("job", "v1", parallelism, "t/source"), groups), "moved")
 		next := map[string]int{}
 		rest := goldenRest
 		for _, r := range waitCount(t, c, rest) {

@@ -232,8 +232,6 @@ func TestWhatCannotBeDoneWithASavepointIsRefusedAndChangesNothing(t *testing.T) 
 		_, err := c.Jobs.CreateSavepoint(t.Context(), job, name)
 		return err
 	}
-	narrow := fork(c, "second", 2, "t/counter")
-	narrow.KeyGroups = 8
 	stranger := c.Job("second", "other", 1)
 	unread := fork(c, "second", 2)
 	_, unknown := c.Jobs.Savepoint(t.Context(), "never")
@@ -252,7 +250,6 @@ func TestWhatCannotBeDoneWithASavepointIsRefusedAndChangesNothing(t *testing.T) 
 		{"one that does not exist", unknown, "unknown-savepoint", []string{"never"}},
 		{"a start from one that does not exist", start(fork(c, "second", 1), "never"), "unknown-savepoint", []string{"never"}},
 		{"a start of a job that exists", start(job, "s"), "job-exists", []string{"weir delete job"}},
-		{"a start with other key groups", start(narrow, "s"), "state-incompatible", []string{"keyGroups is 16"}},
 		{"a start of another job", start(stranger, "s"), "savepoint-of-another-job", []string{"no function t/counter", "--allow-non-restored-state"}},
 		{"a start without an ingress", start(unread, "s"), "savepoint-of-another-job", []string{"no ingress in"}},
 	} {

@@ -89,21 +89,23 @@ func TestAFailedSessionMergeLosesNothing(t *testing.T) {
 
 // The savepoints were taken after the first six records. One has a pane for each gap.
 func TestSessionsOfStoredSavepointsAreRestored(t *testing.T) {
-	for _, name := range []string{"session-panes", "wide-sessions"} {
-		synctest.Test(t, func(t *testing.T) {
-			j := &windowJob{Cluster: start(t, windowSums(nil)), t: t}
-			j.send("a", "15 1", "25 2", "33 4", "70 8", "78 16", "85 32", "95 64")
-			bringSavepoint(t, j.Cluster, "testdata/savepoint-v1-"+name)
-			from(t, j.Cluster, j.mergingSessions(), "moved")
-			j.watermark(42)
-			j.expect()
-			j.watermark(43)
-			if j.expect("a 15-43/0 7"); strings.Count(j.windows("a"), "accumulator") != 1 {
-				t.Errorf("%s: the continued session has several accumulators: %s", name, j.windows("a"))
-			}
-			j.watermark(105)
-			j.expect("a 70-105/0 120")
-			j.finish()
-		})
-	}
+	forKeyGroups(t, func(t *testing.T, groups int) {
+		for _, name := range []string{"session-panes", "wide-sessions"} {
+			synctest.Test(t, func(t *testing.T) {
+				j := &windowJob{Cluster: start(t, windowSums(nil)), t: t}
+				j.send("a", "15 1", "25 2", "33 4", "70 8", "78 16", "85 32", "95 64")
+				bringSavepoint(t, j.Cluster, "testdata/savepoint-v1-"+name)
+				from(t, j.Cluster, withKeyGroups(j.mergingSessions(), groups), "moved")
+				j.watermark(42)
+				j.expect()
+				j.watermark(43)
+				if j.expect("a 15-43/0 7"); strings.Count(j.windows("a"), "accumulator") != 1 {
+					t.Errorf("%s: the continued session has several accumulators: %s", name, j.windows("a"))
+				}
+				j.watermark(105)
+				j.expect("a 70-105/0 120")
+				j.finish()
+			})
+		}
+	})
 }

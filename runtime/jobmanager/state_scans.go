@@ -3,6 +3,7 @@ package jobmanager
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/master"
@@ -85,6 +86,10 @@ func (m *Manager) diff(ctx context.Context, h *master.Handle, from, to string, y
 		}
 		defer c.Release()
 		cuts[i] = c
+	}
+	if a, b := cuts[0].Manifest.KeyGroups, cuts[1].Manifest.KeyGroups; a != b {
+		return CheckpointDiff{}, status.Error(status.Conflict, "state-incompatible", "the numbers of key groups differ", fmt.Sprintf(
+			"cannot compare state in %d key groups with state in %d; choose two checkpoints or savepoints from the same side of the change", a, b))
 	}
 	info, err := h.Inspect(ctx)
 	if err != nil {

@@ -109,7 +109,7 @@ func (t *task) updateLetters() error {
 func (t *task) releaseLetter(l *deadletter.Letter) error {
 	id, known := t.scope.Plan.IDs[l.Fields[LetterFunction]]
 	m := &functions.Message{Target: id, Key: l.Record.Key, Value: l.Record.Value, Ext: l.Ext()}
-	if !known || t.scope.GroupOf(m.Key) != l.Ref.Group {
+	if !known || t.scope.GroupOf(m.Key) != deadletter.Home(l.Ref.Group, t.scope.Groups) {
 		return nil
 	}
 	return t.executor.Windows().ReleaseFiring(m)

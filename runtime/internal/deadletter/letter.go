@@ -31,6 +31,9 @@ const (
 	HeaderCallerKey   = "weir-caller-key"
 )
 
+// HeaderKept is the pseudo-header with the ID of a firing that is kept in the window state.
+const HeaderKept = ":kept"
+
 // DivertedFrom starts the HeaderWhere of a diverted output record.
 const DivertedFrom = "egress topic "
 

@@ -24,6 +24,15 @@ type Redrive struct {
 	CallerKey []byte `json:"callerKey,omitempty"`
 }
 
+// RedriveKeyPrefix starts every RedriveKey.
+const RedriveKeyPrefix = "dead-letter:"
+
+// RedriveKey returns the idempotency key for the redrives of a message that had none, given the ID
+// and timestamp of its letter.
+func RedriveKey(id string, millis int64) string {
+	return fmt.Sprintf("%s%s %d", RedriveKeyPrefix, id, millis)
+}
+
 // Append appends r to a message's extensions.
 func (r *Redrive) Append(ext []byte) []byte {
 	value, err := json.Marshal(r)

@@ -31,7 +31,7 @@ type Group struct {
 	Letters []Letter // in no order
 }
 
-// DecodeGroup decodes the entries of a key group, given by key.
+// DecodeGroup decodes one ledger with its marks and letters, from the entries of its Home.
 func DecodeGroup(group functions.KeyGroup, entries map[string][]byte) (*Group, error) {
 	g := &Group{Marks: map[Ref]Mark{}}
 	if err := json.Unmarshal(entries[LedgerKey(group)], &g.Ledger); err != nil {
@@ -39,7 +39,7 @@ func DecodeGroup(group functions.KeyGroup, entries map[string][]byte) (*Group, e
 	}
 	for key, value := range entries {
 		switch ref, ok := ParseRef(strings.TrimSuffix(key, "/0")); {
-		case !ok:
+		case !ok || ref.Group != group:
 		case ref.Place != Stored:
 			g.Marks[ref] = Mark(value)
 		default:

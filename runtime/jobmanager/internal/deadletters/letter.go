@@ -103,16 +103,13 @@ func newLetter(id string, from *deadletter.Letter) Letter {
 // Strip removes what Selection.Bare omits.
 func (l *Letter) Strip() { l.Value, l.Ext, l.Record, l.Cause, l.Where = nil, nil, nil, "", "" }
 
-// redriveKeyPrefix starts the idempotency key of a message that had none.
-const redriveKeyPrefix = "dead-letter:"
-
 // redriveKey returns the idempotency key of a letter's redrives. It includes the time, because a
 // recreated topic reuses offsets.
 func (l *Letter) redriveKey() string {
 	if l.Idempotency != "" {
 		return l.Idempotency
 	}
-	return fmt.Sprintf("%s%s %d", redriveKeyPrefix, l.ID, l.Time.UnixMilli())
+	return deadletter.RedriveKey(l.ID, l.Time.UnixMilli())
 }
 
 // message identifies a failed message. Each failed redrive adds a letter for it to the topic.
@@ -126,7 +123,7 @@ func (l *Letter) ref() deadletter.Ref {
 		return l.redrive.Ref
 	}
 	name := l.redriveKey()
-	if !strings.HasPrefix(name, redriveKeyPrefix) {
+	if !strings.HasPrefix(name, deadletter.RedriveKeyPrefix) {
 		name = fmt.Sprintf("%q %q %q %q", l.Function, l.Key, l.handler, name)
 	}
 	sum := sha256.Sum256([]byte(name))

@@ -133,9 +133,9 @@ func (r *jobLetters) external() bool { return r.job.UsesKafka() }
 // visible reports whether a letter in a topic belongs to this job and is not deleted.
 func (r *jobLetters) visible(l *Letter) bool {
 	ref, uid := l.ref(), l.redrive.UID
-	ledger := r.ledgers[ref.Group]
+	ledger, known := r.ledgers[ref.Group]
 	switch {
-	case int(ref.Group) >= r.job.KeyGroups || r.marks[ref] == deadletter.Deleted,
+	case int(ref.Group) >= r.job.KeyGroups && !known || r.marks[ref] == deadletter.Deleted,
 		ref.Place == deadletter.Topic && ref.Number < ledger.Floor,
 		ref.Place == deadletter.Uncounted && l.Time.UnixMilli() <= ledger.Cleared:
 		return false
@@ -319,7 +319,7 @@ func (r *jobLetters) close(ctx context.Context, mark deadletter.Mark, refs map[d
 	for group, refs := range byGroup {
 		queries.Go(func() error {
 			change := &deadletter.Change{Group: group, Mark: mark, Refs: refs, Clear: all}
-			answer, err := r.handle.AskOwner(ctx, &wire.Query{Key: keys[group], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
+			answer, err := r.handle.AskOwner(ctx, &wire.Query{Key: keys[deadletter.Home(group, len(keys))], Close: change}, dispatchLimit+r.job.Checkpoints.Interval)
 			switch {
 			case err == nil:
 				closed.Add(answer.Closed)

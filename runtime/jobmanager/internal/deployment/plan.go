@@ -17,6 +17,7 @@ import (
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/quotas"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/registry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/savepoints"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/status"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -80,12 +81,10 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 			"job %s has its own state, which savepoint %s would replace; run weir stop %s and weir delete %s first (savepoints are kept)",
 			job.Name, options.Savepoint, job.Name, job.Name))
 	case options.Savepoint != "":
-		s, err := d.Savepoints.CheckRestore(ctx, job, options.Savepoint, options.AllowNonRestoredState)
-		if err != nil {
+		if err := d.planRestore(ctx, p, options); err != nil {
 			return nil, err
 		}
-		p.savepoint, p.from, dictionary = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions, Periods: s.PeriodsFor(job)}, s.Dictionary
-		p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
+		dictionary = p.savepoint.Dictionary
 	case current != nil:
 		running := current.Version(current.Current)
 		p.next.Number = current.Latest() + 1
@@ -138,15 +137,25 @@ func (d *Deployer) plan(ctx context.Context, job *functions.Job, current *regist
 	return p, nil
 }
 
+// planRestore checks the savepoint of a new job, and adds it to the plan.
+func (d *Deployer) planRestore(ctx context.Context, p *plan, options *DeployOptions) error {
+	job := &p.next.Job
+	s, err := d.Savepoints.CheckRestore(ctx, job, options.Savepoint, options.AllowNonRestoredState)
+	if err != nil {
+		return err
+	}
+	p.savepoint, p.from = s, &registry.Origin{Savepoint: s.Name, Versions: s.Versions, Periods: s.PeriodsFor(job)}
+	p.view.Checked = append(p.view.Checked, fmt.Sprintf("savepoint %s of checkpoint %d", s.Name, s.Checkpoint))
+	return d.planKeyGroups(ctx, p)
+}
+
 // checkStateTypes refuses a version that changes a state's type. Values outlive their declarations,
 // so it checks all retained versions, and the dictionary for the others.
 func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functions.Dictionary) error {
 	if r.From != nil {
-		for i := range r.From.Versions {
-			if err := dictionary.Compatible(&r.From.Versions[i], job); err != nil {
-				return status.Error(status.Conflict, "state-incompatible", "state type changed",
-					fmt.Sprintf("savepoint %s: %v; nothing was changed", r.From.Savepoint, err))
-			}
+		if err := savepoints.Compatible(dictionary, r.From.Versions, job); err != nil {
+			return status.Error(status.Conflict, "state-incompatible", "state type changed",
+				fmt.Sprintf("savepoint %s: %v; nothing was changed", r.From.Savepoint, err))
 		}
 	}
 	for i := range r.Versions {
@@ -164,7 +173,11 @@ func checkStateTypes(r *registry.Record, job *functions.Job, dictionary *functio
 func incompatible(err error, old, next, running int) error {
 	var states *functions.Incompatible
 	if errors.As(err, &states) {
-		return status.Error(status.Conflict, "state-incompatible", "state type changed",
+		title := "state type changed"
+		if states.Changes[0].State == "" {
+			title = "number of key groups changed"
+		}
+		return status.Error(status.Conflict, "state-incompatible", title,
 			fmt.Sprintf("%s; nothing was changed; version %d is still running", states.Between(old, next), running))
 	}
 	return status.Error(status.Conflict, "job-incompatible", "incompatible job change", err.Error()+"; nothing was changed")

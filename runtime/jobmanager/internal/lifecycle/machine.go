@@ -53,7 +53,7 @@ func (m *Machine) Steady() bool {
 	return m.phase == Active && !m.Finishing() && !m.flushing && !m.draining
 }
 
-// Blocked reports whether the job is waiting for upstream jobs.
+// Blocked reports whether the job is waiting for upstream jobs, or for a change of key groups.
 func (m *Machine) Blocked() bool { return m.phase == Idle && m.state == Created }
 
 // Finishing reports whether a final checkpoint is in progress.

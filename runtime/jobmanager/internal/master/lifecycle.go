@@ -39,7 +39,7 @@ func (j *master) facts() lifecycle.Facts {
 		Desired: r.Desired, Discard: r.Discard, Refused: r.Refused != nil,
 		Publishing: j.epochs.coordinator != nil && j.epochs.coordinator.Publishing(),
 		Unresolved: !j.epochs.starts.open(), Takeover: j.takeover != nil, Deployment: c != nil,
-		Asleep: j.sleeper.asleep(), Blocked: j.upstream.blocked(),
+		Asleep: j.sleeper.asleep(), Blocked: j.store.needsRegroup() || j.upstream.blocked(),
 	}
 	if m := j.store.manifest; m != nil {
 		f.LogKnown, f.Empty, f.Final, f.Unpublished = true, m.Number == 0, m.Final, manifests.HasUnpublished(m)
@@ -62,6 +62,10 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 			return err
 		}
 		return j.fire(ctx, lifecycle.FinalRecorded)
+	case lifecycle.ReportBlocked:
+		if j.store.needsRegroup() {
+			return j.regroup(ctx)
+		}
 	case lifecycle.RecordStop:
 		return j.recordStop(ctx)
 	case lifecycle.RecordSleep:

@@ -47,6 +47,8 @@ type master struct {
 	upstream *upstreamGate
 	finish   finishHold
 	takeover *takeover // nil unless one is in progress
+
+	regrouper regrouper
 }
 
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
@@ -58,6 +60,7 @@ func (j *master) run(ctx context.Context) error {
 	defer j.sleeper.close()
 	defer func() { j.handle.attemptEnded(j.store.attempt) }()
 	defer j.saver.close()
+	defer j.regrouper.close()
 	j.handle.History.Persist(ctx, j.env.Background)
 	j.endTurn(ctx, j.open(ctx))
 	for !j.life.Done() {

@@ -150,6 +150,7 @@ func (j *master) discard(ctx context.Context) error {
 // removeDeleted removes a job whose tombstone is durable.
 func (j *master) removeDeleted(ctx context.Context) {
 	j.notify(ctx, lifecycle.Deleted)
+	j.regrouper.close()
 	j.handle.History.Close(ctx)
 	j.env.Jobs.Remove(j.handle)
 	j.env.Quotas.Forget(j.name)

@@ -65,11 +65,7 @@ func (g *upstreamGate) report() {
 	if g.handle.env.Jobs.Loaded() { // otherwise the upstream jobs may only seem to be missing
 		g.events.note(eventlog.Waiting, g.status.waitingFor)
 	}
-	if c := g.rollout.change; c.begun(g.store.record) {
-		view := c.view(0, true)
-		view.Waiting = g.status.waitingFor
-		g.rollout.finish(view, nil)
-	}
+	g.rollout.reportWaiting(g.status.waitingFor)
 }
 
 // recheck starts a blocked job if its upstream jobs are now complete.
@@ -85,7 +81,7 @@ func (g *upstreamGate) endTurn() {
 	var now outcome
 	if state := g.life.State(); lifecycle.Stopped(state) {
 		now = outcome{state: state, complete: state == lifecycle.Finished && g.store.record.Exhausted}
-		if len(g.store.version().Job.After) > 0 {
+		if len(g.store.version().Job.After) > 0 || g.store.needsRegroup() {
 			g.status.waitingFor = ""
 		}
 	}

@@ -66,6 +66,8 @@ type Origin struct {
 	Shadow    *Shadow         `json:"shadow,omitempty"` // set in the candidate fork of a shadow
 
 	Periods []checkpoint.Period `json:"periods,omitzero"` // see Inherited
+	// Regrouped is set if the number of key groups has changed, which an older JobManager would miss.
+	Regrouped bool `json:"regrouped,omitempty"`
 }
 
 // Inherited returns a copy of the periods in which the jobs that this one continues had its name.
@@ -99,6 +101,9 @@ func (r *Record) format() (format int, features []string) {
 				format = 2
 			}
 		}
+	}
+	if r.From != nil && r.From.Regrouped && !r.Deleted {
+		features = append(features, wire.FeatureRegrouped)
 	}
 	if len(features) > 0 {
 		format = 3

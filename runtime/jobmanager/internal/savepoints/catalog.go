@@ -2,6 +2,7 @@
 package savepoints
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,13 +136,7 @@ func (c *Catalog) CheckRestore(ctx context.Context, job *functions.Job, name str
 	if err != nil {
 		return nil, err
 	}
-	err = s.Dictionary.Fits(job)
-	for i := range s.Versions {
-		if err == nil {
-			err = s.Dictionary.Compatible(&s.Versions[i], job)
-		}
-	}
-	if err != nil {
+	if err := cmp.Or(s.Dictionary.Fits(job), Compatible(&s.Dictionary, s.Versions, job)); err != nil {
 		return nil, status.Error(status.Conflict, "state-incompatible", "the savepoint has incompatible state types",
 			fmt.Sprintf("savepoint %s: %v; nothing was changed", s.Name, err))
 	}
@@ -159,6 +154,18 @@ func (c *Catalog) CheckRestore(ctx context.Context, job *functions.Job, name str
 		}
 	}
 	return s, err
+}
+
+// Compatible checks a job's state types against the versions in a savepoint. The number of key
+// groups may differ, because a restore converts it.
+func Compatible(names *functions.Dictionary, saved []functions.Job, job *functions.Job) error {
+	for _, version := range saved {
+		version.KeyGroups = job.KeyGroups
+		if err := names.Compatible(&version, job); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // unsentOf returns the keys of the clusters for which a savepoint holds at-least-once output.

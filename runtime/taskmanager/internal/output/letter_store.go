@@ -18,6 +18,8 @@ import (
 // LetterStore keeps a task's dead-letter ledgers and stored letters in its keyed state. It belongs
 // to the task's goroutine, except for Full and SetJobFull.
 type LetterStore struct {
+	Restored []checkpoint.LetterCount // of the whole job; set before Open
+
 	scope   *scope.Scope
 	backend statestore.Backend
 	ledgers []*deadletter.Ledger
@@ -36,8 +38,14 @@ func (s *LetterStore) Open(backend statestore.Backend) error {
 		return nil
 	}
 	var entries []statestore.Entry
-	for group, end := s.scope.Range(); group < end; group++ {
-		entries = append(entries, letterEntry(functions.KeyGroup(group), deadletter.LedgerKey(functions.KeyGroup(group)), nil))
+	first, end := s.scope.Range()
+	for group := first; group < end; group++ {
+		entries = append(entries, s.entry(functions.KeyGroup(group), deadletter.LedgerKey(functions.KeyGroup(group)), nil))
+	}
+	for _, c := range s.Restored { // ledgers from a time when the job had more key groups
+		if e := s.entry(c.Group, deadletter.LedgerKey(c.Group), nil); e.Group != c.Group && first <= int(e.Group) && int(e.Group) < end {
+			entries = append(entries, e)
+		}
 	}
 	if err := backend.Read(time.Now().UnixMilli(), entries); err != nil {
 		return fmt.Errorf("read the dead-letter ledgers: %w", err)
@@ -64,14 +72,14 @@ func (s *LetterStore) Full() bool { return s.taskFull.Load() || s.jobFull.Load()
 // that has changed.
 func (s *LetterStore) SetJobFull(full bool) bool { return s.jobFull.Swap(full) != full }
 
-// letterEntry returns an entry to read or write. A nil value deletes it.
-func letterEntry(group functions.KeyGroup, name string, value []byte) statestore.Entry {
+// entry returns a ledger's entry to read or write. A nil value deletes it.
+func (s *LetterStore) entry(group functions.KeyGroup, name string, value []byte) statestore.Entry {
 	key := []byte(name)
-	return statestore.Entry{Group: group, State: deadletter.State, Hash: functions.Hash(key), Key: key, Value: value, Present: value != nil}
+	return statestore.Entry{Group: deadletter.Home(group, s.scope.Groups), State: deadletter.State, Hash: functions.Hash(key), Key: key, Value: value, Present: value != nil}
 }
 
 func (s *LetterStore) read(group functions.KeyGroup, name string) ([]byte, error) {
-	entries := []statestore.Entry{letterEntry(group, name, nil)}
+	entries := []statestore.Entry{s.entry(group, name, nil)}
 	if err := s.backend.Read(s.scope.Now, entries); err != nil || !entries[0].Present {
 		return nil, err
 	}
@@ -102,7 +110,7 @@ func (s *LetterStore) add(ref deadletter.Ref, record *router.EgressRecord) {
 	}
 	l.Stored, l.Bytes = l.Stored+1, l.Bytes+int64(record.Size())
 	for i, part := range slices.Collect(slices.Chunk(router.AppendEgress(nil, record), deadletter.PartBytes)) {
-		s.writes = append(s.writes, letterEntry(ref.Group, deadletter.PartKey(ref, i), part))
+		s.writes = append(s.writes, s.entry(ref.Group, deadletter.PartKey(ref, i), part))
 	}
 }
 
@@ -124,7 +132,7 @@ func (s *LetterStore) Flush() error {
 		if err != nil {
 			return err
 		}
-		writes = append(writes, letterEntry(l.Group, deadletter.LedgerKey(l.Group), value))
+		writes = append(writes, s.entry(l.Group, deadletter.LedgerKey(l.Group), value))
 	}
 	s.writes, s.dirty = nil, s.dirty[:0]
 	s.taskFull.Store(s.scope.Plan.DeadLetterCluster < 0 && deadletter.Full(s.counts()))
@@ -163,7 +171,7 @@ func (s *LetterStore) mark(l *deadletter.Ledger, ref deadletter.Ref, mark deadle
 	if old == nil && ref.Place == deadletter.Topic && ref.Number >= l.Floor && ref.Number < l.Next && l.Topic > 0 {
 		l.Topic--
 	}
-	l.Marked, s.writes = true, append(s.writes, letterEntry(l.Group, ref.String(), []byte(mark)))
+	l.Marked, s.writes = true, append(s.writes, s.entry(l.Group, ref.String(), []byte(mark)))
 	return nil
 }
 
@@ -175,7 +183,7 @@ func (s *LetterStore) remove(l *deadletter.Ledger, ref deadletter.Ref, removed f
 			return err
 		}
 		if part != nil {
-			encoded, s.writes = append(encoded, part...), append(s.writes, letterEntry(l.Group, deadletter.PartKey(ref, i), nil))
+			encoded, s.writes = append(encoded, part...), append(s.writes, s.entry(l.Group, deadletter.PartKey(ref, i), nil))
 		}
 	}
 	if encoded == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/keyed"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/sdk/window"
@@ -21,8 +22,6 @@ const (
 	letterBytes = 512 << 10
 	// stateRoom is the room in a call for the key's other states.
 	stateRoom = 2 << 20
-	// headerKept is the pseudo-header with the ID of a firing that is kept in the window state.
-	headerKept = ":kept"
 )
 
 // IsFiring reports whether a message for a window function goes to its fire handler.
@@ -34,7 +33,7 @@ func hasHandler(m *functions.Message, name string) bool {
 
 // KeptID returns the ID of the kept firing that m refers to, or 0.
 func KeptID(m *functions.Message) int64 {
-	text := abi.PseudoHeader(m.Ext, headerKept)
+	text := abi.PseudoHeader(m.Ext, deadletter.HeaderKept)
 	if text == nil || !IsFiring(m) {
 		return 0
 	}
@@ -50,7 +49,7 @@ func (w *Driver) keep(o *window.Operator, m *functions.Message) error {
 	// The ID is stored in decimal. With a fixed length, simulated runs replay exactly.
 	id, first := window.MaxKeptID-int64(w.task.Executor.Random()%(window.MaxKeptID/2)), len(*w.task.Writes)
 	o.Kept().Keep(id, m.Value)
-	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), headerKept, strconv.FormatInt(id, 10))
+	m.Ext = abi.AppendHeader(slices.Clip(m.Ext), deadletter.HeaderKept, strconv.FormatInt(id, 10))
 	return w.flush(first)
 }
 

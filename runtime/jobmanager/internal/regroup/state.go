@@ -1,0 +1,116 @@
+package regroup
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
+	"github.com/weir-run/weir/statestore"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// stateWriter converts the old key groups. A new group gets a base block from each old group that
+// joins it, so merging needs no more memory than splitting.
+type stateWriter struct {
+	*conversion
+	out     *checkpoint.Writer
+	blocks  []*statestore.BlockWriter // for the current old group, by new group divided by the old count
+	replica replica
+	lists   joinedLists
+	letters []checkpoint.LetterCount
+}
+
+func (c *conversion) writeState(ctx context.Context) error {
+	from, to := c.From.KeyGroups, c.KeyGroups
+	return c.withState(ctx, func(state *source) (err error) {
+		c.result.base, err = c.create(ctx, "state", func(out *checkpoint.Writer) error {
+			w := &stateWriter{conversion: c, out: out, blocks: make([]*statestore.BlockWriter, max(to/from, 1))}
+			for first := range min(from, to) {
+				w.lists = joinedLists{}
+				for old := first; old < from; old += to {
+					block, err := state.group(ctx, functions.KeyGroup(old))
+					if err == nil {
+						err = w.convert(old, block)
+					}
+					if err != nil {
+						return fmt.Errorf("key group %d: %w", old, err)
+					}
+				}
+			}
+			c.result.letters = deadletter.Merge(nil, w.letters)
+			return nil
+		})
+		return err
+	})
+}
+
+// convert writes the blocks that result from an old group. block is nil if that is empty.
+func (w *stateWriter) convert(old int, block []byte) error {
+	from, to := w.From.KeyGroups, w.KeyGroups
+	first := old % to
+	for i := range w.blocks {
+		w.blocks[i] = statestore.NewBlockWriter(functions.KeyGroup(first+i*from), make([]byte, 0, len(block)/len(w.blocks)*9/8))
+	}
+	if block != nil {
+		if err := w.distribute(functions.KeyGroup(old), block); err != nil {
+			return err
+		}
+	}
+	if old+to >= from { // no further group joins
+		w.lists.addRoots(w.blocks[0], w.newKeys[first])
+	}
+	for i, b := range w.blocks {
+		group := functions.KeyGroup(first + i*from)
+		if old == first {
+			w.replica.addTo(b, w.newKeys[group])
+		}
+		if w.blocks[i] = nil; b.Count() == 0 {
+			continue
+		}
+		if err := w.out.Section(checkpoint.KindBase, 0, group, "", b.Bytes()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// distribute applies the rule of each entry in a block.
+func (w *stateWriter) distribute(old functions.KeyGroup, block []byte) error {
+	var listed []statestore.Entry
+	letters := map[string][]byte{}
+	for e, err := range entriesOf(block) {
+		if err != nil {
+			return err
+		}
+		rule, address, err := w.classify(&e)
+		switch hash := functions.Hash(address); {
+		case err != nil:
+			return err
+		case rule == byLedger:
+			letters[string(e.Key)] = e.Value
+		case functions.GroupOf(hash, w.From.KeyGroups) != old:
+			return unknown(fmt.Sprintf("entry %.100q of state %d", e.Key, e.State))
+		case rule == byAddress:
+			w.add(functions.GroupOf(hash, w.KeyGroups), &e)
+		case rule == operatorList:
+			listed = append(listed, e)
+		case rule == broadcast && old == 0:
+			w.replica.keep(e)
+		}
+	}
+	if err := w.lists.join(w.blocks[0], w.newKeys[int(old)%w.KeyGroups], listed); err != nil {
+		return err
+	}
+	return w.addLetters(old, letters)
+}
+
+func (w *stateWriter) add(group functions.KeyGroup, e *statestore.Entry) {
+	w.blocks[int(group)/w.From.KeyGroups].Add(e)
+}
+
+// entriesOf is statestore.Entries without the hashes.
+func entriesOf(block []byte) iter.Seq2[statestore.Entry, error] {
+	return statestore.EntriesThat(block, func(*statestore.Entry) bool { return true })
+}
