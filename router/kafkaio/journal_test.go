@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -171,5 +172,19 @@ func TestAJournalThatIsMadeAnewIsNotGoneOnWith(t *testing.T) {
 	}
 	if _, err := j.End(t.Context(), 0, 1); !errors.Is(err, router.ErrTopicGone) {
 		t.Errorf("it ends without a word: %v", err)
+	}
+}
+
+func TestAJournalWarnsIfItCannotLoseABroker(t *testing.T) {
+	for brokers, want := range map[int]bool{2: true, 3: false} {
+		_, k := fake(t, kfake.NumBrokers(brokers))
+		var log strings.Builder
+		j, err := kafkaio.OpenJournal(t.Context(), kafkaio.JournalConfig{Cluster: k.cluster(), Topic: "journal", Partitions: 2, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := j.Close(); err != nil || strings.Contains(log.String(), "replicas=2 min.insync.replicas=2") != want {
+			t.Errorf("%d brokers: error %v, log %q", brokers, err, log.String())
+		}
 	}
 }

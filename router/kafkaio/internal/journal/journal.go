@@ -140,7 +140,7 @@ func (j *Journal) prepare(ctx context.Context) error {
 	if seen.Err != nil {
 		return seen.Err // also after it was made: that spreads within milliseconds
 	}
-	if err := j.check(ctx); err != nil {
+	if err := j.check(ctx, seen.Replicas); err != nil {
 		return err
 	}
 	j.now.Store(&topiclog.Topic{Name: j.cfg.Topic, ID: seen.ID, Leaders: seen.Leaders})
@@ -173,8 +173,8 @@ func (j *Journal) create(ctx context.Context) error {
 	return err
 }
 
-// check refuses a topic that does not meet the demands.
-func (j *Journal) check(ctx context.Context) error {
+// check refuses a topic that does not meet the demands, and warns if it has too few replicas.
+func (j *Journal) check(ctx context.Context, replicas int) error {
 	configs, err := admin.DescribeConfigs(ctx, j.cl, j.cfg.Topic)
 	if err = cmp.Or(err, configs[j.cfg.Topic].Err); err != nil {
 		return fmt.Errorf("describe its settings: %w", err)
@@ -188,6 +188,11 @@ func (j *Journal) check(ctx context.Context) error {
 			}
 			return &JournalError{j.cfg.Topic, d.setting, cmp.Or(value, "not reported by the broker"), want}
 		}
+	}
+	// Weir creates such a topic itself if only two brokers have joined the cluster so far.
+	if inSync, _ := strconv.Atoi(settings[admin.SettingInSync]); replicas <= inSync && inSync >= admin.DurableInSync && j.cfg.Log != nil {
+		j.cfg.Log.Warn("the checkpoint topic cannot tolerate the loss of a broker; add replicas with kafka-reassign-partitions.sh",
+			"topic", j.cfg.Topic, "replicas", replicas, admin.SettingInSync, inSync)
 	}
 	return nil
 }
