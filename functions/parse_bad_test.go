@@ -99,7 +99,7 @@ func TestBadFieldsAreRefusedWithTheirPlaceAndWhatToDo(t *testing.T) {
 		"unknown backend":       {"parallelism: 2", "state: {backend: rocksdb}", "3:43: state.backend \"rocksdb\" is not known\n  use one of memory, disk, redis"},
 		"interval too short":    {"interval: auto", "interval: 1ms", "3:66: checkpoints.interval 1ms is not between 10ms and 1h0m0s\n  use auto, or a fixed interval in that range"},
 		"too many tasks": {"parallelism: 2", "parallelism: 200", `3:39: parallelism 200 is above the 128 key groups of the job
-  lower it, or raise keyGroups if the job is new`},
+  lower it, or raise keyGroups; an existing job needs a savepoint for that: docs/savepoints.md#changing-key-groups`},
 		"no tasks": {"parallelism: 2", "parallelism: 0", "3:39: parallelism 0 is below 1\n  omit it to keep the job's current parallelism"},
 		"key groups": {"parallelism: 2", "keyGroups: 100", `3:37: keyGroups 100 is invalid
   use a power of two from 1 to 32768; 128 suits most jobs`},

@@ -73,6 +73,7 @@ const (
 	DroppedCountsAsDelivered
 	RetryMissesReply
 	LetterNotStored
+	RegroupLeavesTimers
 	// Bugs that were there: seeds that found them are kept in runtime/internal/sim/testdata.
 	SweptNumberTaken
 	AnothersManifestTaken
@@ -118,6 +119,7 @@ var Names = []string{
 	"a record that a step drops counts as delivered",
 	"the retry of a held request misses its reply",
 	"a dead letter is counted but not stored",
+	"timers stay behind when a key group splits",
 	"a number that was swept is taken again", "another's manifest is taken for one's own", "an epoch is written ahead of its trigger",
 	"a term begins without a record of its own", "a record of a new job is deleted with the old one",
 	"a claim counts that is older than the log",

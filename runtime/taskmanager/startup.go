@@ -224,6 +224,7 @@ func (s *startup) newTask(state *restore.State, log *slog.Logger) *task {
 	})
 	t.output = output.New(t.scope, t.account, s.limiter, w.manager.front.answer)
 	t.output.Letters.SetJobFull(!job.UsesKafka() && deadletter.Full(s.deploy.Manifest.Letters))
+	t.output.Letters.Restored = s.deploy.Manifest.Letters
 	t.output.SetJobLog(w.guestLog(id))
 	if s.plan.Shadow != nil {
 		t.output.DryRun = dryrun.NewRecorder(t.scope, state.Backend, &s.deploy.Version.Dictionary)

@@ -21,6 +21,7 @@ type manifests struct {
 	number map[uint64]*checkpoint.Manifest
 	latest *checkpoint.Manifest
 	gone   map[string]bool // UIDs of jobs that were deleted, or may be
+	buried string          // UID of the last job with a durable tombstone
 }
 
 // goes notes that a job is about to be deleted: nothing of it need stay, and nothing that it still writes counts.
@@ -52,6 +53,7 @@ func (l *manifests) written(name string, content []byte) {
 	w := l.world
 	w.mentions(name, content)
 	w.checkSleep(name, content)
+	l.noteTombstone(content)
 	if strings.HasSuffix(name, "/savepoint") {
 		w.completed(name)
 		return
@@ -99,7 +101,7 @@ func (l *manifests) written(name string, content []byte) {
 		}
 	}
 	w.checkWatermarks(m, last)
-	l.holds(m, last)
+	l.holds(m, predecessor(m, last))
 	w.checkAccounting(m)
 }
 
@@ -121,6 +123,7 @@ func (l *manifests) holds(m, last *checkpoint.Manifest) {
 	}
 	if m.Epoch || last == nil {
 		w.custody.commits(m, values)
+		w.checkTimerGroups(m, values)
 		w.service.commit(values)
 		l.counted = w.counts(values).sources
 	}
@@ -162,7 +165,7 @@ func (l *manifests) completes(c *wire.Complete) {
 func (l *manifests) deleted(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.latest == nil || strings.Contains(name, "/manifest-") || l.gone[l.latest.UID] {
+	if l.latest == nil || strings.Contains(name, "/manifest-") || l.gone[l.latest.UID] || l.buried == l.latest.UID {
 		return
 	}
 	for _, ref := range l.latest.Files() {

@@ -40,6 +40,8 @@ type plan struct {
 	saves int // savepoints of the job
 	moves int // it is stopped with a savepoint, deleted, and made anew from that
 
+	regroups bool // each move changes keyGroups
+
 	// Of the fifth generation.
 	scales int // the job comes to one task, and back to several
 
@@ -119,6 +121,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == ParcelGeneration {
 		p.drawParcels(rand.New(rand.NewPCG(seed, 0x3c5b)))
+	}
+	if options.Generation == RegroupGeneration {
+		p.drawRegroups(rand.New(rand.NewPCG(seed, 0x3d87)))
 	}
 	p.latest = p.latest && options.Workload == 0 // a fixed workload must be produced whole
 	p.omit(options.Without)

@@ -76,6 +76,9 @@ func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) 
 		if bug >= planted.CallBeforeCommit {
 			options.Generation = sim.ParcelGeneration
 		}
+		if bug == planted.RegroupLeavesTimers {
+			options.Generation = sim.RegroupGeneration
+		}
 		r := simulate(t, seed, options)
 		return r.Check, r.Violation
 	}

@@ -75,6 +75,7 @@ func (w *world) beginMove() {
 		w.scheduler.note("the job is to be moved")
 		w.moving = true
 		w.moves++
+		w.changeKeyGroups()
 	}
 }
 

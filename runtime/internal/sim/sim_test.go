@@ -56,6 +56,8 @@ func generationOf(seed uint64) int {
 		return sim.EventTimeGeneration
 	case seed%11 <= 2:
 		return sim.ParcelGeneration
+	case seed%11 == 10:
+		return sim.RegroupGeneration
 	}
 	return 0
 }

@@ -5,9 +5,13 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/qualified"
+	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/sdk/abi"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
+
+// FeatureRegrouped is also in the record of a job whose savepoint has another number of key groups.
+const FeatureRegrouped = "regrouped"
 
 // feature is something that an older release would ignore or misread, and so give wrong results.
 // Its name is sent in the handshake and stored in job records, so it never changes.
@@ -36,6 +40,7 @@ var features = []feature{
 		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
 	})},
 	{name: FeatureTrunks},
+	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: "paged-maps", stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
 	{name: "stored-letters", used: func(v *Version) bool { return v.Job.StoreDeadLetters }},
 }

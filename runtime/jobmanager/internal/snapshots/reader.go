@@ -75,14 +75,15 @@ func (r *Reader) openSavepoint(ctx context.Context, h *master.Handle, name strin
 }
 
 // currentNames returns the current names of a savepoint's states. It refuses a savepoint whose state IDs
-// or key groups differ from the job's.
+// differ from the job's, and an unrelated one with other key groups.
 func currentNames(ctx context.Context, h *master.Handle, s *checkpoint.Savepoint) (names functions.Dictionary, err error) {
 	info, err := h.Inspect(ctx)
 	if err != nil {
 		return names, err
 	}
 	names, same := info.Record.Dictionary().Rename(&s.Dictionary)
-	if same && s.KeyGroups == info.Version.Job.KeyGroups {
+	from := info.Record.From
+	if same && (s.KeyGroups == info.Version.Job.KeyGroups || s.UID == h.UID || from != nil && from.Savepoint == s.Name) {
 		return names, nil
 	}
 	return names, status.Error(status.Conflict, "savepoint-of-another-job", "the savepoint belongs to another job", fmt.Sprintf(

@@ -13,7 +13,8 @@ import (
 func (c *Snapshot) Letters(ctx context.Context, group functions.KeyGroup) (*deadletter.Group, error) {
 	wanted := func(e *statestore.Entry) bool { return e.State == deadletter.State }
 	entries := map[string][]byte{}
-	err := c.scan(ctx, group, group+1, wanted, func(block []byte) (bool, error) {
+	home := deadletter.Home(group, c.Manifest.KeyGroups)
+	err := c.scan(ctx, home, home+1, wanted, func(block []byte) (bool, error) {
 		for e, err := range statestore.EntriesThat(block, wanted) {
 			if err != nil {
 				return false, err

@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"bytes"
+	"math/rand/v2"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/delayed"
+	"github.com/weir-run/weir/statestore/checkpoint"
+)
+
+// RegroupGeneration selects runs in which each move through a savepoint changes the number of key
+// groups. They use the timer, event-time or parcel workload, and need the run's own broker.
+const RegroupGeneration = 87
+
+func (p *plan) drawRegroups(r *rand.Rand) {
+	switch r.IntN(4) {
+	case 0:
+		p.orders, p.attempts = 2+r.IntN(maxOrders-1), 2+r.IntN(2)
+	case 1:
+		p.eventTime(r)
+	default:
+		p.drawParcels(r)
+	}
+	p.regroups, p.moves = true, 2+r.IntN(4)
+}
+
+// changeKeyGroups chooses the key groups for the move that is starting.
+func (w *world) changeKeyGroups() {
+	for before := w.plan.keyGroups; w.plan.regroups && w.plan.keyGroups == before; {
+		w.plan.keyGroups = pick(w.random, 4, 8, 16, 64)
+	}
+}
+
+// predecessor returns last, or nil if m commits a conversion. Its state must then be checked like
+// that of a new job.
+func predecessor(m, last *checkpoint.Manifest) *checkpoint.Manifest {
+	if last != nil && last.KeyGroups != m.KeyGroups {
+		return nil
+	}
+	return last
+}
+
+// checkTimerGroups checks that each delayed message is in the key group of its sender.
+func (w *world) checkTimerGroups(m *checkpoint.Manifest, values map[stateKey][]byte) {
+	for k, value := range values {
+		var d delayed.Entry
+		if k.state == functions.DelayedState && d.Parse([]byte(k.key), value) == nil && k.group != functions.GroupOf(functions.Hash(d.Message.SenderKey), m.KeyGroups) {
+			w.violate("owners", "manifest %d has a delayed message outside its sender's key group", m.Number)
+		}
+	}
+}
+
+// noteTombstone allows the removal of a job's converted files. The JobManager deletes a new job by
+// itself if its first attempt fails.
+func (l *manifests) noteTombstone(content []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.world.plan.regroups && l.latest != nil && bytes.Contains(content, []byte(`"deleted":true`)) && bytes.Contains(content, []byte(l.latest.UID)) {
+		l.buried = l.latest.UID
+	}
+}
