@@ -56,7 +56,10 @@ public final class KeyedCounter {
     Map<String, String> given = arguments(args);
     endWithInput();
     int tasks = Integer.parseInt(given.get("tasks"));
-    StreamExecutionEnvironment env = StreamExecutionEnvironment.createLocalEnvironment(tasks, configuration(given));
+    run(StreamExecutionEnvironment.createLocalEnvironment(tasks, configuration(given)), given);
+  }
+
+  static void run(StreamExecutionEnvironment env, Map<String, String> given) throws Exception {
     env.fromSource(source(given), WatermarkStrategy.noWatermarks(), "in")
         .keyBy(KeyedCounter::key, Types.STRING)
         .process(given.containsKey("large") ? new Keep() : new Count())
@@ -79,7 +82,7 @@ public final class KeyedCounter {
     watch.start();
   }
 
-  private static Configuration configuration(Map<String, String> given) {
+  static Configuration configuration(Map<String, String> given) {
     Configuration c = new Configuration();
     String backend = System.getProperty("backend", "hashmap");
     c.setString("state.backend.type", backend);

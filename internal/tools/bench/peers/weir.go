@@ -94,18 +94,21 @@ func (w *weirSystem) serve(ctx context.Context, dir string, tasks int) (callee, 
 
 // run starts weir with one job. Without a broker it has none.
 func (w *weirSystem) run(ctx context.Context, dir, name, job, brokers string, env ...string) (*weirProcess, error) {
-	guest, err := os.ReadFile(w.guest())
-	if err != nil {
-		return nil, fmt.Errorf("read guest: %w", err)
-	}
-	for file, text := range map[string][]byte{"guest.wasm": guest, "module.yaml": []byte(job)} {
-		if err := os.WriteFile(filepath.Join(dir, file), text, 0o644); err != nil {
-			return nil, fmt.Errorf("write job %s: %w", name, err)
-		}
+	if err := w.writeJob(dir, job); err != nil {
+		return nil, err
 	}
 	return startWeir(ctx, dir, binary.Config{Path: w.binary, Kafka: brokers, Env: env}, func(s *binary.Server) error {
 		return s.Deploy(ctx, dir, name)
 	})
+}
+
+// writeJob writes the guest and a module.yaml to dir.
+func (w *weirSystem) writeJob(dir, job string) error {
+	guest, err := os.ReadFile(w.guest())
+	if err != nil {
+		return fmt.Errorf("read guest: %w", err)
+	}
+	return errors.Join(os.WriteFile(filepath.Join(dir, "guest.wasm"), guest, 0o644), os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(job), 0o644))
 }
 
 // startWeir starts a server with its data and log in dir, and stops it again if deploy fails.

@@ -1,0 +1,32 @@
+package page
+
+// RecoveryRun has the seconds from killing a TaskManager until every task has committed output again.
+type RecoveryRun struct {
+	Versions   string  `json:"versions"`
+	Machine    string  `json:"machine"`
+	Weir       float64 `json:"weir"`
+	Standby    float64 `json:"weirWithStandby"`
+	Flink      float64 `json:"flink"`
+	FlinkTuned float64 `json:"flinkTuned"`
+}
+
+// PostgresRun compares exactly-once output to PostgreSQL.
+type PostgresRun struct {
+	Versions string        `json:"versions"`
+	Machine  string        `json:"machine"`
+	Rows     []PostgresRow `json:"rows"`
+}
+
+// PostgresRow is the result for one kind of table.
+type PostgresRow struct {
+	Table string        `json:"table"`
+	Weir  PostgresRates `json:"weir"`
+	Flink PostgresRates `json:"flink"`
+}
+
+// PostgresRates are the rows that one system wrote per unit of time.
+type PostgresRates struct {
+	PerCPUSecond float64 `json:"perCPUSecond"`
+	WithDatabase float64 `json:"perCPUSecondWithDatabase"`
+	PerSecond    float64 `json:"perSecond"`
+}
