@@ -24,9 +24,8 @@ type PostgresRow struct {
 	Flink PostgresRates `json:"flink"`
 }
 
-// PostgresRates are the rows that one system wrote per unit of time.
+// PostgresRates are the rows that one system wrote per CPU-second.
 type PostgresRates struct {
 	PerCPUSecond float64 `json:"perCPUSecond"`
 	WithDatabase float64 `json:"perCPUSecondWithDatabase"`
-	PerSecond    float64 `json:"perSecond"`
 }
