@@ -28,6 +28,8 @@ type results struct {
 	Default, Large scenarios
 	JSON           JSONRun
 	Six, Extras    MixRun
+	Recovery       RecoveryRun
+	Postgres       PostgresRun
 	Peers          peerRuns
 	Sweeps         []struct {
 		Name, Cost, Taken string
@@ -55,7 +57,7 @@ func Render(root string) (page, headline string, err error) {
 	var r results
 	for name, into := range map[string]any{
 		"results": &r.Default, "large": &r.Large, "peers-json": &r.JSON, "peers": &r.Peers, "sweep": &r.Sweeps,
-		"peers-six": &r.Six, "peers-extras": &r.Extras,
+		"peers-six": &r.Six, "peers-extras": &r.Extras, "peers-recovery": &r.Recovery, "peers-postgres": &r.Postgres,
 	} {
 		text, err := os.ReadFile(filepath.Join(root, "bench", name+".json"))
 		if err == nil {

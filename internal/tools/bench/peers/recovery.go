@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -27,7 +29,7 @@ const (
 	recoveryKeys = 1e9 / stateBytes
 	// recoveryProbes is enough keys to reach every task.
 	recoveryProbes = 64
-	// recoverySettle lets the spare TaskManagers register and prepare.
+	// recoverySettle lets the spare TaskManagers prepare.
 	recoverySettle = 20 * time.Second
 )
 
@@ -172,6 +174,33 @@ func (j *javaSystem) cluster(addresses, options []string) startMember {
 			role = "jobmanager"
 		}
 		member.options = slices.Concat(j.options, options, []string{"-Drole=" + role, "-Dflink.jobmanager.rpc.port=" + rpc, "-Dflink.rest.port=" + rest})
-		return member.start(ctx, a)
+		p, err := member.start(ctx, a)
+		if err != nil {
+			return nil, err
+		}
+		if err := awaitTaskManagers(ctx, addresses[1], i); err != nil {
+			return nil, errors.Join(err, p.ended(), p.stop())
+		}
+		return p, nil
+	}
+}
+
+// awaitTaskManagers waits until n TaskManagers have registered, so that no JVM's start counts as recovery.
+func awaitTaskManagers(ctx context.Context, rest string, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	client := http.Client{Timeout: stopLimit}
+	for {
+		var overview struct{ TaskManagers int }
+		response, err := client.Get("http://" + rest + "/overview")
+		if err == nil {
+			err = errors.Join(json.NewDecoder(response.Body).Decode(&overview), response.Body.Close())
+		}
+		if overview.TaskManagers >= n {
+			return nil
+		}
+		if stopped := pause(ctx, look); stopped != nil {
+			return fmt.Errorf("wait for %d Flink TaskManagers: %w", n, errors.Join(stopped, err))
+		}
 	}
 }
