@@ -112,7 +112,7 @@ func (m *Modules) read(ctx context.Context, digest string) ([]byte, error) {
 		return nil, fmt.Errorf("module file %s is %w: it has %d bytes, and the limit is %d", name, checkpoint.ErrDamaged, file.Size(), MaxModuleBytes)
 	}
 	module := make([]byte, file.Size())
-	if _, err := file.ReadAt(module, 0); err != nil && !errors.Is(err, io.EOF) {
+	if n, err := file.ReadAt(module, 0); n < len(module) { // a closed connection is io.EOF too
 		return nil, fmt.Errorf("fetch module %s: %w", digest, err)
 	}
 	return module, check(module, digest, name)

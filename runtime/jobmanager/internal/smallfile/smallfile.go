@@ -3,9 +3,7 @@ package smallfile
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
@@ -18,7 +16,7 @@ func Read(ctx context.Context, storage checkpoint.Storage, name string, limit in
 	}
 	defer file.Close()
 	body := make([]byte, min(file.Size(), limit))
-	if _, err := file.ReadAt(body, 0); err != nil && !errors.Is(err, io.EOF) {
+	if n, err := file.ReadAt(body, 0); n < len(body) { // a closed connection is io.EOF too
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	return body, nil
