@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -160,6 +161,9 @@ func TestEveryMetricIsDeclaredWithItsAttributes(t *testing.T) {
 	missing := func(points []point) (names []string) {
 		for _, m := range declared {
 			if slices.Contains(m.Attributes, "service") { // see TestServiceCallsAreMeasuredAndLogged
+				continue
+			}
+			if m.Name == "weir.checkpoint.numStorageRequests" || strings.Contains(m.Name, "requestBudget") { // see TestS3RequestsAreCountedAndLimited
 				continue
 			}
 			if m.Name == "weir.job.numLateRecordsDropped" { // appears with a window's first late record

@@ -18,7 +18,7 @@ func checkpointsCommand(s *shell) *cobra.Command {
 	return parentCommand("checkpoints", "Inspect the checkpoints of a job",
 		"A job recovers from its latest checkpoint. You can inspect, verify and compare retained checkpoints.",
 		"  weir checkpoints list ad-billing",
-		checkpointsListCommand(s), checkpointsHistoryCommand(s), checkpointsDescribeCommand(s), checkpointsVerifyCommand(s), checkpointsDiffCommand(s))
+		checkpointsListCommand(s), checkpointsHistoryCommand(s), checkpointsDescribeCommand(s), checkpointsVerifyCommand(s), checkpointsDiffCommand(s), checkpointsRequestsCommand(s))
 }
 
 func checkpointsListCommand(s *shell) *cobra.Command {
@@ -43,6 +43,9 @@ func checkpointsListCommand(s *shell) *cobra.Command {
 					c := &kept[i]
 					cells := []any{count(c.Number), clock(c.Time), c.Version, c.Attempt, c.Term, checkpointKind(c), c.Files, size(c.Bytes), c.Pending}
 					t.row(append(cells, alignmentCells(c.Alignment)...)[:len(header)]...)
+				}
+				if usage, err := storageUsage(ctx, api, args[0]); err == nil && usage != nil { // older servers lack the route
+					t.row(requestRate(usage))
 				}
 			})
 		}),

@@ -44,7 +44,7 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 	for i := range jobs {
 		if j := &jobs[i]; j.Stalled != "" {
 			t.row(j.Name + " is stalled: " + printable(j.Stalled))
-		} else if j.Problem != nil && j.Problem.Code == "service" {
+		} else if j.Problem != nil && (j.Problem.Code == "service" || j.Problem.Code == "storage") {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
 	}
@@ -108,7 +108,7 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Stalled != "" && d.Stalled != d.Waiting {
 		t.row("stalled", d.Stalled)
 	}
-	if p := d.Problem; p != nil && p.Code == "service" {
+	if p := d.Problem; p != nil && (p.Code == "service" || p.Code == "storage") {
 		if d.Stalled == "" {
 			t.row("problem", p.Reason)
 		}

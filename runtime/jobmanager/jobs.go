@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/shadow"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -19,22 +21,22 @@ import (
 
 // Jobs lists all jobs by name.
 func (m *Manager) Jobs(ctx context.Context) ([]JobView, error) {
-	views := []JobView{}
-	for _, h := range m.jobs.All() {
-		if shadow.IsFork(h.Name) {
-			continue
-		}
-		v, err := h.ListView(ctx)
-		if h.Gone(err) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		v.TaskStates = nil
-		views = append(views, v)
+	jobs := slices.DeleteFunc(slices.Clone(m.jobs.All()), func(h *master.Handle) bool { return shadow.IsFork(h.Name) })
+	views := make([]JobView, len(jobs))
+	var group errgroup.Group // during a storage outage, each job takes a second
+	for i, h := range jobs {
+		group.Go(func() (err error) {
+			if views[i], err = h.ListView(ctx); h.Gone(err) {
+				return nil
+			}
+			views[i].TaskStates = nil
+			return err
+		})
 	}
-	return views, nil
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(views, func(v JobView) bool { return v.Name == "" }), nil
 }
 
 // Job describes one job; its figures are asked of its tasks.
@@ -54,13 +56,17 @@ func (m *Manager) Job(ctx context.Context, name string) (JobView, error) {
 
 // Versions lists the versions that are kept, the oldest first.
 func (m *Manager) Versions(ctx context.Context, name string) ([]VersionView, error) {
-	_, info, err := m.jobs.Inspect(ctx, name)
+	h, err := m.jobs.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	record, err := h.Record(ctx)
 	if err != nil {
 		return nil, err
 	}
 	views := []VersionView{}
-	for _, v := range info.Record.Versions {
-		views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == info.Record.Current, Spec: v.Job})
+	for _, v := range record.Versions {
+		views = append(views, VersionView{Version: v.Number, CreatedAt: v.CreatedAt, Current: v.Number == record.Current, Spec: v.Job})
 	}
 	return views, nil
 }
@@ -108,7 +114,10 @@ func (m *Manager) Lanes(ctx context.Context, name string) ([]LaneView, error) {
 // Events returns a job's events after a number, oldest first, and tries to store them first. If
 // wait is set and there are none, it blocks until there is one, ctx ends or the job is deleted.
 func (m *Manager) Events(ctx context.Context, name string, after uint64, wait bool) ([]Event, error) {
-	h, _, err := m.jobs.Inspect(ctx, name) // waits for the events of earlier requests
+	h, err := m.jobs.Find(name)
+	if err == nil {
+		_, err = h.Record(ctx) // waits for the events of earlier requests
+	}
 	if err != nil {
 		return nil, err
 	}

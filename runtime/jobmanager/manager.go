@@ -80,6 +80,9 @@ type Config struct {
 	// Inline is how many bytes of an epoch its manifest may hold itself: 0 is
 	// checkpoint.InlineBytes, a negative number none.
 	Inline int
+	// RequestBudget is the rate of S3 requests per second and job at which the auto interval is
+	// lengthened. 0 is 200 for jobs on several TaskManagers, and a negative number is no budget.
+	RequestBudget int
 	// Behind is how many bytes of changes may remain unread when a warm-up ends. The default is 4
 	// MiB, and a negative value disables warm-ups.
 	Behind int64
@@ -140,7 +143,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		Jobs: m.jobs, Calls: m.dispatcher, Watched: m.observer.Watched,
 		Storage: storage, Log: log, Tracing: config.Tracing, Cores: config.Cores, Behind: config.Behind,
 		Inline: cmp.Or(config.Inline, checkpoint.InlineBytes), Reconcile: cmp.Or(config.Reconcile, defaultReconcile),
-		Reach: config.Reach, AwaitInput: config.AwaitInput,
+		Reach: config.Reach, AwaitInput: config.AwaitInput, RequestBudget: config.RequestBudget,
 	}
 	if config.Meter != nil {
 		m.masters.Instruments = metrics.New(config.Meter, m.jobs.Metrics)

@@ -147,6 +147,7 @@ type (
 	AlignmentView     = api.AlignmentView
 	CheckpointStats   = metrics.CheckpointStats
 	CheckpointTiming  = metrics.CheckpointTiming
+	StorageUsage      = metrics.StorageUsage
 	CheckpointFailure = metrics.CheckpointFailure
 	MetricPoint       = series.MetricPoint
 	Gauges            = series.Gauges

@@ -41,7 +41,13 @@ func (t *task) takesMessages() bool {
 // outputHasRoom reports whether the output to other tasks and to Kafka, and the stored dead
 // letters, are below their limits.
 func (t *task) outputHasRoom() bool {
-	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit && !t.output.Letters.Full()
+	return !t.exchange.Congested() && t.output.RecordBytes() < outputLimit && !t.output.Letters.Full() && !t.backlog.full.Load()
+}
+
+// fillingUp reports whether a buffer that waits for a checkpoint is half full. The other half lasts
+// until the trigger arrives.
+func (t *task) fillingUp() bool {
+	return t.output.Bytes() >= outputLimit/2 && t.output.AwaitsCommit() || t.calls.Bytes() >= outbound.PendingLimit/2 && t.calls.AwaitsCommit()
 }
 
 // takesLate reports whether delayed messages are late and may be sent despite a backlog.

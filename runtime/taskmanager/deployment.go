@@ -6,6 +6,7 @@ import (
 	"runtime/pprof"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
@@ -55,6 +56,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 		pprof.SetGoroutineLabels(ctx)                                      // inherited by the attempt's goroutines
 		if err := dep.worker.run(ctx, d); err != nil && ctx.Err() == nil { // it was not cancelled
 			dep.worker.log.Error("attempt ended", "err", err)
+			wire.ReportStorage(d.Attempt, storagewatch.From(ctx), m.toJobManager)
 			dep.failed = failure(d.Attempt, err)
 			m.toJobManager(dep.failed)
 		}

@@ -60,6 +60,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 			s.Delta.Committed(c.Number)
 		}
 	}
+	w.limitAborted(nil)
 	w.advanceWatermarks(c.EventTime)
 	w.gateway.setLettersFull(c.LettersFull)
 	w.lanes.Publish(e, c.Number)
@@ -87,6 +88,7 @@ func (w *worker) complete(ctx context.Context, c *wire.Complete) error {
 func (w *worker) abort(trigger uint64) {
 	if w.epochs.Abort(trigger) {
 		w.lanes.Discard(trigger)
+		w.limitAborted(w.epochs.Uncommitted())
 	}
 }
 

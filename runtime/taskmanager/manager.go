@@ -37,6 +37,7 @@ type Manager struct {
 	ended       *wire.Inbox[*deployment]
 	kept        map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
 	standbys    map[string]*restore.Standby  // by job
+	watches     storageWatches
 	resting     resting
 	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
 	lookouts    map[string]*lookout      // by the keys of their clusters
@@ -66,7 +67,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		config: config, endpoint: endpoint, front: newFront(endpoint), log: config.Log,
 		deployments: map[wire.Attempt]*deployment{}, kept: map[string]*restore.Retained{}, standbys: map[string]*restore.Standby{}, ended: wire.NewInbox[*deployment](nil), failures: map[string]*wire.Failed{},
 		tenants: map[string]*quota.Tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
-		leave: make(chan struct{}, 1), left: make(chan struct{}),
+		leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))
@@ -106,6 +107,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.expireKept(now)
 			m.expireStandbys(now)
 			m.endHung()
+			m.watches.report(m.toJobManager)
 			for _, dep := range m.deployments {
 				m.forwardLogs(dep)
 			}
@@ -196,7 +198,7 @@ func (m *Manager) handle(ctx context.Context, from string, message wire.Message)
 func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 	switch c := message.(type) {
 	case *wire.Deploy:
-		m.deploy(ctx, c)
+		m.deploy(m.watches.attach(ctx, c.Attempt), c)
 	case *wire.Halt:
 		m.halt(c)
 	case *wire.Free:
@@ -207,10 +209,11 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 	case *wire.Forget:
 		m.front.gone(c.Job)
 		delete(m.failures, c.Job)
+		delete(m.watches, c.Job)
 		m.dropKept(c.Job)
 		m.dropStandby(c.Job)
 	case *wire.Warm:
-		m.standBy(ctx, c)
+		m.standBy(m.watches.attach(ctx, c.Attempt), c)
 	case *wire.Start:
 		m.pass(c.Attempt, c)
 	case *wire.Prepare:

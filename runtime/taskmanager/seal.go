@@ -35,10 +35,10 @@ func (t *task) requestCheckpoint() {
 	case t.scope.Dirty:
 		level = stateChanged
 	}
-	if level > t.requested {
-		t.requested = level
+	if full := !t.reportedFull && t.fillingUp(); level > t.requested || full {
+		t.requested, t.reportedFull = max(level, t.requested), t.reportedFull || full
 		urgent := level >= outputWaits
-		t.worker.want(wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits})
+		t.worker.want(wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits, Full: full})
 	}
 }
 
@@ -83,6 +83,7 @@ func (t *task) seal(barrier wire.Barrier) {
 	t.observe()
 	t.scope.Trigger = barrier.Trigger
 	t.requested, t.scope.Dirty = unchanged, false
+	t.reportedFull = false
 	t.exchange.SendBarrier(barrier)
 	if barrier.Switch != 0 {
 		t.switchModules(barrier.Switch)

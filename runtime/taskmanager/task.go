@@ -78,6 +78,9 @@ type epochState struct {
 	nextRound *alignRound // begins in this turn
 	stopped   bool        // the final barrier has passed
 
+	reportedFull bool // in the open epoch
+	backlog      abortedBacklog
+
 	letterChanges []*letterChange // to apply in the open epoch
 	refused       []*refusalBatch
 }

@@ -110,6 +110,7 @@ func Flags(role string) *pflag.FlagSet {
 	flags.AddFlagSet(KafkaFlags())
 	flags.String(KeyCheckpoints, "", "a directory, s3://bucket/prefix or kafka://topic for checkpoints (default: in the data directory)")
 	flags.AddFlagSet(StorageFlags())
+	flags.String(keyS3Budget, "", s3BudgetUsage)
 	addSecurityFlags(flags, role)
 	if role == "" || role == RoleJobManager {
 		addSQLFlags(flags)
@@ -189,6 +190,7 @@ func Load(env hostenv.Env, role, file string, flags *pflag.FlagSet) (*Config, er
 		}
 	}
 	c.Checkpoints = checkpointStorageOf(merged.String, merged.Bool)
+	c.Checkpoints.budget = merged.String(keyS3Budget)
 	c.Redis = redisAccessOf(merged.String)
 	if err = c.check(); err == nil && role != "" {
 		c.Member, err = memberOf(role, merged.String)

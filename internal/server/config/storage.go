@@ -22,6 +22,9 @@ type Storage struct {
 	Endpoint  string
 	PathStyle bool
 	ReadOnly  bool // no setting: of the source of a copy
+
+	RequestBudget int    // as in jobmanager.Config
+	budget        string // as it was set
 }
 
 // The settings of Storage.
@@ -76,6 +79,9 @@ func (c *Storage) IsDirectory() bool {
 
 // check finds what is wrong with settings before anything runs.
 func (c *Storage) check(broker string) error {
+	if err := c.parseBudget(); err != nil {
+		return err
+	}
 	if topic, ok := c.Topic(); ok {
 		return c.checkTopic(topic, broker)
 	}
@@ -117,7 +123,7 @@ func (c *Storage) checkTopic(topic, broker string) error {
 
 // addTo adds the settings that were made to those that are printed.
 func (c *Storage) addTo(values map[string]any) {
-	for key, value := range map[string]string{KeyCheckpoints: c.Address, KeyTopicAllow: c.weak, keyS3Region: c.Region, keyS3Endpoint: c.Endpoint} {
+	for key, value := range map[string]string{KeyCheckpoints: c.Address, KeyTopicAllow: c.weak, keyS3Region: c.Region, keyS3Endpoint: c.Endpoint, keyS3Budget: c.budget} {
 		if value != "" {
 			values[key] = value
 		}

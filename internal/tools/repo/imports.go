@@ -96,6 +96,7 @@ var table = []row{
 	{"internal/prefetch", nil},
 	{"internal/short", nil},
 	{"internal/backoff", nil},
+	{"internal/storagewatch", nil},
 	{"internal/qualified", nil},
 	{"internal/flagfile", []string{"functions", "internal/yamlfile"}},
 	{"internal/hostenv", []string{"functions", "internal/usererr"}},
@@ -121,7 +122,7 @@ var table = []row{
 }
 
 // common packages may be imported by any package outside the SDK.
-var common = []string{"internal/backoff", "internal/qualified"}
+var common = []string{"internal/backoff", "internal/qualified", "internal/storagewatch"}
 
 var everything = []string{"runtime/...", "deploy/...", "statestore/...", "router/...", "functions/...", "sdk/...", "internal/..."}
 

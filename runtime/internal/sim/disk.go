@@ -70,7 +70,8 @@ func (m *mount) hold(step, name string) verdict {
 func told(name string) bool { return strings.HasPrefix(name, "history/") }
 
 // Create implements checkpoint.Storage.
-func (m *mount) Create(_ context.Context, name string, write func(io.Writer) error) error {
+func (m *mount) Create(ctx context.Context, name string, write func(io.Writer) error) (err error) {
+	defer func() { m.reportWrite(ctx, name, err) }()
 	content := &draft{}
 	if !told(name) {
 		content.room = int(m.disk.room.Load())

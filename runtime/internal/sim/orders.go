@@ -116,6 +116,9 @@ func (w *world) give(key string, o order) {
 // poisonOne has one clerk fail, and gives all others an order behind that. Without faults time passes only when nothing else can happen:
 // so theirs are done before the next attempt, unless they wait for it. A job that starts again meanwhile does not wait, and proves nothing.
 func (w *world) poisonOne() {
+	if w.options.RemoteStorage { // the request budget can delay their output for longer than the backoff
+		return
+	}
 	attempts, buried := w.custody.attempts(), w.count(Dead)
 	lines := w.count(Journal) + clerks - 1
 	w.give(clerkKey(0), order{verb: poison, to: clerkKey(0)})

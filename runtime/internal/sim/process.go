@@ -156,9 +156,9 @@ func (p *process) lead(in *process, number uint64) (start func()) {
 	p.ends[1] = p.network.Join(runtime.LeaderName(runtime.JobManager, number))
 	p.jobs = jobmanager.New(p.ends[1], jobmanager.Config{
 		Storage: w.mount(p), Cores: 2, Dispatch: p.sendRedrive, Log: log, Inline: w.plan.inline, Behind: w.plan.lacking,
-		AwaitInput: p.awaitInput,
-		Check:      func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
-		Letters:    w.logs.letters,
+		RequestBudget: requestBudget, AwaitInput: p.awaitInput,
+		Check:   func(context.Context, *functions.Job) ([]string, error) { return nil, p.comes("check") },
+		Letters: w.logs.letters,
 		Superseded: func(context.Context) (bool, error) {
 			over := in.leader.Load() != p || w.front.Load() != in
 			if over && w.plan.pondering {

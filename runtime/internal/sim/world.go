@@ -46,6 +46,8 @@ type Options struct {
 	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
 	Without  []string
 	Schedule uint64
+	// RemoteStorage makes the storage count requests and report outages, as S3 does.
+	RemoteStorage bool
 }
 
 // Broker is a broker that is not the run's own, and outlives processes. Its requests do not wait for the scheduler.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/deadletter"
 	"github.com/weir-run/weir/runtime/internal/offsets"
@@ -221,6 +222,8 @@ type (
 		// Cluster is the key of a Kafka cluster of which no broker answers this TaskManager, whether or not the tasks have started. That is told
 		// after every look, each of some seconds, until one does.
 		Cluster string `json:"cluster,omitempty"`
+		// Storage replaces the other fields. See ReportStorage.
+		Storage *storagewatch.Report `json:"storage,omitempty"`
 	}
 	// Want tells that something changed since the last seal, or (Urgent) that something waits for the commit point.
 	Want struct {
@@ -231,6 +234,8 @@ type (
 		Awaited bool `json:"awaited,omitempty"`
 		// Now requests an epoch regardless of the checkpoint interval.
 		Now bool `json:"now,omitempty"`
+		// Full means that output buffers are filling up, so the request budget must not delay the epoch.
+		Full bool `json:"full,omitempty"`
 	}
 	// Acknowledge tells that a trigger's file is durable. Error instead declines the trigger.
 	Acknowledge struct {
@@ -262,6 +267,8 @@ type (
 		Letters []checkpoint.LetterCount `json:"letters,omitempty"`
 		// Progress is set only for a job that uses event time.
 		Progress *Progress `json:"progress,omitempty"`
+		// Requests counts the storage requests not reported before. Earlier releases send none.
+		Requests *storagewatch.Requests `json:"requests,omitempty"`
 		// Totals counts the records since the last commit. Earlier releases send none.
 		Totals *checkpoint.Totals `json:"totals,omitempty"`
 		// PagedMaps says that a task has written a map index that older releases would misread.

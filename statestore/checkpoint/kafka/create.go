@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -122,7 +123,7 @@ func (u *upload) sendPart(ctx context.Context) error {
 	body, offset := u.buffer, new(int64)
 	u.buffer, u.offsets, u.size = make([]byte, 0, partBytes), append(u.offsets, offset), u.size+int64(len(body))
 	u.sends.Go(func() (err error) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 		defer cancel()
 		if *offset, err = u.topic.Append(ctx, u.partition, [2][]byte{partKey(u.token, number), body}); err != nil {
 			return fmt.Errorf("part %d: %w", number, err)
@@ -143,7 +144,7 @@ func (u *upload) reserve(ctx context.Context) error {
 		u.begun.reserved = min(max(firstReserve, 4*u.begun.reserved), maxParts)
 	}
 	u.begun.since = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	_, err := u.change(ctx, u.begun.pair())
 	return err
@@ -157,7 +158,7 @@ func (u *upload) takeable(ctx context.Context) error {
 	if !there { // as far as is known, which the record finds out
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := u.refresh(ctx, func(x *index) { there = x.file(u.name) != nil }); err != nil {
 		return err
@@ -183,7 +184,7 @@ func (u *upload) abandon(ctx context.Context) {
 
 // commit writes the record that makes the file, if there is none, and reads whether it did.
 func (u *upload) commit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	began := time.Now()
 	var changes [][2][]byte

@@ -22,6 +22,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/weir-run/weir/internal/storagewatch"
 )
 
 const (
@@ -218,7 +220,7 @@ const fence = "fence"
 // Refresh writes a record and reads up to it; see checkpoint.Storage. A broker that leads the partition no more, and does not know it, names an end from
 // before, but takes no record.
 func (s *Storage) Refresh(ctx context.Context, _ string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	began := time.Now()
 	offset, err := s.change(ctx, removal(fence))
@@ -233,7 +235,7 @@ func (s *Storage) Refresh(ctx context.Context, _ string) error {
 
 // List returns names; see checkpoint.Storage.
 func (s *Storage) List(ctx context.Context, prefix string) (names []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := s.refresh(ctx, func(x *index) { names = x.list(prefix) }); err != nil {
 		return nil, fmt.Errorf("list %q: %w", prefix, err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -34,7 +35,7 @@ func (s *Storage) Open(ctx context.Context, name string) (checkpoint.File, error
 }
 
 func (s *Storage) open(ctx context.Context, name string) (checkpoint.File, error) {
-	within, cancel := context.WithTimeout(ctx, patience)
+	within, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	var e *entry
 	var content []byte
@@ -101,7 +102,7 @@ func (s *Storage) closed(token string) {
 
 // fetch reads parts of a file: one, and of those that follow as many as come with it, up to count.
 func (s *Storage) fetch(ctx context.Context, r *record, first, count int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := storagewatch.WithTimeout(ctx, patience)
 	defer cancel()
 	next, last := first, min(first+count, len(r.parts))
 	b := make([]byte, 0, min(int64(last)*partBytes, r.size)-int64(first)*partBytes)

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -193,7 +194,9 @@ func (u *upload) commit(ctx context.Context) error {
 // decide sends the request that makes the object until it is known whether it did. It is not sent again while an earlier
 // one may still be under way: that one could make the object anew after a sweep has removed it. work is how much longer than for
 // another request the server may take, also when what stands between has given up waiting for its answer.
-func (u *upload) decide(ctx context.Context, work time.Duration, send func(context.Context) error) error {
+func (u *upload) decide(ctx context.Context, work time.Duration, send func(context.Context) error) (err error) {
+	operation := storagewatch.Begin(ctx, work)
+	defer func() { operation.End(ctx, temporary(err)) }()
 	limited, cancel := context.WithTimeout(ctx, patience+work)
 	defer cancel()
 	for n := 1; ; n++ {
@@ -201,6 +204,9 @@ func (u *upload) decide(ctx context.Context, work time.Duration, send func(conte
 		err := u.attempt(limited, u.timeout+work, send)
 		if err == nil {
 			return nil
+		}
+		if temporary(err) && limited.Err() == nil {
+			operation.Failed(causeOf(err))
 		}
 		switch fateOf(err) {
 		case refused:

@@ -16,6 +16,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/weir-run/weir/internal/backoff"
+	"github.com/weir-run/weir/internal/storagewatch"
 )
 
 const (
@@ -100,16 +101,18 @@ func (s *Storage) attempt(ctx context.Context, within time.Duration, send func(c
 }
 
 // retry sends a request that may be done twice until it is answered.
-func (s *Storage) retry(ctx context.Context, send func(context.Context) error) error {
+func (s *Storage) retry(ctx context.Context, send func(context.Context) error) (err error) {
+	operation := storagewatch.Begin(ctx, 0)
+	defer func(ctx context.Context) { operation.End(ctx, temporary(err)) }(ctx)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for n := 1; ; n++ {
 		err := s.attempt(ctx, s.timeout, send)
-		if err == nil {
-			return nil
-		}
-		if f := fateOf(err); f != rejected && f != unclear {
+		if !temporary(err) {
 			return err
+		}
+		if ctx.Err() == nil {
+			operation.Failed(causeOf(err))
 		}
 		if ended := pause(ctx, n); ended != nil {
 			return fmt.Errorf("%w: %w", ended, err)
@@ -144,6 +147,7 @@ type sender struct{ client aws.HTTPClient }
 
 // Do sends a request.
 func (s sender) Do(r *http.Request) (*http.Response, error) {
+	countRequest(r)
 	var body *countedBody
 	if r.ContentLength > 0 {
 		body = &countedBody{ReadCloser: r.Body}

@@ -95,7 +95,7 @@ func (c *Coordinator) Step(now time.Time, e Event) []Action {
 			c.wantSince = now
 		}
 		c.urgent, c.awaited = c.urgent || e.Urgent, c.awaited || e.Awaited
-		c.lone = e.Lone
+		c.lone, c.pace.full = e.Lone, c.pace.full || e.Full
 		if e.Now && len(c.asked) == 0 {
 			c.asked = append(c.asked, Request{})
 		}
@@ -248,7 +248,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 		}
 		return []Action{Settle{}}
 	}
-	if due = c.paced(due); now.Before(due) {
+	if due = c.paced(now, due); now.Before(due) {
 		return []Action{Wake{At: due}}
 	}
 	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}

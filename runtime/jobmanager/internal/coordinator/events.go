@@ -42,7 +42,7 @@ type Event any
 
 type (
 	// Wanted reports that tasks have changes to commit. The fields are those of wire.Want.
-	Wanted struct{ Urgent, Lone, Awaited, Now bool }
+	Wanted struct{ Urgent, Lone, Awaited, Now, Full bool }
 	// Asked queues a Request.
 	Asked struct{ Request }
 	// Acked is a worker's response to a trigger.

@@ -26,6 +26,9 @@ type Progress struct {
 	Outage     string   // a Kafka cluster or an egress that a TaskManager cannot reach
 	Delays     []string // reported by ingresses and egresses
 
+	Storage     string // why the checkpoint storage is slow or unavailable
+	StorageDown bool   // it is unavailable, and nothing was committed recently
+
 	Services      string // see ServiceTrouble
 	ServicesStall bool
 
@@ -55,6 +58,8 @@ func (p *Progress) Diagnose() (code, reason string) {
 		return "output", p.Outage
 	case p.Outage != "":
 		return "broker", p.Outage
+	case p.StorageDown, p.Storage != "" && (p.CheckpointFor >= StallAfter || p.Failures > 1 || p.State == lifecycle.Restarting && p.WaitingFor == ""):
+		return "storage", p.Storage
 	case strings.HasPrefix(p.WaitingFor, "slots: "):
 		return "slots", "waiting for " + p.WaitingFor
 	case p.WaitingFor != "":
@@ -128,7 +133,7 @@ var advice = map[string]string{
 	"waiting":         "The job starts by itself when this is available. For details, run: weir events JOB",
 	"output":          "Check that the destination is reachable. For Kafka, check the output topics' leaders, in-sync replicas, ACLs and quotas. The output is kept and retried.",
 	"checkpoint":      "Check the TaskManagers' logs, and the free space and latency of the checkpoint storage.",
-	"storage":         "Check that the checkpoint storage is reachable and has free space.",
+	"storage":         "Check that the checkpoint storage is reachable and has free space. If S3 is throttling, lower --s3-request-budget or lengthen checkpoints.interval. Committed data is kept.",
 	"restarting":      "The job restarts from its last checkpoint. If a new version caused this, run: weir rollback JOB",
 	"service":         "Check that the service is running, keeps up, and can be reached from the TaskManagers. To see the errors, run: weir logs JOB",
 	"input":           "Check the input topics' leaders, ACLs and quotas.",

@@ -57,6 +57,7 @@ func (c *checkpointer) commit(ctx context.Context, e *coordinator.Epoch, started
 	c.trace.Manifest(ctx, c.env.Tracing, started)
 	c.trace.End(m.Number, "")
 	c.measure(e)
+	c.chargeRequests(e)
 	c.handle.Metrics.Committed(ctx, m, e, c.aligner.Result, started, c.committed)
 	c.tasks.widest = 0 // the manifest lists every lane that may have written
 	unresolved := ""

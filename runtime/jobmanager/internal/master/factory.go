@@ -47,6 +47,7 @@ type Factory struct {
 	Log           *slog.Logger
 	Tracing       *telemetry.Tracing
 	Cores, Inline int
+	RequestBudget int
 	Behind        int64
 	Reconcile     time.Duration
 	Reach         func(context.Context, functions.Cluster) error

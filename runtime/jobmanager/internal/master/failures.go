@@ -112,9 +112,12 @@ func (j *master) lost(ctx context.Context, taskManager string) error {
 	return nil
 }
 
-// restartLater applies the restart strategy.
+// restartLater applies the restart strategy, unless the storage is unavailable.
 func (j *master) restartLater(ctx context.Context) {
-	delay, ok := j.restarts.Next(time.Now(), j.tasks.since, rand.Float64())
+	delay, ok := j.excused.next(j.handle, j.epochs.committed)
+	if !ok {
+		delay, ok = j.restarts.Next(time.Now(), j.tasks.since, rand.Float64())
+	}
 	j.tasks.since = time.Time{}
 	if !ok {
 		j.giveUp(ctx, fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.status.lastError))

@@ -49,10 +49,12 @@ type Handle struct {
 
 	// The master publishes these values.
 	current atomic.Pointer[functions.Job]
+	record  atomic.Pointer[registry.Record]
 	stopped atomic.Pointer[router.Problem]
 	latest  atomic.Pointer[checkpoint.Manifest]
 	offered atomic.Uint64
 	writing atomic.Pointer[manifestWrite] // nil unless a manifest is being written
+	summary atomic.Pointer[api.JobView]   // as of the master's last use of the storage
 	holds   atomic.Bool
 	outcome atomic.Pointer[outcome]
 }
@@ -209,6 +211,9 @@ func (h *Handle) IsRemote(function functions.TypeName) bool {
 
 // Deliver queues a control message. The master drops it unless it is about the current attempt.
 func (h *Handle) Deliver(from string, message wire.Message) {
+	if h.observeStorage(from, message) {
+		return
+	}
 	h.post(func(ctx context.Context, j *master) error {
 		if attempt := tasklink.AttemptOf(message); attempt != j.store.attempt {
 			tasklink.Dismiss(j.env.Endpoint, from, message)

@@ -34,6 +34,7 @@ type master struct {
 
 	life     *lifecycle.Machine
 	restarts lifecycle.RestartStrategy
+	excused  outageRestarts
 	alarm    *alarm
 	store    *jobStore
 	tasks    *taskSet
@@ -54,6 +55,7 @@ type master struct {
 // run serves the job until ctx ends or the job is drained or deleted. Errors fail the job, not the
 // process.
 func (j *master) run(ctx context.Context) error {
+	ctx = j.handle.Metrics.Storage.Watch.Attach(ctx)
 	defer j.alarm.timer.Stop()
 	defer close(j.handle.exited)
 	defer j.handle.Lookups.Close()
@@ -140,6 +142,7 @@ func (j *master) open(ctx context.Context) error {
 // read starts a term.
 func (j *master) read(ctx context.Context) error {
 	j.rollout.endWarmUp(nil) // the prefetched state may not be an ancestor of this log
+	j.handle.summary.Store(new(j.status.summary()))
 	if err := j.store.load(ctx); err != nil {
 		return err
 	}
@@ -161,6 +164,7 @@ func (j *master) reread(ctx context.Context) error {
 
 // save makes r the job's record.
 func (j *master) save(ctx context.Context, r *registry.Record) error {
+	j.handle.summary.Store(new(j.status.summary()))
 	if j.store.recordInDoubt { // a new leader may have acted on that record, so do not override it
 		if err := j.env.Leader.Check(ctx); err != nil {
 			return err
@@ -196,7 +200,9 @@ func (j *master) alive(ctx context.Context) error {
 
 // append writes the next manifest. If that fails, the log is in doubt and onFailure is reported.
 func (j *master) append(ctx context.Context, next *checkpoint.Manifest, onFailure lifecycle.Event) error {
-	j.handle.writing.Store(&manifestWrite{since: time.Now(), job: j.status.summary()})
+	write := &manifestWrite{since: time.Now(), job: j.status.summary()}
+	j.handle.summary.Store(&write.job)
+	j.handle.writing.Store(write)
 	defer j.handle.writing.Store(nil)
 	if err := j.claim(ctx); err != nil {
 		return err

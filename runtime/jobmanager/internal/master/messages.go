@@ -18,7 +18,7 @@ import (
 func (j *master) receive(ctx context.Context, from string, message wire.Message) error {
 	switch m := message.(type) {
 	case *wire.Want:
-		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now})
+		return j.step(ctx, coordinator.Wanted{Urgent: m.Urgent, Lone: m.Lone, Awaited: m.Awaited, Now: m.Now, Full: m.Full})
 	case *wire.Acknowledge:
 		j.events.topicsDeleted(m.DeletedTopics)
 		return j.step(ctx, coordinator.Acked{Worker: from, Ack: m})

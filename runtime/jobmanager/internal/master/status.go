@@ -112,6 +112,8 @@ func (s *jobStatus) progress(now time.Time, stats *wire.Stats) *health.Progress 
 	}
 	p.Services, p.ServicesStall = health.ServiceTrouble(stats)
 	p.UnsentOnceFor = stats.UnsentOnceFor
+	storage := s.handle.Metrics.Storage.Condition()
+	p.Storage, p.StorageDown = storage.Problem, storage.Outage && now.Sub(s.epochs.committed) >= health.StallAfter
 	if s.life.Blocked() && !s.upstreamStuck {
 		p.WaitingFor = ""
 	}
@@ -226,6 +228,8 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 		return health.NewProblem(view, "error", "record-rejected", fmt.Sprintf("topic %s rejected a record: %s", s.store.refusedRecord.Topic, s.store.refusedRecord.Cause))
 	case code != "":
 		return health.NewProblem(view, "error", code, reason)
+	case p.Storage != "":
+		return health.NewProblem(view, "warning", "storage", p.Storage)
 	case p.Services != "":
 		return health.NewProblem(view, "warning", "service", p.Services)
 	case s.epochs.backlog().Gap > 0:
@@ -240,23 +244,32 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 
 // View returns the job's view, with statistics from its tasks.
 func (h *Handle) View(ctx context.Context) (api.JobView, error) {
-	return h.viewWith(ctx, h.Stats(ctx))
+	return h.viewWith(ctx, h.availableStats(ctx))
+}
+
+// availableStats does not wait for TaskManagers that are blocked on a remote storage.
+func (h *Handle) availableStats(ctx context.Context) []*wire.Answer {
+	ctx, cancel := h.untilStorageTrouble(ctx)
+	defer cancel()
+	return h.Stats(ctx)
 }
 
 // ListView is View for the list of jobs, which must not hang on a master that is blocked on storage.
 func (h *Handle) ListView(ctx context.Context) (api.JobView, error) {
-	if view, blocked := h.writing.Load().stalled(); blocked {
-		return view, nil
+	if _, blocked := h.writing.Load().stalled(); blocked {
+		return blockedView(h), nil
 	}
-	answers := h.Stats(ctx) // times out if the master has become blocked
-	if view, blocked := h.writing.Load().stalled(); blocked {
-		return view, nil
+	answers := h.availableStats(ctx) // times out if the master has become blocked
+	if _, blocked := h.writing.Load().stalled(); blocked {
+		return blockedView(h), nil
 	}
 	return h.viewWith(ctx, answers)
 }
 
 func (h *Handle) viewWith(ctx context.Context, answers []*wire.Answer) (api.JobView, error) {
-	return ask(ctx, h, func(j *master) (api.JobView, error) {
+	limited, cancel := h.untilStorageTrouble(ctx)
+	defer cancel()
+	view, err := ask(limited, h, func(j *master) (api.JobView, error) {
 		for _, a := range answers {
 			if a.Stats != nil {
 				j.events.topicsDeleted(a.Stats.DeletedTopics)
@@ -264,6 +277,10 @@ func (h *Handle) viewWith(ctx context.Context, answers []*wire.Answer) (api.JobV
 		}
 		return j.status.view(answers), nil
 	})
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return blockedView(h), nil
+	}
+	return view, err
 }
 
 // Summarize asks the masters of jobs for their summaries concurrently. latest returns a job's last
@@ -300,18 +317,27 @@ func Summarize(ctx context.Context, jobs []*Handle, latest func(*Handle) *health
 	return summaries, ctx.Err()
 }
 
-// blockedSummary describes a job without the help of its master, which blocks only on storage.
-func blockedSummary(h *Handle) api.JobSummary {
-	job, severity := h.Spec(), "warning"
-	view := api.JobView{Name: h.Name, Namespace: job.Namespace, Parallelism: job.Parallelism, State: cmp.Or(h.History.LastTransition().State, lifecycle.Created)}
-	w := h.writing.Load()
-	if stalled, overdue := w.stalled(); overdue {
-		view, severity = stalled, "error"
-	} else if w != nil {
-		view = w.job
+// blockedView describes a job without the help of its master, which blocks only on storage.
+func blockedView(h *Handle) api.JobView {
+	view, overdue := h.writing.Load().stalled()
+	if last := h.summary.Load(); last == nil {
+		view = api.JobView{Name: h.Name, Namespace: h.Spec().Namespace, Parallelism: h.Spec().Parallelism, State: lifecycle.Created}
+	} else if !overdue {
+		view = *last
 	}
+	storage, severity := h.Metrics.Storage.Condition(), "warning"
+	reason := cmp.Or(storage.Problem, view.Stalled, "the checkpoint storage is responding slowly")
+	if overdue || storage.Outage {
+		view.Stalled, severity = reason, "error"
+	}
+	view.Problem = health.NewProblem(&view, severity, "storage", reason)
+	return view
+}
+
+func blockedSummary(h *Handle) api.JobSummary {
+	view := blockedView(h)
 	s := api.NewJobSummary(&view)
-	s.Problem = health.NewProblem(&view, severity, "storage", cmp.Or(view.Stalled, "the checkpoint storage is responding slowly"))
+	s.Problem = view.Problem
 	return s
 }
 

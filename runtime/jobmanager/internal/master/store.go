@@ -102,6 +102,7 @@ func (s *jobStore) countQuota() {
 func (s *jobStore) publish() {
 	s.countQuota()
 	s.handle.current.Store(new(s.version().Job))
+	s.handle.record.Store(new(*s.record))
 	s.env.Jobs.VersionChanged()
 }
 

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/alignment"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
@@ -33,6 +34,7 @@ type CheckpointStats struct {
 	Recent      []CheckpointTiming `json:"recent" doc:"The last 30 checkpoints, oldest first."`
 	Slowest     *CheckpointTiming  `json:"slowest,omitempty" doc:"The slowest checkpoint. It is replaced after an hour."`
 	LastFailure *CheckpointFailure `json:"lastFailure,omitempty"`
+	Storage     *StorageUsage      `json:"storage,omitempty" doc:"Absent unless the checkpoints are on S3."`
 }
 
 // CheckpointTiming holds the phases of a committed checkpoint.
@@ -58,6 +60,8 @@ type CheckpointFailure struct {
 // Job holds the measurements of one job. Its master writes them, and readers never wait for
 // the master. It is safe for concurrent use.
 type Job struct {
+	Storage storagewatch.Job
+
 	name        string
 	instruments *Instruments
 	dropped     atomic.Uint64
@@ -66,6 +70,8 @@ type Job struct {
 	standing       Gauges
 	stats          CheckpointStats // the values behind its pointers never change
 	size, fullSize int64           // bytes that the last epoch wrote, and that its manifest references
+	budget         int
+	limitedAt      time.Time // when the budget last delayed a checkpoint
 }
 
 // ForJob returns empty measurements for a job.
@@ -80,10 +86,12 @@ func (c *Job) Update(s Gauges) {
 
 // Checkpoints returns a copy of the checkpoint statistics.
 func (c *Job) Checkpoints() CheckpointStats {
+	usage := c.storageUsage()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	stats := c.stats
 	stats.Recent = append([]CheckpointTiming{}, stats.Recent...)
+	stats.Storage = usage
 	return stats
 }
 

@@ -45,6 +45,10 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.checkpoint.duration", Kind: telemetry.Histogram, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Phase)),
 			Help:   "Checkpoint duration by phase: seal (longest task pause), write (snapshot files), manifest (the commit), total (trigger to commit), publish (commit to the end of a lane's transaction).",
 			Bounds: phaseBounds},
+		{Name: "weir.checkpoint.numStorageRequests", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(operation)), Help: "S3 requests of all processes, including retries: write, read, list or delete."},
+		{Name: "weir.checkpoint.requestBudget", Kind: telemetry.Gauge, Attributes: job, Help: "Budget in S3 requests per second, or 0 if none applies."},
+		{Name: "weir.checkpoint.requestBudgetLimiting", Kind: telemetry.Gauge, Attributes: job, Help: "1 if that budget has delayed a checkpoint in the last 10 seconds."},
+		{Name: "weir.checkpoint.storageUnavailable", Kind: telemetry.Gauge, Attributes: job, Help: "1 if a process cannot complete its operations on an S3 or Kafka checkpoint storage."},
 		{Name: "weir.jobmanager.numStaleMessages", Kind: telemetry.Counter, Help: "Control messages dropped because they belong to another attempt."},
 	}
 }
@@ -109,6 +113,7 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	gauge("weir.checkpoint.age", since(l.CommittedAt))
 	i.observeEventTime(o, job, l.EventTime)
 	i.observeTotals(o, job, l.Totals)
+	i.observeStorage(o, job, c)
 	for name, v := range map[string]int{
 		"weir.job.numRestarts": l.Restarts, "weir.checkpoint.numberOfCompletedCheckpoints": stats.Completed,
 		"weir.checkpoint.numberOfFailedCheckpoints": stats.Failed,

@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/weir-run/weir/internal/failpoint"
+	"github.com/weir-run/weir/internal/storagewatch"
 	"github.com/weir-run/weir/internal/telemetry"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -56,7 +57,9 @@ func (w *Writer) Write(ctx context.Context, e *Epoch, ack *wire.Acknowledge) {
 	started, endSpan := time.Now(), w.span(ctx, e, "write")
 	if err := w.write(ctx, e, ack); err != nil {
 		ack.Error = err.Error()
+		wire.ReportStorage(ack.Attempt, storagewatch.From(ctx), w.Send)
 	}
+	ack.Requests = new(storagewatch.From(ctx).Take())
 	ack.Quiet, ack.Progress = e.quiet(), e.progress()
 	ack.InFlight = e.inFlight()
 	ack.Totals = &checkpoint.Totals{}
