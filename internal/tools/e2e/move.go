@@ -20,11 +20,14 @@ const (
 	deleteTries = 3
 )
 
+// movedKeyGroups are the key groups after successive moves: fewer, more, and the same.
+var movedKeyGroups = []int{32, 256, 256}
+
 // move stops the job with a savepoint, deletes it, and makes it anew from that with another parallelism: a job of its own, whose
 // output has to go on where that of the one before ended.
 func (w *world) move(ctx context.Context, f *fault, t *tally) error {
 	t.moves++
-	w.parallelism = f.rescale
+	w.parallelism, w.keyGroups = f.rescale, movedKeyGroups[(t.moves-1)%len(movedKeyGroups)]
 	if err := w.writeJob(); err != nil {
 		return err
 	}

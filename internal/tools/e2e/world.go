@@ -54,6 +54,7 @@ type world struct {
 	came         atomic.Int64        // outputs that were seen so far
 	lull         atomic.Bool         // no input and no request is given
 	parallelism  int
+	keyGroups    int
 	version      int // which build of the guest is deployed
 }
 
@@ -64,7 +65,7 @@ const (
 )
 
 func openWorld(ctx context.Context, o *options, dir string) (w *world, err error) {
-	w = &world{options: o, dir: dir, parallelism: firstParallelism}
+	w = &world{options: o, dir: dir, parallelism: firstParallelism, keyGroups: functions.DefaultKeyGroups}
 	if o.taskManagers > 0 {
 		w.parallelism = clusterParallelism
 	}
@@ -229,7 +230,7 @@ func (w *world) writeJob() error {
 		address = "embedded"
 	}
 	text := fmt.Sprintf(`kind: weir.v1/job
-spec: {name: %s, parallelism: %d, state: {backend: %[11]s}}
+spec: {name: %s, parallelism: %d, keyGroups: %[12]d, state: {backend: %[11]s}}
 ---
 kind: weir.v1/module
 spec: {file: %[10]s}
@@ -245,7 +246,7 @@ spec: {id: %[7]s, address: %[4]q, create: %[9]d}
 ---
 kind: io.statefun.kafka.v1/egress
 spec: {id: %[8]s, address: %[4]q, create: %[9]d}
-`, workload.Job, w.parallelism, workload.Inputs, address, workload.Source, inputPartitions, workload.Effects, workload.Acks, outputPartitions, guestFile, w.state)
+`, workload.Job, w.parallelism, workload.Inputs, address, workload.Source, inputPartitions, workload.Effects, workload.Acks, outputPartitions, guestFile, w.state, w.keyGroups)
 	if err := os.WriteFile(filepath.Join(w.job(), "module.yaml"), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("write the job: %w", err)
 	}

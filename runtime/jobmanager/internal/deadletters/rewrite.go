@@ -41,7 +41,7 @@ func (r *redriver) rewrite(ctx context.Context, letters []*Letter) error {
 			}
 			return true
 		})
-		query := &wire.Query{Key: functions.CopyKeys(r.job.KeyGroups)[change.Group], Close: change}
+		query := &wire.Query{Key: functions.CopyKeys(r.job.KeyGroups)[deadletter.Home(change.Group, r.job.KeyGroups)], Close: change}
 		answer, err := r.handle.AskOwner(ctx, query, dispatchLimit+r.job.Checkpoints.Interval)
 		if err != nil {
 			return err
