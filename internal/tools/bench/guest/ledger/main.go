@@ -19,7 +19,7 @@ func init() { weir.Handle("ledger/enter", enter, count) }
 func enter(c *weir.Call, r row) error {
 	r.Number = count.Get(c) + 1
 	count.Set(c, r.Number)
-	c.Egress("out").Put(r.ID, r)
+	c.Egress("out").PutJSON(r.ID, r)
 	return nil
 }
 
