@@ -69,10 +69,10 @@ check: rules vet staticcheck apidiff ## repository rules, gofmt, vet, staticchec
 .PHONY: vet staticcheck rules apidiff
 vet:
 	go vet ./...
-	go vet -tags e2e,kubernetes,statefun,docs,failpoint,planted ./...
+	go vet -tags e2e,kubernetes,postgres,statefun,docs,failpoint,planted ./...
 	GOOS=wasip1 GOARCH=wasm go vet ./sdk/go ./examples/...
 staticcheck:
-	$(TOOL) staticcheck -tags e2e,kubernetes,statefun,docs,failpoint,planted ./...
+	$(TOOL) staticcheck -tags e2e,kubernetes,postgres,statefun,docs,failpoint,planted ./...
 apidiff:
 	sh tools/apidiff.sh
 rules:
@@ -111,7 +111,7 @@ test-formats: ## random Avro and Protobuf values against fastavro and protobuf; 
 	SEED=$(SEED) sh tools/test-formats.sh
 
 .PHONY: test-postgres
-test-postgres: ## the PostgreSQL egress against real servers; needs postgresql and pgbouncer
+test-postgres: build ## the PostgreSQL egress against real servers; needs postgresql and pgbouncer
 	go test -tags postgres -count=1 -timeout 5m ./router/postgresio
 
 .PHONY: test-registry

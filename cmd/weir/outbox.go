@@ -11,7 +11,7 @@ import (
 
 func outboxCommand(s *shell) *cobra.Command {
 	return parentCommand("outbox", "Inspect exactly-once output that is waiting to be published",
-		`Each lane publishes committed output in order. If a broker permanently rejects a record, its lane
+		`Each lane publishes committed output in order. If a destination permanently rejects a record, its lane
 stops until you fix the cause or divert the record.`,
 		"  weir outbox list ad-billing", outboxListCommand(s), outboxDivertCommand(s))
 }

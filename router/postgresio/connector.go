@@ -39,6 +39,7 @@ var Connector = &connector.Connector{
 			{Name: "versionColumn", Doc: "An upsert is ignored if the stored row has a higher value in this column."},
 			{Name: "unknownFields", Default: "dead-letter", Choices: []string{"dead-letter", "ignore"}, Doc: "The policy for a field without a writable column."},
 			{Name: "round", Type: functions.BooleanField, Default: "false", Doc: "Rounds decimals and times to the column's precision instead of refusing them."},
+			{Name: "skipReplaced", Type: functions.BooleanField, Default: "false", Doc: "Skips a write that the same checkpoint replaces, even if a trigger or constraint would see it."},
 			{Name: "markerSchema", Doc: "The schema of Weir's own two tables, if not that of `table`."},
 			{Name: "connections", Type: functions.IntegerField, Default: "4", Doc: "The maximum for each TaskManager."},
 			{Name: "foreignKeyWait", Type: functions.DurationField, Default: "5s", Doc: "How long a row waits for a related row from the same job."},

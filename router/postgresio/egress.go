@@ -157,7 +157,10 @@ func (e *egress) retry(ctx context.Context, fatal func(error) bool, try func(ses
 		if err == nil || fatal(err) {
 			return err
 		}
-		if e.table.Store(nil); hasState(err, deadlockDetected) {
+		if !hasState(err, foreignKeyViolation) { // which is routine while another lane writes the parent
+			e.table.Store(nil)
+		}
+		if hasState(err, deadlockDetected) {
 			e.deadlocked.Store(new(time.Now()))
 		}
 		if !errors.Is(err, errAgain) {

@@ -54,8 +54,8 @@ func (s *rowSet) plan(ctx context.Context, conn session, rows []*row) ([][]*row,
 	if err != nil {
 		return nil, err
 	}
-	if !t.Triggers {
-		skipReplaced(writes, t.version != nil)
+	if !t.Triggers || t.skipReplaced {
+		t.markReplaced(writes)
 	}
 	groups := group(writes)
 	for _, g := range groups {
@@ -122,9 +122,9 @@ func (s *rowSet) rank(ctx context.Context, conn session, rows []*row, columns []
 	return nil
 }
 
-// skipReplaced marks writes that a later one with the same columns replaces. If that one is refused,
+// markReplaced marks writes that a later one with the same columns replaces. If that one is refused,
 // the writer plans smaller ranges, so the earlier write is not lost.
-func skipReplaced(writes []write, versioned bool) {
+func (t *table) markReplaced(writes []write) {
 	type targetShape struct {
 		target int
 		shape  *shape
@@ -138,10 +138,10 @@ func skipReplaced(writes []write, versioned bool) {
 		replaced := kept.count > 0 && next.shape == w.shape && next.version >= w.version
 		switch {
 		case w.shape.operation == insert:
-		case kept.count < maxRewrites:
+		case kept.count < maxRewrites && !t.skipReplaced:
 			w.skip = replaced && w.shape.infallible
 		default:
-			w.skip = replaced || !versioned && hot[targetShape{w.target, w.shape}]
+			w.skip = replaced || t.version == nil && hot[targetShape{w.target, w.shape}]
 			hot[targetShape{w.target, w.shape}] = true
 		}
 		if !w.skip {

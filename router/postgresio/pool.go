@@ -25,7 +25,7 @@ type idleSession struct {
 	since time.Time
 }
 
-// with lends a connection to use. After an error it is closed, so that the next try also finds a
+// with lends a connection to use. After most errors it is closed, so that the next try also finds a
 // new primary behind the same name.
 func (p *pool) with(ctx context.Context, use func(session) error) (err error) {
 	select {
@@ -40,7 +40,9 @@ func (p *pool) with(ctx context.Context, use func(session) error) (err error) {
 			return err
 		}
 	}
-	if err = use(s); err != nil || !p.put(s) {
+	err = use(s)
+	reusable := err == nil || hasState(err, foreignKeyViolation) && s.exec(ctx, sql("ROLLBACK")) == nil
+	if !reusable || !p.put(s) {
 		s.close()
 	}
 	return err

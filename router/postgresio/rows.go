@@ -135,7 +135,7 @@ func (s *rowSet) decodeObject(cells []cell, object []byte) (err error) {
 			err = fmt.Errorf("table %s has no column %.100s; add it, or set unknownFields: ignore", s.table.Name, name)
 		case c == nil, string(value) == `{"$weir":"undefined"}`:
 		case !c.writable():
-			if !isNull(value) && (!s.ignoreUnknown || c.KeyPosition > 0 && !c.Generated) {
+			if !isNull(value) && (!s.ignoreUnknown || !c.Generated && (c.KeyPosition > 0 || !c.AlwaysIdentity)) {
 				err = c.refuse(errors.New("it is generated, or lacks the INSERT privilege; omit the field"))
 			}
 		case !unicode && !utf8.Valid(value):

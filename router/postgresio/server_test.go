@@ -21,7 +21,10 @@ import (
 	"github.com/weir-run/weir/router/routertest"
 )
 
-const password = "s3cret pass"
+const (
+	password     = "s3cret pass"
+	pollInterval = 20 * time.Millisecond
+)
 
 var (
 	server, bouncer *postgresserver.Server
@@ -62,7 +65,7 @@ func wantError(t testing.TB, err error, text string) {
 // await polls another process. Its limit only ends a test that hangs.
 func await(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !done(); time.Sleep(pollInterval) {
 		if time.Now().After(end) {
 			t.Fatal("timed out waiting for " + what)
 		}
@@ -98,6 +101,11 @@ func (s *schema) want(sql string, want ...string) {
 	if got := s.query(sql); !slices.Equal(got, want) {
 		s.t.Errorf("%s:\n got %.300q\nwant %.300q", sql, got, want)
 	}
+}
+
+func (s *schema) awaitTrue(sql string) {
+	s.t.Helper()
+	await(s.t, sql, func() bool { return s.query(sql)[0] == "t" })
 }
 
 const moduleYAML = `kind: weir.v1/job

@@ -27,10 +27,11 @@ type table struct {
 	Linked        bool // has a foreign key to or from a table that the job writes
 	DeferrableKey bool
 
-	Triggers, Rules, RowSecurity, Unlogged     bool
-	ReadOnly, CanDelete, CanCreate, HasMarkers bool
+	Triggers, Rules, RowSecurity, Unlogged                bool
+	ReadOnly, CanInsert, CanDelete, CanCreate, HasMarkers bool
 
 	revision      string // see revisionOf
+	skipReplaced  bool   // the setting
 	key           []*column
 	version       *column
 	exact, folded map[string]*column // a folded name is nil if it is ambiguous
@@ -88,7 +89,7 @@ func spellings(s *functions.ConnectorSettings) []string {
 // revisionOf selects the table's OID, followed by a text that changes with its definition.
 func revisionOf(s *functions.ConnectorSettings) statement {
 	names := spellings(s)
-	return sql(`SELECT concat_ws(' ', c.oid, c.xmin, has_table_privilege(c.oid, 'DELETE'),
+	return sql(`SELECT concat_ws(' ', c.oid, c.xmin, has_table_privilege(c.oid, 'INSERT'), has_table_privilege(c.oid, 'DELETE'),
 		ARRAY(SELECT xmin FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 ORDER BY attnum),
 		ARRAY(SELECT xmin FROM pg_index WHERE indrelid = c.oid ORDER BY indexrelid),
 		ARRAY(SELECT oid FROM pg_trigger WHERE tgrelid = c.oid ORDER BY oid))
@@ -123,6 +124,7 @@ func loadTable(ctx context.Context, conn session, s *functions.ConnectorSettings
 
 // link derives the unexported fields, and checks the table against the settings.
 func (t *table) link(s *functions.ConnectorSettings) error {
+	t.skipReplaced = s.Bool("skipReplaced")
 	t.exact, t.folded = map[string]*column{}, map[string]*column{}
 	for i := range t.Columns {
 		c := &t.Columns[i]

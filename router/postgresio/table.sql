@@ -61,6 +61,7 @@ SELECT json_build_object(
 	'linked', EXISTS (SELECT FROM constraints WHERE conrelid IN (TABLE written) AND confrelid IN (TABLE written)),
 	'unlogged', c.relpersistence <> 'p',
 	'readOnly', current_setting('transaction_read_only')::bool,
+	'canInsert', has_any_column_privilege(c.oid, 'INSERT'),
 	'canDelete', has_table_privilege(c.oid, 'DELETE'),
 	'markerSchema', own.name,
 	'canCreate', has_schema_privilege(to_regnamespace(own.name), 'CREATE'),

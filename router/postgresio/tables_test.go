@@ -90,6 +90,7 @@ var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"version", "(k int PRIMARY KEY, v int, a int)", "versionColumn: v", `1 => {"v":10,"a":1}; 1 => {"v":10,"a":2}; 1 => {"v":9,"a":3}; 1 => {"a":4}`, "1|10|2", "version is missing"},
 	{"date version", "(k int PRIMARY KEY, v date)", "versionColumn: v", `1 => {"v":"2026-02-01"}; 1 => {"v":"2026-01-01"}`, "1|2026-02-01", ""},
 	{"check", "(k int PRIMARY KEY, a int CONSTRAINT positive CHECK (a > 0))", "", `1 => {"a":-1}; 1 => {"a":1}`, "1|1", "column a"},
+	{"skip replaced", "(k int PRIMARY KEY, a int CHECK (a > 0))", "skipReplaced: true", `1 => {"a":-1}; 1 => {"a":1}`, "1|1", ""},
 	{"second unique index", "(k int PRIMARY KEY, a int); CREATE UNIQUE INDEX ON t (a)", "", `2 => {"a":1}; 2 => {"a":2}; 1 => {"a":1}; 0 => {"a":2}`, "1|1; 2|2", "Key (a)"},
 	{"deferred", "(k int PRIMARY KEY, a int REFERENCES t INITIALLY DEFERRED)", "foreignKeyWait: 0s", `1 => {}; 2 => {"a":9}; 3 => {"a":1}`, "1|NULL; 3|1", "column a"},
 	{"deferred until the end", "(k int PRIMARY KEY CHECK (k > 0), a int REFERENCES t INITIALLY DEFERRED)", "", `1 => {"a":2}; 0 => {}; 2 => {}`, "1|2; 2|NULL", "column k"},
@@ -120,7 +121,7 @@ func TestTables(t *testing.T) {
 }
 
 func TestOneOutboxHasTheResultOfSingleWrites(t *testing.T) {
-	for seed, c := range [][2]string{{"", ""}, {"", "versionColumn: v"}, {"NOT NULL", ""}, {"CHECK (a > 0)", "versionColumn: v"}, {"UNIQUE", ""}} {
+	for seed, c := range [][2]string{{"", ""}, {"", "versionColumn: v"}, {"NOT NULL", ""}, {"CHECK (a > 0)", "versionColumn: v"}, {"UNIQUE", ""}, {"NOT NULL CHECK (a > 3)", "skipReplaced: true"}} {
 		ddl := "CREATE TABLE t (k int PRIMARY KEY, v int, b int, a int " + c[0] + ")"
 		together, singly, random := newSchema(t, ddl).sink(c[1]), newSchema(t, ddl).sink(c[1]), rand.New(rand.NewPCG(uint64(seed), 0))
 		var records []string

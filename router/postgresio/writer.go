@@ -55,6 +55,9 @@ type writer struct {
 
 // commit runs the first statements, writes the outbox, and commits the transaction.
 func (w *writer) commit(ctx context.Context, conn session, t *table, first ...statement) error {
+	if !t.CanInsert { // or every row would become a dead letter
+		return fmt.Errorf("%w %s: role %s lacks the INSERT privilege", errUnusable, t.Name, t.Role)
+	}
 	if err := conn.exec(ctx, slices.Concat(first, w.takeTurns(t), []statement{savepoint})...); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ type StateView struct {
 type LaneView struct {
 	ID        string `json:"id"`
 	Task      int    `json:"task"`
-	Cluster   string `json:"cluster" doc:"Address of the Kafka cluster."`
+	Cluster   string `json:"cluster" doc:"Address of the Kafka cluster or other destination."`
 	Published uint64 `json:"published"`
 	Pending   uint64 `json:"pending" doc:"Oldest epoch waiting to be published, or 0 if there is none."`
 	Bytes     int64  `json:"bytes"`

@@ -32,6 +32,9 @@ type refusalProgress struct {
 
 // refuse passes refusals to the task. Any goroutine may call it after the tasks are created.
 func (w *worker) refuse(cluster int, refusals []router.Refusal) {
+	if len(refusals) > 0 && w.gateway.ending.Load() {
+		w.log.Warn("records were refused after the final checkpoint; their destination keeps them until the job runs again", "records", len(refusals))
+	}
 	for part := range slices.Chunk(refusals, refusalsPerTurn) {
 		w.refusals.pending.Add(1)
 		w.tasks[0].commands.Put(command{refused: &refusalBatch{cluster, part}})

@@ -126,7 +126,7 @@ func ServiceTrouble(stats *wire.Stats) (reason string, stalls bool) {
 // advice is keyed by JobProblem.Code. JOB and NAMESPACE are placeholders.
 var advice = map[string]string{
 	"failed":          "Fix the cause, then deploy a new version or run: weir restart JOB",
-	"record-rejected": "Fix the topic and resume the job, or divert the record to the dead-letter topic. To see it, run: weir outbox list JOB",
+	"record-rejected": "Fix the destination and resume the job, or divert the record to the dead letters. To see it, run: weir outbox list JOB",
 	"dead-letters":    "Fix the cause and run: weir dlq redrive JOB --all. To discard them, run: weir dlq delete JOB --all",
 	"broker":          "Check that the Kafka brokers are running and that the TaskManagers can reach them. The job continues by itself.",
 	"slots":           "Start another TaskManager, pause another job, or deploy this one with a lower parallelism.",

@@ -217,7 +217,7 @@ func (r *rollout) equip() bool {
 func (r *rollout) loadError(p *wire.Prepared) error {
 	switch {
 	case p.Away != "":
-		return status.Error(status.Unavailable, "broker-away", "a broker is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when the broker is reachable")
+		return status.Error(status.Unavailable, "broker-away", "a broker or database is unreachable", p.Away+"; "+r.unchanged()+"; deploy again when it is reachable")
 	case p.Error == "":
 		return nil
 	}

@@ -172,7 +172,7 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 	case lifecycle.Suspended:
 		p.Detail = fmt.Sprintf("job %s is paused: weir resume %s", s.handle.Name, s.handle.Name)
 		if s.store.refusedRecord != nil {
-			p.Detail = fmt.Sprintf("job %s is suspended because a broker rejected one of its records; see weir outbox list %s", s.handle.Name, s.handle.Name)
+			p.Detail = fmt.Sprintf("job %s is suspended because a destination rejected one of its records; see weir outbox list %s", s.handle.Name, s.handle.Name)
 		}
 	case lifecycle.Failed:
 		p.Detail = fmt.Sprintf("job %s has failed: weir jobs %s shows why; then weir restart %s", s.handle.Name, s.handle.Name, s.handle.Name)

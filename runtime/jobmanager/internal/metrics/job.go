@@ -46,7 +46,7 @@ type CheckpointTiming struct {
 	WriteMillis    float64   `json:"writeMillis" doc:"Longest write of a TaskManager's snapshot."`
 	ManifestMillis float64   `json:"manifestMillis" doc:"Write of the manifest, which is the commit."`
 	TotalMillis    float64   `json:"totalMillis" doc:"From trigger to commit, including the alignment and the wait for barriers."`
-	PublishMillis  float64   `json:"publishMillis,omitempty" doc:"From commit to the end of the slowest Kafka transaction so far. Absent if none has ended."`
+	PublishMillis  float64   `json:"publishMillis,omitempty" doc:"From commit to the end of the slowest output transaction so far. Absent if none has ended."`
 
 	Alignment api.AlignmentView `json:"alignment"`
 }

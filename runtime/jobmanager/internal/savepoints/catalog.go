@@ -149,7 +149,7 @@ func (c *Catalog) CheckRestore(ctx context.Context, job *functions.Job, name str
 	for _, key := range keys {
 		if _, named := jobspec.Addresses(job)[key]; !named {
 			return nil, status.Error(status.Conflict, "savepoint-of-another-job", "the job cannot restore all of the savepoint", fmt.Sprintf(
-				"savepoint %s holds unacknowledged at-least-once output for a Kafka cluster that job %s does not use; nothing was changed\n"+
+				"savepoint %s holds unacknowledged at-least-once output for a destination that job %s does not use; nothing was changed\n"+
 					"add %v to the job, or use a savepoint from weir stop --savepoint, which holds no output", s.Name, job.Name, jobspec.Addresses(s.Spec())[key]))
 		}
 	}

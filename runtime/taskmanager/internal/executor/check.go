@@ -170,7 +170,7 @@ func (a *applier) checkRecord(op *effect) error {
 		}
 	}
 	if err := a.scope.Plan.Clusters[op.egress.Cluster].Egress.Check(&a.record); err != nil {
-		return fmt.Errorf("egress %q, topic %q: %w", op.Target, a.record.Topic, err)
+		return fmt.Errorf("%s: %w", op.egress.Describe(a.record.Topic), err)
 	}
 	if plain {
 		last.fits = size

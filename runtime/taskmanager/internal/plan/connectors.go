@@ -21,6 +21,7 @@ type Egress struct {
 	topics      map[string]bool // the declared topics
 	anyTopic    bool            // other topics are allowed too, except deadLetters
 	deadLetters map[string]bool
+	topicless   bool // the destination is not Kafka
 }
 
 // Cluster is a destination: a Kafka cluster, which egresses share, or the target of another egress.
@@ -46,7 +47,7 @@ func (p *Plan) linkEgresses(job *functions.Job) {
 			target.topics[topic] = true
 		}
 		target.anyTopic, target.deadLetters = e.AnyTopic, p.deadLetterTopics(target.Cluster)
-		if !e.Cluster.Kafka() {
+		if target.topicless = !e.Cluster.Kafka(); target.topicless {
 			// Without an encoder, tasks assume that Check depends only on the size of a record.
 			target.Encoder = func(*router.EgressRecord) error { return nil }
 		}
@@ -147,10 +148,20 @@ func (p *Plan) Routes(spec *functions.Ingress) []Route {
 	return routes
 }
 
+// Describe names the destination of a record in an error.
+func (e *Egress) Describe(topic []byte) string {
+	if e.topicless {
+		return fmt.Sprintf("egress %q", e.ID)
+	}
+	return fmt.Sprintf("egress %q, topic %q", e.ID, topic)
+}
+
 // CheckTopic returns an error if functions may not write to topic through e.
 func (e *Egress) CheckTopic(topic []byte) error {
 	switch {
 	case e.topics[string(topic)]:
+	case e.topicless:
+		return fmt.Errorf("egress %q has no topics; write the record without topic %q", e.ID, topic)
 	case !e.anyTopic:
 		return fmt.Errorf("egress %q: topic %q is not declared; add it to spec.topics of the egress", e.ID, topic)
 	case e.deadLetters[string(topic)]:

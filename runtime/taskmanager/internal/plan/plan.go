@@ -118,11 +118,11 @@ func (p *Plan) HandOver(next *Plan) error {
 		return errors.New("a version with fewer functions requires a restart")
 	}
 	if len(next.Clusters) != len(p.Clusters) {
-		return errors.New("a version with different Kafka clusters requires a restart")
+		return errors.New("a version with different destinations requires a restart")
 	}
 	for i := range p.Clusters {
 		if p.Clusters[i].Key != next.Clusters[i].Key {
-			return errors.New("a version with different Kafka clusters requires a restart")
+			return errors.New("a version with different destinations requires a restart")
 		}
 		next.Clusters[i] = p.Clusters[i]
 	}

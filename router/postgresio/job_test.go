@@ -1,0 +1,130 @@
+//go:build postgres
+
+package postgresio_test
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/server/adapters"
+	"github.com/weir-run/weir/router/kafkaio"
+	"github.com/weir-run/weir/runtime/jobmanager"
+	"github.com/weir-run/weir/runtime/runtimetest"
+	"github.com/weir-run/weir/runtime/taskmanager"
+)
+
+// shop is a cluster whose function writes each message as a row.
+type shop struct {
+	*schema
+	*runtimetest.Cluster
+	t *testing.T
+}
+
+func newShop(t *testing.T, ddl string, a *adapters.Set) *shop {
+	s := &shop{newSchema(t, ddl), runtimetest.New(t, nil), t}
+	a.Log, a.JobSecrets = env.Log, env.Secret
+	s.Configure = func(c *taskmanager.Config) {
+		c.Ingress, c.Egress, c.Watch, c.Reach = a.Ingress, a.Egress, a.Watch, a.Reach
+	}
+	s.ConfigureJobs = func(c *jobmanager.Config) {
+		c.Check, c.Letters, c.Reach, c.NoBroker = a.Check, a.Letters, a.Probe, a.Broker.Address == ""
+	}
+	s.Log, s.Modules["shop"] = io.Discard, runtimetest.Module{{Type: "shop/order", Run: func(c *runtimetest.Call) error {
+		c.Put("out", c.Key, c.Value)
+		return nil
+	}}}
+	s.Start()
+	s.Ready()
+	return s
+}
+
+func (s *shop) must(_ any, err error) { s.t.Helper(); must(s.t, err) }
+
+func (s *shop) spec(fields, more string) *functions.Job {
+	job := s.job(s.document("out", "t", fields) + more)
+	job.Modules[0].Digest = "shop"
+	must(s.t, job.Bind([]*functions.Description{s.Modules["shop"].Description()}))
+	return job
+}
+
+func (s *shop) awaitState(state string) (view jobmanager.JobView) {
+	s.t.Helper()
+	await(s.t, state, func() bool {
+		view, _ = s.Jobs.Job(s.t.Context(), "shop")
+		return strings.EqualFold(string(view.State), state)
+	})
+	return view
+}
+
+func TestLostCommitsFailTheJobUntilTheyAreAccepted(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+	s.Deploy(s.spec("", ""))
+	// Only the last commit is lost, and no checkpoint follows it. Then all markers are lost.
+	for _, loss := range []string{"UPDATE weir_markers SET epoch = 0", "DROP TABLE weir_markers"} {
+		epoch := s.Call("shop/order", "k", `{"n":1}`).Epoch
+		await(t, "a manifest without the outbox", func() bool { return s.awaitState("running").Checkpoint > epoch })
+		s.Crash()
+		s.query("TRUNCATE t;" + loss)
+		s.Start()
+		cause := s.awaitState("failed").Error
+		if !strings.Contains(cause, "the database has lost commits") {
+			t.Fatal(cause)
+		}
+		s.Deploy(s.spec(regexp.MustCompile(`acceptLoss: [\w-]+`).FindString(cause), ""))
+		s.awaitState("running")
+	}
+	s.Call("shop/order", "k", `{"n":2}`)
+	s.awaitTrue("SELECT sum(n) = 2 FROM t")
+}
+
+func TestRecreatedJobHasItsOwnMarkers(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+	s.Deploy(s.spec("", ""))
+	s.must(s.Jobs.CreateSavepoint(t.Context(), "shop", "old"))
+	for _, savepoint := range []string{"old", "", ""} {
+		s.Call("shop/order", "k", `{"n":1}`)
+		s.must(s.Jobs.Stop(t.Context(), "shop"))
+		must(t, s.Jobs.Delete(t.Context(), "shop"))
+		s.must(s.Jobs.Deploy(t.Context(), s.spec("", ""), jobmanager.DeployOptions{Savepoint: savepoint}))
+	}
+	s.want("TABLE t", "1", "1", "1")
+}
+
+func TestBoundedJobCountsAndRedrivesItsLastRefusals(t *testing.T) {
+	t.Parallel()
+	for _, fields := range []string{"", "delivery: at-least-once", "kafka"} {
+		t.Run(fields, func(t *testing.T) {
+			t.Parallel()
+			a, path := &adapters.Set{}, filepath.Join(t.TempDir(), "in.jsonl")
+			if a.Config.AnyInputFile = true; fields == "kafka" {
+				broker, err := kafkaio.StartEmbedded(t.Context(), kafkaio.EmbeddedConfig{Dir: t.TempDir(), Address: "127.0.0.1:0"})
+				must(t, err)
+				t.Cleanup(broker.Close)
+				fields, a.Broker.Address, a.Embedded = "", broker.Address(), true
+			}
+			must(t, os.WriteFile(path, []byte("{\"k\":\"a\"}\n{\"k\":\"b\",\"n\":1}\n"), 0o600))
+			s := newShop(t, "CREATE TABLE t (k text)", a)
+			s.must(s.Jobs.Deploy(t.Context(), s.spec(fields, "---\nkind: weir.v1/file\nspec: {id: in, key: value.k, targets: [shop/order], path: '"+path+"'}"), jobmanager.DeployOptions{}))
+			if view := s.awaitState("finished"); view.DeadLetters != 1 {
+				t.Fatalf("finished with %d dead letters", view.DeadLetters)
+			}
+			s.query("ALTER TABLE t ADD n int")
+			for _, want := range []int{1, 0} {
+				if done, err := s.Jobs.Redrive(t.Context(), "shop", nil); err != nil || done.Rewritten != want {
+					t.Fatalf("got %+v, %v, want %d rewritten", done, err, want)
+				}
+			}
+			if view := s.awaitState("finished"); view.DeadLetters != 0 {
+				t.Errorf("%d dead letters remain", view.DeadLetters)
+			}
+			s.want("TABLE t ORDER BY k; TABLE weir_refusals", "a|NULL", "b|1")
+		})
+	}
+}
