@@ -53,7 +53,7 @@ var ErrFull = errors.New("state is full")
 type Backend interface {
 	// Load applies one block to a key group: the base first, then deltas in the order of their epochs. It may be called
 	// for several groups at once from several goroutines, before any Read or Write, and behind the last Seal with blocks of
-	// Sealed.Undo. It keeps nothing of the block.
+	// Sealed.Undo. A standby also calls it after Read and after Write without entries. It keeps nothing of the block.
 	Load(group functions.KeyGroup, block []byte) error
 	// Adopt takes a key group as it is over from another backend, in place of loading it, and copies nothing. It is called
 	// before any Load, Read or Write, and behind the other's last Seal, or its last Load if it was never written; that from then on is only adopted from and

@@ -44,7 +44,7 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 	for i := range jobs {
 		if j := &jobs[i]; j.Stalled != "" {
 			t.row(j.Name + " is stalled: " + printable(j.Stalled))
-		} else if j.Problem != nil && (j.Problem.Code == "service" || j.Problem.Code == "storage") {
+		} else if j.Problem != nil && (j.Problem.Code == "service" || j.Problem.Code == "storage" || j.Problem.Code == "standby") {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
 	}
@@ -108,7 +108,7 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Stalled != "" && d.Stalled != d.Waiting {
 		t.row("stalled", d.Stalled)
 	}
-	if p := d.Problem; p != nil && (p.Code == "service" || p.Code == "storage") {
+	if p := d.Problem; p != nil && (p.Code == "service" || p.Code == "storage" || p.Code == "standby") {
 		if d.Stalled == "" {
 			t.row("problem", p.Reason)
 		}
@@ -131,6 +131,7 @@ func jobRows(t *table, d *jobDescription) {
 	}
 	t.row("tasks", fmt.Sprintf("%d of %d", d.Tasks, d.Parallelism))
 	taskRows(t, d.TaskStates)
+	standbyRows(t, d.Standby)
 	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
 	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), lagOf(&d.JobView), count(d.DeadLetters)))

@@ -203,7 +203,7 @@ func (e *Engine) inChild(ctx context.Context, module []byte, adopt func(dir stri
 	cmd.Stdin = bytes.NewReader(module)
 	stdout, stderr := limitedBuffer{}, limitedBuffer{}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err = e.runChild(cmd, len(options) == 0)
+	err = e.runChild(cmd, e.cfg.Drafts && len(options) == 0 || isAhead(ctx))
 	v := verdict{}
 	heard := json.Unmarshal(stdout.b, &v) == nil && (v.Done == (err == nil)) && (v.Done || v.Refusal != nil || v.Err != "")
 	switch {
@@ -245,12 +245,12 @@ func (e *Engine) child(ctx context.Context, dir string, options []string) *exec.
 // is behind what a person waits for, and still in time when the machine is busy for long.
 const patientNice = 5
 
-// runChild runs a child to its end. With drafts nobody waits for a compiler, and what a person waits for goes first.
-func (e *Engine) runChild(cmd *exec.Cmd, compiles bool) error {
+// runChild runs a child to its end. Nobody waits for a background child, so it gets a lower priority.
+func (e *Engine) runChild(cmd *exec.Cmd, background bool) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	if e.cfg.Drafts && compiles {
+	if background {
 		// Of all threads; it fails when the child has ended, and is a matter of speed only.
 		_ = unix.Setpriority(unix.PRIO_PGRP, cmd.Process.Pid, patientNice)
 	}

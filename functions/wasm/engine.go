@@ -55,6 +55,7 @@ type Engine struct {
 	cache  wazero.CompilationCache
 	turn   chan struct{} // holds one token: who takes it may prepare
 	draft  chan struct{} // the same for drafts, which do not wait for a compiler
+	demand demand        // for turn, apart from PrepareAhead
 	// loading has a lock for each module, by its hash, which others may share. wazero 1.12.0 lets a second load of a module find its
 	// code before the first one has made the entries to it (getCompiledModule), and a call without an entry ends the process.
 	loading [64]sync.Mutex
@@ -153,6 +154,10 @@ func (e *Engine) prepare(ctx context.Context, digest string, module func() ([]by
 	p, err := e.readPrepared(digest)
 	if err == nil {
 		return p, nil
+	}
+	if !isAhead(ctx) {
+		e.demand.add(1)
+		defer e.demand.add(-1)
 	}
 	select {
 	case <-e.turn:

@@ -58,6 +58,8 @@ const (
 	WarmUpSkipsAnEpoch
 	AtMostOnceBeforeCommit
 	AlignmentOutlastsBarrier
+	StandbyMissesADelta
+	StaleStandbyPromoted
 	WatermarkIgnoresChannels
 	WatermarkIgnoresTimers
 	// Bugs that need the parcel workload.
@@ -106,6 +108,7 @@ var Names = []string{
 	"a read shows what is not committed", "a manifest that is torn is taken for written",
 	"output changes its lane while one owes some", "state that was read ahead skips an epoch",
 	"at-most-once output is sent before the commit", "input stays paused after an aligned checkpoint",
+	"a standby misses a delta", "a standby is promoted before it has caught up",
 	"the watermark ignores messages in flight", "the watermark ignores upstream timers",
 	"a service is called before the commit",
 	"a finished call stays in the state",

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 
+	"github.com/weir-run/weir/internal/cgroup"
 	"github.com/weir-run/weir/internal/modulecache"
 	"github.com/weir-run/weir/internal/server/config"
 	"github.com/weir-run/weir/internal/usererr"
@@ -97,6 +99,7 @@ func assembleTaskManager(ctx context.Context, w Resources) (*Node, error) {
 	tasks := taskmanager.New(m.host.Join(w.Config.Member.Name), taskmanager.Config{
 		Slots: w.Config.Slots, Storage: m.storage, Log: w.Log,
 		State: a.State, Ingress: a.Ingress, Egress: a.Egress, Encoder: a.Encoder, Endpoint: a.Endpoint, CallService: a.Services().Call, Reach: a.Reach, Watch: a.Watch, Modules: m.cache.Load,
+		Precompile: m.cache.Precompile, LowMemory: func() bool { return cgroup.LowMemory(os.DirFS("/")) },
 		Host: m.host, Address: m.address, Labels: w.Config.Member.Labels, Offers: w.Config.Member.Offered(1),
 		Resources: w.Config.Member.ResourceEndpoint(), Hung: func() { w.Exit(usererr.ExitFailed) },
 		Meter: w.Telemetry.Meter, Tracing: w.Telemetry.Tracing, Rested: freeMemory,

@@ -96,6 +96,8 @@ type (
 	JobView        = api.JobView
 	ProgressView   = api.ProgressView
 	ScheduleView   = api.ScheduleView
+	StandbyView    = api.StandbyView
+	StandbyHost    = api.StandbyHost
 	RestoredView   = api.RestoredView
 	TaskView       = api.TaskView
 	EventTimeView  = api.EventTimeView

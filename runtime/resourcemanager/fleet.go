@@ -45,6 +45,7 @@ type fleet struct {
 	trouble  string               // why none could be started, until one comes
 	latest   functions.Resources  // of the one that came last
 	doubt    time.Duration        // for which the next ones are expected to have as little
+	older    bool                 // it could not hold standbys
 	came     time.Time            // when it did
 
 	inventory inventory // the latest; empty unless the driver is a Lister
@@ -193,9 +194,10 @@ func (f *fleet) owns(name string) bool {
 
 // demand is what is missing.
 type demand struct {
-	jobs  int  // TaskManagers for jobs that wait
-	spare int  // for slots that are to be free beside them
-	waits bool // a job waits for those that are on their way, or are missing
+	jobs    int  // TaskManagers for jobs that wait
+	standby int  // for standbys without a slot
+	spare   int  // for slots that are to be free beside them
+	waits   bool // a job waits for those that are on their way, or are missing
 }
 
 // demand tries how jobs that wait would fit into what is there, on its way, and still to be started. What would not fit into all that
@@ -228,6 +230,7 @@ func (f *fleet) demand(now time.Time, s *slots) (d demand) {
 		trial.take(trial.choose(r.Tasks, &r.Placement, r.Before), &r.Placement)
 		d.waits = true
 	}
+	d.standby = f.forStandbys(s, trial, vacant-d.jobs)
 	d.spare = filled(f.Spare-trial.room(), f.Slots)
 	return d
 }
@@ -241,12 +244,14 @@ func (f *fleet) welcome(now time.Time, m *taskManager) {
 	case !now.Before(f.came.Add(f.doubt)):
 		f.doubt = max(2*f.doubt, maxRetryPause)
 	}
+	f.older = !m.spare.Follows
 	f.Labels, f.latest, f.came = m.labels, m.resources, now
 }
 
 // recruit is a TaskManager as it is expected when it comes.
 func (f *fleet) recruit() *taskManager {
 	next := &taskManager{slots: f.Slots, labels: f.Labels, resources: f.Resources, tasks: map[string]int{}}
+	next.spare.Follows = !f.older
 	if f.stepped.Before(f.came.Add(f.doubt)) {
 		next.resources = f.latest
 	}
@@ -271,8 +276,10 @@ func (f *fleet) hire(now time.Time, missing demand) []order {
 	if now.Before(f.resume) {
 		return nil
 	}
-	n, why := missing.jobs+missing.spare, "jobs are waiting for slots"
-	if missing.jobs == 0 {
+	n, why := missing.jobs+missing.standby+missing.spare, "jobs are waiting for slots"
+	if missing.jobs == 0 && missing.standby > 0 {
+		why = "standbys are waiting for slots"
+	} else if missing.jobs == 0 {
 		why = fmt.Sprintf("keeping %d slots free", f.Spare)
 	}
 	if always := f.Min - f.count(coming) - f.count(there); always > n {
@@ -332,6 +339,10 @@ func (f *fleet) dismiss(now time.Time, s *slots) []order {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(f.hired))) {
 		h := f.hired[name]
 		if more > 0 && h.stage == there && !h.calling && now.Sub(h.busy) >= f.Idle && free-s.managers[name].free() >= f.Spare {
+			if s.neededForStandbys(name) {
+				h.busy = now
+				continue
+			}
 			free -= s.managers[name].free()
 			s.close(name, true)
 			orders = append(orders, f.tell(now, name, fmt.Sprintf("%s was idle for %s", name, f.Idle)))

@@ -2,6 +2,7 @@ package resourcemanager
 
 import (
 	"errors"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/runtime/internal/wire"
@@ -44,8 +45,9 @@ func (m *Manager) Ready() error {
 
 // follow forgets what jobs have, and who waits: the JobManager tells of all that it knows.
 func (s *slots) follow(jobs string) {
-	s.jobs, s.waiting = jobs, nil
+	s.jobs, s.waiting, s.began = jobs, nil, time.Time{}
 	clear(s.grants)
+	clear(s.spares)
 	for _, m := range s.managers {
 		clear(m.tasks)
 		m.reserved = functions.Resources{}

@@ -25,7 +25,7 @@ func (t table) choose(tasks int, p *functions.Placement, before []string) []stri
 	}
 	candidates := make([]*candidate, 0, len(open))
 	for name, m := range open {
-		candidates = append(candidates, &candidate{name: name, value: m.labels[p.SpreadOver], free: m.freeFor(p), empty: m.used() == 0})
+		candidates = append(candidates, &candidate{name: name, value: m.labels[p.SpreadOver], free: m.freeFor(p), empty: m.used() == 0, standbys: m.standbys})
 	}
 	state := homesOf(before, tasks)
 	if p.Strategy == functions.PackTasks {
@@ -65,6 +65,8 @@ type candidate struct {
 	free  int
 	own   int // tasks that the job gets there
 	empty bool
+	// standbys use some of the free slots. A task displaces one only if it gains by that.
+	standbys int
 }
 
 // spread gives the next task to the value of the label that has fewest of the job's, there to the TaskManager that has fewest, of those
@@ -74,7 +76,7 @@ func spread(candidates []*candidate, tasks int, state *homes) {
 	for range tasks {
 		best := slices.MinFunc(candidates, func(a, b *candidate) int {
 			return cmp.Or(cmp.Compare(over[a.value], over[b.value]), cmp.Compare(a.own, b.own), cmp.Compare(state.most(b.name), state.most(a.name)),
-				cmp.Compare(b.free, a.free), strings.Compare(a.name, b.name))
+				cmp.Compare(b.free-b.standbys, a.free-a.standbys), strings.Compare(a.name, b.name))
 		})
 		over[best.value]++
 		best.own++

@@ -59,7 +59,7 @@ func (s *slots) keepAnew(attempt wire.Attempt, among func(*grant) table) []strin
 		return nil
 	}
 	s.managers.keep(-1, &held.kept)
-	places := among(&held).choose(len(held.places), &held.placement, held.places)
+	places := among(&held).failOver(attempt.Job, len(held.places), &held.placement, held.places)
 	if held.kept = (keeping{}); places != nil {
 		held.kept = held.toKeep(places, &held.placement)
 	}
@@ -82,7 +82,7 @@ func (s *slots) more(held *grant, m *wire.Reserve) wire.Request {
 func (s *slots) foresee(m *wire.Survey) (places []string, short string) {
 	held := s.grants[m.Job]
 	more := s.more(&held, &wire.Reserve{Tasks: m.Tasks, Placement: m.Placement})
-	if places = s.without(&held).preferring(held.clusters, m.Tasks, &more.Placement).choose(m.Tasks, &more.Placement, held.places); places == nil {
+	if places = s.without(&held).preferring(held.clusters, m.Tasks, &more.Placement).failOver(m.Job, m.Tasks, &more.Placement, held.places); places == nil {
 		short = s.missing(&more, m.Tasks)
 	}
 	return places, short
@@ -107,7 +107,7 @@ func (s *slots) lasting(held *grant, next *functions.Placement) int {
 func (s *slots) keep(now time.Time, r *request) *wire.Reserved {
 	answer := &wire.Reserved{Attempt: r.Attempt, ID: r.ahead.ID}
 	held := s.grants[r.Job]
-	if places := s.without(&held).preferring(held.clusters, r.ahead.Tasks, &r.Placement).choose(r.ahead.Tasks, &r.Placement, held.places); places != nil {
+	if places := s.without(&held).preferring(held.clusters, r.ahead.Tasks, &r.Placement).failOver(r.Job, r.ahead.Tasks, &r.Placement, held.places); places != nil {
 		held.kept = held.toKeep(places, &r.Placement)
 		s.managers.keep(1, &held.kept)
 		s.grants[r.Job] = held

@@ -44,6 +44,10 @@ type slots struct {
 	changed   time.Time // when a TaskManager came or went last, or jobs were told to leave some
 	stepped   time.Time // when the last event was applied
 	explained time.Time // when it was last looked at why requests wait
+
+	spares          map[string]wire.Spares // by job uid, as last sent
+	missingStandbys int
+	began           time.Time // of the first event under this leader
 }
 
 type taskManager struct {
@@ -65,6 +69,9 @@ type taskManager struct {
 	hired     bool // of the fleet: it is stopped when it is empty
 	closed    bool // it is told to end, and gets no task
 	way       *way // it is kept for a job; nil: for none
+
+	spare    wire.SpareOffer
+	standbys int // free slots that standbys use
 }
 
 // strangeFor is for how long a job that runs is not spread over two TaskManagers that could not reach one another: they forget it after minutes, without having
@@ -131,7 +138,8 @@ type grant struct {
 	attempt   uint64
 	places    []string // per task
 	placement functions.Placement
-	clusters  []string  // of Kafka, that its tasks need
+	clusters  []string // of Kafka, that its tasks need
+	needs     wire.SpareNeeds
 	kept      keeping   // for the next attempt beside these
 	spread    time.Time // when it was looked at last
 }
@@ -151,7 +159,7 @@ type action struct {
 }
 
 func newSlots(fixed bool, jobs string) *slots {
-	return &slots{fixed: fixed, jobs: jobs, outlook: byHand, settle: settleAfter, managers: table{}, closed: map[string]bool{}, grants: map[string]grant{}}
+	return &slots{fixed: fixed, jobs: jobs, outlook: byHand, settle: settleAfter, managers: table{}, closed: map[string]bool{}, grants: map[string]grant{}, spares: map[string]wire.Spares{}}
 }
 
 // step applies one event: a message from a role, or nil for the passing of time.
@@ -162,7 +170,7 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	case *wire.Offer:
 		known := s.manager(from, now)
 		known.slots, known.running, known.groups, known.address, known.labels, known.apart, known.seen = m.Slots, m.Running, m.Groups, m.Address, m.Labels, m.Apart, now
-		known.resources, known.unreached, known.shaky = m.Resources, m.Unreached, m.Shaky
+		known.resources, known.unreached, known.shaky, known.spare = m.Resources, m.Unreached, m.Shaky, m.Spare
 		known.away = m.Leader != "" && m.Leader != s.jobs
 		known.strange(m.Apart, now)
 		if s.fixed { // every job has its tasks here, whatever its slot group
@@ -210,6 +218,9 @@ func (s *slots) step(now time.Time, from string, message wire.Message) []action 
 	})
 	actions = append(actions, s.expire(now)...)
 	actions = append(actions, s.place(now)...)
+	if _, heartbeat := message.(*wire.Offer); (!heartbeat || len(actions) > 0) && !s.registering(now) {
+		actions = append(actions, s.assignSpares(message == nil)...)
+	}
 	return append(actions, s.rebalance(now)...)
 }
 
@@ -221,7 +232,9 @@ func (s *slots) wake(now time.Time) {
 			m.seen = m.seen.Add(pause)
 		}
 	}
-	s.stepped = now
+	if s.stepped = now; s.began.IsZero() {
+		s.began = now
+	}
 }
 
 // rebalance finds jobs that would be spread better, when the TaskManagers have settled and nobody waits for slots, since a move takes a
@@ -293,7 +306,7 @@ func (s *slots) close(name string, closed bool) {
 // silent.
 func (s *slots) hold(now time.Time, m *wire.Hold) {
 	s.release(m.Job, m.Attempt.Attempt)
-	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: m.Clusters}
+	held := grant{attempt: m.Attempt.Attempt, placement: m.Placement, clusters: m.Clusters, needs: m.Spares}
 	for _, place := range m.Places {
 		if s.managers[place.Endpoint] == nil {
 			s.manager(place.Endpoint, now).away = s.apart // until it comes itself
@@ -356,7 +369,7 @@ func (s *slots) survey() []wire.TaskManager {
 	for _, name := range slices.Sorted(maps.Keys(s.managers)) {
 		m := s.managers[name]
 		all = append(all, wire.TaskManager{
-			Name: name, Address: m.address, Labels: m.labels, Slots: m.slots, Used: m.used(), Resources: m.resources, Reserved: m.reserved, Jobs: jobs[name],
+			Name: name, Address: m.address, Labels: m.labels, Slots: m.slots, Used: m.used(), Resources: m.resources, Reserved: m.reserved, Jobs: jobs[name], Standbys: m.standbys,
 			SlotGroup: strings.Join(slices.Sorted(maps.Keys(m.tasks)), ","), // several only while a takeover finds jobs
 		})
 	}
@@ -408,9 +421,12 @@ func (s *slots) place(now time.Time) []action {
 			}
 			return answer != nil
 		}
-		if places := s.kept(&r).preferring(r.Clusters, r.Tasks, &r.Placement).choose(r.Tasks, &r.Placement, r.Before); places != nil {
+		if s.awaitsState(now, &r) {
+			return false
+		}
+		if places := s.kept(&r).preferring(r.Clusters, r.Tasks, &r.Placement).failOver(r.Job, r.Tasks, &r.Placement, r.Before); places != nil {
 			s.managers.take(places, &r.Placement)
-			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, spread: now}
+			s.grants[r.Job] = grant{attempt: r.Attempt.Attempt, places: places, placement: r.Placement, clusters: r.Clusters, needs: r.Spares, spread: now}
 			actions = append(actions, action{to: s.jobs, message: &wire.Grant{Attempt: r.Attempt, Places: s.located(places)}})
 			return true
 		}

@@ -26,6 +26,10 @@ type Config struct {
 	Ingress func(*IngressRequest) (router.Ingress, error)
 	Egress  func(*EgressRequest) (router.Egress, error)
 	Modules func(context.Context, *functions.Module) (Module, error)
+	// Precompile, if set, compiles a module that may be needed later. It must not delay Modules.
+	Precompile func(context.Context, *functions.Module) error
+	// LowMemory, if set, reports whether standbys must give up their memory.
+	LowMemory func() bool
 	// CallService sends functions' calls to HTTP services. If it is nil, they fail.
 	CallService router.CallService
 	// Encoder loads the schemas of an egress. It is required for egresses that have a format.
@@ -90,6 +94,7 @@ type StateRequest struct {
 	From, To functions.KeyGroup   // half-open range
 	States   []functions.StateKey // by ID; later versions may add more
 	Undo     bool                 // changes may have to be rolled back; see statestore.Sealed
+	Standby  bool                 // the job has standbys, so Undo is worth a higher cost
 	Reserved int64                // bytes of memory reserved for the task, or 0
 	// Go starts background work for the backend. Its context ends with the attempt, and an error
 	// ends the attempt. Go is nil if Attempt is 0.
@@ -102,7 +107,7 @@ func (c *Config) stateRequest(uid string, v *wire.Version, task int, log *slog.L
 	from, to := functions.Range(task, v.Job.KeyGroups, v.Job.Parallelism)
 	return &StateRequest{
 		Backend: backendOf(v), Job: uid, From: functions.KeyGroup(from), To: functions.KeyGroup(to),
-		States: v.Dictionary.States, Undo: c.Host != nil, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,
+		States: v.Dictionary.States, Undo: c.Host != nil, Standby: v.Job.Standby > 0, Reserved: min(v.Job.Placement.PerTask.Memory, c.Offers.Memory), Log: log,
 	}
 }
 

@@ -48,6 +48,7 @@ func (m *Manager) deploy(ctx context.Context, d *wire.Deploy) {
 		needs: wire.Clusters(&d.Version.Job), invocations: map[int]uint64{},
 	}
 	dep.worker.retained, dep.worker.standby = m.kept[d.Attempt.Job], m.takeStandby(d)
+	dep.worker.promoted = m.spare.promote(ctx, d)
 	delete(m.kept, d.Attempt.Job)
 	m.deployments[d.Attempt] = dep
 	ctx = pprof.WithLabels(ctx, pprof.Labels("job", d.Version.Job.Name))

@@ -36,7 +36,7 @@ func (m *Manager) free(k *restore.Retained) {
 // expireKept frees what nobody has asked for in time.
 func (m *Manager) expireKept(now time.Time) {
 	for job, k := range m.kept {
-		if k.Expired(now) {
+		if k.Expired(now) && (!k.Standby || now.After(m.spare.graceUntil)) {
 			m.dropKept(job)
 			m.resting.owed = true // return the memory of a sleeping job to the OS
 		}

@@ -75,6 +75,7 @@ func (m *Manager) follow(number uint64) {
 			m.dropStandby(job)
 		}
 	}
+	m.spare.leaderChanged()
 	m.leaderless, m.freed = time.Time{}, 0
 	m.offer()
 	for attempt, dep := range m.deployments {
@@ -100,6 +101,7 @@ func (m *Manager) gone(endpoint, cause string) {
 	if l == nil || endpoint != l.jobManager {
 		return
 	}
+	m.spare.leaderChanged()
 	m.leaderless, m.lossOf = time.Now(), cause
 	m.offer()
 	if l.number == 0 {

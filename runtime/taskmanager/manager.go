@@ -38,6 +38,7 @@ type Manager struct {
 	kept        map[string]*restore.Retained // by job: state of tasks that have ended, for the next attempt
 	standbys    map[string]*restore.Standby  // by job
 	watches     storageWatches
+	spare       *spare
 	resting     resting
 	tenants     map[string]*quota.Tenant // by namespace: all that had a task here
 	lookouts    map[string]*lookout      // by the keys of their clusters
@@ -69,6 +70,7 @@ func New(endpoint *wire.Endpoint, config Config) *Manager {
 		tenants: map[string]*quota.Tenant{}, lookouts: map[string]*lookout{}, sightings: wire.NewInbox[sighting](nil),
 		leave: make(chan struct{}, 1), left: make(chan struct{}), watches: storageWatches{},
 	}
+	m.spare = newSpare(m)
 	if config.Host == nil {
 		m.leader.Store(m.newLeader(0))
 	} else {
@@ -106,6 +108,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.endGrace(now)
 			m.expireKept(now)
 			m.expireStandbys(now)
+			m.spare.expire(now)
 			m.endHung()
 			m.watches.report(m.toJobManager)
 			for _, dep := range m.deployments {
@@ -114,6 +117,8 @@ func (m *Manager) Run(ctx context.Context) error {
 			m.keepLookouts(ctx, now)
 		case <-m.sightings.Ready():
 			m.sighted()
+		case <-m.spare.events.Ready():
+			m.spare.handleEvents()
 		case <-m.ended.Ready():
 			m.reap()
 		case <-m.leave:
@@ -150,6 +155,7 @@ func (m *Manager) offer() {
 		}
 	}
 	offer := wire.Offer{Leader: l.jobManager, Slots: max(slots, 0), Running: running, Address: m.config.Address, Labels: m.config.Labels, Resources: m.config.Offers, Groups: groups}
+	offer.Spare = m.spare.offer()
 	offer.Unreached, offer.Shaky = m.unreached(0), m.unreached(healedAfter)
 	if m.config.Host != nil {
 		offer.Apart = m.config.Host.Apart()
@@ -212,6 +218,11 @@ func (m *Manager) order(ctx context.Context, message wire.Message) bool {
 		delete(m.watches, c.Job)
 		m.dropKept(c.Job)
 		m.dropStandby(c.Job)
+		m.spare.drop(c.Job)
+	case *wire.Follow:
+		m.spare.follow(ctx, c)
+	case *wire.Precompile:
+		m.spare.precompile(ctx, c)
 	case *wire.Warm:
 		m.standBy(m.watches.attach(ctx, c.Attempt), c)
 	case *wire.Start:

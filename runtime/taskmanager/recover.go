@@ -27,18 +27,18 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 		w.lanes.Inherit(lanes, s.plan, manifest)
 		s.group.Go(func() error { lanes.Close(w.log); return nil })
 	}
-	files, err := snapshot.Open(ctx, &w.storage, manifest)
-	if err != nil {
-		return nil, err
-	}
-	defer files.Close()
+	attempt := ctx // a failure of the lanes must not appear as a canceled read
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	result := &wire.Deployed{Attempt: w.attempt}
 	recovery, ctx := errgroup.WithContext(ctx)
 	recovery.Go(func() error { return s.restoreState(ctx, manifest) })
 	recovery.Go(func() (err error) { result.Outboxes, err = s.recoverLanes(ctx); return err })
-	result.Messages, err = s.restoreMessages(files)
+	files, err := snapshot.Open(attempt, &w.storage, manifest)
+	if err == nil {
+		defer files.Close()
+		result.Messages, err = s.restoreMessages(files)
+	}
 	if err == nil && !manifest.Sent {
 		err = s.restoreUnsent(files)
 	}
@@ -55,7 +55,7 @@ func (s *startup) recover(ctx context.Context) (*wire.Deployed, error) {
 func (s *startup) restoreState(ctx context.Context, m *checkpoint.Manifest) error {
 	request := restore.Request{
 		UID: s.worker.attempt.Job, Job: s.plan.Job, Manifest: m, Storage: &s.worker.storage,
-		Retained: s.worker.retained, Standby: s.worker.standby, Log: s.worker.log,
+		Retained: s.worker.retained, Standby: s.worker.standby, Promotion: s.worker.promoted, Log: s.worker.log,
 	}
 	s.worker.retained = nil
 	for _, t := range s.worker.tasks {

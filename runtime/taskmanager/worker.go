@@ -62,6 +62,7 @@ type worker struct {
 
 	// The Manager uses these before and after run.
 	standby  *restore.Standby  // optional
+	promoted restore.Promotion // optional
 	retained *restore.Retained // from the previous attempt, then for the next
 	sent     bool              // no snapshot holds unacknowledged at-least-once output
 }

@@ -40,6 +40,7 @@ type Backend struct {
 	mover     mover
 	reclaimer reclaimer
 	keeper    keeper
+	undo      *undo    // nil unless KeepUndo was called
 	found     []packed // of the last lookup
 	err       error    // of entries on their way: some may be in neither place, so that nothing is served any more
 }
@@ -160,6 +161,9 @@ func (b *Backend) write(e *statestore.Entry, p packed) error {
 	if err != nil {
 		return err
 	}
+	if b.undo != nil {
+		b.undo.remember(t, e, p)
+	}
 	if p, err = t.put(e, p); p == nil || err != nil {
 		return err
 	}
@@ -209,6 +213,7 @@ func (b *Backend) oldest() *table {
 func (b *Backend) Seal() statestore.Sealed {
 	s := sealed(b.dirty)
 	b.dirty = b.dirty[:0]
+	b.sealUndo(&s)
 	b.keep(&s)
 	return s
 }

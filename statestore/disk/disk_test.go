@@ -28,7 +28,11 @@ func TestDiskMeetsTheContract(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			space := open(t, t.TempDir(), bytes)
-			statestoretest.Run(t, func(*testing.T) statestore.Backend { return space.New(0, statestoretest.Groups) })
+			statestoretest.Run(t, func(*testing.T) statestore.Backend {
+				b := space.New(0, statestoretest.Groups)
+				b.KeepUndo()
+				return b
+			})
 			if n := space.Used(); n != 0 {
 				t.Errorf("%d bytes are in use when everything is closed", n)
 			}

@@ -53,7 +53,11 @@ func (a *Set) State(ctx context.Context, r *taskmanager.StateRequest) (statestor
 	case functions.MemoryState:
 		return memory.New(memory.Config{From: r.From, To: r.To, Undo: r.Undo}), nil
 	case functions.DiskState:
-		return a.Space.NewInSlot(r.From, r.To, r.Job, r.Reserved), nil
+		backend := a.Space.NewInSlot(r.From, r.To, r.Job, r.Reserved)
+		if r.Undo && r.Standby {
+			backend.KeepUndo()
+		}
+		return backend, nil
 	case functions.RedisState:
 		if a.Redis == nil {
 			return nil, errNoRedis

@@ -145,7 +145,7 @@ func (o *owner) Adopt(group functions.KeyGroup, from statestore.Backend) bool {
 
 // Write implements statestore.Backend. Ahead of the first, the state is what was restored; of a task that never writes the next epoch tells.
 func (o *owner) Write(entries []statestore.Entry) error {
-	if !o.written {
+	if !o.written && o.plan != nil { // a standby has no plan
 		o.written = true
 		if want, known := o.custody.held(o.plan.Manifest); known && !o.same(o.digest(), want) {
 			o.custody.world.violate("restore", "attempt %d begins with other state in key groups %d to %d than manifest %d has",

@@ -72,6 +72,8 @@ type plan struct {
 	trunks      bool          // TaskManagers have wire.FeatureTrunks
 	older       string        // a TaskManager without any named feature, or ""
 
+	standbys int // of each task, in StandbyGeneration
+
 	// Of EventTimeGeneration.
 	samples  int // rounds of event-time input
 	maxDrift time.Duration
@@ -118,6 +120,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == ModesGeneration {
 		p.drawModes(rand.New(rand.NewPCG(seed, 0x3d88)))
+	}
+	if options.Generation == StandbyGeneration {
+		p.drawStandbys(rand.New(rand.NewPCG(seed, 0x5b86)))
 	}
 	if options.Generation == ParcelGeneration {
 		p.drawParcels(rand.New(rand.NewPCG(seed, 0x3c5b)))

@@ -73,6 +73,9 @@ func hunt(t *testing.T, bug planted.Bug, seed uint64) (check, violation string) 
 		if bug == planted.AtMostOnceBeforeCommit || bug == planted.AlignmentOutlastsBarrier {
 			options.Generation = sim.ModesGeneration
 		}
+		if bug == planted.StandbyMissesADelta || bug == planted.StaleStandbyPromoted {
+			options.Generation = sim.StandbyGeneration
+		}
 		if bug >= planted.CallBeforeCommit {
 			options.Generation = sim.ParcelGeneration
 		}

@@ -244,6 +244,10 @@ func (p *process) carry(from, to string, message wire.Message, deliver func()) {
 		if !m.Only.IsZero() && p.world.lacks(to, wire.FeatureRangeCompaction) {
 			p.world.violate("attempt", "%s cannot restrict %s to key groups", to, m.Name)
 		}
+	case *wire.Follow:
+		if to == p.world.plan.older {
+			p.world.violate("attempt", "%s runs an older release, and is told to hold a standby", to)
+		}
 	case *wire.Complete:
 		p.world.manifests.completes(m)
 	case *wire.Query:
@@ -278,6 +282,8 @@ func rankOf(message wire.Message) (rank int) {
 			}
 		}
 		return rank - 1
+	case *wire.Followed:
+		return 1
 	case *wire.Query:
 		if m.Key != nil {
 			return 1 + int(uint16(functions.Hash(m.Key)))

@@ -54,6 +54,8 @@ func generationOf(seed uint64) int {
 		return *generationFlag
 	case seed%11 == 0:
 		return sim.EventTimeGeneration
+	case seed%11 == 7:
+		return sim.StandbyGeneration
 	case seed%11 <= 2:
 		return sim.ParcelGeneration
 	case seed%11 == 10:

@@ -232,6 +232,7 @@ func (w *world) job(parallelism, version int) *functions.Job {
 		Name: jobName, Namespace: "default", Parallelism: parallelism, KeyGroups: w.plan.keyGroups, Delivery: functions.ExactlyOnce,
 		Checkpoints: functions.Checkpoints{Retain: retained, Interval: w.plan.interval, AlignedTimeout: w.plan.modes.alignedTimeout},
 		Restart:     functions.Restart{Strategy: "fixed-delay", Delay: time.Millisecond},
+		Standby:     w.plan.standbys,
 		Modules: []functions.Module{{
 			File: digest, Digest: digest, Description: w.module().Description(), DeadLetter: Dead, Retry: retry,
 		}},

@@ -76,6 +76,9 @@ func (n *Network) send(from, to string, message Message, _ bool) bool {
 	if target == nil {
 		return false
 	}
+	if n.Lacks != nil && n.Lacks(from, featureStandby) {
+		message = withoutSpares(message)
+	}
 	delivery := Delivery{From: from, Body: Encode(message)}
 	if n.Carry != nil {
 		n.Carry(from, to, message, func() { target.inbox.Put(delivery) })

@@ -61,10 +61,22 @@ type SpareOffer struct {
 	Follows     bool                  `json:"follows,omitempty"`
 	Precompiles bool                  `json:"precompiles,omitempty"`
 	Ready       map[string]StandbySet `json:"ready,omitempty"` // by job uid
+	// Kept is the state of ended tasks of jobs with standbys. A new leader knows of it only from here.
+	Kept map[string]StandbySet `json:"kept,omitempty"`
 }
 
-// StandbySet lists the loaded standbys of a job in one TaskManager.
+// StandbySet lists the tasks of a job whose state a TaskManager has.
 type StandbySet struct {
 	Parallelism int   `json:"parallelism"`
 	Tasks       []int `json:"tasks"`
+}
+
+// withoutSpares returns a message as a TaskManager of an older release would send it.
+func withoutSpares(message Message) Message {
+	if offer, ok := message.(*Offer); ok {
+		older := *offer
+		older.Spare = SpareOffer{}
+		return &older
+	}
+	return message
 }

@@ -2,6 +2,7 @@
 package scale
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -28,6 +29,7 @@ type Config struct {
 	Dir                 string // clusters with the same Dir share the compiled module
 	Name                string // of the subdirectory for data and logs
 	TaskManagers, Slots int
+	Parallelism         int      // if the job should leave slots free
 	S3                  string   // endpoint; if empty, checkpoints go to a directory
 	Spec                string   // further fields of the job, in YAML flow style
 	Env                 []string // of all processes
@@ -108,7 +110,7 @@ func (c *Cluster) start(ctx context.Context, config Config, seed string) error {
 
 func writeJob(dir string, config Config) error {
 	text := fmt.Sprintf("kind: weir.v1/job\nspec: {name: %s, parallelism: %d, %s}\n---\nkind: weir.v1/module\nspec: {file: scale.wasm}\n",
-		Job, config.TaskManagers*config.Slots, config.Spec)
+		Job, cmp.Or(config.Parallelism, config.TaskManagers*config.Slots), config.Spec)
 	return errors.Join(os.MkdirAll(dir, 0o755), os.Link(filepath.Join(config.Dir, "scale.wasm"), filepath.Join(dir, "scale.wasm")),
 		os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(text), 0o644))
 }

@@ -62,6 +62,7 @@ type ProgressView struct {
 	EventTime *EventTimeView     `json:"eventTime,omitempty" doc:"Present if the job has event-time functions."`
 	Totals    *checkpoint.Totals `json:"totals,omitempty" doc:"What became of the input in all attempts, as of the last checkpoint."`
 	Dropped   uint64             `json:"dropped,omitempty" doc:"At-most-once records given up without an acknowledgement since the JobManager started. It excludes those lost with a TaskManager."`
+	Standby   *StandbyView       `json:"standby,omitempty" doc:"Present while a job with standbys is running."`
 	Problem   *JobProblem        `json:"problem,omitempty" doc:"The job's most serious problem."`
 }
 
@@ -165,7 +166,7 @@ func NewJobSummary(v *JobView) JobSummary {
 
 // JobProblem says why a job needs attention, and what to do.
 type JobProblem struct {
-	Code     string `json:"code" enum:"failed,record-rejected,dead-letters,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures"`
+	Code     string `json:"code" enum:"failed,record-rejected,dead-letters,broker,slots,waiting,output,checkpoint,storage,restarting,service,input,quota,failures,standby"`
 	Severity string `json:"severity" enum:"error,warning" doc:"A job with an error makes no progress."`
 	Reason   string `json:"reason"`
 	Advice   string `json:"advice"`

@@ -138,6 +138,7 @@ var advice = map[string]string{
 	"service":         "Check that the service is running, keeps up, and can be reached from the TaskManagers. To see the errors, run: weir logs JOB",
 	"input":           "Check the input topics' leaders, ACLs and quotas.",
 	"compaction":      "Check the latency and permissions of the checkpoint storage, and the TaskManagers' CPU. Checkpoints speed up again by themselves.",
+	"standby":         "The job runs, but a failover may have to read its state from storage. Add a TaskManager, slots or memory, or lower standby in module.yaml.",
 	"quota":           "Reduce the load, or raise the limit with: weir quota set NAMESPACE",
 	"failures":        "Messages are retried and may become dead letters. To see the errors, run: weir logs JOB",
 }

@@ -115,6 +115,8 @@ func newMaster(env *Factory, r *registry.Record, inherited bool) *master {
 		status: &jobStatus{handle: h, store: store, life: life, tasks: tasks, epochs: epochs, events: events, outages: outages},
 	}
 	j := h.master
+	j.spares = newSpares(env, store, life, alarm)
+	j.rollout.spares, j.status.spares = j.spares, j.spares
 	j.sleeper = &sleeper{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, saver: j.saver, driver: j}
 	j.upstream = &upstreamGate{handle: h, store: store, life: life, events: events, status: j.status, rollout: j.rollout, driver: j}
 	h.holds.Store(r.Sleep != nil) // until the log has been read

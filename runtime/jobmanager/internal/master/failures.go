@@ -90,6 +90,7 @@ func (j *master) failed(ctx context.Context, f *wire.Failed, event lifecycle.Eve
 // lost fails the attempt if it used a lost TaskManager, and stops waiting for that one's responses.
 func (j *master) lost(ctx context.Context, taskManager string) error {
 	defer j.rollout.warmWithout(taskManager) // after the attempt has failed
+	j.spares.lost(taskManager, j.tasks.workers[taskManager])
 	if _, uses := j.tasks.workers[taskManager]; !uses {
 		if j.takeover != nil {
 			delete(j.takeover.reports, taskManager)
@@ -122,6 +123,9 @@ func (j *master) restartLater(ctx context.Context) {
 	if !ok {
 		j.giveUp(ctx, fmt.Sprintf("restart strategy %s: %s", j.restarts.Policy.Strategy, j.status.lastError))
 		return
+	}
+	if j.spares.skipsDelay() {
+		delay = 0
 	}
 	j.status.restarts++
 	j.notify(ctx, lifecycle.RestartScheduled)

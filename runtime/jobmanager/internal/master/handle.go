@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/router"
@@ -215,6 +216,10 @@ func (h *Handle) Deliver(from string, message wire.Message) {
 		return
 	}
 	h.post(func(ctx context.Context, j *master) error {
+		if report, ok := message.(*wire.Followed); ok { // standbys outlive attempts
+			j.spares.standbys.Followed(time.Now(), from, report)
+			return nil
+		}
 		if attempt := tasklink.AttemptOf(message); attempt != j.store.attempt {
 			tasklink.Dismiss(j.env.Endpoint, from, message)
 			j.env.Instruments.CountStale()

@@ -40,6 +40,7 @@ type master struct {
 	tasks    *taskSet
 	events   *recorder
 	epochs   *checkpointer
+	spares   *spares
 	rollout  *rollout
 	saver    *saver
 	outages  *outageTracker
@@ -99,6 +100,7 @@ func (j *master) endTurn(ctx context.Context, err error) {
 		j.broken(ctx, err)
 	}
 	j.tasks.releaseSlots()
+	j.spares.endTurn()
 	j.events.flush(ctx, j.status.waitingFor)
 	j.handle.stopped.Store(j.status.stoppedProblem())
 	j.sleeper.endTurn(ctx)

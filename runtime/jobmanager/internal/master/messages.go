@@ -62,6 +62,8 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return j.advance(ctx, j.rollout.prepared(from, m.ID, j.rollout.loadError(m)))
 	case *wire.Reserved:
 		return j.advance(ctx, j.rollout.reserved(from, m))
+	case *wire.Spares:
+		j.spares.place(m)
 	case *wire.Warmed:
 		j.rollout.warmed(from, m)
 	case *wire.Waiting:
@@ -127,11 +129,13 @@ func (j *master) step(ctx context.Context, e coordinator.Event) error {
 // commit writes an epoch's manifest, which is the commit point, and returns the coordinator's next
 // actions.
 func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinator.Action, error) {
+	previous := j.store.manifest.LastEpoch()
 	started, eventTime := time.Now(), j.store.manifest.EventTime
 	if err := j.append(ctx, j.epochs.compactor.Next(j.store.manifest, e, started), lifecycle.WriteFailed); err != nil {
 		return nil, err
 	}
 	failpoint.Hit("manifest-written")
+	j.spares.standbys.Committed(time.Now(), previous, j.store.manifest, j.tasks.placeOf, e.Acks)
 	actions := j.epochs.commit(ctx, e, started)
 	j.notify(ctx, lifecycle.CheckpointCommitted)
 	j.rollout.committed()

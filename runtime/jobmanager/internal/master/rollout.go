@@ -27,6 +27,7 @@ type rollout struct {
 	events *recorder
 	alarm  *alarm
 	starts *startGate
+	spares *spares
 
 	change    *change   // the deployment in progress, or nil
 	warming   *warming  // the warm-up in progress, or nil

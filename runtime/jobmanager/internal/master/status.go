@@ -30,6 +30,7 @@ type jobStatus struct {
 	epochs  *checkpointer
 	events  *recorder
 	outages *outageTracker
+	spares  *spares
 
 	waitingFor string // what keeps the attempt from starting
 	lastError  string // why the last attempt ended
@@ -90,6 +91,7 @@ func (s *jobStatus) view(answers []*wire.Answer) api.JobView {
 	p := s.progress(time.Now(), total)
 	_, view.Stalled = p.Diagnose()
 	view.Delays, view.Dropped = p.Delays, s.handle.Metrics.Dropped()
+	view.Standby = s.spares.view(s.tasks.since)
 	s.events.showHistory(&view)
 	view.Problem = s.problem(&view, &health.Sample{Stats: *total, Held: view.Held})
 	return view
@@ -188,6 +190,7 @@ func (s *jobStatus) stoppedProblem() *router.Problem {
 func (s *jobStatus) standing() metrics.Gauges {
 	e := s.epochs
 	now := metrics.Gauges{State: s.life.State(), Attempt: s.store.attempt.Attempt, CommittedAt: e.committed, Restarts: s.restarts}
+	now.Standby = s.spares.view(s.tasks.since)
 	if s.life.Phase() == lifecycle.Active {
 		now.RunningSince = s.tasks.since
 	}
@@ -238,6 +241,9 @@ func (s *jobStatus) problem(view *api.JobView, r *health.Sample) *api.JobProblem
 		return health.NewProblem(view, "warning", "quota", "throttled by the namespace's quota: "+strings.Join(r.Held, ", "))
 	case r.Gauges.FailureRate > 0:
 		return health.NewProblem(view, "warning", "failures", fmt.Sprintf("%.1f invocations per second are failing", r.Gauges.FailureRate))
+	}
+	if v := s.spares.view(s.tasks.since); v != nil && v.Problem != "" {
+		return health.NewProblem(view, "warning", "standby", v.Problem)
 	}
 	return nil
 }

@@ -250,7 +250,7 @@ func (s *jobStore) nextAttempt() *checkpoint.Manifest {
 	next.Version, next.Parallelism, next.Final = s.record.Current, job.Parallelism, false
 	next.EventTime = manifests.ResumeEventTime(next.EventTime, job)
 	next.Begin()
-	if job.State.Kind() != functions.DiskState { // only disk state outlives its attempt
+	if job.State.Kind() != functions.DiskState && job.Standby == 0 { // no other state outlives its attempt
 		next.Origins = nil
 	}
 	return next

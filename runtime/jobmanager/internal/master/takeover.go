@@ -147,6 +147,9 @@ func (j *master) abandon() {
 	if j.takeover == nil {
 		return
 	}
+	if job := &j.store.version().Job; job.Standby > 0 {
+		j.tasks.survivors, _ = j.takeover.places(job.Parallelism)
+	}
 	for from, r := range j.takeover.reports {
 		tasklink.Dismiss(j.env.Endpoint, from, r)
 	}

@@ -31,6 +31,7 @@ type taskSet struct {
 	restored *api.RestoredView
 	result   *eventlog.Result // totals of the TaskManagers that finished
 
+	survivors []wire.Place    // by task: those that reported to a takeover that failed
 	finalLoad []wire.TaskLoad // edge counts of their tasks
 }
 
@@ -38,7 +39,12 @@ type taskSet struct {
 func (t *taskSet) requestSlots() bool {
 	job := &t.store.version().Job
 	request := &wire.Request{Attempt: t.store.attempt, Namespace: job.Namespace, Tasks: job.Parallelism, Placement: job.Placement, Clusters: clusterKeys(job)}
-	for _, place := range t.placeOf {
+	request.Spares = spareNeeds(&t.store.version().Version)
+	before := t.placeOf
+	if before == nil {
+		before = t.survivors
+	}
+	for _, place := range before {
 		request.Before = append(request.Before, place.Endpoint)
 	}
 	t.slotsOf, t.finalLoad = t.store.attempt, nil
@@ -48,7 +54,8 @@ func (t *taskSet) requestSlots() bool {
 // holdSlots reports the job's slots to a ResourceManager that started after the attempt.
 func (t *taskSet) holdSlots() {
 	job := &t.store.version().Job
-	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job)})
+	t.env.Endpoint.Send(t.env.Resources, &wire.Hold{Attempt: t.slotsOf, Namespace: job.Namespace, Places: t.placeOf, Placement: job.Placement, Clusters: clusterKeys(job),
+		Spares: spareNeeds(&t.store.version().Version)})
 }
 
 // releaseSlots releases the slots of a stopped job. A restarting job keeps them, even during its

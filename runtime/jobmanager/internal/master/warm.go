@@ -92,6 +92,10 @@ func (r *rollout) warmAt(places []string) {
 		_, works := r.tasks.workers[to]
 		switch {
 		case from == to || !r.env.Endpoint.Reaches(to):
+		case job.State.Kind() == r.store.version().Job.State.Kind() && r.spares.standbys.Holds(to, functions.Owner(group, job.KeyGroups, len(r.tasks.placeOf))):
+			if _, reads := w.readers[to]; !reads && !works {
+				w.readers[to] = nil // the standby may lack the new modules
+			}
 		case job.State.Kind() != functions.RedisState: // every attempt rewrites Redis state
 			w.readers[to] = append(w.readers[to], group)
 		case !works:

@@ -161,6 +161,7 @@ type Gauges struct {
 	Attempt, Checkpoint       uint64
 	RunningSince, CommittedAt time.Time
 	InProgress, Restarts      int
+	Standby                   *api.StandbyView
 	LastDuration              time.Duration
 	EventTime                 *checkpoint.EventTime
 	Totals                    *checkpoint.Totals

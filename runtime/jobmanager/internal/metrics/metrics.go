@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/weir-run/weir/internal/telemetry"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/statestore/checkpoint"
 )
 
@@ -24,6 +26,10 @@ func Declared() []telemetry.Metric {
 		{Name: "weir.job.attempt", Kind: telemetry.Gauge, Attributes: job, Help: "Number of the current attempt.", Known: "Flink's task_attempt_num"},
 		{Name: "weir.job.numRestarts", Kind: telemetry.Counter, Attributes: job, Help: "Restarts after a failure.", Known: "Flink's numRestarts"},
 		{Name: "weir.job.uptime", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Time since the current attempt started running, or 0 if it is not running.", Known: "Flink's uptime, in seconds"},
+		{Name: "weir.job.standby.wanted", Kind: telemetry.Gauge, Attributes: job, Help: "Standbys that a running job should have: its parallelism times its standby setting."},
+		{Name: "weir.job.standby.ready", Kind: telemetry.Gauge, Attributes: job, Help: "Standbys that have their task's state and are less than 30 seconds behind."},
+		{Name: "weir.job.standby.lag", Kind: telemetry.Gauge, Unit: "s", Attributes: job, Help: "Age of the oldest checkpoint that a standby has not applied."},
+		{Name: "weir.job.standby.memory", Kind: telemetry.Gauge, Unit: "By", Attributes: job, Help: "Memory that the standbys use for state."},
 		{Name: "weir.job.currentInputWatermark", Kind: telemetry.Gauge, Unit: "s", Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Watermark of an event-time function as Unix time, or 0 if it has none yet.", Known: "Flink's currentInputWatermark, in seconds"},
 		{Name: "weir.job.numLateRecords", Kind: telemetry.Counter, Attributes: job, Help: "Messages that reached an event-time function at or behind its watermark."},
 		{Name: "weir.job.numLateRecordsDropped", Kind: telemetry.Counter, Attributes: append(job[:1:1], string(telemetry.Function)), Help: "Messages that are in no result because their windows had expired.", Known: "Flink's numLateRecordsDropped"},
@@ -104,6 +110,11 @@ func (i *Instruments) observe(o metric.Observer, c *Job) {
 	}
 	gauge("weir.job.state", 1, telemetry.State.String(string(l.State)))
 	gauge("weir.job.attempt", float64(l.Attempt))
+	standby := cmp.Or(l.Standby, &api.StandbyView{})
+	gauge("weir.job.standby.wanted", float64(standby.Wanted))
+	gauge("weir.job.standby.ready", float64(standby.Ready))
+	gauge("weir.job.standby.lag", float64(standby.LagMillis)/1000)
+	gauge("weir.job.standby.memory", float64(standby.Bytes))
 	gauge("weir.job.uptime", since(l.RunningSince))
 	gauge("weir.checkpoint.numberOfInProgressCheckpoints", float64(l.InProgress))
 	gauge("weir.checkpoint.lastCompletedCheckpointId", float64(l.Checkpoint))

@@ -83,6 +83,7 @@ func UsageOf(job *functions.Job, runs bool) Usage {
 		for i := range job.Modules {
 			u.Memory += u.Slots * job.Modules[i].Memory
 		}
+		u.Slots *= int64(1 + job.Standby) // a standby has no instances
 	}
 	return u
 }

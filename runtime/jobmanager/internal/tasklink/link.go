@@ -153,6 +153,10 @@ func AttemptOf(message wire.Message) wire.Attempt {
 		return a.Attempt
 	case *wire.Prepared:
 		return a.Attempt
+	case *wire.Spares:
+		return a.Attempt
+	case *wire.Followed:
+		return a.Attempt
 	case *wire.Warmed:
 		return a.Attempt
 	case *wire.Failed:

@@ -1,7 +1,8 @@
 // Package restore gives a worker's tasks their keyed state as of a checkpoint.
 //
 // Each key group comes from the cheapest source that has it: the previous attempt's memory
-// (Retained), a preloaded copy (Standby), the backend's image on this host, or checkpoint storage.
+// (Retained), a standby replica (Follower), a copy preloaded for a planned move (Standby), the
+// backend's image on this host, or checkpoint storage.
 package restore
 
 import (
@@ -25,6 +26,8 @@ type Request struct {
 	Retained *Retained // optional; Run closes it
 	Standby  *Standby  // optional; Run cancels it
 	Log      *slog.Logger
+
+	Promotion Promotion // optional
 }
 
 // Run restores the state and timers of all tasks.
@@ -37,6 +40,7 @@ func (r *Request) Run(ctx context.Context) error {
 		NotifyCompaction(t.Backend, checkpoint.Latest(r.manifestOf(t).Bases))
 	}
 	missing := r.adoptRetained(m)
+	r.adoptPromoted(ctx, missing)
 	preloaded := r.adoptPreloaded(ctx, m, missing)
 	if err := r.read(ctx, missing, preloaded); err != nil {
 		return fmt.Errorf("restore state: %w", err)

@@ -2,10 +2,12 @@ package restore
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/publisher"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 	"github.com/weir-run/weir/statestore/checkpoint"
@@ -22,6 +24,7 @@ type Retained struct {
 	Attempt uint64         // the attempt that left it
 	groups  int            // key groups of the job
 	width   int            // its parallelism in that attempt
+	Standby bool           // the job has standbys
 	states  map[int]*State
 	lanes   publisher.Lanes
 	until   time.Time
@@ -31,7 +34,7 @@ type Retained struct {
 // Retain returns a Retained without state, which takes ownership of lanes.
 func Retain(attempt uint64, job *functions.Job, cuts []snapshot.Cut, lanes publisher.Lanes, log *slog.Logger) *Retained {
 	return &Retained{
-		Attempt: attempt, groups: job.KeyGroups, width: job.Parallelism, cuts: cuts, lanes: lanes,
+		Attempt: attempt, Standby: job.Standby > 0, groups: job.KeyGroups, width: job.Parallelism, cuts: cuts, lanes: lanes,
 		states: map[int]*State{}, until: time.Now().Add(retention), log: log,
 	}
 }
@@ -48,6 +51,11 @@ func (k *Retained) Add(s *State, uncommitted []*snapshot.Snapshot, intact bool) 
 	if !intact || !s.finish() {
 		k.drop(s.Task)
 	}
+}
+
+// Tasks returns the tasks whose state is kept.
+func (k *Retained) Tasks() wire.StandbySet {
+	return wire.StandbySet{Parallelism: k.width, Tasks: slices.Sorted(maps.Keys(k.states))}
 }
 
 // Expired reports whether the state has been kept long enough.

@@ -121,15 +121,9 @@ func (s *Standby) open(ctx context.Context, order *wire.Warm) error {
 	job := &order.Version.Job
 	w := &warm{Retained: Retained{groups: job.KeyGroups, width: job.Parallelism, states: map[int]*State{}, log: s.config.Log}}
 	s.state = w
-	for i := range job.Modules {
-		if job.Modules[i].Remote() {
-			continue
-		}
-		module, err := s.config.Modules(ctx, &job.Modules[i])
-		if err != nil {
-			return fmt.Errorf("load module %s: %w", job.Modules[i].File, err)
-		}
-		s.modules = append(s.modules, module)
+	var err error
+	if s.modules, err = loadModules(ctx, job, s.config.Modules); err != nil {
+		return err
 	}
 	for _, group := range s.groups {
 		task := functions.Owner(group, w.groups, w.width)
@@ -151,9 +145,7 @@ func (s *Standby) close() {
 	if s.state != nil {
 		s.state.Close()
 	}
-	for _, module := range s.modules {
-		module.Close()
-	}
+	closeModules(s.modules)
 }
 
 // leadsTo reports whether a later manifest still has all deltas that the state lacks.
