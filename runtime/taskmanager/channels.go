@@ -11,8 +11,10 @@ func (s *startup) connectTasks(inboxes []*wire.Inbox[[]byte]) {
 	w := s.worker
 	if s.deploy.Trunks && len(inboxes) > 1 {
 		mesh := exchange.NewMesh(w.attempt.Attempt, s.deploy.Places, inboxes, s.linkChannel)
+		wants := &wantFilter{}
 		for _, t := range w.tasks {
 			t.exchange.Join(mesh)
+			t.wants = wants
 		}
 		return
 	}

@@ -2,6 +2,8 @@ package taskmanager
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/weir-run/weir/functions"
@@ -22,6 +24,31 @@ const (
 	callerWaits
 )
 
+// wantFilter drops the checkpoint requests that another task has already made in the same epoch,
+// so that the JobManager gets a few per TaskManager instead of per task.
+type wantFilter struct {
+	mu      sync.Mutex
+	trigger uint64
+	sent    []wire.Want
+}
+
+// first reports whether want is new since the barrier of trigger.
+func (f *wantFilter) first(trigger uint64, want wire.Want) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if trigger < f.trigger {
+		return false // the checkpoint that it asks for has begun
+	}
+	if trigger > f.trigger {
+		f.trigger, f.sent = trigger, f.sent[:0]
+	}
+	if slices.Contains(f.sent, want) {
+		return false
+	}
+	f.sent = append(f.sent, want)
+	return true
+}
+
 // requestCheckpoint tells the JobManager whenever the open epoch's urgency rises.
 func (t *task) requestCheckpoint() {
 	level, canWait := unchanged, t.outputCanWait()
@@ -38,7 +65,10 @@ func (t *task) requestCheckpoint() {
 	if full := !t.reportedFull && t.fillingUp(); level > t.requested || full {
 		t.requested, t.reportedFull = max(level, t.requested), t.reportedFull || full
 		urgent := level >= outputWaits
-		t.worker.want(wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits, Full: full})
+		want := wire.Want{Urgent: urgent, Lone: urgent && t.caughtUp(), Awaited: level == callerWaits, Full: full}
+		if t.wants == nil || t.wants.first(t.scope.Trigger, want) {
+			t.worker.want(want)
+		}
 	}
 }
 

@@ -73,6 +73,7 @@ type task struct {
 type epochState struct {
 	sealed    *snapshot.Snapshot // waits for the other tasks' barriers
 	requested urgency            // of the checkpoint requested for the open epoch
+	wants     *wantFilter        // shared by the worker's tasks; optional
 	catchUp   catchUp
 	alignment alignment
 	nextRound *alignRound // begins in this turn
