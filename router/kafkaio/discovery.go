@@ -99,6 +99,7 @@ type finder struct {
 	missing  map[string]int         // rounds in a row, goneInterval apart, in which a topic that is read was absent
 	counted  time.Time              // the last of those rounds
 	warned   map[string]bool        // topics that were said to be missing
+	listed   int                    // partitions in the last metadata response
 	headless int                    // rounds in a row in which a partition had no leader
 	offsets  map[partitionKey]int64 // starts resolved in this round
 	ends     map[partitionKey]int64 // of a bounded ingress, found in this round
@@ -165,7 +166,7 @@ func (i *Ingress) idle(ctx context.Context, wait time.Duration, last time.Time) 
 		case <-i.look:
 			wait = min(wait, lookInterval)
 		case <-i.surveyed:
-			wait = min(wait, i.rules.surveyInterval())
+			wait = min(wait, i.rules.surveyInterval(i.cfg.Tasks, i.finder.listed))
 		}
 		t.Reset(wait - time.Since(last))
 	}
@@ -188,7 +189,9 @@ func (i *Ingress) round(ctx context.Context) (time.Duration, error) {
 		wait = min(wait, goneInterval)
 	}
 	var found []partitionKey
+	i.finder.listed = 0
 	for name, t := range topics {
+		i.finder.listed += len(t.Leaders)
 		rule := i.rules.match(name)
 		if rule < 0 || t.Err != nil || t.Internal || len(t.Leaders) == 0 {
 			continue

@@ -9,6 +9,10 @@ import (
 // because each one fetches the metadata of the whole cluster.
 const patternSurveyInterval = time.Second
 
+// surveyedPerSecond limits the partition metadata that all tasks of an ingress fetch together. Each
+// task's survey lists every partition, so a wide job would otherwise overload the brokers.
+const surveyedPerSecond = 1_000_000
+
 // Survey implements router.Surveyor.
 func (i *Ingress) Survey() <-chan struct{} {
 	done := make(chan struct{})
@@ -20,11 +24,12 @@ func (i *Ingress) Survey() <-chan struct{} {
 }
 
 // surveyInterval returns the least time between a round of discovery and a survey.
-func (r rules) surveyInterval() time.Duration {
+func (r rules) surveyInterval(tasks, partitions int) time.Duration {
+	paced := time.Duration(tasks*partitions) * (time.Second / surveyedPerSecond)
 	if r.names() == nil {
-		return patternSurveyInterval
+		return max(patternSurveyInterval, paced)
 	}
-	return lookInterval
+	return max(lookInterval, paced)
 }
 
 // survey runs a round of discovery, and completes the surveys that were requested before it.
