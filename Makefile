@@ -158,6 +158,10 @@ fuzz: ## each fuzz target for FUZZTIME=20s, two at a time; FUZZOTHERS=3s is less
 sim: ## SEEDS=10000 simulated runs with crashes and faults, SCENARIOS=1000 over kfake, planted bugs; SEED=n replays one
 	@FROM=$(FROM) SEEDS=$(SEEDS) SCENARIOS=$(SCENARIOS) SEED=$(SEED) WORKLOAD=$(WORKLOAD) sh tools/sim.sh
 
+.PHONY: sim-large
+sim-large: ## simulates up to 100 TaskManagers under faults; WRITE=1 updates docs/sizing.md
+	GOGC=300 go test -count=1 -timeout 15m -v ./runtime/internal/sim -run '^TestWideJob' -args -large -from $(FROM) $(if $(WRITE),-sizing "$(CURDIR)/docs/sizing.md")
+
 .PHONY: bench
 bench: build ## system scenarios: writes bench/results.json and docs/benchmarks.md
 	go run ./internal/tools/bench -weir bin/weir $(BENCHFLAGS)

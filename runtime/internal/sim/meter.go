@@ -86,6 +86,7 @@ func (m meteredMount) Create(ctx context.Context, name string, write func(io.Wri
 
 func (m meteredMount) Open(ctx context.Context, name string) (checkpoint.File, error) {
 	m.meter.add("storage/open", 1, 0)
+	m.hold("open", name) // only a delay, which exposes code that opens many files in turn
 	return m.mount.Open(ctx, name)
 }
 
@@ -98,3 +99,6 @@ func (m meteredMount) Delete(ctx context.Context, name string) error {
 	m.meter.add("storage/delete", 1, 0)
 	return m.mount.Delete(ctx, name)
 }
+
+// DeleteConcurrency makes the roles treat the storage like S3.
+func (meteredMount) DeleteConcurrency() int { return 64 }

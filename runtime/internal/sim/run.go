@@ -130,13 +130,18 @@ func (w *world) one() bool {
 	if next == nil {
 		return false
 	}
+	w.release(next)
+	return true
+}
+
+// release lets a held operation happen, perhaps with a fault.
+func (w *world) release(next *pending) {
 	said := proceed
 	if !w.calm {
 		said = w.fault(next.kind)
 	}
 	w.scheduler.note("%s %s%s", next.lane, next.what, []string{"", " is refused", " is in doubt"}[said])
 	next.happen(said)
-	return true
 }
 
 // fault draws what the disk or the broker does to an operation.

@@ -17,11 +17,11 @@
 //	2 u16 0
 //
 // Payloads: FrameData a run of functions.Message; FrameBarrier u64 trigger, u32 job version to switch to (0: none), u8 1
-// when it is the last; FrameCredit u32 bytes.
+// when it is the last; FrameCredit and FrameDemand u32 bytes; FrameStamped the payloads of FrameBarrier and FrameData.
 //
-// Credits are the tasks' own, in memory as over TCP: each has Window bytes for every other, and gets them back as that one
+// Credits are the tasks' own, in memory as over TCP: each has up to Window bytes for every other, and gets them back as that one
 // has room. So a Host never holds frames back, and its reader never waits for a task; it only ends the connection of a peer
-// that sends more than it has credit for.
+// that sends more than it has credit for. On a trunk (see FeatureTrunks), the receiving task checks that, and fails the attempt.
 //
 // # Between processes
 //

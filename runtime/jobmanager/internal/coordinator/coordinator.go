@@ -44,6 +44,7 @@ type Coordinator struct {
 	unpublished map[string][]outbox   // by lane, oldest first; no empty entries
 	newest      map[string]uint64     // by lane, the last outbox that a manifest of this attempt names
 	drains      map[string]wire.Drain // by lane, as requested in the last epoch
+	lanes       laneCounts            // derived from unpublished and drains
 	unsettled   bool                  // publications not yet recorded in a manifest
 
 	wantSince   time.Time // zero: nothing changed
@@ -72,6 +73,7 @@ func New(interval time.Duration, cores int, workers []string) *Coordinator {
 
 // Resume continues from the previous leader's last trigger and the outboxes listed in m.
 func (c *Coordinator) Resume(now time.Time, m *checkpoint.Manifest, published map[string]uint64, trigger uint64) {
+	defer c.recountLanes()
 	c.next = trigger + 1
 	for i := range m.Lanes {
 		lane := &m.Lanes[i]
@@ -172,6 +174,8 @@ func (c *Coordinator) decline(now time.Time, reason string) []Action {
 
 // publish notes that a lane has published everything up to an epoch.
 func (c *Coordinator) publish(e Published) {
+	c.countLane(e.Lane, -1)
+	defer c.countLane(e.Lane, 1)
 	owed := c.unpublished[e.Lane]
 	for len(owed) > 0 && owed[0].number <= e.Number {
 		owed = owed[1:]
@@ -190,22 +194,6 @@ func (c *Coordinator) CommittedAt(lane string, number uint64) (time.Time, bool) 
 		}
 	}
 	return time.Time{}, false
-}
-
-// backlog reports whether unpublished output must delay the next epoch.
-func (c *Coordinator) backlog() bool {
-	for lane, owed := range c.unpublished {
-		if len(owed) > maxUnpublished || c.drainsFirst(lane) {
-			return true
-		}
-	}
-	return false
-}
-
-// drainsFirst reports whether the next epoch waits until the lane has published everything.
-func (c *Coordinator) drainsFirst(lane string) bool {
-	drain := c.drains[lane]
-	return len(c.asked) == 0 && (drain == wire.DrainFirst || drain == wire.DrainUnlessAwaited && !c.awaited)
 }
 
 // CanSave reports whether a savepoint's epoch is in progress or can still be triggered.
@@ -228,6 +216,7 @@ func (c *Coordinator) commit(now time.Time, number uint64) {
 			}
 		}
 	}
+	c.recountLanes()
 	c.floor = min(time.Duration(float64(cost)/(cpuShare*float64(c.cores))), maxFloor)
 	c.ended = c.ended || c.open.Request.Final // a cancel may have come while it was open
 	c.open, c.declines = nil, 0

@@ -24,6 +24,12 @@ func sharedWindow(tasks int) int {
 	return min(fullWindow(), planted.Limit(windowsBytes, 300)/max(tasks-1, 1))
 }
 
+func pool() int { return planted.Limit(poolBytes, 100) }
+
+// poolShare returns how much of the pool a loan occupies. The cap keeps one stalled sender with a
+// huge message from blocking the loans of all others.
+func poolShare(loan int) int { return min(max(loan, 0), pool()/2) }
+
 // budget is the credit that a task gives to its senders, like Flink's exclusive and floating
 // buffers. Each sender owns a window. If that is less than a full one, a sender that runs out
 // announces its next frames in a demand, and borrows what it lacks from a pool.
@@ -47,7 +53,7 @@ func (b *budget) covers(credit int, frame []byte) bool {
 // InFlightLimit returns about how many bytes can still arrive after the task stops granting credit.
 func (x *Exchange) InFlightLimit() int {
 	if x.lends() {
-		return windowsBytes + poolBytes + functions.MaxMessageBytes
+		return windowsBytes + poolBytes + 2*functions.MaxMessageBytes
 	}
 	return x.tasks * x.window
 }
@@ -81,7 +87,7 @@ func (x *Exchange) charge(c *channel, frame []byte) error {
 	if x.mesh != nil && !x.covers(x.window-c.owed, frame) { // otherwise the transport checks
 		return fmt.Errorf("task %d exceeded its credit for task %d", c.task, x.id)
 	}
-	x.lent -= min(max(-c.owed, 0), len(frame))
+	x.lent -= poolShare(-c.owed) - poolShare(-c.owed-len(frame))
 	c.owed += len(frame)
 	c.wanted = max(c.wanted-len(frame), 0)
 	x.grant(c)
@@ -104,11 +110,11 @@ func (x *Exchange) GrantCredit() {
 	if x.queue.Congested() {
 		return
 	}
-	for len(x.borrowing) > 0 && x.lent < planted.Limit(poolBytes, 100) {
+	for len(x.borrowing) > 0 && x.lent < pool() {
 		c := x.borrowing[0]
 		c.borrowing, x.borrowing = false, x.borrowing[1:]
 		if loan := c.wanted - x.window; loan > 0 { // its previous loan was repaid before this demand
-			x.lent += loan
+			x.lent += poolShare(loan)
 			x.sendCredit(c, c.owed+loan)
 		}
 	}
