@@ -61,7 +61,7 @@ func (f *Folder) fold(blocks [][]byte, wanted, keep func(*Entry) bool) ([]byte, 
 		return nil, err
 	}
 	if wanted != nil {
-		entries, size = 0, BlockHeaderBytes
+		entries, size = f.count, BlockHeaderBytes // key groups are alike, so the last one predicts this one
 	}
 	f.result, f.count, f.void, f.plain, f.seed = slices.Grow(f.result[:0], size)[:BlockHeaderBytes], 0, 0, true, maphash.MakeSeed()
 	f.reindex(entries)

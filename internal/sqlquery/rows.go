@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // chunkBytes is the size at which rows are passed to the engine.
@@ -23,6 +25,7 @@ type Rows struct {
 	chunk  []byte
 	full   chan<- []byte
 	free   <-chan []byte
+	room   *semaphore.Weighted // in full
 }
 
 // skip adds NULL and returns true if the next column is not used.
@@ -151,11 +154,11 @@ func (r *Rows) End() error {
 }
 
 func (r *Rows) flush(trailer byte) error {
-	select {
-	case r.full <- append(r.chunk, trailer):
-	case <-r.ctx.Done():
-		return r.ctx.Err()
+	r.chunk = append(r.chunk, trailer)
+	if err := r.room.Acquire(r.ctx, weight(r.chunk)); err != nil {
+		return err
 	}
+	r.full <- r.chunk
 	select {
 	case r.chunk = <-r.free:
 	default:

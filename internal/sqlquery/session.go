@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io"
 	"sync"
+
+	"golang.org/x/sync/semaphore"
 )
 
-// chunksAhead is how far a scan may run ahead of the engine.
-const chunksAhead = 4
+// chunksAhead is how far a scan may run ahead of the engine. It is enough to keep the engine busy
+// while the scan prepares its next key group (scenario sql of internal/tools/bench).
+const chunksAhead = 128
 
 // session serves the scans of one engine. Each scan has a goroutine.
 type session struct {
@@ -22,8 +25,12 @@ type session struct {
 
 type scan struct {
 	full, free chan []byte
+	room       *semaphore.Weighted
 	cancel     context.CancelFunc
 }
+
+// weight returns how many ordinary chunks a chunk counts as. One row can have many megabytes.
+func weight(chunk []byte) int64 { return int64(min(max(1, len(chunk)/chunkBytes), chunksAhead)) }
 
 func (s *session) serve(ctx context.Context, start *Start) (*Result, error) {
 	err := Send(s.to, start)
@@ -57,9 +64,10 @@ func (s *session) fetch(ctx context.Context, f *Fetch) error {
 		return ctx.Err()
 	case chunk := <-s.scans[f.Scan].full:
 		_ = WriteFrame(s.to, chunk) // if the engine has exited, its last message says why
+		s.scans[f.Scan].room.Release(weight(chunk))
 		if chunk[len(chunk)-1] == LastChunk {
 			s.end(f.Scan)
-		} else {
+		} else if weight(chunk) == 1 {
 			s.scans[f.Scan].free <- chunk[:0]
 		}
 		return nil
@@ -70,8 +78,9 @@ func (s *session) begin(ctx context.Context, f *Fetch) *scan {
 	ctx, cancel := context.WithCancel(ctx)
 	// free has room for every chunk, including the one being filled and the one being written.
 	c := &scan{full: make(chan []byte, chunksAhead), free: make(chan []byte, chunksAhead+2), cancel: cancel}
+	c.room = semaphore.NewWeighted(chunksAhead)
 	s.running.Go(func() {
-		table, rows := &s.tables[f.Table], &Rows{ctx: ctx, used: f.Used, full: c.full, free: c.free}
+		table, rows := &s.tables[f.Table], &Rows{ctx: ctx, used: f.Used, full: c.full, free: c.free, room: c.room}
 		err := table.Scan(ctx, f.Key, rows)
 		if err == nil {
 			err = rows.flush(LastChunk)

@@ -2,8 +2,8 @@ package statesql
 
 import (
 	"context"
+	"hash/maphash"
 	"slices"
-	"unsafe"
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
@@ -94,7 +94,7 @@ func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows
 			return add(e.Key, values)
 		}, nil)
 	}
-	group := pivot{index: map[string]int32{}}
+	group := pivot{seed: maphash.MakeSeed()}
 	return f.source.scan(ctx, key, wanted, func(e statestore.Entry) error {
 		group.add(owner(&e), f.columnOf(e.State), e.Value)
 		return nil
@@ -103,7 +103,10 @@ func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows
 
 // pivot collects the values of a key group by key. It refers to the group's memory until drain.
 type pivot struct {
-	index map[string]int32 // into keys
+	// index has positions in keys, plus 1, by open addressing. Unlike a map, it fits the CPU's cache
+	// (scenario sql of internal/tools/bench).
+	index []int32
+	seed  maphash.Seed
 	keys  []pivotKey
 	cells []pivotCell
 }
@@ -118,13 +121,27 @@ type pivotCell struct {
 	column, next int32
 }
 
-func (p *pivot) add(key []byte, column int, value []byte) {
-	at, seen := p.index[string(key)]
-	if !seen {
-		at, p.keys = int32(len(p.keys)), append(p.keys, pivotKey{key, -1})
-		p.index[unsafe.String(unsafe.SliceData(key), len(key))] = at
+func (p *pivot) slot(key []byte) *int32 {
+	for at := maphash.Bytes(p.seed, key); ; at++ {
+		if slot := &p.index[at&uint64(len(p.index)-1)]; *slot == 0 || string(p.keys[*slot-1].key) == string(key) {
+			return slot
+		}
 	}
-	if column != keyOnly {
+}
+
+func (p *pivot) add(key []byte, column int, value []byte) {
+	if 2*len(p.keys) >= len(p.index) {
+		p.index = make([]int32, max(2, 2*len(p.index)))
+		for i := range p.keys {
+			*p.slot(p.keys[i].key) = int32(i + 1)
+		}
+	}
+	slot := p.slot(key)
+	if *slot == 0 {
+		p.keys = append(p.keys, pivotKey{key, -1})
+		*slot = int32(len(p.keys))
+	}
+	if at := *slot - 1; column != keyOnly {
 		p.cells = append(p.cells, pivotCell{value, int32(column), p.keys[at].cell})
 		p.keys[at].cell = int32(len(p.cells) - 1)
 	}

@@ -141,6 +141,23 @@ func TestNamesAndStoredLetters(t *testing.T) {
 	w.want("SELECT function, key, value, cause LIKE '%refused%' FROM dead_letters", `[["t/f","next","fail",1]]`)
 }
 
+func TestValuesOfManyKeysStayInTheirRows(t *testing.T) {
+	w := start(t, runtimetest.Module{{Type: "t/f", States: []string{"a:string", "b:string"}, Run: func(c *runtimetest.Call) error {
+		if c.Key != "all" {
+			c.Set(int(c.Value[0]), []byte(c.Key))
+			return nil
+		}
+		for i := range 500 {
+			c.Send("t/f", fmt.Sprint(i%300), []byte{byte(i / 300)})
+		}
+		return nil
+	}}})
+	w.Deploy(w.Job("job", "v1", 1))
+	w.Call("t/f", "all", "")
+	w.Call("t/f", "299", "\x00") // it is queued after the others
+	w.want(`SELECT count(*), sum(a = key), sum(b = key), count(b) FROM "t/f"`, "[[300,300,200,200]]")
+}
+
 func TestMigrationAndSavepoint(t *testing.T) {
 	w := start(t, runtimetest.Module{{Type: "t/f", States: []string{"old:int64"}, Run: counter}},
 		runtimetest.Module{{Type: "t/f", States: []string{"new:int64", "old:int64"}, Moves: []string{"old"}, Run: counter}})
