@@ -167,12 +167,21 @@ func TestAtMostOnceOutageAppliesBackpressureAndCountsLosses(t *testing.T) {
 		if err != nil || stalled.Out*size > 48<<20 || !strings.Contains(stalled.Stalled, "at-most-once output") {
 			t.Fatalf("got %+v, %v", stalled, err)
 		}
+		down.Store(false)
+		time.Sleep(20 * time.Second)
+		down.Store(true)
+		time.Sleep(5 * time.Second)
+		resumed, _ := c.Jobs.Job(t.Context(), "job")
+		if resumed.Out <= stalled.Out {
+			t.Error("the input did not resume after the outage")
+		}
+		pending := resumed.Out - uint64(c.Broker.Count("out"))
 		if _, err := c.Jobs.Cancel(t.Context(), "job"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if view, _ := c.Jobs.Job(t.Context(), "job"); view.Dropped != stalled.Out {
-			t.Errorf("%d records were counted as dropped, want %d", view.Dropped, stalled.Out)
+		if view, _ := c.Jobs.Job(t.Context(), "job"); view.Dropped != pending {
+			t.Errorf("%d records were counted as dropped, want %d", view.Dropped, pending)
 		}
 	})
 }
@@ -189,5 +198,23 @@ func TestAtMostOnceUsesTheLaneOfOtherConnectors(t *testing.T) {
 		if wantSent(t, c, "7"); !published.Load() {
 			t.Error("the record bypassed the lane")
 		}
+	})
+}
+
+func TestAShadowSendsNoAtMostOnceOutput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, job, _ := startAtMostOnce(t, counter)
+		c.Deploy(job)
+		c.Broker.Produce("in", "ann", []byte("1"))
+		wantSent(t, c, "1")
+		next := c.Job("job", "v2", 1, "t/counter")
+		next.Egresses = job.Egresses
+		startShadow(t, c, next)
+		c.Broker.Produce("in", "ann", []byte("1"))
+		time.Sleep(2 * time.Minute)
+		if view, err := c.Jobs.Shadow(t.Context(), "job"); err != nil || view.Comparison == nil || view.Comparison.Offsets != 1 {
+			t.Errorf("the shadow did not process the record: %+v, %v", view, err)
+		}
+		wantSent(t, c, "1 2")
 	})
 }
