@@ -5,16 +5,17 @@ import (
 	"errors"
 	"time"
 
+	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/testenv/binary"
 	"github.com/weir-run/weir/runtime/jobmanager"
 )
 
-// aligned compares the checkpoints of a job under backpressure: one task reads all records, and
-// another owns their key. The output is at-most-once, so checkpoints hold only state and messages.
+// aligned compares the checkpoints of a job under backpressure: all tasks read records, and one
+// owns their keys. The output is at-most-once, so checkpoints hold only state and messages.
 func (b *bench) aligned(ctx context.Context) error {
 	for _, run := range []struct{ name, settings string }{{"unaligned", ""}, {"aligned", ", aligned: true"}} {
 		j := job{name: run.name, parallelism: 4, interval: "100ms" + run.settings, delivery: "at-most-once", kafka: true}
-		k, err := b.filled(ctx, j.in(), same)
+		k, err := b.filled(ctx, j.in(), ownedByFirstTask(j.parallelism))
 		if err != nil {
 			return err
 		}
@@ -57,4 +58,17 @@ func collectTimings(ctx context.Context, s *binary.Server, job string, timings m
 		}
 	}
 	return nil
+}
+
+// ownedByFirstTask draws from those of 1,000 keys that task 0 owns.
+func ownedByFirstTask(tasks int) func() []byte {
+	const groups = functions.DefaultKeyGroups
+	next := uniform(1000)
+	return func() []byte {
+		for {
+			if key := next(); functions.Owner(functions.GroupOf(functions.Hash(key), groups), groups, tasks) == 0 {
+				return key
+			}
+		}
+	}
 }
