@@ -8,6 +8,9 @@ export function Badge({ tone, children }: { tone?: Tone; children: ComponentChil
 const stateTones: Record<string, Tone> = {
   running: "good",
   complete: "good",
+  ready: "good",
+  loading: "info",
+  lagging: "warning",
   created: "info",
   sleeping: "info",
   restarting: "warning",

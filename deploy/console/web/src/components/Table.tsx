@@ -43,13 +43,8 @@ export function Table<T>({ rows, columns, empty, rowKey, note, pageSize = 50 }: 
         <table>
           <thead>
             <tr>
-              {columns.map((c) => (
-                <th
-                  key={c.title}
-                  scope="col"
-                  class={c.kind}
-                  aria-sort={c.title === sortedBy ? "descending" : undefined}
-                >
+              {columns.map((c, column) => (
+                <th key={column} scope="col" class={c.kind} aria-sort={c.title === sortedBy ? "descending" : undefined}>
                   {c.sort ? <button onClick={() => toggleSort(c.title)}>{c.title}</button> : c.title}
                 </th>
               ))}
@@ -59,8 +54,8 @@ export function Table<T>({ rows, columns, empty, rowKey, note, pageSize = 50 }: 
             {shown.map((row, i) => (
               <Fragment key={rowKey?.(row) ?? i}>
                 <tr>
-                  {columns.map((c) => (
-                    <td key={c.title} class={c.kind}>
+                  {columns.map((c, column) => (
+                    <td key={column} class={c.kind}>
                       {c.cell(row)}
                     </td>
                   ))}

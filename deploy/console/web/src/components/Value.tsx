@@ -20,9 +20,9 @@ export function preview(data: Uint8Array): string {
   return `hex: ${Array.from(start, hex).join(" ")}`;
 }
 
-function download(data: Uint8Array<ArrayBuffer>) {
+export function download(data: BlobPart, name = "value") {
   const href = URL.createObjectURL(new Blob([data], { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href, download: "value" }).click();
+  Object.assign(document.createElement("a"), { href, download: name }).click();
   URL.revokeObjectURL(href);
 }
 

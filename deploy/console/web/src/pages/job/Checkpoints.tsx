@@ -3,7 +3,7 @@ import { every, ofJob, usePoll } from "../../api/queries";
 import { Legend, Stat, State } from "../../components/Figures";
 import { Loaded, Notice, Panel } from "../../components/Panel";
 import { Table } from "../../components/Table";
-import { bytes, count, duration, sum, time } from "../../format";
+import { bytes, count, duration, plural, rate, sum, time } from "../../format";
 
 type Timing = Schemas["CheckpointTiming"];
 
@@ -21,7 +21,7 @@ export function Checkpoints({ job }: JobProps) {
   return (
     <>
       <Loaded query={query}>
-        {({ completed, failed, slowest, lastFailure, recent }) => (
+        {({ completed, failed, slowest, lastFailure, recent, aligned, fallbacks, storage }) => (
           <>
             <dl class="stats">
               <Stat label="Completed" value={count(completed)} />
@@ -31,6 +31,20 @@ export function Checkpoints({ job }: JobProps) {
                 label={`Slowest${slowest ? ` (at ${time(slowest.time)})` : ""}`}
                 value={slowest ? duration(slowest.totalMillis) : "–"}
               />
+              {aligned + fallbacks > 0 && (
+                <Stat label="Aligned" value={count(aligned)} note={`${plural(fallbacks, "fallback")} to unaligned`} />
+              )}
+              {storage && (
+                <Stat
+                  label="Storage requests"
+                  value={rate(storage.requestsPerSecond)}
+                  note={
+                    storage.budget
+                      ? `${storage.limiting ? "limited by the" : "with a"} budget of ${rate(storage.budget)}`
+                      : "no budget"
+                  }
+                />
+              )}
             </dl>
             {lastFailure && (
               <Notice tone="warning" title={`A checkpoint failed at ${time(lastFailure.time)}`}>
@@ -68,6 +82,12 @@ function Recent({ timings }: { timings: Timing[] }) {
           { title: "Checkpoint", cell: (t) => count(t.number) },
           { title: "Time", cell: (t) => time(t.time) },
           { title: "Size", kind: "number", cell: (t) => bytes(t.bytes) },
+          { title: "In flight", kind: "number", cell: (t) => bytes(t.alignment.inFlightBytes) },
+          {
+            title: "Alignment",
+            cell: ({ alignment: { mode, millis } }) =>
+              mode === "unaligned" ? mode : `${mode} after ${duration(millis)}`,
+          },
           { title: "Phases", kind: "wide", cell: bar },
           ...phases.map(({ label, field }) => ({
             title: label,

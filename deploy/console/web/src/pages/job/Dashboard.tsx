@@ -6,6 +6,7 @@ import { Table } from "../../components/Table";
 import { bytes, compact, count, duration, percent, plural, rate, time } from "../../format";
 import { Charts } from "./Charts";
 import { Graph, loadColors } from "./Graph";
+import { Standbys } from "./Standbys";
 import { Totals } from "./Totals";
 
 export function Dashboard({ job }: JobProps) {
@@ -46,6 +47,7 @@ export function Dashboard({ job }: JobProps) {
                 note="to redrive or delete"
                 alarm={job.deadLetters > 0}
               />
+              {!!job.dropped && <Stat label="Dropped" value={compact(job.dropped)} note="at-most-once records" alarm />}
             </dl>
           ))
         }
@@ -78,6 +80,7 @@ export function Dashboard({ job }: JobProps) {
           ]}
         />
       </Panel>
+      <Standbys job={job} />
     </>
   );
 }

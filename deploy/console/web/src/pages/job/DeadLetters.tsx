@@ -55,9 +55,17 @@ export function DeadLetters({ job }: JobProps) {
           namespace={job.namespace}
           title="Redrive this message?"
           run={() => redrive(job.name, [letter.id])}
-          unavailable={!letter.function && !letter.filtered && "The record is still invalid, or its value was not kept"}
+          unavailable={
+            !letter.function &&
+            !letter.filtered &&
+            !letter.redriven &&
+            "The record is still invalid, or its value was not kept"
+          }
         >
-          <p>It is sent to {letter.function ?? "the filter"} again. If it fails, it remains a dead letter.</p>
+          <p>
+            It is sent to {letter.function ?? (letter.filtered ? "the filter" : "its egress")} again. If it fails, it
+            remains a dead letter.
+          </p>
         </Action>
       )}
       <Action

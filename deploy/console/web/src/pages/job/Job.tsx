@@ -9,6 +9,7 @@ import { jobPath, useTitle } from "../../routes";
 import { Key } from "../keys/Key";
 import { Keys } from "../keys/Keys";
 import { Timeline } from "../keys/Timeline";
+import { Sql } from "../sql/Sql";
 import { Actions } from "./Actions";
 import { Checkpoints } from "./Checkpoints";
 import { Dashboard } from "./Dashboard";
@@ -25,6 +26,7 @@ const pages: { path: string; title: string; View: ComponentType<JobProps>; paren
   { path: "keys", title: "Keys", View: Keys },
   { path: "key", title: "Key", View: Key, parent: "keys" },
   { path: "timeline", title: "Timeline", View: Timeline, parent: "keys" },
+  { path: "sql", title: "SQL", View: Sql },
   { path: "checkpoints", title: "Checkpoints", View: Checkpoints },
   { path: "events", title: "Events", View: Events },
   { path: "logs", title: "Logs", View: Logs },
