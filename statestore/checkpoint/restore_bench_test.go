@@ -2,6 +2,7 @@ package checkpoint_test
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/weir-run/weir/internal/testenv/processor"
 	"github.com/weir-run/weir/statestore"
 	"github.com/weir-run/weir/statestore/checkpoint"
+	"github.com/weir-run/weir/statestore/memory"
 )
 
 // BenchmarkRestore reads 128 MiB of blocks, a base and three deltas, from a directory, and loads them into nothing. It also
@@ -89,4 +91,32 @@ func BenchmarkFold(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(processor.Time()-before)/float64(n), "cpu-ns/op")
+}
+
+// BenchmarkRestoreGigabyte loads 10 million entries of 100 bytes from a directory into the memory
+// backend. Only the first iteration reads from the disk.
+func BenchmarkRestoreGigabyte(b *testing.B) {
+	const groups, entries = 128, 10_000_000
+	d, err := checkpoint.Directory(b.TempDir())
+	if err != nil {
+		b.Fatal(err)
+	}
+	base := writeBlocks(b, d, checkpoint.KindBase, "base", groups, func(group functions.KeyGroup) []byte {
+		w := statestore.NewBlockWriter(group, nil)
+		e := statestore.Entry{State: 1, Key: make([]byte, 9), Value: make([]byte, 91), Present: true}
+		for n := range uint64(entries / groups) {
+			binary.BigEndian.PutUint64(e.Key, n)
+			w.Add(&e)
+		}
+		return w.Bytes()
+	})
+	before := processor.Time()
+	for b.Loop() {
+		backend := memory.New(memory.Config{})
+		err := checkpoint.Restore(b.Context(), d, &checkpoint.Manifest{Bases: []checkpoint.FileRef{base}}, 0, groups, backend.Load)
+		if err := errors.Join(err, backend.Close()); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(processor.Time()-before)/float64(b.N), "cpu-ns/op")
 }
