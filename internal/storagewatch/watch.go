@@ -134,7 +134,7 @@ func (w *Watch) Condition() Condition {
 	}
 	switch {
 	case waited >= outageAfter:
-		return Condition{fmt.Sprintf("has been unavailable for %v: %s", waited.Round(time.Second), cause), true}
+		return Condition{fmt.Sprintf("is unavailable: %s; an operation has waited for %v", cause, waited.Round(time.Second)), true}
 	case w.gaveUp.recent() || len(w.pending) > 0 && w.gaveUp.at.After(w.succeeded):
 		return Condition{"is unavailable: " + w.gaveUp.text, true}
 	case w.failed.recent() && w.retries >= max(minRetries, w.operations/operationsPerRetry):
