@@ -202,11 +202,19 @@ func appendBool(_ *column, dst, text []byte, _ bool) ([]byte, error) {
 	return strconv.AppendBool(dst, yes), nil
 }
 
+// hexDigits avoids a branch that random digits make unpredictable.
+var hexDigits = func() (is [256]bool) {
+	for _, b := range "0123456789abcdefABCDEF" {
+		is[b] = true
+	}
+	return is
+}()
+
 func appendUUID(_ *column, dst, text []byte, _ bool) ([]byte, error) {
 	start, valid := len(dst), true
 	for _, b := range bytes.Trim(text, "{}") {
 		if b != '-' {
-			dst, valid = append(dst, b|0x20), valid && (b-'0' < 10 || (b|0x20)-'a' < 6)
+			dst, valid = append(dst, b|0x20), valid && hexDigits[b]
 		}
 	}
 	if !valid || len(dst)-start != 32 {

@@ -18,6 +18,8 @@ import (
 const (
 	// maxRecordBytes lets a refused record fit in the message that redrives it.
 	maxRecordBytes = 16 << 20
+	// spareSets limits the buffers that are kept between transactions.
+	spareSets = 4
 	// The delays between tries of a transaction.
 	firstRetry = 10 * time.Millisecond
 	maxRetry   = time.Second
@@ -39,7 +41,7 @@ type egress struct {
 	settings *functions.ConnectorSettings
 	written  []string // see loadTable
 	pool     pool
-	sets     sync.Pool // of *rowSet
+	sets     chan *rowSet // spare buffers, which a sync.Pool would lose between checkpoints
 
 	table      atomic.Pointer[table]     // nil after an error
 	deadlocked atomic.Pointer[time.Time] // the last time
@@ -56,7 +58,7 @@ func openEgress(env connector.Env, r *router.EgressRequest) (router.Egress, erro
 	e := &egress{request: r, settings: s, wake: make(chan struct{}, 1)}
 	e.pool.slots = make(chan struct{}, s.Int("connections"))
 	e.pool.connect = func(ctx context.Context) (session, error) { return connect(ctx, env, s) }
-	e.sets.New = func() any { return &rowSet{ignoreUnknown: s.Text("unknownFields") == "ignore"} }
+	e.sets = make(chan *rowSet, spareSets)
 	for i := range r.Egresses {
 		if other := r.Egresses[i].Connector(); other.Kind == s.Kind && other.Validate() == nil {
 			e.written = append(e.written, spellings(other.Settings)...)
@@ -64,6 +66,23 @@ func openEgress(env connector.Env, r *router.EgressRequest) (router.Egress, erro
 	}
 	_, err := configure(env, s)
 	return e, err
+}
+
+func (e *egress) takeSet() *rowSet {
+	select {
+	case s := <-e.sets:
+		return s
+	default:
+		return &rowSet{ignoreUnknown: e.settings.Text("unknownFields") == "ignore"}
+	}
+}
+
+func (e *egress) releaseSet(s *rowSet) {
+	s.reset(s.table)
+	select {
+	case e.sets <- s:
+	default:
+	}
 }
 
 // Check refuses only what no table accepts. The table may change before the record is published.
@@ -102,6 +121,7 @@ func (e *egress) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			e.pool.trim(false)
+			e.takeSet() // so that an idle egress keeps none
 		case <-e.wake:
 			e.sendQueued(ctx)
 		}

@@ -1,7 +1,6 @@
 package postgresio
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -61,41 +60,10 @@ func (s *rowSet) plan(ctx context.Context, conn session, rows []*row) ([][]*row,
 	for _, g := range groups {
 		// Lanes that lock rows in the same order do not deadlock. A trigger may depend on the order.
 		if g[0].shape.operation != insert && !t.Triggers {
-			slices.SortFunc(g, s.compareKeys)
+			s.sortByKey(g)
 		}
 	}
 	return groups, nil
-}
-
-func (s *rowSet) compareKeys(a, b *row) int {
-	for _, c := range s.table.key {
-		x, y := s.value(a, c), s.value(b, c)
-		if order := cmp.Or(len(x)-len(y), bytes.Compare(x, y)); order != 0 {
-			return order
-		}
-	}
-	return 0
-}
-
-// findTargets numbers the primary keys. Appended rows are ordered by their record's key instead.
-func (s *rowSet) findTargets(writes []write) {
-	targets := map[string]int{}
-	var key []byte
-	for i, w := range writes {
-		if key = key[:0]; w.shape.operation == insert {
-			key = append(append(key, w.parse().Key...), 1)
-		} else {
-			for _, c := range s.table.key {
-				key = append(append(key, s.value(w.row, c)...), 0)
-			}
-		}
-		target, known := targets[string(key)]
-		if !known {
-			target = len(targets)
-			targets[string(key)] = target
-		}
-		writes[i].target = target
-	}
 }
 
 func (r *row) parse() (record router.EgressRecord) {

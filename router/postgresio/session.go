@@ -73,18 +73,27 @@ const (
 
 // arrayOf returns an array with a value for each item. nil is NULL.
 func arrayOf[T any](oid uint32, items []T, value func(T) []byte) array {
-	a := make(array, 0, 20+16*len(items))
-	for _, word := range []uint32{1, 1, oid, uint32(len(items)), 1} { // dimensions, has nulls, type, length, first index
-		a = binary.BigEndian.AppendUint32(a, word)
-	}
+	a := newArray(oid, len(items), 16)
 	for _, item := range items {
-		if v := value(item); v == nil {
-			a = binary.BigEndian.AppendUint32(a, 1<<32-1)
-		} else {
-			a = append(binary.BigEndian.AppendUint32(a, uint32(len(v))), v...)
-		}
+		a = a.add(value(item))
 	}
 	return a
+}
+
+// newArray returns the header for n values of about the given size.
+func newArray(oid uint32, n, size int) array {
+	a := make(array, 0, 20+(4+size)*n)
+	for _, word := range []uint32{1, 1, oid, uint32(n), 1} { // dimensions, has nulls, type, length, first index
+		a = binary.BigEndian.AppendUint32(a, word)
+	}
+	return a
+}
+
+func (a array) add(value []byte) array {
+	if value == nil {
+		return binary.BigEndian.AppendUint32(a, 1<<32-1)
+	}
+	return append(binary.BigEndian.AppendUint32(a, uint32(len(value))), value...)
 }
 
 func textArray(items []string) array {

@@ -80,8 +80,17 @@ func (t *table) upsertSQL(s *shape) string {
 
 // arrays returns the parameters of source.
 func (s *rowSet) arrays(rows []*row, columns []*column) (params []any) {
-	for _, c := range columns {
-		params = append(params, arrayOf(textOID, rows, func(r *row) []byte { return s.value(r, c) }))
+	arrays := make([]array, len(columns))
+	for i, c := range columns {
+		arrays[i] = newArray(textOID, len(rows), min(len(s.value(rows[0], c))+2, 64))
+	}
+	for _, r := range rows { // sorted rows are scattered in memory, so each is visited once
+		for i, c := range columns {
+			arrays[i] = arrays[i].add(s.value(r, c))
+		}
+	}
+	for _, a := range arrays {
+		params = append(params, a)
 	}
 	return params
 }

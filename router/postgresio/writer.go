@@ -61,8 +61,8 @@ func (w *writer) commit(ctx context.Context, conn session, t *table, first ...st
 	if err := conn.exec(ctx, slices.Concat(first, w.takeTurns(t), []statement{savepoint})...); err != nil {
 		return err
 	}
-	w.conn, w.set, w.refusals = conn, w.sets.Get().(*rowSet), nil
-	defer func() { w.set.reset(t); w.sets.Put(w.set) }()
+	w.conn, w.set, w.refusals = conn, w.takeSet(), nil
+	defer w.releaseSet(w.set)
 	w.set.reset(t)
 	receipts, err := w.writeRecords(ctx)
 	if err != nil {
