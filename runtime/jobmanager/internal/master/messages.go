@@ -27,14 +27,7 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 	case *wire.Dropped:
 		j.dropped(m)
 	case *wire.Published:
-		if j.takeover != nil {
-			j.takeover.publish(m.Lane, m.Number)
-		}
-		j.epochs.measurePublish(ctx, m)
-		err := j.step(ctx, coordinator.Published{Lane: m.Lane, Number: m.Number})
-		failpoint.Hit("acknowledged")
-		j.notify(ctx, lifecycle.OutputPublished)
-		return err
+		return j.published(ctx, m)
 	case *wire.Folded:
 		j.epochs.compactor.Compacted(m, j.log)
 		if j.epochs.gap > 0 {
@@ -86,6 +79,17 @@ func (j *master) receive(ctx context.Context, from string, message wire.Message)
 		return fmt.Errorf("unexpected %T from %s", message, from)
 	}
 	return nil
+}
+
+func (j *master) published(ctx context.Context, m *wire.Published) error {
+	if j.takeover != nil {
+		j.takeover.publish(m.Lane, m.Number)
+	}
+	j.epochs.measurePublish(ctx, m)
+	err := j.step(ctx, coordinator.Published{Lane: m.Lane, Number: m.Number})
+	failpoint.Hit("acknowledged")
+	j.notify(ctx, lifecycle.OutputPublished)
+	return err
 }
 
 // step passes an event to the coordinator, if tasks are running, and performs its actions.
