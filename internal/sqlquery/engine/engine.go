@@ -2,8 +2,8 @@
 //
 // Tables start as virtual tables that stream rows from the parent. That suits one scan, or some
 // lookups by key. If the plan does anything else, such as a scan per row of a join, the engine abandons
-// the run, copies the table's used columns to a temporary file, and starts again. SQLite then builds
-// the indexes that it needs.
+// the run, copies the table's used columns to a temporary file, and starts again with indexes on the
+// columns that it joins by.
 //
 // The package uses SQLite's C API, because the database/sql driver's virtual tables do not report a
 // constraint's collation.

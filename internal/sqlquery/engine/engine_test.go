@@ -162,6 +162,19 @@ func TestResultsMatchPlainTables(t *testing.T) {
 	}
 }
 
+// Comparing all pairs of rows would exceed the time limit.
+func TestCorrelatedSubqueryUsesAnIndex(t *testing.T) {
+	f := newFixture()
+	f.rows["a"] = nil
+	for i := range int64(100_000) {
+		f.rows["a"] = append(f.rows["a"], row{fmt.Sprint(i), i, "1"})
+	}
+	got, err := f.run(t.Context(), sqlquery.Query{SQL: "SELECT n FROM a WHERE NOT EXISTS (SELECT 1 FROM a c WHERE c.n = a.n + 1 AND c.doc = a.doc)"})
+	if check(t, err); string(got.Rows) != "[[99999]]" {
+		t.Errorf("got %s", got.Rows)
+	}
+}
+
 func TestValuesAndParameters(t *testing.T) {
 	f := newFixture()
 	f.rows["b"] = nil

@@ -20,6 +20,9 @@ type table struct {
 	index int
 	key   int    // index of the key column, or -1
 	used  []bool // columns that any part of the query reads
+	// joined marks the columns that must equal something other than a literal. A copy indexes them,
+	// because SQLite may build no automatic index for a correlated subquery.
+	joined []bool
 
 	lookups    int
 	lookupTime time.Duration
@@ -27,7 +30,7 @@ type table struct {
 
 func newTable(index int, t *sqlquery.Table) *table {
 	key := slices.IndexFunc(t.Columns, func(c sqlquery.Column) bool { return c.Name == sqlquery.KeyColumn })
-	return &table{Table: t, index: index, key: key, used: make([]bool, len(t.Columns))}
+	return &table{Table: t, index: index, key: key, used: make([]bool, len(t.Columns)), joined: make([]bool, len(t.Columns))}
 }
 
 func (t *table) create() string {
@@ -53,10 +56,12 @@ func (t *table) copyScript(indexed bool) string {
 	}
 	script := fmt.Sprintf("DROP TABLE %[1]s; %[2]s; %[3]s; INSERT INTO %[1]s SELECT %[4]s FROM weir_source; DROP TABLE weir_source;",
 		name, t.create(), t.createVirtual("weir_source"), strings.Join(values, ", "))
-	if indexed && t.key >= 0 && t.used[t.key] {
-		script += fmt.Sprintf("CREATE INDEX weir_key_%d ON %s (key)", t.index, name)
+	for i, c := range t.Columns {
+		if indexed && t.used[i] && (i == t.key || t.joined[i]) {
+			script += fmt.Sprintf("CREATE INDEX weir_%d_%d ON %s (%s);", t.index, i, name, sqlquery.Quote(c.Name))
+		}
 	}
-	return script
+	return script + "ANALYZE " + name // or else SQLite may choose an index with few distinct values
 }
 
 // tableHandle is the C form of a table.
@@ -109,15 +114,19 @@ func bestIndex(tls *libc.TLS, handle, address uintptr) int32 {
 			p.used[i], t.used[i] = true, true
 		}
 	}
-	// SQLite assumes a million rows in a copied table. These costs make it prefer that as an inner loop.
+	// These costs make SQLite prefer a large copied table as an inner loop.
 	info.FestimatedCost, info.FestimatedRows = 1e7, 1e6
 	for i, c := range view[sqlite.Tsqlite3_index_constraint](info.FaConstraint, info.FnConstraint) {
-		if t.Keyed && c.Fusable != 0 && int(c.FiColumn) == t.key && c.Fop == sqlite.SQLITE_INDEX_CONSTRAINT_EQ &&
+		if c.Fusable == 0 || c.FiColumn < 0 || c.Fop != sqlite.SQLITE_INDEX_CONSTRAINT_EQ {
+			continue
+		}
+		literal := sqlite.Xsqlite3_vtab_rhs_value(tls, address, int32(i), current.scratch) == sqlite.SQLITE_OK
+		t.joined[c.FiColumn] = t.joined[c.FiColumn] || !literal
+		if t.Keyed && !p.byKey && int(c.FiColumn) == t.key &&
 			strings.EqualFold(libc.GoString(sqlite.Xsqlite3_vtab_collation(tls, address, int32(i))), "BINARY") {
 			view[sqlite.Tsqlite3_index_constraint_usage](info.FaConstraintUsage, info.FnConstraint)[i].FargvIndex = 1
-			p.byKey, p.literal = true, sqlite.Xsqlite3_vtab_rhs_value(tls, address, int32(i), current.scratch) == sqlite.SQLITE_OK
+			p.byKey, p.literal = true, literal
 			info.FestimatedCost, info.FestimatedRows = 1e3, 1
-			break
 		}
 	}
 	info.FidxNum = int32(len(current.run.plans))
