@@ -142,7 +142,7 @@ func (p *standbyPlan) cost(j *jobStandbys, task int, name string, tasks int) []i
 			cost[len(cost)-1] = 1
 		}
 	}
-	return append(cost, tasks+len(j.hosts[name]), -m.free())
+	return append(cost, tasks+len(j.hosts[name]), tasks, -m.free())
 }
 
 func (p *standbyPlan) fits(j *jobStandbys, task int, name string) bool {

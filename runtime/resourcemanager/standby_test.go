@@ -106,3 +106,9 @@ func TestTheFleetKeepsATaskManagerWhileStandbysNeedIt(t *testing.T) {
 	alive["fixed"] = true
 	expects(t, "there is room elsewhere", run()+standbysOf(r.slots), "stop tm-2map[fixed:[0]]")
 }
+
+func TestStandbysPreferATaskManagerWithoutTasks(t *testing.T) {
+	s := spareSlots(2, 2, 2)
+	s.step(start, "jm", askStandby(1, 2, functions.Placement{}))
+	expects(t, "placed", standbysOf(s), "map[t2:[0 1]]")
+}
