@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/planted"
 	"github.com/weir-run/weir/runtime/internal/wire"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/api"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/lifecycle"
@@ -13,6 +14,10 @@ import (
 // precompileEvery repeats the request to compile, which retries failures and keeps the modules from
 // being evicted as unused.
 const precompileEvery = 10 * time.Minute
+
+// reloadMillis is how long a restarted job runs before standbys are loaded. Loading competes for
+// CPU and storage with the backlog of the restart (benchmark scenario standby).
+const reloadMillis = 3000
 
 // spares prepares other TaskManagers for a failover: they compile the job's modules, and its
 // standbys follow its state.
@@ -25,6 +30,9 @@ type spares struct {
 	standbys *standby.Set
 	promote  wire.Attempt // the last attempt whose lost tasks all had standbys
 	unsent   []string     // TaskManagers that were unreachable for an order in this turn
+
+	running wire.Attempt // the last attempt that has run
+	loadAt  time.Time    // when its standbys may be loaded
 
 	compilers []string
 	asked     map[string]int // the version that each was asked to compile
@@ -90,7 +98,13 @@ func (s *spares) endTurn() {
 		if version.Job.Standby == 0 {
 			s.standbys.Place(nil)
 		}
-		if next := s.standbys.Advance(now, standby.Head{Attempt: s.store.attempt, Version: version, Manifest: m}); !next.IsZero() {
+		if s.running.Job != "" && s.running != s.store.attempt && version.Job.Standby > 0 {
+			s.loadAt = now.Add(time.Duration(planted.Limit(reloadMillis, 1)) * time.Millisecond)
+		}
+		s.running = s.store.attempt
+		if now.Before(s.loadAt) { // existing standbys keep their queues
+			s.alarm.wakeBy(s.loadAt)
+		} else if next := s.standbys.Advance(now, standby.Head{Attempt: s.store.attempt, Version: version, Manifest: m}); !next.IsZero() {
 			s.alarm.wakeBy(next)
 		}
 		s.precompile(now, version)
