@@ -27,12 +27,13 @@ const (
 
 // scaleRecovery measures recovery on S3 before and after a long load, with 8 TaskManagers and with 1.
 func (b *bench) scaleRecovery(ctx context.Context) error {
-	early, late, err := b.recoveriesOnS3(ctx, 8)
+	early, late, err := b.recoveriesOnS3(ctx, 8, b.steady)
 	if err != nil {
 		return err
 	}
 	b.add("scale-recovery: late against early", late/early, "x", "<= 1.5")
-	_, single, err := b.recoveriesOnS3(ctx, 1)
+	// A longer load could only slow the reference, which would flatter the ratio.
+	_, single, err := b.recoveriesOnS3(ctx, 1, min(b.steady, time.Minute))
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ type s3Run struct {
 }
 
 // recoveriesOnS3 returns the median recovery times in seconds.
-func (b *bench) recoveriesOnS3(ctx context.Context, taskManagers int) (early, late float64, err error) {
+func (b *bench) recoveriesOnS3(ctx context.Context, taskManagers int, steady time.Duration) (early, late float64, err error) {
 	r := &s3Run{name: fmt.Sprint("scale-recovery-", taskManagers), add: func(metric string, value float64, unit string) {
 		b.add(fmt.Sprintf("scale-recovery: cluster of %d, %s", taskManagers, metric), value, unit, "")
 	}}
@@ -85,7 +86,7 @@ func (b *bench) recoveriesOnS3(ctx context.Context, taskManagers int) (early, la
 	if early, err = r.recoveries(ctx, "early"); err != nil {
 		return 0, 0, err
 	}
-	if err := r.steady(ctx, b.steady); err != nil {
+	if err := r.steady(ctx, steady); err != nil {
 		return 0, 0, err
 	}
 	if late, err = r.recoveries(ctx, "late"); err != nil {
