@@ -40,7 +40,7 @@ func (w *world) module() runtimetest.Module {
 		m = copying
 	}
 	if w.plan.orders > 0 {
-		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: clerk})
+		m = append(slices.Clip(m), runtimetest.Function{Type: clerkType, States: []string{"count"}, Run: w.clerk})
 	}
 	if w.plan.samples > 0 {
 		m = slices.Concat(m, w.eventTimeFunctions())

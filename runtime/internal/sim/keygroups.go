@@ -16,12 +16,16 @@ const RegroupGeneration = 87
 func (p *plan) drawRegroups(r *rand.Rand) {
 	switch r.IntN(4) {
 	case 0:
-		p.orders, p.attempts = 2+r.IntN(maxOrders-1), 2+r.IntN(2)
+		p.addOrders(r)
 	case 1:
 		p.eventTime(r)
 	default:
 		p.drawParcels(r)
 	}
+	p.addRegroups(r)
+}
+
+func (p *plan) addRegroups(r *rand.Rand) {
 	p.regroups, p.moves = true, 2+r.IntN(4)
 }
 

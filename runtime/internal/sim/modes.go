@@ -28,6 +28,10 @@ func (p *plan) drawModes(r *rand.Rand) {
 	case 1:
 		p.drawParcels(r)
 	}
+	p.addModes(r)
+}
+
+func (p *plan) addModes(r *rand.Rand) {
 	p.copies = true
 	p.modes = modesPlan{atMostOnce: true, alignedTimeout: []time.Duration{0, time.Millisecond, 50 * time.Millisecond, 5 * time.Second}[r.IntN(4)]}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/weir-run/weir/runtime/runtimetest"
@@ -64,11 +65,12 @@ func (o order) later(now int64) order {
 var errOrdered = errors.New("fails as ordered")
 
 // clerk counts its orders and writes each into the journal, with the count and the time. It does so before it fails, too.
-func clerk(c *runtimetest.Call) error {
+func (w *world) clerk(c *runtimetest.Call) error {
 	o, err := parseOrder(string(c.Value))
 	if err != nil {
 		return err
 	}
+	w.noteRun(o.id, c.Now)
 	n := c.Int(count) + 1
 	c.SetInt(count, n)
 	c.Put(Journal, c.Key, fmt.Appendf(nil, "%d %d %s", n, c.Now, o))
@@ -90,6 +92,8 @@ func clerkKey(n int) string { return fmt.Sprint("k", n) }
 
 // isClerk tells the key of a clerk from those of sources and counters.
 func isClerk(key []byte) bool { return key[0] == 'k' }
+
+func (p *plan) addOrders(r *rand.Rand) { p.orders, p.attempts = 2+r.IntN(maxOrders-1), 2+r.IntN(2) }
 
 // produceOrder writes the next order.
 func (w *world) produceOrder() {
@@ -113,19 +117,39 @@ func (w *world) give(key string, o order) {
 	w.produce(Orders, key, o.String())
 }
 
-// poisonOne has one clerk fail, and gives all others an order behind that. Without faults time passes only when nothing else can happen:
-// so theirs are done before the next attempt, unless they wait for it. A job that starts again meanwhile does not wait, and proves nothing.
+// poisonOne makes one clerk fail, and checks that the others do not wait for its retry. Without
+// faults, time passes only if nothing else can happen. It compares the times of the invocations,
+// because a delayed checkpoint can publish their output together with the dead letter. A restart
+// meanwhile proves nothing.
 func (w *world) poisonOne() {
-	if w.options.RemoteStorage { // the request budget can delay their output for longer than the backoff
-		return
-	}
-	attempts, buried := w.custody.attempts(), w.count(Dead)
-	lines := w.count(Journal) + clerks - 1
+	attempts, lines := w.custody.attempts(), w.count(Journal)+clerks-1
 	w.give(clerkKey(0), order{verb: poison, to: clerkKey(0)})
+	poisoned := len(w.orders)
 	for n := 1; n < clerks; n++ {
 		w.give(clerkKey(n), order{verb: note, to: clerkKey(n)})
 	}
-	if w.until(func() bool { return w.count(Journal) >= lines }) && w.count(Dead) > buried && w.custody.attempts() == attempts {
-		w.violate("poison", "other keys have waited until a message that fails was a dead letter")
+	if !w.until(func() bool { return w.count(Journal) >= lines }) || w.custody.attempts() != attempts {
+		return
 	}
+	if waited := w.longestWaitAfter(poisoned); waited >= backoff/2 {
+		w.violate("poison", "another key waited %v for a message that fails", waited)
+	}
+}
+
+func (w *world) noteRun(id int, now int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.firstRun[id] == 0 {
+		w.firstRun[id] = now
+	}
+}
+
+// longestWaitAfter returns the time from an order's first invocation until all later orders had run.
+func (w *world) longestWaitAfter(id int) (longest time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for later := id + 1; later <= len(w.orders) && w.firstRun[id] != 0; later++ {
+		longest = max(longest, time.Duration(w.firstRun[later]-w.firstRun[id])*time.Millisecond)
+	}
+	return longest
 }

@@ -74,6 +74,8 @@ type plan struct {
 
 	standbys int // of each task, in StandbyGeneration
 
+	remoteStorage bool // the storage counts requests and reports outages, as S3 does
+
 	// Of EventTimeGeneration.
 	samples  int // rounds of event-time input
 	maxDrift time.Duration
@@ -129,6 +131,9 @@ func draw(seed uint64, options Options, r *rand.Rand) plan {
 	}
 	if options.Generation == RegroupGeneration {
 		p.drawRegroups(rand.New(rand.NewPCG(seed, 0x3d87)))
+	}
+	if options.Generation == CombinedGeneration {
+		p.drawCombined(rand.New(rand.NewPCG(seed, 0x3e13)))
 	}
 	p.latest = p.latest && options.Workload == 0 // a fixed workload must be produced whole
 	p.omit(options.Without)

@@ -37,7 +37,7 @@ func newWorld(options Options, drawn plan, random *rand.Rand) *world {
 	}
 	w := &world{
 		options: options, random: random, plan: drawn, scheduler: newScheduler(random), started: time.Now(),
-		seqs: map[uint16]uint32{}, deployed: map[wire.Attempt]string{},
+		seqs: map[uint16]uint32{}, deployed: map[wire.Attempt]string{}, firstRun: map[int]int64{},
 	}
 	w.drawn, w.custody = random, newCustody(w)
 	w.ledger, w.service, w.sleep.checked = newLedger(w), newService(w), map[wire.Attempt]bool{}

@@ -58,6 +58,8 @@ func generationOf(seed uint64) int {
 		return sim.StandbyGeneration
 	case seed%11 <= 2:
 		return sim.ParcelGeneration
+	case seed%11 == 5:
+		return sim.CombinedGeneration
 	case seed%11 == 10:
 		return sim.RegroupGeneration
 	}

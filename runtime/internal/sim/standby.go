@@ -13,6 +13,10 @@ func (p *plan) drawStandbys(r *rand.Rand) {
 	if r.IntN(3) == 0 {
 		p.drawParcels(r)
 	}
+	p.addStandbys(r)
+}
+
+func (p *plan) addStandbys(r *rand.Rand) {
 	p.standbys, p.losses, p.taskManagers = 1+r.IntN(2), 3+r.IntN(5), 3
 	p.parallelism, p.events = max(p.parallelism, 2), max(p.events, 30) // leaves time to load a standby
 	p.kills, p.pauses = min(p.kills, 1), min(p.pauses, 1)              // these end all TaskManagers

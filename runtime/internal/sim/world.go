@@ -46,8 +46,6 @@ type Options struct {
 	// Without names parts of the seed's plan that are left out, and Schedule, when it is not 0, makes other steps of that plan: see Reduce.
 	Without  []string
 	Schedule uint64
-	// RemoteStorage makes the storage count requests and report outages, as S3 does.
-	RemoteStorage bool
 }
 
 // Broker is a broker that is not the run's own, and outlives processes. Its requests do not wait for the scheduler.
@@ -153,7 +151,8 @@ type world struct {
 	looked  *checkpoint.Manifest // the last of which it is known that it has not consumed all
 	resting bool                 // it is told to have come to rest, and nobody has wished otherwise
 
-	mu       sync.Mutex // guards what follows; a leaf
+	mu       sync.Mutex    // guards what follows; a leaf
+	firstRun map[int]int64 // by order ID, in Unix milliseconds
 	calls    []*callRecord
 	readings []reading // that are not judged yet
 	check    string
