@@ -23,8 +23,7 @@ func (w *worker) persist(ctx context.Context, e *snapshot.Epoch) {
 	if e == nil {
 		return
 	}
-	w.awaitRefusals(e)
-	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters()}
+	ack := &wire.Acknowledge{Attempt: w.attempt, DeletedTopics: w.deletedTopics(), Letters: e.Letters(), Quiescent: w.quiescent(e)}
 	ack.Lanes, ack.Drain = w.lanes.Prepare(e, w.versions.current.Job)
 	w.writer.Write(ctx, e, ack)
 	if ack.File.Name != ack.Delta.Name { // it holds no state, so no compaction reads it

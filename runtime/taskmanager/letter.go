@@ -90,6 +90,9 @@ func (g *gateway) closeLetters(t *task, q *wire.Query, answer *wire.Answer) {
 
 // updateLetters applies the pending changes and refusals.
 func (t *task) updateLetters() error {
+	if t.paused { // a redriven record could be refused again
+		return t.recordRefusals()
+	}
 	for _, c := range t.letterChanges {
 		closed, err := t.output.Letters.Apply(c.Change, t.releaseLetter)
 		if err != nil {

@@ -9,8 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-run/weir/router"
-	"github.com/weir-run/weir/runtime/internal/wire"
-	"github.com/weir-run/weir/runtime/taskmanager/internal/plan"
 	"github.com/weir-run/weir/runtime/taskmanager/internal/snapshot"
 )
 
@@ -28,13 +26,11 @@ type refusalBatch struct {
 type refusalProgress struct {
 	pending atomic.Int64  // batches that are being read or wait for the task
 	trigger atomic.Uint64 // the first that includes all recorded letters
+	paused  bool          // belongs to the worker's goroutine
 }
 
 // refuse passes refusals to the task. Any goroutine may call it after the tasks are created.
 func (w *worker) refuse(cluster int, refusals []router.Refusal) {
-	if len(refusals) > 0 && w.gateway.ending.Load() {
-		w.log.Warn("records were refused after the final checkpoint; their destination keeps them until the job runs again", "records", len(refusals))
-	}
 	for part := range slices.Chunk(refusals, refusalsPerTurn) {
 		w.refusals.pending.Add(1)
 		w.tasks[0].commands.Put(command{refused: &refusalBatch{cluster, part}})
@@ -62,17 +58,25 @@ func (w *worker) collectRefusals(ctx context.Context, group *errgroup.Group) {
 	}
 }
 
-// awaitRefusals keeps a bounded job from finishing at an epoch that may be followed by refusals.
-func (w *worker) awaitRefusals(e *snapshot.Epoch) {
-	refuses := func(c *plan.Cluster) bool { _, ok := c.Egress.(router.RefusalStore); return ok }
-	if p := w.versions.current; !e.Snapshots[0].Done || !p.Job.Bounded() || !slices.ContainsFunc(p.Clusters, refuses) {
+// pause keeps the tasks from producing output, or lets them continue.
+func (w *worker) pause(paused bool) {
+	if w.refusals.paused == paused {
 		return
 	}
-	// A refusal passes through these stages in this order, so none is missed.
-	if e.OutputBytes() > 0 || !w.lanes.Idle() || !w.unsent.empty() || w.refusals.pending.Load() > 0 || w.refusals.trigger.Load() > e.Trigger {
-		e.Snapshots[0].Done = false
-		w.want(wire.Want{})
+	w.refusals.paused = paused
+	for _, t := range w.tasks {
+		t.commands.Put(command{pause: new(paused)})
 	}
+}
+
+// quiescent reports whether an epoch has the letters of all refusals, and no more can follow before
+// the next barrier.
+func (w *worker) quiescent(e *snapshot.Epoch) bool {
+	if slices.ContainsFunc(e.Snapshots, func(s *snapshot.Snapshot) bool { return !s.Paused }) {
+		return false // another task's barrier can overtake the pause
+	}
+	// A refusal passes through these stages in this order, so none is missed.
+	return e.OutputBytes() == 0 && w.lanes.Idle() && w.unsent.empty() && w.refusals.pending.Load() == 0 && w.refusals.trigger.Load() <= e.Trigger
 }
 
 // recordRefusals writes the dead letters of the next batch, if there is one.

@@ -85,12 +85,12 @@ func (t *task) seal(barrier wire.Barrier) {
 		t.submit() // its epoch was aborted before all barriers arrived
 	}
 	t.exchange.Flush()
-	if barrier.Final {
-		t.output.Flush(t.transmit) // there is no later turn
+	if barrier.Final || t.paused {
+		t.output.Flush(t.transmit) // the worker must know of all unsent output
 	}
 	positions, unsettled, settled := t.ingress.Positions()
 	t.sealed = &snapshot.Snapshot{
-		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final,
+		Began: started, Task: t.scope.ID, Trigger: barrier.Trigger, Final: barrier.Final, Paused: t.paused,
 		Done:      t.ingress.Done() && len(t.scope.Plan.Job.Webhooks) == 0,
 		Delayed:   t.state.State(functions.DelayedState).Keys > 0,
 		Positions: positions, Unsettled: unsettled, Settled: settled,

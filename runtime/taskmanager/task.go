@@ -78,6 +78,7 @@ type epochState struct {
 	alignment alignment
 	nextRound *alignRound // begins in this turn
 	stopped   bool        // the final barrier has passed
+	paused    bool        // see wire.Trigger.Pause
 
 	reportedFull bool // in the open epoch
 	backlog      abortedBacklog
@@ -107,6 +108,7 @@ type command struct {
 	align         *alignRound
 	sentOnce      int // bytes of at-most-once output that have left
 	refused       *refusalBatch
+	pause         *bool
 	eventTime     *checkpoint.EventTime
 }
 
@@ -264,6 +266,8 @@ func (t *task) runCommands() {
 			t.reclaiming.asked = true
 		case c.closeLetters != nil:
 			t.letterChanges = append(t.letterChanges, c.closeLetters)
+		case c.pause != nil:
+			t.paused = *c.pause
 		case c.refused != nil:
 			t.refused = append(t.refused, c.refused)
 		case c.committedRead != nil:

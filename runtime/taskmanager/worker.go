@@ -166,7 +166,9 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 		w.once.halt = context.CancelFunc(c)
 		w.onceSent()
 	case *wire.Trigger:
+		w.pause(c.Pause || w.refusals.paused) // a pause begins before the barrier, and ends after it
 		w.seal(wire.Barrier{Trigger: c.Trigger, Switch: c.Switch, Final: c.Final})
+		w.pause(c.Pause)
 		if c.Switch != 0 {
 			w.switchTo(c.Switch)
 		}
@@ -178,6 +180,7 @@ func (w *worker) handle(ctx context.Context, group *errgroup.Group, m wire.Messa
 	case introduction:
 		w.introduce()
 	case *wire.Adopt:
+		w.pause(false)
 		return w.adopt(ctx, c)
 	case *wire.Fold:
 		group.Go(func() error { w.fold(ctx, c); return nil })

@@ -87,6 +87,7 @@ type (
 		Final   bool   `json:"final,omitempty"`
 		Inline  int    `json:"inline,omitempty"` // bytes of this TaskManager's files that the manifest would hold
 		Trace   string `json:"trace,omitempty"`  // traceparent of an epoch that is traced
+		Pause   bool   `json:"pause,omitempty"`  // no message runs until after the next barrier without it
 	}
 	// Complete tells that the manifest of a trigger is written: outboxes and replies leave.
 	Complete struct {
@@ -255,6 +256,8 @@ type (
 		Unresolved string `json:"unresolved,omitempty"`
 		// InFlight is the size of the messages in File and Segments. Earlier releases send none.
 		InFlight int64 `json:"inFlight,omitempty"`
+		// Quiescent means that the tasks are paused, and that all their output is written or has a letter.
+		Quiescent bool `json:"quiescent,omitempty"`
 		// Quiet is set only for a job that scales to zero.
 		Quiet *Quiet `json:"quiet,omitempty"`
 		// DeletedTopics is as in Stats.

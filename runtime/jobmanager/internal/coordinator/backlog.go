@@ -33,5 +33,5 @@ func (c *Coordinator) recountLanes() {
 // backlog reports whether unpublished output must delay the next epoch.
 func (c *Coordinator) backlog() bool {
 	draining := c.lanes.drainFirst > 0 || c.lanes.drainUnlessAwaited > 0 && !c.awaited
-	return c.lanes.overdue > 0 || draining && len(c.asked) == 0
+	return c.lanes.overdue > 0 || draining && len(c.asked) == 0 || c.quiescence.pauses > 0 && c.Publishing()
 }

@@ -55,6 +55,7 @@ type Coordinator struct {
 	last        time.Time // the last trigger
 	floor       time.Duration
 	pace        pacer
+	quiescence  quiescence
 	declines    int
 	lastDecline string
 	ended       bool // a final epoch is committed, or the attempt is over
@@ -219,6 +220,7 @@ func (c *Coordinator) commit(now time.Time, number uint64) {
 	c.recountLanes()
 	c.floor = min(time.Duration(float64(cost)/(cpuShare*float64(c.cores))), maxFloor)
 	c.ended = c.ended || c.open.Request.Final // a cancel may have come while it was open
+	c.quiescence.committed(c.open)
 	c.open, c.declines = nil, 0
 }
 
@@ -242,10 +244,7 @@ func (c *Coordinator) triggerIfDue(now time.Time) []Action {
 	}
 	c.open = &Epoch{ID: c.next, Acks: map[string]*wire.Acknowledge{}, Started: now}
 	c.next++
-	if len(c.asked) > 0 {
-		c.open.Request = c.asked[0]
-		c.asked = c.asked[1:]
-	}
+	c.open.Request = c.nextRequest()
 	c.last = now
 	c.wantSince, c.urgent, c.lone, c.awaited = time.Time{}, false, false, false
 	return []Action{Trigger{ID: c.open.ID, Request: c.open.Request}}
@@ -258,7 +257,7 @@ func (c *Coordinator) due() (time.Time, bool) {
 	case c.declines > 0 && (len(c.asked) > 0 || !c.wantSince.IsZero()):
 		return pause, true
 	case len(c.asked) > 0:
-		return time.Time{}, true
+		return c.quiescence.due(c.last), true
 	case c.wantSince.IsZero():
 		return time.Time{}, false
 	case c.interval > 0:

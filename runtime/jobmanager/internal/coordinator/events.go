@@ -16,6 +16,10 @@ type Request struct {
 	Version   int  // version to switch to at the barrier; 0 for none
 	Final     bool // the attempt ends with this epoch
 	Savepoint bool
+	// Quiesce makes the epoch hold the dead letters of all output up to it. Epochs that pause the
+	// tasks precede it, until no record can be refused any more.
+	Quiesce bool
+	Pause   int // counts those epochs from 1; set by the coordinator
 }
 
 // Epoch is a checkpoint in progress.

@@ -52,6 +52,7 @@ const (
 	StateDropped     = "state-dropped"
 	StateMigrated    = "state-migrated"
 	OutputDiscarded  = "output-discarded"
+	LettersPending   = "letters-pending"
 	TopicDeleted     = "topic-deleted"
 )
 

@@ -22,7 +22,8 @@ func skipsAlignment(r coordinator.Request) bool { return r.Final || r.Version !=
 // beginCheckpoint sends a trigger, after the alignment that the job asks for.
 func (j *master) beginCheckpoint(ctx context.Context, t coordinator.Trigger) {
 	timeout := j.store.version().Job.Checkpoints.AlignedTimeout
-	if skipsAlignment(t.Request) || j.life.Finishing() {
+	paused := t.Request.Pause > 1 || t.Request.Quiesce
+	if skipsAlignment(t.Request) || j.life.Finishing() || paused {
 		timeout = 0
 	}
 	j.epochs.aligner.held = t

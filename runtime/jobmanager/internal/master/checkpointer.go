@@ -32,13 +32,15 @@ type checkpointer struct {
 	committed time.Time // of the last epoch
 	epochTook []time.Duration
 	trace     metrics.EpochTrace
+
+	unquiesced bool // records may have been refused after the last committed epoch
 }
 
 func (c *checkpointer) trigger(ctx context.Context, t coordinator.Trigger) {
 	attempt := c.store.attempt
 	c.tasks.broadcast(&wire.Trigger{
 		Attempt: attempt, Trigger: t.ID, Number: c.store.manifest.Number + 1,
-		Switch: t.Request.Version, Final: t.Request.Final, Inline: c.inline(),
+		Switch: t.Request.Version, Final: t.Request.Final, Pause: t.Request.Pause > 0, Inline: c.inline(),
 		Trace: c.trace.Begin(ctx, c.env.Tracing, c.handle.Name, attempt.Attempt),
 	})
 }

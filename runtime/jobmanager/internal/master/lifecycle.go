@@ -90,7 +90,7 @@ func (j *master) perform(ctx context.Context, action lifecycle.Action) error {
 	case lifecycle.UrgentCheckpoint:
 		return j.step(ctx, coordinator.Wanted{Urgent: true, Now: !j.epochs.starts.open()})
 	case lifecycle.FinalCheckpoint:
-		return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Final: true}})
+		return j.step(ctx, coordinator.Asked{Request: j.finalRequest()})
 	case lifecycle.StopCheckpoints:
 		return j.step(ctx, coordinator.Cancelled{})
 	}
@@ -210,6 +210,7 @@ func (j *master) recordStop(ctx context.Context) error {
 			return err
 		}
 	}
+	j.warnOfRefusals()
 	// A replaced leader may still be watching the input of a job that slept. Its wake must find the
 	// next manifest number taken, or the job would run once more after it has stopped.
 	fence := j.store.version().Job.ScalesToZero() && j.store.claimedBy == 0 && j.store.manifest.Claim < j.store.record.Sequence

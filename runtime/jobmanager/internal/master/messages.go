@@ -145,6 +145,7 @@ func (j *master) commit(ctx context.Context, e *coordinator.Epoch) ([]coordinato
 	j.rollout.committed()
 	stayAwakeForTimers(e, eventTime, j.store.manifest.EventTime)
 	j.sleeper.committed(e)
+	j.epochs.unquiesced = !e.Request.Quiesce
 	if e.Request.Savepoint {
 		j.saver.useLatest()
 	}

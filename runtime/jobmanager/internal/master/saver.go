@@ -203,7 +203,7 @@ func (h *Handle) Savepoint(ctx context.Context, name string, release func()) (*c
 		if live, err := j.savable(ctx); err != nil {
 			answer(savingDone{err: err})
 		} else if j.saver.begin(ctx, name, live, answer) {
-			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true}})
+			return j.step(ctx, coordinator.Asked{Request: coordinator.Request{Savepoint: true, Quiesce: j.store.mayRefuse()}})
 		}
 		return nil
 	})

@@ -21,6 +21,7 @@ type Snapshot struct {
 	Task       int
 	Trigger    uint64
 	Final      bool
+	Paused     bool // the task runs no message before the next barrier
 	Done       bool // all ingresses have reached their end
 	Delayed    bool // the state holds delayed messages
 	Positions  []router.Position
