@@ -194,6 +194,11 @@ func (x *Executor) Flush() error {
 // reads, read-only requests and broadcast changes that it dequeued, which the caller must handle
 // before Recycle.
 func (x *Executor) RunQueued() (control []functions.Message, err error) {
+	for module := range x.batches { // the timers of several functions can fill a batch
+		if err := x.RunIfFull(module); err != nil {
+			return nil, err
+		}
+	}
 	if err := x.prefetch(); err != nil {
 		return nil, err
 	}
