@@ -3,6 +3,7 @@ package runtime_test
 import (
 	"errors"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,5 +137,27 @@ func TestANewLeaderEndsTheOldLeadersAlignment(t *testing.T) {
 		c.EndJobManager()
 		c.Lead()
 		finishCongested(t, c)
+	})
+}
+
+func TestAlignmentFallsBackWhenOutputBlocksATask(t *testing.T) {
+	const records = 1200 // 150 MiB of output, which only a checkpoint releases
+	var calls atomic.Int64
+	module := append(amplifier(&calls), runtimetest.Function{Type: "t/source", Run: func(c *runtimetest.Call) error {
+		for i := range records {
+			c.Send("t/amplify", strconv.Itoa(i), c.Value)
+		}
+		return nil
+	}})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, module)
+		job := c.Job("job", "v1", 1, "t/source")
+		job.Checkpoints.AlignedTimeout = time.Minute
+		c.Deploy(job)
+		c.Broker.Produce("in", "k", []byte("1"))
+		time.Sleep(5 * time.Second)
+		if stats, _ := c.Jobs.CheckpointStats(t.Context(), "job"); c.Broker.Count("out") != records || stats.Fallbacks != 1 {
+			t.Errorf("%d calls, %d records and %d fallbacks; want %d records after 1 fallback", calls.Load(), c.Broker.Count("out"), stats.Fallbacks, records)
+		}
 	})
 }

@@ -20,6 +20,8 @@ type alignment struct {
 	round    *alignRound // nil once the task has finished it
 	queueEnd int         // the queue position to reach
 	heldEnd  int         // the same for the messages that wait for a remote function
+	request  wire.Align
+	blocked  bool // the task has reported that only a checkpoint lets it continue
 }
 
 // align starts a round in every task.
@@ -46,7 +48,7 @@ func (t *task) beginRound() {
 	}
 	t.nextRound = nil
 	_, heldEnd := t.queue.HeldProgress()
-	t.alignment = alignment{trigger: round.Trigger, round: round, queueEnd: t.queue.End(), heldEnd: heldEnd}
+	t.alignment = alignment{trigger: round.Trigger, request: round.Align, round: round, queueEnd: t.queue.End(), heldEnd: heldEnd}
 	if !t.drained() {
 		round.busy.Store(true)
 	}
@@ -60,14 +62,20 @@ func (t *task) drained() bool {
 		(held >= t.alignment.heldEnd || t.executor.Remote.Delay() != "")
 }
 
-// finishRound ends the task's part in the round if it is drained. Call it after flushing the exchange.
+// finishRound ends the task's part in the round if it is drained, and the whole alignment if
+// uncommitted output blocks it. Call it after flushing the exchange.
 func (t *task) finishRound() {
 	round := t.alignment.round
-	if round == nil || !t.aligning() || !t.drained() {
-		return
-	}
-	t.alignment.round = nil
-	if round.left.Add(-1) == 0 {
-		t.worker.send(&wire.Aligned{Align: round.Align, Busy: round.busy.Load()})
+	switch {
+	case !t.aligning():
+	case round != nil && t.drained():
+		t.alignment.round = nil
+		if round.left.Add(-1) == 0 {
+			t.worker.send(&wire.Aligned{Align: round.Align, Busy: round.busy.Load()})
+		}
+	case !t.alignment.blocked && t.queue.Bytes() > 0 && t.output.RecordBytes() > mostOutput && t.output.AwaitsCommit():
+		// Even if this task has finished the round, others may be waiting for its credit.
+		t.alignment.blocked = true
+		t.worker.send(&wire.Aligned{Align: t.alignment.request, Blocked: true})
 	}
 }

@@ -14,6 +14,8 @@ type (
 	Aligned struct {
 		Align
 		Busy bool `json:"busy,omitempty"` // a task had messages, which may have caused others
+		// Blocked is sent before the round ends, by a task that cannot finish it without a checkpoint.
+		Blocked bool `json:"blocked,omitempty"`
 	}
 	// Dropped reports committed at-most-once records that will never be acknowledged.
 	Dropped struct {

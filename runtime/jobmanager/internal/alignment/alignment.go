@@ -94,6 +94,8 @@ func (m *Machine) Report(now time.Time, worker string, r *wire.Aligned) Next {
 	}
 	m.done[worker], m.busy = true, m.busy || r.Busy
 	switch {
+	case r.Blocked:
+		return m.end(now, Fallback)
 	case len(m.done) < m.workers:
 		return Next{}
 	case m.busy && m.round < MaxRounds:
