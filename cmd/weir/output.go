@@ -12,9 +12,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-run/weir/internal/recordtext"
 )
 
@@ -42,25 +39,6 @@ func (s *shell) show(value any, draw func(t *table)) error {
 		return fmt.Errorf("write output: %w", err)
 	}
 	return nil
-}
-
-// jsonToYAML converts a document. The library writes control characters unescaped, which is neither
-// valid YAML nor safe for a terminal, so strings that contain them are quoted here.
-func jsonToYAML(document []byte) ([]byte, error) {
-	var value any
-	if err := yaml.UnmarshalWithOptions(document, &value, yaml.UseOrderedMap()); err != nil {
-		return nil, err
-	}
-	root, err := yaml.ValueToNode(value)
-	if err != nil {
-		return nil, err
-	}
-	for _, node := range ast.Filter(ast.StringType, root) {
-		if text, ok := node.(*ast.StringNode); ok {
-			text.Value = printable(text.Value)
-		}
-	}
-	return []byte(root.String() + "\n"), nil
 }
 
 // table aligns cells in columns. Errors surface when it is flushed.
