@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -69,7 +68,27 @@ lists the tables and their columns. The query - is read from standard input. -o 
 	return cmd
 }
 
-var jsonInteger = regexp.MustCompile(`^-?[0-9]+$`)
+// paramValue returns a JSON scalar or a blob as JSON. Anything else is text, exactly as it was typed,
+// including a number that is out of range.
+func paramValue(text string) any {
+	var value any
+	if json.Unmarshal([]byte(text), &value) != nil {
+		return text
+	}
+	switch v := value.(type) {
+	case []any:
+		return text
+	case map[string]any:
+		if len(v) != 1 || v["base64"] == nil {
+			return text
+		}
+	case float64:
+		if _, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil && !strings.ContainsAny(text, ".eE") {
+			return text
+		}
+	}
+	return json.RawMessage(text)
+}
 
 func sqlRequest(query string, params []string, in io.Reader) (r deploy.SQLRequest, err error) {
 	if query == "-" {
@@ -91,10 +110,7 @@ func sqlRequest(query string, params []string, in io.Reader) (r deploy.SQLReques
 		if !ok || name == "" || values[name] != nil {
 			return r, usererr.Usagef("--param %q: want NAME=VALUE or NUMBER=VALUE, once for each parameter", param)
 		}
-		values[name] = value
-		if _, err := strconv.ParseInt(value, 10, 64); json.Valid([]byte(value)) && (err == nil || !jsonInteger.MatchString(value)) {
-			values[name] = json.RawMessage(value)
-		}
+		values[name] = paramValue(value)
 	}
 	r.Query = query
 	r.Params, err = json.Marshal(values)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -45,5 +46,18 @@ func TestCSVKeepsTextFromBeingEvaluated(t *testing.T) {
 	err := writeCSV(&out, [][]any{{"=A1", " +1", "-x", "@a", "\tb", "'c", "a\",\n=b", "007", "", nil, json.Number("-1")}, {nil}})
 	if want := "\"'=A1\",\"' +1\",\"'-x\",\"'@a\",\"'\tb\",\"''c\",\"a\"\",\n=b\",\"007\",\"\",,-1\n\"\"\n"; err != nil || out.String() != want {
 		t.Errorf("got %q, want %q: %v", &out, want, err)
+	}
+}
+
+func TestSQLParameterFlags(t *testing.T) {
+	for text, want := range map[string]any{
+		`{"b": "<"}`: `{"b": "<"}`, `["&"]`: `["&"]`, "1e999": "1e999", "9223372036854775808": "9223372036854775808",
+		"007": "007", `"7"`: "7", "1.50": 1.5, "null": nil, `{"base64":"/w=="}`: map[string]any{"base64": "/w=="},
+	} {
+		var got map[string]any
+		r, err := sqlRequest("SELECT :p", []string{"p=" + text}, nil)
+		if err != nil || json.Unmarshal(r.Params, &got) != nil || !reflect.DeepEqual(got["p"], want) {
+			t.Errorf("%s is sent as %s: %v", text, r.Params, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package sqlquery
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -118,11 +119,13 @@ func allocate(n int) ([]byte, error) {
 
 // Send writes a frame of JSON.
 func Send(w io.Writer, value any) error {
-	body, err := json.Marshal(value)
-	if err != nil {
+	var body bytes.Buffer
+	e := json.NewEncoder(&body)
+	e.SetEscapeHTML(false) // a parameter's JSON becomes SQL text
+	if err := e.Encode(value); err != nil {
 		return err
 	}
-	return WriteFrame(w, body)
+	return WriteFrame(w, body.Bytes())
 }
 
 // Receive reads a frame of JSON.

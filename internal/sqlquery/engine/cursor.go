@@ -21,11 +21,16 @@ const (
 	maxScans = 4
 	// freeLookups is the number of lookups in a table before Start.LookupBudget applies.
 	freeLookups = 16
+	// freeRows is the number of rows of a key that are no slower to read again than to find in a copy.
+	freeRows = 16
+	// rowTime is about how long SQLite takes to examine a row.
+	rowTime = 100 * time.Nanosecond
 )
 
 // run is one attempt to execute a statement.
 type run struct {
 	plans    []*plan
+	hashed   []*hashedPlan
 	cursors  []*cursor
 	scans    int              // unfinished
 	keys     map[string]int64 // numbers for row IDs
@@ -35,8 +40,9 @@ type run struct {
 	copied   bool             // some table is not virtual
 
 	// Why a callback has ended the run.
-	copy *table
-	err  error
+	copy    *table
+	rescans bool
+	err     error
 }
 
 func newRun(sql string, copied bool) *run {
@@ -139,13 +145,15 @@ func filter(tls *libc.TLS, handle uintptr, planIndex int32, _ uintptr, _ int32, 
 }
 
 func (c *cursor) lookUp(p *plan, key []byte) int32 {
-	if c.plan == p && c.chunks == 1 && bytes.Equal(c.key, key) {
+	t, cached := p.table, c.plan == p && c.chunks == 1 && bytes.Equal(c.key, key)
+	if !cached || c.row > freeRows {
+		if t.lookups++; t.lookups > freeLookups && t.lookupTime+time.Duration(t.rows)*rowTime > current.LookupBudget {
+			return current.run.needCopy(t)
+		}
+	}
+	if cached {
 		c.end, c.row = 0, 0
 		return c.advance()
-	}
-	t := p.table
-	if t.lookups++; t.lookups > freeLookups && t.lookupTime > current.LookupBudget {
-		return current.run.needCopy(t)
 	}
 	started := time.Now()
 	code := c.start(p, append([]byte{}, key...))
@@ -204,6 +212,11 @@ func (c *cursor) advance() int32 {
 		}
 	}
 	c.row++
+	if c.plan.byKey {
+		c.plan.table.rows++
+	} else {
+		current.parent.rows++
+	}
 	return sqlite.SQLITE_OK
 }
 

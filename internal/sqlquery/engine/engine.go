@@ -3,7 +3,7 @@
 // Tables start as virtual tables that stream rows from the parent. That suits one scan, or some
 // lookups by key. If the plan does anything else, such as a scan per row of a join, the engine abandons
 // the run, copies the table's used columns to a temporary file, and starts again with indexes on the
-// columns that it joins by.
+// columns that it joins by. If SQLite still repeats scans, the engine tries a hashed table.
 //
 // The package uses SQLite's C API, because the database/sql driver's virtual tables do not report a
 // constraint's collation.
@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -38,7 +39,8 @@ var current *engine
 // parent is the connection to the server.
 type parent struct {
 	in    *bufio.Reader
-	scans int // the last ID
+	scans int   // the last ID
+	rows  int64 // that full scans have returned
 
 	mu  sync.Mutex // the watchdog writes too
 	out *bufio.Writer
@@ -81,6 +83,7 @@ func (e *engine) serve() (_ *sqlquery.Result, err error) {
 	}
 	e.SQL = strings.TrimPrefix(e.SQL, "\ufeff")
 	registerModule(e.database)
+	registerHashed(e.database)
 	text := strings.ToLower(e.SQL)
 	for i := range e.Tables {
 		t := newTable(i, &e.Tables[i])
@@ -96,11 +99,15 @@ func (e *engine) serve() (_ *sqlquery.Result, err error) {
 	for copied := false; ; copied = true {
 		e.run = newRun(e.SQL, copied)
 		result, err := e.execute()
-		t := e.run.copy
-		if t == nil {
+		var script string
+		switch {
+		case e.run.copy != nil:
+			script = e.run.copy.copyScript(e.run)
+		case e.run.rescans:
+			script = rescanScript(e.tables)
+		default:
 			return result, cmp.Or(e.run.err, err)
 		}
-		script := t.copyScript(!e.run.collates) // with an index, SQLite ignores the collation in key IN (SELECT ...)
 		e.run = newRun("", true)
 		if err := e.exec(script); err != nil {
 			return nil, cmp.Or(e.run.err, err)
@@ -116,7 +123,16 @@ func (e *engine) execute() (*sqlquery.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer sqlite.Xsqlite3_finalize(e.tls, s.handle)
+	defer func() {
+		sqlite.Xsqlite3_finalize(e.tls, s.handle)
+		for _, p := range e.run.hashed {
+			sqlite.Xsqlite3_finalize(e.tls, p.statement)
+		}
+	}()
+	if slices.ContainsFunc(e.tables, func(t *table) bool { return t.form == hashable || t.form == hashed }) {
+		sqlite.Xsqlite3_progress_handler(e.tls, e.db, progressSteps, callback(checkRescans), 0)
+		defer sqlite.Xsqlite3_progress_handler(e.tls, e.db, 0, 0, 0)
+	}
 	if err := s.bind(e.Params); err != nil {
 		return nil, err
 	}

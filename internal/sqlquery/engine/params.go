@@ -14,14 +14,32 @@ import (
 	"github.com/weir-run/weir/internal/sqlquery"
 )
 
+// parameterNames returns the name or number by which each parameter gets its value. Unlike in SQLite,
+// named parameters take no number, and $2 is the second value wherever it first appears.
+func (s *statement) parameterNames() ([]string, error) {
+	names := make([]string, sqlite.Xsqlite3_bind_parameter_count(s.tls, s.handle))
+	position, bare := 0, map[string]bool{}
+	for i := range names {
+		name := libc.GoString(sqlite.Xsqlite3_bind_parameter_name(s.tls, s.handle, int32(i+1)))
+		if names[i] = strconv.Itoa(position + 1); name != "" {
+			names[i] = name[1:]
+		}
+		if _, err := strconv.Atoi(names[i]); err == nil {
+			position++
+		}
+		if was, seen := bare[names[i]]; seen && (was || name == "") {
+			return nil, sqlquery.Errorf(sqlquery.CodeInvalid, "parameter %s is both a ? and a numbered parameter; number all of them or none", names[i])
+		}
+		bare[names[i]] = name == ""
+	}
+	return names, nil
+}
+
 // bind sets all parameters. A missing one is an error, although SQLite would take it as NULL.
 func (s *statement) bind(params json.RawMessage) error {
-	names := make([]string, sqlite.Xsqlite3_bind_parameter_count(s.tls, s.handle))
-	for i := range names {
-		names[i] = strconv.Itoa(i + 1)
-		if name := libc.GoString(sqlite.Xsqlite3_bind_parameter_name(s.tls, s.handle, int32(i+1))); name != "" {
-			names[i] = name[1:] // so $2 is the second value wherever it first appears
-		}
+	names, err := s.parameterNames()
+	if err != nil {
+		return err
 	}
 	values, array := map[string]json.RawMessage{}, []json.RawMessage(nil)
 	if json.Unmarshal(params, &array) != nil && json.Unmarshal(params, &values) != nil {

@@ -20,17 +20,21 @@ type table struct {
 	index int
 	key   int    // index of the key column, or -1
 	used  []bool // columns that any part of the query reads
-	// joined marks the columns that must equal something other than a literal. A copy indexes them,
+	// joined marks the columns that are compared with something other than a literal. A copy indexes them,
 	// because SQLite may build no automatic index for a correlated subquery.
-	joined []bool
+	joined  []bool
+	equated []bool // columns that must equal something
+	form    form
 
+	rows       int64 // that lookups have returned
 	lookups    int
 	lookupTime time.Duration
 }
 
 func newTable(index int, t *sqlquery.Table) *table {
 	key := slices.IndexFunc(t.Columns, func(c sqlquery.Column) bool { return c.Name == sqlquery.KeyColumn })
-	return &table{Table: t, index: index, key: key, used: make([]bool, len(t.Columns)), joined: make([]bool, len(t.Columns))}
+	n := len(t.Columns)
+	return &table{Table: t, index: index, key: key, used: make([]bool, n), joined: make([]bool, n), equated: make([]bool, n)}
 }
 
 func (t *table) create() string {
@@ -44,24 +48,6 @@ func (t *table) create() string {
 
 func (t *table) createVirtual(name string) string {
 	return fmt.Sprintf("CREATE VIRTUAL TABLE %s USING weir(%d)", name, t.index)
-}
-
-// copyScript replaces the virtual table with an ordinary one.
-func (t *table) copyScript(indexed bool) string {
-	name, values := sqlquery.Quote(t.Name), slices.Repeat([]string{"NULL"}, len(t.Columns))
-	for i, c := range t.Columns {
-		if t.used[i] {
-			values[i] = sqlquery.Quote(c.Name)
-		}
-	}
-	script := fmt.Sprintf("DROP TABLE %[1]s; %[2]s; %[3]s; INSERT INTO %[1]s SELECT %[4]s FROM weir_source; DROP TABLE weir_source;",
-		name, t.create(), t.createVirtual("weir_source"), strings.Join(values, ", "))
-	for i, c := range t.Columns {
-		if indexed && t.used[i] && (i == t.key || t.joined[i]) {
-			script += fmt.Sprintf("CREATE INDEX weir_%d_%d ON %s (%s);", t.index, i, name, sqlquery.Quote(c.Name))
-		}
-	}
-	return script + "ANALYZE " + name // or else SQLite may choose an index with few distinct values
 }
 
 // tableHandle is the C form of a table.
@@ -105,6 +91,10 @@ type plan struct {
 	scanned bool
 }
 
+func isLiteral(tls *libc.TLS, info uintptr, constraint int) bool {
+	return sqlite.Xsqlite3_vtab_rhs_value(tls, info, int32(constraint), current.scratch) == sqlite.SQLITE_OK
+}
+
 // bestIndex offers a lookup by key, or a scan. It leaves every constraint for SQLite to check again.
 func bestIndex(tls *libc.TLS, handle, address uintptr) int32 {
 	t, info := current.tables[at[tableHandle](handle).index], at[sqlite.Tsqlite3_index_info](address)
@@ -117,12 +107,18 @@ func bestIndex(tls *libc.TLS, handle, address uintptr) int32 {
 	// These costs make SQLite prefer a large copied table as an inner loop.
 	info.FestimatedCost, info.FestimatedRows = 1e7, 1e6
 	for i, c := range view[sqlite.Tsqlite3_index_constraint](info.FaConstraint, info.FnConstraint) {
-		if c.Fusable == 0 || c.FiColumn < 0 || c.Fop != sqlite.SQLITE_INDEX_CONSTRAINT_EQ {
+		if c.Fusable == 0 || c.FiColumn < 0 {
 			continue
 		}
-		literal := sqlite.Xsqlite3_vtab_rhs_value(tls, address, int32(i), current.scratch) == sqlite.SQLITE_OK
-		t.joined[c.FiColumn] = t.joined[c.FiColumn] || !literal
-		if t.Keyed && !p.byKey && int(c.FiColumn) == t.key &&
+		literal := isLiteral(tls, address, i)
+		switch c.Fop {
+		case sqlite.SQLITE_INDEX_CONSTRAINT_EQ, sqlite.SQLITE_INDEX_CONSTRAINT_IS:
+			t.equated[c.FiColumn] = true
+			fallthrough
+		case sqlite.SQLITE_INDEX_CONSTRAINT_LT, sqlite.SQLITE_INDEX_CONSTRAINT_LE, sqlite.SQLITE_INDEX_CONSTRAINT_GT, sqlite.SQLITE_INDEX_CONSTRAINT_GE:
+			t.joined[c.FiColumn] = t.joined[c.FiColumn] || !literal
+		}
+		if c.Fop == sqlite.SQLITE_INDEX_CONSTRAINT_EQ && t.Keyed && !p.byKey && int(c.FiColumn) == t.key &&
 			strings.EqualFold(libc.GoString(sqlite.Xsqlite3_vtab_collation(tls, address, int32(i))), "BINARY") {
 			view[sqlite.Tsqlite3_index_constraint_usage](info.FaConstraintUsage, info.FnConstraint)[i].FargvIndex = 1
 			p.byKey, p.literal = true, literal
