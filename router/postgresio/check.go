@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/weir-run/weir/functions"
@@ -84,8 +85,16 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 	}
 	if note = "appends to " + t.Name; len(t.key) > 0 {
 		note = fmt.Sprintf("upserts into %s by (%s)", t.Name, list(t.key, ", ", quotedName))
-		if !upserts {
-			note += ", and appends rows that omit the key"
+		if slices.ContainsFunc(t.key, func(c *column) bool { return c.AlwaysIdentity }) {
+			note = "appends to " + t.Name + ", whose key is GENERATED ALWAYS"
+		} else if !upserts {
+			note += ", and appends rows that omit the key, whatever the record's key; to upsert, write the key as a field"
+		}
+		if t.Cascades {
+			note += "; its deletes cascade, and egresses commit in any order, so do not reuse a deleted key at once"
+		}
+		if t.RowSecurity {
+			note += "; a tombstone does nothing if row-level security hides its row"
 		}
 		if !t.CanDelete {
 			note += "; without the DELETE privilege, tombstones become dead letters"

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/weir-run/weir/internal/values"
@@ -47,6 +48,12 @@ func typeOf(c *column) scalarType {
 		t.convert = appendTimestamp
 	case "time", "timetz", "interval":
 		t = scalarType{convert: appendClock}
+	case "tstzrange", "tstzmultirange":
+		t = rangeOf("timestamptz")
+	case "tsrange", "tsmultirange":
+		t = rangeOf("timestamp")
+	case "daterange", "datemultirange":
+		t = rangeOf("date")
 	default:
 		t = scalarType{convert: appendOther, canonical: c.Scalar == "enum"}
 	}
@@ -134,7 +141,10 @@ func checkEscapes(text []byte) error {
 
 func (c *column) appendArray(dst, value []byte, depth int) (_ []byte, err error) {
 	var elements []json.RawMessage
-	if depth > maxDimensions || json.Unmarshal(value, &elements) != nil {
+	if json.Unmarshal(value, &elements) != nil {
+		return nil, errors.New("expected a JSON array")
+	}
+	if depth > maxDimensions {
 		return nil, fmt.Errorf("expected an array of at most %d dimensions", maxDimensions)
 	}
 	dst = append(dst, '{')
@@ -166,7 +176,10 @@ func (c *column) appendArray(dst, value []byte, depth int) (_ []byte, err error)
 	return append(dst, '}'), nil
 }
 
-func appendOther(c *column, dst, text []byte, _ bool) ([]byte, error) {
+func appendOther(c *column, dst, text []byte, quoted bool) ([]byte, error) {
+	if !quoted && strings.HasSuffix(c.Base, ".hstore") { // other extensions, such as PostGIS, accept JSON
+		return nil, errors.New(`expected a string such as "a=>1, b=>2"; use jsonb for an object`)
+	}
 	if c.Typmod > 0 && (c.Scalar == "bit" && len(text) != c.Typmod || c.Scalar == "varbit" && len(text) > c.Typmod) {
 		return nil, fmt.Errorf("%d bits do not fit", len(text))
 	}

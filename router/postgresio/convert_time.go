@@ -3,7 +3,9 @@ package postgresio
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -71,8 +73,46 @@ func appendTimestamp(c *column, dst, text []byte, _ bool) ([]byte, error) {
 	return append(dst[:len(dst)-1], "+00"...), nil
 }
 
+// rangeBound matches a bound in the text of a range or multirange.
+var rangeBound = regexp.MustCompile(`[^][(){},"\s]([^][(){},"]*[^][(){},"\s])?`)
+
+// rangeOf returns a range type whose bounds follow the rules of a time type.
+func rangeOf(scalar string) scalarType {
+	return scalarType{convert: func(c *column, dst, text []byte, quoted bool) (_ []byte, err error) {
+		if !quoted {
+			return nil, errors.New(`expected a string such as "[start,end)"`)
+		}
+		element, end := &column{Scalar: scalar, Typmod: -1, KeyPosition: c.KeyPosition, round: c.round}, 0
+		for _, at := range rangeBound.FindAllIndex(text, -1) {
+			if bound := text[at[0]:at[1]]; !bytes.EqualFold(bound, []byte("empty")) {
+				if dst, err = appendTimestamp(element, append(dst, text[end:at[0]]...), bound, true); err != nil {
+					return nil, fmt.Errorf("bound %.40q: %w", bound, err)
+				}
+				end = at[1]
+			}
+		}
+		return append(dst, text[end:]...), nil
+	}}
+}
+
+// fromGoDuration rewrites text such as -1h30m, whose sign PostgreSQL would apply only to the hours.
+func fromGoDuration(text []byte) []byte {
+	d, err := time.ParseDuration(string(text))
+	if err != nil {
+		return text
+	}
+	sign := ""
+	if d < 0 {
+		sign, d = "-", d.Abs()
+	}
+	return fmt.Appendf(nil, "%s%d:%02d:%02d.%09d", sign, d/time.Hour, d/time.Minute%60, d/time.Second%60, d%time.Second)
+}
+
 // appendClock converts a time of day or an interval.
 func appendClock(c *column, dst, text []byte, quoted bool) ([]byte, error) {
+	if c.Scalar == "interval" {
+		text = fromGoDuration(text)
+	}
 	zone := bytes.TrimLeft(text, "0123456789:. ")
 	switch {
 	case !quoted:

@@ -145,6 +145,17 @@ func TestChildRowWaitsForTheEgressOfItsParent(t *testing.T) {
 	s.want("TABLE child", "1")
 }
 
+func TestDeleteDoesNotCascadeToTheChildrenOfANewRow(t *testing.T) {
+	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t ON DELETE CASCADE);
+		INSERT INTO t VALUES (1), (2); INSERT INTO child VALUES (1), (2)`)
+	parent := s.open("parent", s.document("out", "t", "")+s.document("child", "child", "")).recovered()
+	parent.publish(`1 => `, `1 => {}`, `2 => {}`, `2 => `)
+	parent.wantRefusals("could cascade")
+	s.want("TABLE child", "1")
+	s.sink("").publish(`1 => `, `1 => {}`) // this job does not write the children
+	s.want("TABLE child")
+}
+
 func TestLanesRecoverFromADeadlock(t *testing.T) {
 	// The trigger holds each lane after its first row until the other has written one too.
 	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE SEQUENCE seen;

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/server/adapters"
 	"github.com/weir-run/weir/router/kafkaio"
@@ -95,6 +97,54 @@ func TestRecreatedJobHasItsOwnMarkers(t *testing.T) {
 		s.must(s.Jobs.Deploy(t.Context(), s.spec("", ""), jobmanager.DeployOptions{Savepoint: savepoint}))
 	}
 	s.want("TABLE t", "1", "1", "1")
+}
+
+func TestShadowWritesNothing(t *testing.T) {
+	t.Parallel()
+	broker, err := kafkaio.StartEmbedded(t.Context(), kafkaio.EmbeddedConfig{Dir: t.TempDir(), Address: "127.0.0.1:0"})
+	must(t, err)
+	t.Cleanup(broker.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Address()), kgo.DefaultProduceTopic("in"))
+	must(t, err)
+	defer client.Close()
+	a := &adapters.Set{Embedded: true}
+	a.Broker.Address = broker.Address()
+	s := newShop(t, "CREATE TABLE t (n int)", a)
+	const in = "---\nkind: io.statefun.kafka.v1/ingress\nspec: {id: shop/in, address: embedded, startupPosition: {type: earliest}, topics: [{topic: in, create: 1, valueType: shop/row, targets: [shop/order]}]}"
+	s.Deploy(s.spec("", in))
+	s.must(s.Jobs.StartShadow(t.Context(), s.spec("round: true", in)))
+	must(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("k", `{"n":1}`)).FirstErr())
+	s.awaitTrue("SELECT count(*) > 0 FROM t")
+	await(t, "the shadow to replay the record", func() bool {
+		view, err := s.Jobs.Shadow(t.Context(), "shop")
+		if must(t, err); view.Comparison != nil && view.Comparison.Offsets > 0 {
+			return true
+		}
+		if view.State != jobmanager.ShadowRunning {
+			s.must(s.Jobs.CompareShadow(t.Context(), "shop"))
+		}
+		return false
+	})
+	s.want("TABLE t; SELECT count(*) FROM weir_markers", "1", "2")
+}
+
+func TestStopWithSavepointKeepsTheLastRefusal(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, "CREATE TABLE t (n int)", &adapters.Set{})
+	s.Deploy(s.spec("", ""))
+	s.query("ALTER TABLE t RENAME TO away")
+	s.Call("shop/order", "k", `{"n":"x"}`)
+	before, stopped := s.awaitState("running").Checkpoint, make(chan error, 1)
+	go func() { _, err := s.Jobs.StopWithSavepoint(t.Context(), "shop", "last"); stopped <- err }()
+	await(t, "the stop's first checkpoint", func() bool { return s.awaitState("running").Checkpoint > before })
+	s.query("ALTER TABLE away RENAME TO t")
+	must(t, <-stopped)
+	s.want("TABLE weir_refusals")
+	must(t, s.Jobs.Delete(t.Context(), "shop"))
+	s.must(s.Jobs.Deploy(t.Context(), s.spec("", ""), jobmanager.DeployOptions{Savepoint: "last"}))
+	if view := s.awaitState("running"); view.DeadLetters != 1 {
+		t.Errorf("the savepoint has %d dead letters", view.DeadLetters)
+	}
 }
 
 func TestBoundedJobCountsAndRedrivesItsLastRefusals(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-run/weir/functions"
+	"github.com/weir-run/weir/internal/access"
 	"github.com/weir-run/weir/router"
 	"github.com/weir-run/weir/router/connector"
 )
@@ -36,6 +37,31 @@ func TestURLNamesOnlyOneTCPHost(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q", url, err, want)
 		}
+	}
+}
+
+func TestNamespacePolicyChecksHostSecretAndFiles(t *testing.T) {
+	functions.RegisterConnectorKind(Connector.Kinds[0])
+	job, err := functions.ParseJob([]byte(`{kind: weir.v1/job, spec: {name: shop}}
+---
+{kind: weir.v1/module, spec: {file: shop.wasm}}
+---
+kind: weir.v1/postgres-egress
+spec: {id: out, url: "postgres://app@db/shop", table: t, password: "${env:WEIR_SECRET_PG}", tls: {ca: /certs/ca.pem}}
+`), "module.yaml", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	policy := access.Policy{access.Host: {"db:5432"}, access.Secret: {"env:WEIR_SECRET_PG"}, access.File: {"/certs/ca.pem"}}
+	if err := policy.CheckJob(job, access.Environment{}); err != nil {
+		t.Fatal(err)
+	}
+	for kind, allowed := range policy {
+		policy[kind] = []string{allowed[0] + "0"}
+		if err := policy.CheckJob(job, access.Environment{}); err == nil || !strings.Contains(err.Error(), `"`+allowed[0]+`"`) {
+			t.Errorf("without %s: got %v", allowed[0], err)
+		}
+		policy[kind] = allowed
 	}
 }
 

@@ -43,7 +43,11 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 				suspects = append(suspects, suspect{r, c, e.Code})
 			}
 		}
-		r.cause = w.set.table.describe(e)
+		t := w.set.table
+		r.cause = t.describe(e)
+		if e.Code == uniqueViolation && r.shape.operation == insert && len(t.key) > 0 {
+			r.cause = fmt.Errorf("%w; the row was appended, because an upsert needs the fields (%s)", r.cause, list(t.key, ", ", quotedName))
+		}
 	}
 	if len(scripts) == 0 {
 		return nil

@@ -21,6 +21,7 @@ const responseTimeout = 5 * time.Minute
 const (
 	notNullViolation    = "23502"
 	foreignKeyViolation = "23503"
+	uniqueViolation     = "23505"
 	checkViolation      = "23514"
 	idleTimeout         = "25P03"
 	deadlockDetected    = "40P01"

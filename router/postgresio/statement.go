@@ -63,9 +63,15 @@ func (t *table) upsertSQL(s *shape) string {
 		return fmt.Sprintf("(t.%s > %s.%[1]s) IS NOT TRUE", t.version.Quoted, from)
 	}
 	action, update := "NOTHING", ""
+	missing := fmt.Sprintf("NOT EXISTS (SELECT FROM %s t WHERE %s)", t.Name, t.sameKey())
 	if len(changed) > 0 {
 		action = "UPDATE SET " + assign("excluded") + " WHERE " + current("excluded")
-		update = fmt.Sprintf(", u AS (UPDATE %s t SET %s FROM v WHERE %s AND %s)", t.Name, assign("v"), t.sameKey(), current("v"))
+		update = fmt.Sprintf("UPDATE %s t SET %s FROM v WHERE %s AND %s", t.Name, assign("v"), t.sameKey(), current("v"))
+		if t.RowSecurity { // UPDATE skips a row that a policy protects, but INSERT reports it
+			update += " RETURNING " + list(t.key, ", ", func(c *column) string { return "t." + c.Quoted })
+			missing = fmt.Sprintf("NOT EXISTS (SELECT FROM u t WHERE %s) AND NOT EXISTS (SELECT FROM %s t WHERE %[1]s AND NOT (%[3]s))", t.sameKey(), t.Name, current("v"))
+		}
+		update = ", u AS (" + update + ")"
 	}
 	conflict := fmt.Sprintf(" ON CONFLICT (%s) DO %s", list(t.key, ", ", quotedName), action)
 	if t.DeferrableKey { // which ON CONFLICT does not support
@@ -74,8 +80,7 @@ func (t *table) upsertSQL(s *shape) string {
 	if !s.updateFirst {
 		return t.insertSQL(s) + source(s.columns) + conflict
 	}
-	return fmt.Sprintf("WITH v AS (%s)%s %s SELECT * FROM v WHERE NOT EXISTS (SELECT FROM %s t WHERE %s)%s",
-		source(s.columns), update, t.insertSQL(s), t.Name, t.sameKey(), conflict)
+	return fmt.Sprintf("WITH v AS (%s)%s %s SELECT * FROM v WHERE %s%s", source(s.columns), update, t.insertSQL(s), missing, conflict)
 }
 
 // arrays returns the parameters of source.

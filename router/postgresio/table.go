@@ -27,6 +27,10 @@ type table struct {
 	Linked        bool // has a foreign key to or from a table that the job writes
 	DeferrableKey bool
 
+	// A delete can delete or change rows of another table, of this one, or of the job's other tables.
+	Cascades, CascadesToSelf bool
+	CascadesTo               string
+
 	Triggers, Rules, RowSecurity, Unlogged                bool
 	ReadOnly, CanInsert, CanDelete, CanCreate, HasMarkers bool
 

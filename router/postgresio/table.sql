@@ -38,6 +38,10 @@ WITH RECURSIVE family(oid) AS (
 	WHERE a.attrelid = $1
 ), constraints AS (
 	SELECT * FROM pg_constraint WHERE conrelid IN (TABLE family) OR confrelid = $1
+), cascades(oid) AS (
+	SELECT conrelid FROM pg_constraint WHERE confrelid = $1 AND confdeltype IN ('c', 'n', 'd')
+	UNION
+	SELECT conrelid FROM pg_constraint, cascades WHERE confrelid = cascades.oid AND confdeltype IN ('c', 'n', 'd')
 ), written AS (
 	SELECT to_regclass(name)::oid FROM unnest($3::text[]) name
 	WHERE name NOT LIKE '%"."%' OR has_schema_privilege(to_regnamespace(split_part(name, '"."', 1) || '"'), 'USAGE')
@@ -56,9 +60,12 @@ SELECT json_build_object(
 		OR EXISTS (SELECT FROM columns WHERE generated) OR getdatabaseencoding() <> 'UTF8',
 	'triggers', EXISTS (SELECT FROM pg_trigger WHERE tgrelid IN (TABLE family) AND NOT tgisinternal),
 	'rules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = $1 AND ev_type IN ('2', '3')),
-	'rowSecurity', c.relrowsecurity,
+	'rowSecurity', row_security_active(c.oid),
 	'deferrableKey', EXISTS (SELECT FROM constraints WHERE contype = 'p' AND condeferrable),
 	'linked', EXISTS (SELECT FROM constraints WHERE conrelid IN (TABLE written) AND confrelid IN (TABLE written)),
+	'cascades', EXISTS (TABLE cascades EXCEPT TABLE family),
+	'cascadesToSelf', $1 IN (TABLE cascades),
+	'cascadesTo', (SELECT string_agg(oid::regclass::text, ', ') FROM cascades WHERE oid <> $1 AND oid IN (TABLE written)),
 	'unlogged', c.relpersistence <> 'p',
 	'readOnly', current_setting('transaction_read_only')::bool,
 	'canInsert', has_any_column_privilege(c.oid, 'INSERT'),

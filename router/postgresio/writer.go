@@ -107,6 +107,7 @@ func (w *writer) writeRecords(ctx context.Context) (receipts []string, _ error) 
 
 // flush writes or refuses the decoded rows.
 func (w *writer) flush(ctx context.Context) error {
+	w.set.refuseRacingDeletes()
 	valid := make([]*row, 0, len(w.set.rows))
 	for i := range w.set.rows {
 		if r := &w.set.rows[i]; r.cause == nil {
@@ -153,7 +154,7 @@ func (w *writer) accept(script ...statement) []statement {
 
 // writeAll writes all rows or none.
 func (w *writer) writeAll(ctx context.Context, rows []*row) error {
-	groups, err := w.set.plan(ctx, w.conn, rows)
+	groups, err := w.set.planAroundDeletes(ctx, w.conn, rows)
 	if err != nil {
 		return err
 	}
@@ -219,7 +220,7 @@ func rowError(err error) bool {
 	}
 	// Triggers can raise any code, and the input functions of extensions report bad text as a
 	// syntax error without a position, or as an internal error.
-	return hasState(err, "21", "22", "23", "27", "44", "54", "P0") || e.Routine == "exec_stmt_raise" ||
+	return hasState(err, "09", "20", "21", "22", "23", "27", "2F", "38", "39", "44", "54", "P0") || e.Routine == "exec_stmt_raise" ||
 		e.Routine == "ExecWithCheckOptions" || // row-level security
 		e.Code == "42601" && e.Position == 0 && e.InternalPosition == 0 ||
 		e.Code == "XX000" && (e.File == "hstore_io.c" || e.File == "lwgeom_pg.c")
