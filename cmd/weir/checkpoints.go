@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -30,7 +31,9 @@ func checkpointsListCommand(s *shell) *cobra.Command {
 		ValidArgsFunction: s.completeJobs,
 		RunE: s.withAPI(func(ctx context.Context, api *apiclient.Client, args []string) error {
 			var kept []jobmanager.CheckpointView
-			if err := api.Get(ctx, &kept, "v1", "jobs", args[0], "checkpoints"); err != nil {
+			if err := api.Get(ctx, &kept, "v1", "jobs", args[0], "checkpoints"); errors.Is(err, context.DeadlineExceeded) {
+				return usererr.WithHint(err, "weir jobs "+args[0]+" shows whether the checkpoint storage is slow or unavailable")
+			} else if err != nil {
 				return err
 			}
 			return s.show(kept, func(t *table) {

@@ -61,6 +61,9 @@ func problemFailure(p *router.Problem) *usererr.Error {
 	for line := range strings.Lines(rest) {
 		f.Hints = append(f.Hints, strings.TrimSpace(line))
 	}
+	if p.Type == "job-malformed" && strings.Contains(p.Detail, "unknown field") { // the CLI wrote that JSON
+		f.Hints = append(f.Hints, "the server probably runs an older release of Weir; upgrade it, or remove the setting")
+	}
 	if p.Docs != "" {
 		f.Hints = append(f.Hints, "see "+see(p.Docs))
 	}

@@ -44,10 +44,29 @@ func jobsTable(t *table, jobs []jobmanager.JobView) {
 	for i := range jobs {
 		if j := &jobs[i]; j.Stalled != "" {
 			t.row(j.Name + " is stalled: " + printable(j.Stalled))
-		} else if j.Problem != nil && (j.Problem.Code == "service" || j.Problem.Code == "storage" || j.Problem.Code == "standby") {
+		} else if needsRow(j.Problem) {
 			t.row(j.Name + ": " + printable(j.Problem.Reason))
 		}
 	}
+}
+
+// needsRow reports whether a problem is one that the job's other fields may not show.
+func needsRow(p *jobmanager.JobProblem) bool {
+	return p != nil && (p.Code == "service" || p.Code == "storage" || p.Code == "standby" || p.Code == "compaction")
+}
+
+// unmeasured reports whether a running job's statistics are incomplete, because the server does not
+// wait for processes that are blocked on storage.
+func unmeasured(j *jobmanager.JobView) bool {
+	return j.State == jobmanager.Running && j.Tasks < j.Parallelism && j.Problem != nil && j.Problem.Code == "storage"
+}
+
+// measured returns a figure that the tasks report, or "-" if they have not.
+func measured(j *jobmanager.JobView, figure string) string {
+	if unmeasured(j) {
+		return "-"
+	}
+	return figure
 }
 
 func jobCells(j *jobmanager.JobView) []any {
@@ -55,8 +74,12 @@ func jobCells(j *jobmanager.JobView) []any {
 	if j.Stalled != "" {
 		state += " (stalled)"
 	}
+	tasks := fmt.Sprint(j.Tasks)
+	if unmeasured(j) {
+		tasks = "?"
+	}
 	return []any{
-		j.Name, state, j.Version, fmt.Sprintf("%d/%d", j.Tasks, j.Parallelism), count(int64(j.InRate)), count(int64(j.OutRate)),
+		j.Name, state, j.Version, fmt.Sprintf("%s/%d", tasks, j.Parallelism), measured(j, count(int64(j.InRate))), measured(j, count(int64(j.OutRate))),
 		lagOf(j), millis(j.EpochMillis), millis(j.P99Millis), count(j.DeadLetters), j.Restarts,
 	}
 }
@@ -66,7 +89,7 @@ func lagOf(j *jobmanager.JobView) string {
 	if j.Tasks == 0 && j.State != jobmanager.Sleeping {
 		return "-"
 	}
-	return count(j.Lag)
+	return measured(j, count(j.Lag))
 }
 
 // jobDescription is what weir jobs JOB shows.
@@ -108,7 +131,7 @@ func jobRows(t *table, d *jobDescription) {
 	if d.Stalled != "" && d.Stalled != d.Waiting {
 		t.row("stalled", d.Stalled)
 	}
-	if p := d.Problem; p != nil && (p.Code == "service" || p.Code == "storage" || p.Code == "standby") {
+	if p := d.Problem; needsRow(p) {
 		if d.Stalled == "" {
 			t.row("problem", p.Reason)
 		}
@@ -129,12 +152,13 @@ func jobRows(t *table, d *jobDescription) {
 	if d.From != "" {
 		t.row("from", "savepoint "+d.From)
 	}
-	t.row("tasks", fmt.Sprintf("%d of %d", d.Tasks, d.Parallelism))
+	t.row("tasks", taskCount(&d.JobView))
 	taskRows(t, d.TaskStates)
 	standbyRows(t, d.Standby)
-	t.row("values", fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes)))
+	t.row("values", measured(&d.JobView, fmt.Sprintf("%s, %s (state values and stored idempotent responses)", count(d.Keys), size(d.StateBytes))))
 	t.row("checkpoint", fmt.Sprintf("%s at %s", count(d.Checkpoint), clock(d.CommittedAt)))
-	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters", count(d.In), count(d.Out), lagOf(&d.JobView), count(d.DeadLetters)))
+	t.row("messages", fmt.Sprintf("%s in, %s out, lag %s, %s dead letters",
+		measured(&d.JobView, count(d.In)), measured(&d.JobView, count(d.Out)), lagOf(&d.JobView), count(d.DeadLetters)))
 	describeTotals(d.Totals, func(label, text string) { t.row(label, text) })
 	if d.Dropped > 0 {
 		t.row("dropped", count(d.Dropped)+" at-most-once records without an acknowledgement")
@@ -154,6 +178,13 @@ func jobRows(t *table, d *jobDescription) {
 	if earlier > 0 {
 		t.row("earlier", fmt.Sprintf("%s: weir events %s", plural(earlier, "event"), qualified.Join(d.Name, d.scope)))
 	}
+}
+
+func taskCount(j *jobmanager.JobView) string {
+	if unmeasured(j) {
+		return fmt.Sprintf("%d, not reporting because of the storage problem", j.Parallelism)
+	}
+	return fmt.Sprintf("%d of %d", j.Tasks, j.Parallelism)
 }
 
 // describedEvents is how many events the description of a job shows: what it has been through since its last attempt or two.

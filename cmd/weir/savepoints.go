@@ -49,8 +49,11 @@ func savepointsCreateCommand(s *shell) *cobra.Command {
 				return api.Post(ctx, apiclient.JobAction(args[0], "savepoint"), map[string]string{"name": name}, &made)
 			})
 			if errors.Is(err, context.DeadlineExceeded) {
-				return &usererr.Error{Code: usererr.ExitTimeout, Message: "timed out: the savepoint is still being written",
-					Hints: []string{"weir savepoints list shows when it is complete", "use --timeout to wait longer"}}
+				return &usererr.Error{Code: usererr.ExitTimeout, Message: "timed out: the savepoint is not complete",
+					Hints: []string{
+						"if weir savepoints list shows it, it has started; if it is missing, check weir jobs " + args[0] + " and create it again",
+						"use --timeout to wait longer",
+					}}
 			}
 			if err != nil {
 				return err
