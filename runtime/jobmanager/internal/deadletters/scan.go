@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -68,28 +67,56 @@ func (s *Service) Each(ctx context.Context, h *master.Handle, info *master.Info,
 	if err != nil {
 		return err
 	}
+	return r.eachLatest(ctx, until, visit)
+}
+
+// eachLatest visits the latest letter of each message in the topics, where a failed redrive adds
+// another. It reads the topics twice, so that it need not keep the letters.
+func (r *jobLetters) eachLatest(ctx context.Context, until time.Time, visit Visitor) error {
+	latest := map[[16]byte]int64{}
+	identity := func(l *Letter) [16]byte {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%v %q", l.ref(), l.redriveKey()))
+		return [16]byte(sum[:])
+	}
+	err := r.eachInTopics(ctx, func(l *Letter) error {
+		id := identity(l)
+		if at, seen := latest[id]; (!seen || at < l.Time.UnixMilli()) && (until.IsZero() || !l.Time.After(until)) {
+			latest[id] = l.Time.UnixMilli()
+		}
+		if len(latest) > maxScanned {
+			return status.Error(status.Invalid, "sql-limit", "cannot read all dead letters",
+				fmt.Sprintf("the job has more than %d dead letters; use weir dlq list", maxScanned))
+		}
+		return nil
+	})
+	if err != nil || len(latest) == 0 {
+		return err
+	}
+	return r.eachInTopics(ctx, func(l *Letter) error {
+		id := identity(l)
+		if at, wanted := latest[id]; !wanted || at != l.Time.UnixMilli() {
+			return nil
+		}
+		delete(latest, id) // a job may name one cluster by several addresses
+		return visit(l, r.marks[l.ref()] == deadletter.Redriven)
+	})
+}
+
+func (r *jobLetters) eachInTopics(ctx context.Context, visit func(*Letter) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	seen := map[[16]byte]bool{} // a job may name one cluster by several addresses
 	// Keeping no letter makes the search for the newest ones pass over all of them.
-	_, _, err = r.readTopics(ctx, Selection{Newest: redriveLimit, Keep: func(l *Letter) bool {
-		sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q %q", l.ID, l.Time.UnixMilli(), l.Function, l.Key))
-		if ctx.Err() != nil || seen[[16]byte(sum[:])] || !until.IsZero() && l.Time.After(until) {
-			return false
-		}
-		if seen[[16]byte(sum[:])] = true; len(seen) > maxScanned {
-			stop(incomplete(fmt.Sprintf("the job has more than %d dead letters; use weir dlq list", maxScanned)))
-		} else if err := visit(l, r.marks[l.ref()] == deadletter.Redriven); err != nil {
-			stop(err)
+	_, _, err := r.readTopics(ctx, Selection{Newest: redriveLimit, Keep: func(l *Letter) bool {
+		if ctx.Err() == nil {
+			if err := visit(l); err != nil {
+				stop(err)
+			}
 		}
 		return false
 	}})
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = incomplete(err.Error() + "\ncheck the job's brokers and egress destinations, or use weir dlq list")
+	if err != nil {
+		err = status.Error(status.Invalid, "sql-limit", "cannot read all dead letters",
+			err.Error()+"\ncheck the job's Kafka brokers; if the topic is too long to read in time, use weir dlq list")
 	}
 	return cmp.Or(context.Cause(ctx), err)
-}
-
-func incomplete(detail string) error {
-	return status.Error(status.Invalid, "sql-limit", "cannot read all dead letters", detail)
 }

@@ -9,7 +9,7 @@ import (
 
 func lettersTable(s *source) sqlquery.Table {
 	return sqlquery.Table{
-		Name: "dead_letters", Kind: "system", Description: "Dead letters in the checkpoint, in Kafka and at egress destinations.",
+		Name: "dead_letters", Kind: "system", Description: "Dead letters in the checkpoint and in Kafka, with the latest failure of each message.",
 		Columns: []sqlquery.Column{
 			text("id", "as for weir dlq"), text("time", ""), text("function", "NULL if the record was not routed"), text(sqlquery.KeyColumn, ""),
 			text("source", "position of the input record"), integer("attempts", ""), text("cause", ""), text("value", "the message"),
@@ -30,7 +30,7 @@ func lettersTable(s *source) sqlquery.Table {
 				if l.Value == nil {
 					rows.Null()
 				} else {
-					rows.Text(l.Value)
+					rows.Text(messageText(l.Value, l.Ext))
 				}
 				rows.Bool(redriven)
 				return rows.End()

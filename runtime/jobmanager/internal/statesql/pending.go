@@ -62,7 +62,7 @@ func timersTable(s *source) sqlquery.Table {
 			rows.Bool(d.Event)
 			addAddress(rows, s.Dictionary.Functions[m.Target], m.Key)
 			rows.Optional(string(abi.PseudoHeader(m.Ext, abi.HeaderHandler)))
-			rows.Text(m.Value)
+			rows.Text(messageText(m.Value, m.Ext))
 			return rows.End()
 		})
 	}

@@ -164,6 +164,10 @@ func remoteValue(v *statefun.Value) any {
 	return f
 }
 
+func messageText(value, ext []byte) []byte {
+	return statefun.MessageText(functions.Ext(ext, functions.TagType), value)
+}
+
 // addReadable adds a value that was decoded for display.
 func addReadable(rows *sqlquery.Rows, value any) {
 	switch v := value.(type) {
