@@ -44,11 +44,11 @@ func newSQL(m *Manager) *statesql.Service {
 	return &statesql.Service{
 		Runner: sqlquery.NewRunner(*cmp.Or(m.config.SQL, &SQLLimits{})), Leader: *m.leader, Find: m.jobs.Find, Letters: m.letters,
 		Snapshots: m.snapshots, Savepoints: m.savepoints, Pool: statequery.NewPool(m.config.Storage),
-		Committed: func(ctx context.Context, h *master.Handle, function functions.TypeName, key []byte) *statesql.Committed {
+		Committed: func(ctx context.Context, h *master.Handle, function functions.TypeName, key []byte, states []string) *statesql.Committed {
 			if checkKey(string(key)) != nil {
 				return nil
 			}
-			view, known := knownState(ctx, h, wire.Query{Function: function, Key: key})
+			view, known := knownState(ctx, h, wire.Query{Function: function, Key: key, States: states})
 			if !known {
 				return nil
 			}

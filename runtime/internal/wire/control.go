@@ -152,6 +152,7 @@ type (
 		Function functions.TypeName `json:"function,omitzero"` // with Key: a linearizable read of one address
 		Key      []byte             `json:"key,omitempty"`
 		Since    uint64             `json:"since,omitempty"`   // with Key: its state as of this checkpoint or a later one, when that is known at once
+		States   []string           `json:"states,omitempty"`  // with Since: the answer may omit other states; older tasks ignore it
 		Latest   uint64             `json:"latest,omitempty"`  // of a linearizable read: the last epoch that may have been committed when it began
 		Edits    []Value            `json:"edits,omitempty"`   // that are made first, all in one epoch
 		Erase    []Erased           `json:"erase,omitempty"`   // values in the key group of Key that nobody declares any more

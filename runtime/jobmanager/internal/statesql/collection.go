@@ -3,6 +3,7 @@ package statesql
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/weir-run/weir/functions"
@@ -14,6 +15,7 @@ import (
 type collectionRows struct {
 	source *source
 	state  functions.StateKey
+	kind   string
 	keys   string // the type of map keys, or functions.List
 	encode encoder
 }
@@ -21,7 +23,7 @@ type collectionRows struct {
 func collectionTable(s *source, state functions.StateKey, kind string) sqlquery.Table {
 	keys, values, _ := functions.MapType(kind)
 	value, encode := valueColumn("value", values)
-	c := &collectionRows{s, state, keys, encode}
+	c := &collectionRows{s, state, kind, keys, encode}
 	t := sqlquery.Table{Name: state.Function.String() + "." + state.State, Kind: "map", Description: "One row per entry.", Scan: c.scan}
 	switch {
 	case state.Broadcast():
@@ -43,11 +45,15 @@ func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Ro
 	if !known {
 		return nil
 	}
+	if values, ok := c.source.shortcut.read(ctx, c.state.Function, key, []functions.StateSpec{{Name: c.state.State, Type: c.kind}}); ok {
+		return c.addParts(rows, key, values[0])
+	}
+	lookup := key != nil
 	if c.state.Broadcast() { // updates reach this copy first
 		key = functions.CopyKeys(c.source.Manifest.KeyGroups)[0]
 	}
 	wanted := func(e *statestore.Entry) bool { return e.State == id|functions.MapEntries && selects(key, owner(e)) }
-	if c.keys != functions.List {
+	if c.keys != functions.List && !lookup { // a lookup must have the same order as from a task
 		return c.source.scan(ctx, key, wanted, func(e statestore.Entry) error { return c.add(rows, &e, 0) }, nil)
 	}
 	return scanByKey(ctx, c.source, key, wanted, func(entries []statestore.Entry) error {
@@ -58,6 +64,22 @@ func (c *collectionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Ro
 		}
 		return nil
 	})
+}
+
+// addParts adds the entries that a task has returned.
+func (c *collectionRows) addParts(rows *sqlquery.Rows, key, parts []byte) error {
+	for position := 0; len(parts) > 0; position++ {
+		entry, rest, _ := functions.NextPart(parts)
+		value, rest, ok := functions.NextPart(rest)
+		if !ok {
+			return errors.New("the task returned an incomplete entry")
+		}
+		if err := c.add(rows, &statestore.Entry{Key: functions.AppendMapEntry(nil, key, entry), Value: value}, position); err != nil {
+			return err
+		}
+		parts = rest
+	}
+	return nil
 }
 
 func (c *collectionRows) add(rows *sqlquery.Rows, e *statestore.Entry, position int) error {

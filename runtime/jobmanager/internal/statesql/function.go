@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-run/weir/functions"
 	"github.com/weir-run/weir/internal/sqlquery"
+	"github.com/weir-run/weir/runtime/jobmanager/internal/jobspec"
 	"github.com/weir-run/weir/runtime/jobmanager/internal/statequery"
 	"github.com/weir-run/weir/statestore"
 )
@@ -25,6 +26,8 @@ type functionRows struct {
 	columns  []int    // by state ID
 	former   []string // by column: the name of a migration's source, or ""
 	states   int      // that keys do not share
+
+	values, collections []functions.StateSpec // that a task can be asked for
 }
 
 func functionTable(s *source, spec *functions.FunctionSpec) sqlquery.Table {
@@ -41,6 +44,9 @@ func functionTable(s *source, spec *functions.FunctionSpec) sqlquery.Table {
 			if _, retyped := state.Former(); retyped || slices.Contains(spec.Moves, state.Name) {
 				f.former[at] = state.Name
 			}
+			f.values = append(f.values, state)
+		} else if state.Windows == nil && !state.Shared() {
+			f.collections = append(f.collections, state)
 		}
 		if id, known := s.Dictionary.StateID(spec.Type, state.Name); known && !state.Shared() {
 			f.columns[id] = at
@@ -57,6 +63,18 @@ func (f *functionRows) columnOf(state uint16) int {
 		return unrelated
 	}
 	return f.columns[id]
+}
+
+// askTask returns the row of a key from its task. If known is false, read the files.
+func (f *functionRows) askTask(ctx context.Context, key []byte) (values [][]byte, exists, known bool) {
+	present := func(v []byte) bool { return v != nil }
+	values, known = f.source.shortcut.read(ctx, f.spec.Type, key, f.values)
+	if !known || slices.ContainsFunc(values, present) {
+		return values, known, known
+	}
+	collections, known := f.source.shortcut.read(ctx, f.spec.Type, key, f.collections)
+	exists = slices.ContainsFunc(collections, present)
+	return values, exists, exists || known && jobspec.WindowState(f.spec.States) < 0 // a task has no index of a key's windows
 }
 
 func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows) error {
@@ -78,13 +96,10 @@ func (f *functionRows) scan(ctx context.Context, key []byte, rows *sqlquery.Rows
 		}
 		return rows.End()
 	}
-	if len(f.encoders) == len(f.spec.States) { // a task does not serve functions with collections
-		if values, ok := f.source.shortcut.read(ctx, f.spec.Type, key, f.spec.States); ok {
-			if !slices.ContainsFunc(values, func(v []byte) bool { return v != nil }) {
-				return nil
-			}
-			return add(key, values)
-		}
+	if values, exists, known := f.askTask(ctx, key); exists {
+		return add(key, values)
+	} else if known {
+		return nil
 	}
 	wanted := func(e *statestore.Entry) bool { return f.columnOf(e.State) != unrelated && selects(key, owner(e)) }
 	values := make([][]byte, len(f.encoders))

@@ -28,8 +28,8 @@ type Service struct {
 	Savepoints *savepoints.Catalog
 	Pool       *statequery.Pool
 	Letters    *deadletters.Service
-	// Committed asks a key's task for its committed state. It returns nil if that is not known.
-	Committed func(context.Context, *master.Handle, functions.TypeName, []byte) *Committed
+	// Committed asks a key's task for the named committed states. It returns nil if that is not known.
+	Committed func(context.Context, *master.Handle, functions.TypeName, []byte, []string) *Committed
 
 	schemas schemaCache
 }
@@ -156,8 +156,8 @@ func (v *Service) openCheckpoint(ctx context.Context, h *master.Handle, at strin
 	s := &source{Snapshot: &c.Snapshot, id: h.UID + "/" + at, job: &info.Version.Job, release: c.Release}
 	var until time.Time
 	if at == "" {
-		s.shortcut.ask = func(ctx context.Context, function functions.TypeName, key []byte) *Committed {
-			return v.Committed(ctx, h, function, key)
+		s.shortcut.ask = func(ctx context.Context, function functions.TypeName, key []byte, states []string) *Committed {
+			return v.Committed(ctx, h, function, key, states)
 		}
 	} else {
 		until = c.Manifest.Time
@@ -181,8 +181,8 @@ func (v *Service) openSavepoint(ctx context.Context, name, token string) (*sourc
 	c := &statequery.Snapshot{Pool: v.Pool, Manifest: saved.Manifest(), Dictionary: saved.Dictionary}
 	s := &source{Snapshot: c, id: saved.Directory() + saved.UID + token, job: saved.Spec(), release: release}
 	s.letters = func(ctx context.Context, visit deadletters.Visitor) error {
-		if s.job.UsesKafka() || len(s.job.Egresses) > 0 {
-			s.warn("dead_letters lacks the letters in Kafka and at egress destinations, which are not part of a savepoint; query the job to see them")
+		if s.job.UsesKafka() {
+			s.warn("dead_letters lacks the letters in Kafka, which are not part of a savepoint; query the job to see them")
 		}
 		return deadletters.EachStored(ctx, c, visit)
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -196,4 +197,60 @@ func TestQueryOfBusyJobSeesOneCheckpoint(t *testing.T) {
 		w.want("SELECT "+lookup+" - "+scan, "[[0]]")
 		w.want("SELECT "+scan+" - "+lookup, "[[0]]")
 	}
+}
+
+func TestLookupInCollectionsReadsNoFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, runtimetest.Module{{Type: "t/f", States: []string{"m:map[string]string", "n:int64", "l:list[string]"}, Run: func(c *runtimetest.Call) error {
+			from := int(c.Int(0)) * 100
+			for i := range 100 {
+				c.SetEntry(0, fmt.Sprintf("%05d", from-1-i), nil)
+			}
+			for i := range 2000 { // enough for an index with pages
+				c.SetEntry(0, fmt.Sprintf("%05d", from+i), c.Value)
+			}
+			if c.Key == "ann" {
+				c.SetEntry(1, "", c.Value)
+				c.SetInt(0, c.Int(0)+1)
+			}
+			return nil
+		}}})
+		w.Stop()
+		w.Inline = -1 // so that all state is in data files
+		w.Start()
+		w.Ready()
+		job := w.Job("job", "v1", 1)
+		job.Restart.Delay = time.Second
+		w.Deploy(job)
+		w.Call("t/f", "ann", "old")
+		w.Call("t/f", "bob", "old")
+		writable := make(chan struct{})
+		w.Fault(func(step, name string) error {
+			switch {
+			case !strings.Contains(name, "/data/"):
+			case step == "open":
+				return syscall.EIO
+			case step == "write":
+				<-writable
+			}
+			return nil
+		})
+		const entries = `SELECT count(*), min(map_key), group_concat(DISTINCT value) FROM "t/f.m" WHERE key = 'ann'`
+		committed := func() {
+			w.want(`SELECT * FROM "t/f" WHERE key IN ('ann', 'bob', 'absent')`, `[["ann",1],["bob",null]]`)
+			w.want(`SELECT * FROM "t/f.l" WHERE key = 'ann'`, `[["ann",0,"old"]]`)
+			w.want(entries, `[[2000,"00000","old"]]`)
+		}
+		committed()
+		var writer sync.WaitGroup
+		writer.Go(func() { w.Call("t/f", "ann", "new") })
+		time.Sleep(100 * time.Millisecond) // the change is sealed, but cannot be committed
+		committed()
+		w.Fault(nil)
+		close(writable)
+		writer.Wait()
+		w.want(entries, `[[2000,"00100","new"]]`)
+		w.Call("t/f", "large", strings.Repeat("x", 1000)) // more than a task returns
+		w.want(`SELECT count(*) FROM "t/f" JOIN "t/f.m" USING (key) WHERE key = 'large'`, "[[2000]]")
+	})
 }

@@ -29,8 +29,8 @@ type shortcut struct {
 	pinned uint64
 
 	mu     sync.Mutex
-	ask    func(context.Context, functions.TypeName, []byte) *Committed // nil if it is not worth trying
-	chosen *Committed                                                   // nil before the first read
+	ask    func(context.Context, functions.TypeName, []byte, []string) *Committed // nil if it is not worth trying
+	chosen *Committed                                                             // nil before the first read
 }
 
 // usePinned must be called before the pinned checkpoint is read.
@@ -47,13 +47,21 @@ func (s *shortcut) usePinned() error {
 }
 
 // read returns the values of a key, with nil for an absent one. If ok is false, read the files.
+// The value of a collection has the keys and values of its entries as parts, in order.
 func (s *shortcut) read(ctx context.Context, function functions.TypeName, key []byte, specs []functions.StateSpec) (values [][]byte, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ask == nil || len(key) == 0 {
 		return nil, false
 	}
-	c := s.ask(ctx, function, key)
+	if len(specs) == 0 {
+		return nil, true
+	}
+	names := make([]string, len(specs))
+	for i := range specs {
+		names[i] = specs[i].Name
+	}
+	c := s.ask(ctx, function, key, names)
 	if c == nil || c.Checkpoint < s.pinned || s.chosen != nil && s.chosen.Checkpoint != c.Checkpoint {
 		s.ask = nil
 		return nil, false

@@ -81,14 +81,14 @@ const committedReadBytes = 1 << 20
 
 // ReadCommitted fills in answer with an address's committed state, if that is known, and reports
 // whether it read from the backend. This saves reading checkpoint files, which takes milliseconds
-// in a busy job. Functions with maps or lists are left to the files.
+// in a busy job. Functions with maps or lists are left to the files, unless q names its states.
 func (s *Server) ReadCommitted(q *wire.Query, answer *wire.Answer) (read bool, err error) {
 	id, ok := s.scope.Plan.IDs[q.Function.String()]
 	if !ok {
 		return false, nil
 	}
 	function := &s.scope.Plan.Functions[id]
-	if function.Module < 0 || len(function.Maps) > 0 {
+	if function.Module < 0 || len(function.Maps) > 0 && len(q.States) == 0 {
 		return false, nil
 	}
 	entries := s.places(function, q.Key)
@@ -96,8 +96,14 @@ func (s *Server) ReadCommitted(q *wire.Query, answer *wire.Answer) (read bool, e
 	if err != nil || !read || sizeOf(entries) > committedReadBytes {
 		return read, err
 	}
-	if number, known := s.history.before(entries); known {
-		answer.Problem, answer.Number, answer.State = "", number, valuesOf(function, entries, s.scope.Now)
+	number, known := s.history.before(entries)
+	if !known {
+		return true, nil
 	}
-	return true, nil
+	values := valuesOf(function, entries, s.scope.Now)
+	collections, known, err := s.committedCollections(function, q, number)
+	if known {
+		answer.Problem, answer.Number, answer.State = "", number, append(values, collections...)
+	}
+	return true, err
 }
