@@ -5,6 +5,7 @@ package postgresio_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -28,13 +29,20 @@ func TestEveryRowOnceAcrossKills(t *testing.T) {
 	eachRoute(t, func(t *testing.T, url string) {
 		s := newSchema(t, "CREATE TABLE t (k text, n int CONSTRAINT c CHECK (n % 500 <> 1))")
 		s.url = url
+		// A kill at a random time seldom falls between a commit and the manifest that records it.
+		killed := make(chan error, 1)
+		killAfterCommit := s.interrupt("COMMIT\x00", func(database net.Conn, data []byte) {
+			database.Write(data)
+			database.Read(data)
+			killed <- weir.Kill()
+		})
 		run := func(args ...string) error { _, err := weir.Command(t.Context(), dir, args...); return err }
 		must(t, os.WriteFile(filepath.Join(dir, "module.yaml"), []byte(moduleYAML+s.document("out", "t", "")), 0o600))
 		must(t, weir.Deploy(t.Context(), dir, "shop"))
 		keys := []string{"a", "b", "c", "d"}
 		stop := load(t, weir, keys)
 		for _, fault := range []func(){
-			func() { must(t, weir.Kill()); must(t, weir.Restart(t.Context())) },
+			func() { killAfterCommit(); must(t, <-killed); must(t, weir.Restart(t.Context())) },
 			func() { must(t, server.Kill()); must(t, server.Restart(t.Context())) },
 			func() { must(t, run("scale", "shop", "--parallelism", "3")) },
 			func() { s.query("ALTER TABLE t ADD extra int DEFAULT 1") },

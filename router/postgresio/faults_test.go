@@ -4,8 +4,10 @@ package postgresio_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,7 +32,12 @@ func (s *schema) interrupt(marker string, fault func(database net.Conn, data []b
 		}
 		defer database.Close()
 		copied := make(chan struct{})
-		go func() { io.Copy(client, database); close(copied) }()
+		go func() {
+			defer close(copied)
+			if _, err := io.Copy(client, database); !errors.Is(err, os.ErrDeadlineExceeded) {
+				client.Close() // the database has disconnected
+			}
+		}()
 		for buffer := make([]byte, 1<<16); ; {
 			n, err := client.Read(buffer)
 			if err != nil {
