@@ -23,10 +23,15 @@ const (
 // firstSeeds start the search for rare bugs at a seed that found them before. The search wraps
 // around, so an outdated entry only costs time.
 var firstSeeds = map[planted.Bug]uint64{
-	planted.MarkerReadBeforeFencing:  83,
-	planted.UnacknowledgedForgotten:  74,
-	planted.CancelAwaitsOneLane:      199,
+	planted.MarkerReadBeforeFencing:  235,
+	planted.UnacknowledgedForgotten:  115,
+	planted.CancelAwaitsOneLane:      256,
 	planted.UnacknowledgedCalledSent: 796,
+	planted.TriggerUsedTwice:         44,
+	planted.OldLeaderObeyed:          705,
+	planted.SavepointBeforeItsOutput: 87,
+	planted.FailureHoldsOthers:       53,
+	planted.ReadBeforeCommit:         118,
 	planted.TornManifestTaken:        104,
 }
 
