@@ -33,6 +33,7 @@ var firstSeeds = map[planted.Bug]uint64{
 	planted.FailureHoldsOthers:       53,
 	planted.ReadBeforeCommit:         118,
 	planted.TornManifestTaken:        104,
+	planted.LaneChangedWhileOwing:    597,
 }
 
 // TestEveryPlantedBugIsFoundByAGeneralCheck also compares what found it with the table of docs/testing.md.
