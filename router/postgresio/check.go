@@ -66,7 +66,7 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 	}
 	upserts := len(t.key) > 0
 	for _, c := range t.key {
-		upserts = upserts && !c.HasDefault
+		upserts = upserts && (!c.HasDefault || t.omittedKey == "record-key")
 	}
 	grants, err := conn.query(ctx, sql(missingGrants, t.Name, upserts, t.markers(), t.refusals()))
 	switch {
@@ -88,13 +88,10 @@ func inspect(ctx context.Context, conn session, s *functions.ConnectorSettings) 
 		if slices.ContainsFunc(t.key, func(c *column) bool { return c.AlwaysIdentity }) {
 			note = "appends to " + t.Name + ", whose key is GENERATED ALWAYS"
 		} else if !upserts {
-			note += ", and appends rows that omit the key, whatever the record's key; to upsert, write the key as a field"
+			note += ", and appends rows that omit the key; to upsert those by the record's key, set omittedKey"
 		}
-		if t.Cascades {
-			note += "; its deletes cascade, and egresses commit in any order, so do not reuse a deleted key at once"
-		}
-		if t.RowSecurity {
-			note += "; a tombstone does nothing if row-level security hides its row"
+		if t.Cascades && !t.cascadeDeletes {
+			note += "; tombstones that cascade to another table of the job need cascadeDeletes"
 		}
 		if !t.CanDelete {
 			note += "; without the DELETE privilege, tombstones become dead letters"

@@ -38,6 +38,11 @@ var Connector = &connector.Connector{
 			{Name: "tls", Type: functions.TLSField, Doc: "`true`, or the certificates to use."},
 			{Name: "versionColumn", Doc: "An upsert is ignored if the stored row has a higher value in this column."},
 			{Name: "unknownFields", Default: "dead-letter", Choices: []string{"dead-letter", "ignore"}, Doc: "The policy for a field without a writable column."},
+			{
+				Name: "omittedKey", Default: "auto", Choices: []string{"auto", "default", "record-key"},
+				Doc: "The source of a primary key that has a default and is not a field: that default appends, and the record's key upserts.",
+			},
+			{Name: "cascadeDeletes", Type: functions.BooleanField, Default: "false", Doc: "Allows tombstones that cascade to another table of the job. Deleted keys must not be reused."},
 			{Name: "round", Type: functions.BooleanField, Default: "false", Doc: "Rounds decimals and times to the column's precision instead of refusing them."},
 			{Name: "skipReplaced", Type: functions.BooleanField, Default: "false", Doc: "Skips a write that the same checkpoint replaces, even if a trigger or constraint would see it."},
 			{Name: "markerSchema", Doc: "The schema of Weir's own two tables, if not that of `table`."},

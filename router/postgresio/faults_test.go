@@ -155,7 +155,7 @@ func TestChildRowWaitsForTheEgressOfItsParent(t *testing.T) {
 func TestDeleteDoesNotCascadeToTheChildrenOfANewRow(t *testing.T) {
 	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t ON DELETE CASCADE);
 		INSERT INTO t VALUES (1), (2); INSERT INTO child VALUES (1), (2)`)
-	parent := s.open("parent", s.document("out", "t", "")+s.document("child", "child", "")).recovered()
+	parent := s.open("parent", s.document("out", "t", "cascadeDeletes: true")+s.document("child", "child", "")).recovered()
 	parent.publish(`1 => `, `1 => {}`, `2 => {}`, `2 => `)
 	parent.wantRefusals("could cascade")
 	s.want("TABLE child", "1")
@@ -181,4 +181,14 @@ func TestLanesRecoverFromADeadlock(t *testing.T) {
 	s.want("TABLE t ORDER BY k; SELECT last_value FROM seen", "1", "2", "3")
 	a.refusals = slices.Concat(a.refusals, b.refusals)
 	a.wantRefusals()
+}
+
+// A later checkpoint may write the parent again, and its children may already be in their table.
+func TestCascadeToAnotherEgressNeedsTheSetting(t *testing.T) {
+	s := newSchema(t, `CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE child (k int REFERENCES t ON DELETE CASCADE);
+		INSERT INTO t VALUES (1); INSERT INTO child VALUES (1)`)
+	parent := s.open("parent", s.document("out", "t", "")+s.document("child", "child", "")).recovered()
+	parent.publish("1 => ")
+	parent.wantRefusals("cascadeDeletes")
+	s.want("TABLE child", "1")
 }

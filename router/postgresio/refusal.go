@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -62,6 +63,9 @@ func (w *writer) explain(ctx context.Context, rows []*row) error {
 }
 
 func (t *table) describe(e *pgconn.PgError) error {
+	if strings.Contains(e.Message, notDeleted) {
+		return errors.New("the tombstone deleted nothing: the row does not exist, or row-level security hides it; check the role's policies")
+	}
 	text := fmt.Sprintf("%.500s", e.Message)
 	// The omitted details list the whole row, with columns that the job did not write.
 	if e.Detail != "" && e.Code != notNullViolation && (e.Code != checkViolation || e.ConstraintName == "") {

@@ -98,6 +98,9 @@ func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, e
 		return 0, fmt.Errorf("a tombstone cannot delete from %s, which has no primary key", t.Name)
 	case !t.CanDelete:
 		return 0, fmt.Errorf("a tombstone needs the DELETE privilege on %s", t.Name)
+	case t.CascadesTo != "" && !t.cascadeDeletes:
+		return 0, fmt.Errorf("the delete would cascade to %s, whose egress may be ahead and have newer rows for this key; "+
+			"if deleted keys are not reused, set cascadeDeletes: true and redrive", t.CascadesTo)
 	default:
 		return remove, s.decodeKey(cells, record.Key)
 	}
@@ -110,8 +113,14 @@ func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, e
 			complete, defaulted, writable = complete && c.HasDefault, defaulted || c.HasDefault, writable && c.writable()
 		}
 	}
-	if defaulted && (complete || !writable || len(t.splitKey(record.Key)) != len(t.key)) {
-		return insert, nil // an upsert could overwrite an unrelated row
+	switch {
+	case !defaulted:
+	case t.omittedKey == "record-key":
+		complete = false
+	case t.omittedKey == "default":
+		return insert, nil
+	case complete || !writable || len(t.splitKey(record.Key)) != len(t.key):
+		return insert, t.ambiguousKey(record.Key) // an upsert could overwrite an unrelated row
 	}
 	if t.version != nil && !cells[t.version.index].filled {
 		return 0, t.version.refuse(errors.New("the version is missing"))
@@ -120,6 +129,18 @@ func (s *rowSet) decode(cells []cell, record *router.EgressRecord) (operation, e
 		return upsert, s.decodeKey(cells, record.Key)
 	}
 	return upsert, nil
+}
+
+// ambiguousKey returns an error if a record's key could be the UUID that its row omits.
+func (t *table) ambiguousKey(key []byte) error {
+	c := t.key[0]
+	if len(t.key) > 1 || c.Scalar != "uuid" || !c.writable() {
+		return nil
+	}
+	if _, err := appendUUID(c, make([]byte, 0, 32), key, true); err != nil {
+		return nil
+	}
+	return c.refuse(errors.New("it is not a field, and the record's key is a UUID; set omittedKey to record-key to upsert, or to default to append"))
 }
 
 func (c *column) refuse(err error) error {

@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// notDeleted is cast to a number to raise an error, because DELETE skips the rows that a policy hides.
+const notDeleted = "weir: fewer rows deleted: "
+
 // newShape returns the shape with the columns whose entries in written are not 0.
 func (t *table) newShape(op operation, written []byte) *shape {
 	guarded := t.Checks || t.Triggers || t.RowSecurity
@@ -21,6 +24,9 @@ func (t *table) newShape(op operation, written []byte) *shape {
 		s.sql = "INSERT INTO " + t.Name + " SELECT FROM generate_series(1, $1::int)"
 	case op == insert:
 		s.sql = t.insertSQL(s) + source(s.columns)
+	case op == remove && t.RowSecurity:
+		s.sql = fmt.Sprintf("WITH v AS (%s), d AS (DELETE FROM %s t USING v WHERE %s RETURNING 1) "+
+			"SELECT ('%s' || count(*))::int FROM d HAVING count(*) < (SELECT count(*) FROM v)", source(s.columns), t.Name, t.sameKey(), notDeleted)
 	case op == remove:
 		s.sql = fmt.Sprintf("DELETE FROM %s t USING (%s) v WHERE %s", t.Name, source(s.columns), t.sameKey())
 	default:

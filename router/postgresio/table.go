@@ -34,11 +34,13 @@ type table struct {
 	Triggers, Rules, RowSecurity, Unlogged                bool
 	ReadOnly, CanInsert, CanDelete, CanCreate, HasMarkers bool
 
-	revision      string // see revisionOf
-	skipReplaced  bool   // the setting
-	key           []*column
-	version       *column
-	exact, folded map[string]*column // a folded name is nil if it is ambiguous
+	revision       string // see revisionOf
+	skipReplaced   bool   // the setting
+	cascadeDeletes bool   // the setting
+	omittedKey     string // the setting
+	key            []*column
+	version        *column
+	exact, folded  map[string]*column // a folded name is nil if it is ambiguous
 }
 
 // column is a column of a table.
@@ -128,7 +130,7 @@ func loadTable(ctx context.Context, conn session, s *functions.ConnectorSettings
 
 // link derives the unexported fields, and checks the table against the settings.
 func (t *table) link(s *functions.ConnectorSettings) error {
-	t.skipReplaced = s.Bool("skipReplaced")
+	t.skipReplaced, t.cascadeDeletes, t.omittedKey = s.Bool("skipReplaced"), s.Bool("cascadeDeletes"), s.Text("omittedKey")
 	t.exact, t.folded = map[string]*column{}, map[string]*column{}
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -145,6 +147,8 @@ func (t *table) link(s *functions.ConnectorSettings) error {
 	switch {
 	case t.Kind != "r" && t.Kind != "p":
 		return errors.New("it is a view or another kind of relation; name an ordinary or partitioned table")
+	case t.omittedKey == "record-key" && (len(t.key) == 0 || slices.ContainsFunc(t.key, func(c *column) bool { return !c.writable() })):
+		return errors.New("omittedKey: record-key needs a primary key that the role can write, and that is not GENERATED ALWAYS")
 	case t.Rules && len(t.key) > 0:
 		return errors.New("PostgreSQL cannot upsert into a table with INSERT or UPDATE rules; use triggers instead")
 	}

@@ -72,6 +72,8 @@ func TestValuesArriveExactlyOrAreRefused(t *testing.T) {
 	}
 }
 
+const uuidA, uuidB = "aaaaaaaa-0000-4000-8000-000000000000", "bbbbbbbb-0000-4000-8000-000000000000"
+
 // Records, rows and causes are separated by "; ".
 var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"absent and null", "(k text PRIMARY KEY, a int DEFAULT 7, b int)", "",
@@ -92,6 +94,11 @@ var tableCases = []struct{ name, ddl, fields, records, rows, causes string }{
 	{"row security for updates", `(k int PRIMARY KEY, v int, b int); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true);
 		CREATE POLICY u ON t AS RESTRICTIVE FOR UPDATE USING (k < 5)`, "versionColumn: v",
 		`1 => {"v":1}; 7 => {"v":1}; 1 => {"v":3}; 7 => {"v":3}; 1 => {"v":2}`, "1|3|NULL; 7|1|NULL", "row-level security"},
+	{"row security for deletes", "(k int PRIMARY KEY); INSERT INTO t VALUES (1), (7); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (k < 5)",
+		"", `1 => ; 7 => `, "7", "row-level security hides"},
+	{"ambiguous key", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "", uuidB + ` => {"a":1}; k => {"a":2}`, uuidA + "|2", "omittedKey"},
+	{"key from its default", "(id uuid PRIMARY KEY DEFAULT '" + uuidA + "', a int)", "omittedKey: default", uuidB + ` => {"a":1}`, uuidA + "|1", ""},
+	{"key from the record", "(id serial PRIMARY KEY, a int)", "omittedKey: record-key", `7 => {"a":1}; 7 => {"a":2}; 8 => {}; 8 => ; k => {}`, "7|2", "column id"},
 	{"hstore", "(); CREATE EXTENSION hstore; ALTER TABLE t ADD h hstore", "", `{"h":"a=>1"}; {"h":{"a":1}}`, `"a"=>"1"`, "expected a string"},
 	{"only defaults", "(id serial)", "", `{}; {}; 1 => `, "1; 2", "no primary key"},
 	{"generated key", "(k text GENERATED ALWAYS AS (lower(a)) STORED PRIMARY KEY, a text)", "", `{"a":"x"}; {"a":"X"}; {"a":"y"}; y => `, "x|X", ""},
