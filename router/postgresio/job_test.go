@@ -112,9 +112,12 @@ func TestShadowWritesNothing(t *testing.T) {
 	s := newShop(t, "CREATE TABLE t (n int)", a)
 	const in = "---\nkind: io.statefun.kafka.v1/ingress\nspec: {id: shop/in, address: embedded, startupPosition: {type: earliest}, topics: [{topic: in, create: 1, valueType: shop/row, targets: [shop/order]}]}"
 	s.Deploy(s.spec("", in))
+	// A shadow needs committed offsets.
+	must(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("k", `{"n":0}`)).FirstErr())
+	s.awaitTrue("SELECT count(*) > 0 FROM t")
 	s.must(s.Jobs.StartShadow(t.Context(), s.spec("round: true", in)))
 	must(t, client.ProduceSync(t.Context(), kgo.KeyStringRecord("k", `{"n":1}`)).FirstErr())
-	s.awaitTrue("SELECT count(*) > 0 FROM t")
+	s.awaitTrue("SELECT count(*) > 1 FROM t")
 	await(t, "the shadow to replay the record", func() bool {
 		view, err := s.Jobs.Shadow(t.Context(), "shop")
 		if must(t, err); view.Comparison != nil && view.Comparison.Offsets > 0 {
@@ -125,7 +128,7 @@ func TestShadowWritesNothing(t *testing.T) {
 		}
 		return false
 	})
-	s.want("TABLE t; SELECT count(*) FROM weir_markers", "1", "2")
+	s.want("TABLE t; SELECT count(*) FROM weir_markers", "0", "1", "2")
 }
 
 func TestStopWithSavepointKeepsTheLastRefusal(t *testing.T) {
