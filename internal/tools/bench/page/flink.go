@@ -6,7 +6,6 @@ type RecoveryRun struct {
 	Machine    string  `json:"machine"`
 	Weir       float64 `json:"weir"`
 	Standby    float64 `json:"weirWithStandby"`
-	Flink      float64 `json:"flink"`
 	FlinkTuned float64 `json:"flinkTuned"`
 }
 

@@ -67,7 +67,6 @@ func (c *contest) runRecovery(ctx context.Context, kafka string, publish bool) (
 			{"standby", &result.Standby, weir.cluster(addresses[0], 1)},
 			{"tuned", &result.FlinkTuned, flink.cluster(addresses, flinkFastRecovery)},
 			{"weir", &result.Weir, weir.cluster(addresses[0], 0)},
-			{"flink", &result.Flink, flink.cluster(addresses, nil)},
 		} {
 			id := fmt.Sprint("recovery-", s.name, time.Now().Unix())
 			a := c.assign(entry{Delivery: exactlyOnce, Interval: "1000"}, id, id+"-in")
