@@ -52,7 +52,7 @@ func (d *Dictionary) Extend(job *Job) Dictionary {
 				next.Functions = append(next.Functions, spec.Type)
 			}
 			next.makeFormer(spec, states)
-			for _, state := range spec.States {
+			for _, state := range spec.storedStates() {
 				key := StateKey{state.Owner(spec.Type), state.Name}
 				at, known := states[key]
 				if !known {
@@ -76,7 +76,7 @@ func (d *Dictionary) Room(job *Job) error {
 	for i := range job.Modules {
 		functions += len(job.Modules[i].Description.Functions)
 		for k := range job.Modules[i].Description.Functions {
-			states += len(job.Modules[i].Description.Functions[k].States)
+			states += len(job.Modules[i].Description.Functions[k].storedStates())
 		}
 	}
 	if functions > maxNumbers || states > maxNumbers {

@@ -48,6 +48,8 @@ type Job struct {
 	HTTP     HTTPSettings      `json:"http,omitzero"`
 	Config   map[string]string `json:"config,omitempty"` // settings that functions read
 
+	Workflows Workflows `json:"workflows,omitzero"`
+
 	Playground Playground `json:"-"` // for weir dev
 
 	Warnings []Problem `json:"-"` // what ParseJob took, but its author should know
@@ -227,6 +229,8 @@ type Description struct {
 	Config    []ConfigSpec   `json:"config,omitempty"`
 	Features  []string       `json:"features,omitempty"` // optional parts of the ABI that the module requires
 	Notes     []string       `json:"notes,omitempty"`    // advice from the SDK, which weir build prints
+
+	ChecksState bool `json:"checksState,omitempty"` // the module accepts abi.KindCheck
 }
 
 // FunctionSpec is one function type of a module. Its place in Description.Functions is its index in the ABI.
@@ -241,6 +245,8 @@ type FunctionSpec struct {
 
 	EventTime *EventTimeSpec `json:"eventTime,omitempty"`
 	Step      bool           `json:"step,omitempty"` // a stateless step; see IngressTopic.Steps
+
+	Workflow *WorkflowSpec `json:"workflow,omitempty"`
 }
 
 // StateSpec is one named state of a function type.

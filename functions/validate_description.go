@@ -19,6 +19,7 @@ const (
 // checkDescriptions checks what modules say of themselves, and then the job against all of them together. It waits until
 // every module is described: a target may belong to the one that is not.
 func (j *Job) checkDescriptions(f *findings) {
+	j.Workflows.check(f)
 	owners := map[TypeName]int{}
 	complete := len(j.Modules) > 0
 	for i := range j.Modules {
@@ -77,6 +78,7 @@ func (j *Job) checkDescription(f *findings, i int, owners map[TypeName]int) {
 		checkStates(f, path, spec)
 		checkWindows(f, path, spec)
 		checkHandlers(f, path, spec)
+		checkWorkflow(f, path, spec)
 	}
 	j.checkRequirements(f, path, m)
 	for _, topic := range m.Description.Ingresses {

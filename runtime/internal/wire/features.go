@@ -39,6 +39,10 @@ var features = []feature{
 	{name: "wide-sessions", used: anyFunction(func(f functions.FunctionSpec) bool {
 		return slices.ContainsFunc(f.States, func(s functions.StateSpec) bool { return s.Windows != nil && s.Windows.Kind == abi.WindowSession })
 	})},
+	{name: "workflows", used: func(v *Version) bool { // runs outlive the version that declared them
+		return slices.ContainsFunc(v.Dictionary.States, func(s functions.StateKey) bool { return s.State == functions.WorkflowState }) ||
+			anyFunction(func(f functions.FunctionSpec) bool { return f.Workflow != nil })(v)
+	}},
 	{name: FeatureTrunks},
 	{name: FeatureRegrouped, stored: deadletter.Displaced},
 	{name: "paged-maps", stored: func(m *checkpoint.Manifest) bool { return m.PagedMaps }},
