@@ -13,4 +13,6 @@ type Quota struct {
 	Fuel      int64 `json:"fuelPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Fuel units per second. See docs/sandbox.md."`
 	In        int64 `json:"ingressBytesPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Key and value bytes per second in consumed records and HTTP requests."`
 	Out       int64 `json:"egressBytesPerSecond,omitempty" minimum:"0" maximum:"1000000000000000" doc:"Key and value bytes per second in produced records, including dead letters."`
+
+	Subscriptions int64 `json:"subscriptions,omitempty" minimum:"0" doc:"Number of open subscriptions to read-only handlers."`
 }
