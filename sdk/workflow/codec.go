@@ -1,0 +1,110 @@
+package workflow
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// format is the first byte of every stored value.
+const format = 1
+
+// ErrCorrupt reports a stored value that is missing or cannot be decoded.
+var ErrCorrupt = errors.New("corrupt workflow state")
+
+// codec encodes or decodes fields, so that one method describes a stored form in both directions.
+// Decoded slices are views of the input.
+type codec struct {
+	b        []byte
+	decoding bool
+	bad      bool
+}
+
+func encoder(size int) codec { return codec{b: append(make([]byte, 0, size), format)} }
+
+func decoder(b []byte) codec {
+	return codec{b: b[min(1, len(b)):], decoding: true, bad: len(b) == 0 || b[0] != format}
+}
+
+func (c *codec) end() error {
+	if c.bad || len(c.b) > 0 {
+		return ErrCorrupt
+	}
+	return nil
+}
+
+func number[T ~uint8 | ~uint16 | ~uint32 | ~int | ~int64](c *codec, v *T) {
+	if !c.decoding {
+		c.b = binary.AppendUvarint(c.b, uint64(*v))
+		return
+	}
+	u, n := binary.Uvarint(c.b)
+	if c.bad = c.bad || n <= 0 || uint64(T(u)) != u; !c.bad {
+		*v, c.b = T(u), c.b[n:]
+	}
+}
+
+func (c *codec) fixed(v *uint64) {
+	if !c.decoding {
+		c.b = binary.LittleEndian.AppendUint64(c.b, *v)
+	} else if c.bad = c.bad || len(c.b) < 8; !c.bad {
+		*v, c.b = binary.LittleEndian.Uint64(c.b), c.b[8:]
+	}
+}
+
+func (c *codec) flags(flags ...*bool) {
+	var bits uint8
+	for i, f := range flags {
+		if *f {
+			bits |= 1 << i
+		}
+	}
+	number(c, &bits)
+	for i, f := range flags {
+		*f = bits&(1<<i) != 0
+	}
+}
+
+// length handles the length of a sequence whose elements take at least one byte each.
+func (c *codec) length(n int) int {
+	number(c, &n)
+	if c.bad = c.bad || c.decoding && (n < 0 || n > len(c.b)); c.bad {
+		return 0
+	}
+	return n
+}
+
+func (c *codec) bytes(v *[]byte) {
+	if n := c.length(len(*v)); !c.decoding {
+		c.b = append(c.b, *v...)
+	} else if n > 0 {
+		*v, c.b = c.b[:n:n], c.b[n:]
+	}
+}
+
+// list handles the length of a list, and returns it. The caller handles the elements.
+func list[T any](c *codec, v *[]T) int {
+	n := c.length(len(*v))
+	if c.decoding && n > 0 {
+		*v = make([]T, n)
+	}
+	return n
+}
+
+func (c *codec) record(r *abi.Record) {
+	number(c, &r.Kind)
+	number(c, &r.Flags)
+	number(c, &r.Status)
+	number(c, &r.Step)
+	number(c, &r.Time)
+	c.bytes(&r.Name)
+	c.bytes(&r.Key)
+	c.bytes(&r.Value)
+	c.bytes(&r.Aux)
+	c.bytes(&r.Ext)
+}
+
+func payload(r *abi.Record) int {
+	return len(r.Name) + len(r.Key) + len(r.Value) + len(r.Aux) + len(r.Ext)
+}

@@ -1,0 +1,120 @@
+package workflow
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// The journal keeps a hash of each command, and only these prefixes of its arguments.
+const (
+	previewBytes    = 64
+	keyPreviewBytes = 256
+)
+
+// Entry is one turn of a run: an event, and the commands that the workflow made in response.
+type Entry struct {
+	Event    abi.Record
+	Commands []Command
+}
+
+// Command is a recorded command. Its Key, Value and Aux are truncated, and its Ext is omitted.
+type Command struct {
+	abi.Record
+	Child bool
+	Hash  uint64 // of the complete arguments
+}
+
+// ParseEntry decodes an entry. The result refers to b.
+func ParseEntry(b []byte) (e Entry, err error) {
+	c := decoder(b)
+	e.fields(&c)
+	return e, c.end()
+}
+
+// Encode returns the stored form of the entry.
+func (e *Entry) Encode() []byte {
+	c := encoder(32 + payload(&e.Event) + 96*len(e.Commands))
+	e.fields(&c)
+	return c.b
+}
+
+func (e *Entry) fields(c *codec) {
+	c.record(&e.Event)
+	for i := range list(c, &e.Commands) {
+		command := &e.Commands[i]
+		c.record(&command.Record)
+		c.flags(&command.Child)
+		c.fixed(&command.Hash)
+	}
+}
+
+// ReadJournal decodes a run's journal. The values that get returns must stay valid.
+func ReadJournal(run *Run, get func(ID) []byte) (journal []Entry, err error) {
+	for n := range run.Entries {
+		e, err := ParseEntry(get(ID{Journal, n}))
+		if err != nil {
+			return nil, fmt.Errorf("journal entry %d: %w", n, err)
+		}
+		journal = append(journal, e)
+	}
+	return journal, nil
+}
+
+func summarize(r *abi.Record) Command {
+	c := Command{Record: *r, Hash: hash(r)}
+	c.Key, c.Value, c.Aux, c.Ext = prefix(r.Key, keyPreviewBytes), prefix(r.Value, previewBytes), prefix(r.Aux, previewBytes), nil
+	return c
+}
+
+func prefix[T string | []byte](b T, n int) T { return b[:min(len(b), n)] }
+
+// hash is FNV-1a over a command's arguments and their lengths. It is stored, so it must not change.
+func hash(r *abi.Record) uint64 {
+	const prime = 1099511628211
+	h := uint64(14695981039346656037)
+	for _, field := range [...][]byte{r.Name, r.Key, r.Value, r.Aux, r.Ext} {
+		h = (h ^ uint64(len(field))) * prime
+		for _, b := range field {
+			h = (h ^ uint64(b)) * prime
+		}
+	}
+	return h
+}
+
+func (c *Command) matches(r *abi.Record) bool {
+	return c.Kind == r.Kind && c.Step == r.Step && c.Time == r.Time && c.Flags == r.Flags && c.Status == r.Status && c.Hash == hash(r)
+}
+
+func isStep(k abi.RecordKind) bool    { return k >= abi.RecordCall && k <= abi.RecordEmit }
+func hasResult(k abi.RecordKind) bool { return k >= abi.RecordCall && k <= abi.RecordWait }
+func isEnd(k abi.RecordKind) bool     { return k >= abi.RecordReturn && k <= abi.RecordContinue }
+
+// String describes the command for an error message.
+func (c Command) String() string {
+	delay := time.Duration(c.Time) * time.Millisecond
+	switch c.Kind {
+	case abi.RecordCall, abi.RecordSend, abi.RecordEmit:
+		text := fmt.Sprintf("%s %.600s with key %q and value %q", kindName(c.Kind, false), c.Name, c.Key, c.Value)
+		if delay != 0 {
+			text += " after " + delay.String()
+		}
+		return text
+	case abi.RecordRequest:
+		return fmt.Sprintf("request %s %q to %.255s with body %q", c.Aux, c.Key, c.Name, c.Value)
+	case abi.RecordSleep:
+		return "sleep " + delay.String()
+	case abi.RecordWait:
+		return fmt.Sprintf("wait for signal %.255q", c.Name)
+	case abi.RecordDrop:
+		return fmt.Sprintf("abandon step %d", c.Step)
+	case abi.RecordReturn:
+		return fmt.Sprintf("return %q", c.Value)
+	case abi.RecordFail:
+		return fmt.Sprintf("fail with %q", c.Aux)
+	case abi.RecordContinue:
+		return fmt.Sprintf("continue as new with %q", c.Value)
+	}
+	return fmt.Sprintf("record of kind %d", c.Kind)
+}

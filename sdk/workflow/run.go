@@ -1,0 +1,177 @@
+package workflow
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/weir-run/weir/sdk/abi"
+)
+
+// ID names one stored value of a run. The zero ID is its head, a [Run].
+type ID struct {
+	Kind   byte
+	Number uint32
+}
+
+// Kinds of IDs. Both hold an [Entry].
+const (
+	Journal = 'j' // numbered from 0
+	Inbox   = 'q' // an event that the run has not handled, without commands
+)
+
+// Append appends the stored form of the ID.
+func (id ID) Append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(append(b, id.Kind), id.Number)
+}
+
+// ParseID decodes the output of [ID.Append].
+func ParseID(b []byte) (id ID, ok bool) {
+	if len(b) != 5 || b[0] != Journal && b[0] != Inbox {
+		return ID{}, false
+	}
+	return ID{b[0], binary.BigEndian.Uint32(b[1:])}, true
+}
+
+// Status is the state of a run.
+type Status uint8
+
+// The statuses of a run. Their numbers are stored.
+const (
+	NotStarted Status = iota // the key has at most early signals
+	Running
+	Paused
+	Completed
+	Failed
+	Cancelled
+)
+
+func (s Status) String() string {
+	return [...]string{"pending", "running", "paused", "completed", "failed", "cancelled", "unknown"}[min(s, Cancelled+1)]
+}
+
+// Finished reports whether the run has a result.
+func (s Status) Finished() bool { return s >= Completed }
+
+// Run is the head of a run. Its size depends on what the run waits for, not on its history. Times
+// are Unix milliseconds.
+type Run struct {
+	ID         uint64 // random; distinguishes the runs and generations of one key
+	Status     Status
+	Version    uint32
+	Generation uint32 // how often the run has continued as new
+	Entries    uint32 // length of the journal
+	Bytes      int64  // size of the journal
+	Steps      uint32
+	Attempts   uint32 // consecutive failures of the current turn
+	Duplicates uint32 // starts that found this run
+	Started    int64
+	Updated    int64
+	Expires    int64  // 0 until the run finishes
+	Cause      string // why the run is paused or being retried
+	Cancelled  bool   // cancellation was requested
+	Awaited    bool   // see Machine.Await
+
+	Open     []Pending    // sorted by step
+	Inbox    []Queued     // in order of arrival
+	Settings []abi.Record // as the run first read them
+	Result   abi.Record   // of a finished run
+
+	token        uint64   // of the suspended run in the guest, or 0
+	arrivals     uint32   // the last Queued.Number
+	callers      [][]byte // return addresses that wait for the result
+	hasParent    bool     // callers[0] started the run
+	asleep       bool     // no turn runs until the timer of step 0 fires
+	cancelling   bool     // the run has seen the cancel event, but has not reacted to a cancelled step
+	interrupting bool     // the cancellation also fails calls
+}
+
+// Pending is a step whose result the run has not handled.
+type Pending struct {
+	Step      uint32
+	Kind      abi.RecordKind
+	Child     bool
+	Name, Key []byte // Key is truncated, unless it is a child's
+	Since     int64
+	Due       int64 // of a sleep
+
+	entry     uint32 // the journal entry that made the step
+	resolved  bool   // its result is in the inbox
+	forwarded bool   // the child was asked to cancel
+}
+
+// KindName returns the [Step.Kind] of the step.
+func (p *Pending) KindName() string { return kindName(p.Kind, p.Child) }
+
+// Queued is an event in the inbox.
+type Queued struct {
+	Number uint32
+	Signal []byte // the name; empty for other events
+
+	step    uint32 // of a result
+	size    int
+	unsaved []byte // most events are handled before Save, and are never stored in the inbox
+}
+
+// ParseRun decodes a head. The result refers to b.
+func ParseRun(b []byte) (r Run, err error) {
+	c := decoder(b)
+	r.fields(&c)
+	c.bad = c.bad || r.Status > Cancelled
+	return r, c.end()
+}
+
+// Encode returns the stored form of the head.
+func (r *Run) Encode() []byte {
+	c := encoder(96 + 64*len(r.Open) + 16*len(r.Inbox) + payload(&r.Result))
+	r.fields(&c)
+	return c.b
+}
+
+func (r *Run) fields(c *codec) {
+	number(c, &r.Status)
+	c.fixed(&r.ID)
+	c.fixed(&r.token)
+	for _, n := range [...]*uint32{&r.Version, &r.Generation, &r.Entries, &r.Steps, &r.Attempts, &r.Duplicates, &r.arrivals} {
+		number(c, n)
+	}
+	for _, n := range [...]*int64{&r.Bytes, &r.Started, &r.Updated, &r.Expires} {
+		number(c, n)
+	}
+	c.flags(&r.Cancelled, &r.Awaited, &r.hasParent, &r.asleep, &r.cancelling, &r.interrupting)
+	cause := []byte(r.Cause)
+	c.bytes(&cause)
+	r.Cause = string(cause)
+	for i := range list(c, &r.Open) {
+		p := &r.Open[i]
+		number(c, &p.Step)
+		number(c, &p.Kind)
+		number(c, &p.entry)
+		number(c, &p.Since)
+		number(c, &p.Due)
+		c.flags(&p.Child, &p.resolved, &p.forwarded)
+		c.bytes(&p.Name)
+		c.bytes(&p.Key)
+	}
+	for i := range list(c, &r.Inbox) {
+		q := &r.Inbox[i]
+		number(c, &q.Number)
+		number(c, &q.step)
+		number(c, &q.size)
+		c.bytes(&q.Signal)
+	}
+	for i := range list(c, &r.Settings) {
+		c.record(&r.Settings[i])
+	}
+	for i := range list(c, &r.callers) {
+		c.bytes(&r.callers[i])
+	}
+	if r.Status.Finished() {
+		c.record(&r.Result)
+	}
+}
+
+// find returns the position of a step in Open.
+func (r *Run) find(step uint32) (int, bool) {
+	return slices.BinarySearchFunc(r.Open, step, func(p Pending, step uint32) int { return cmp.Compare(p.Step, step) })
+}
